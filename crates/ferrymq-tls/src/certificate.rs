@@ -100,13 +100,27 @@ impl fmt::Debug for PeerCertificate {
     }
 }
 
+/// Parses exactly one certificate.
+pub(crate) fn parse(der: &[u8]) -> Option<X509Certificate<'_>> {
+    match X509Certificate::from_der(der) {
+        Ok(([], certificate)) => Some(certificate),
+        Ok(_) | Err(_) => None,
+    }
+}
+
+pub(crate) fn sha256(der: &[u8]) -> [u8; 32] {
+    let mut sum = [0; 32];
+    sum.copy_from_slice(ring::digest::digest(&ring::digest::SHA256, der).as_ref());
+    sum
+}
+
 /// Before 1970 counts as 1970.
-fn timestamp(time: ASN1Time) -> Timestamp {
+pub(crate) fn timestamp(time: ASN1Time) -> Timestamp {
     let seconds = u64::try_from(time.timestamp()).unwrap_or(0);
     Timestamp::from_millis(seconds.saturating_mul(1000))
 }
 
-fn distinguished_name(name: &X509Name<'_>) -> DistinguishedName {
+pub(crate) fn distinguished_name(name: &X509Name<'_>) -> DistinguishedName {
     let mut attributes = Vec::new();
     for (rdn, set) in name.iter_rdn().enumerate() {
         for attribute in set.iter() {

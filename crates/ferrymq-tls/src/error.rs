@@ -38,8 +38,10 @@ pub enum TlsError {
         /// What is wrong and what to do.
         problem: String,
     },
-    /// A key file that others may read.
-    #[error("{path} holds a private key but has mode {mode:04o}; run: chmod 600 {path}")]
+    /// A key file whose mode is wider than 0640.
+    #[error(
+        "{path} holds a private key but has mode {mode:04o}; run: chmod 600 {path} (or 640 to let its group read it)"
+    )]
     KeyMode {
         /// The file.
         path: PathBuf,
@@ -73,6 +75,13 @@ impl TlsError {
             | Self::Content { .. }
             | Self::KeyMode { .. } => ReasonCode::new(2381),
             Self::Unusable { .. } | Self::Request(_) | Self::Create(_) => ReasonCode::new(2393),
+        }
+    }
+
+    pub(crate) fn unusable(path: &std::path::Path, problem: impl ToString) -> Self {
+        Self::Unusable {
+            path: path.to_owned(),
+            problem: problem.to_string(),
         }
     }
 

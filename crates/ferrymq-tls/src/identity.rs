@@ -1,74 +1,51 @@
-//! The rustls configurations of a node, and how they change while it runs.
+//! A node's certificates and trust at one moment, and the rustls configurations made from them.
 
-use std::fmt;
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use arc_swap::ArcSwap;
 use ferrymq_authority::PeerPattern;
-use rustls::client::{Resumption, WebPkiServerVerifier};
-use rustls::crypto::{CryptoProvider, ring};
-use rustls::pki_types::{CertificateDer, CertificateRevocationListDer, PrivateKeyDer, UnixTime};
-use rustls::server::danger::ClientCertVerifier;
-use rustls::server::{NoServerSessionStorage, WebPkiClientVerifier};
-use rustls::{ClientConfig, RootCertStore, ServerConfig, SupportedProtocolVersion};
+use ferrymq_types::CipherSpec;
+use rustls::ServerConfig;
+use rustls::pki_types::{CertificateDer, UnixTime};
+use rustls::server::{ClientHello, NoServerSessionStorage};
 
-use crate::certificate::PeerCertificate;
+use crate::certificate::{PeerCertificate, sha256};
+use crate::client::{ClientTls, ServerRule};
 use crate::error::TlsError;
-use crate::files;
-use crate::verifier::ServerVerifier;
-
-/// HTTP/2, which gRPC speaks.
-const ALPN: &[u8] = b"h2";
-
-/// TLS 1.2 and later.
-static VERSIONS: &[&SupportedProtocolVersion] = &[&rustls::version::TLS13, &rustls::version::TLS12];
+use crate::own_certificate::{KeyFiles, OwnCertificate, OwnCertificates};
+use crate::password::KeyPassword;
+use crate::problems::{self, TlsProblem};
+use crate::protocol::{HTTP1, HTTP2, VERSIONS, provider};
+use crate::revocation::RevocationList;
+use crate::trust::{PeerRole, RevocationPolicy, Trust};
+use crate::verifier::ClientVerifier;
 
 /// The files of a node that accepts connections and opens them.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TlsFiles {
-    /// Its certificate, followed by those of intermediate authorities. PEM.
+    /// Its certificate, followed by those of intermediate authorities.
     pub certificate: PathBuf,
-    /// The certificate's private key, unencrypted, mode 0600 or narrower. PEM.
+    /// The certificate's private key, mode 0640 or narrower.
     pub key: PathBuf,
-    /// The authorities whose certificates are accepted. PEM.
+    /// The authorities whose certificates are accepted.
     pub authorities: PathBuf,
-    /// Revocation lists of these authorities. PEM. Default none: revocation is not checked.
+    /// Revocation lists of these authorities. Default none: revocation is not checked.
     pub revocation_lists: Vec<PathBuf>,
     /// What to do where the lists give no answer.
     pub revocation: RevocationPolicy,
 }
 
-/// The files of an application that only opens connections.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ClientFiles {
-    /// Its certificate and the key to it, if it has one.
-    pub certificate_and_key: Option<(PathBuf, PathBuf)>,
-    /// The authorities whose certificates are accepted. PEM.
-    pub authorities: PathBuf,
-    /// Revocation lists of these authorities. PEM.
-    pub revocation_lists: Vec<PathBuf>,
-    /// What to do where the lists give no answer.
-    pub revocation: RevocationPolicy,
-}
-
-/// What to do where revocation lists are configured but give no answer. Default: refuse in both cases.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct RevocationPolicy {
-    /// A certificate whose authority has no list.
-    pub unknown: Verdict,
-    /// A list whose next update is overdue.
-    pub outdated: Verdict,
-}
-
-/// Whether to refuse or accept.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub enum Verdict {
-    /// Refuse.
-    #[default]
-    Refuse,
-    /// Accept.
-    Accept,
+/// A node's optional TLS settings.
+#[derive(Debug, Clone, Default)]
+#[non_exhaustive]
+pub struct TlsOptions {
+    /// The file with the password of the node's key and of its PKCS#12 files.
+    pub password_file: Option<PathBuf>,
+    /// Further certificates, by the label that `CERTLABL` names.
+    pub labels: BTreeMap<String, KeyFiles>,
+    /// The subject that the other nodes expect of this one.
+    pub expected_subject: Option<PeerPattern>,
 }
 
 /// Whether a listener accepts peers without a certificate at the handshake.
@@ -81,340 +58,246 @@ pub enum ClientVerification {
     Required,
 }
 
-/// Which server a client accepts, beside that a trusted authority must have signed its valid certificate.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum ServerRule {
-    /// The certificate must be for the host that was dialled.
-    HostName,
-    /// The subject must match the pattern. MQSC `SSLPEER` of senders and client connections.
-    Name(PeerPattern),
-    /// Both.
-    HostNameAndName(PeerPattern),
-    /// Any server with a certificate of a trusted authority: what `SSLPEER(' ')` means in IBM MQ. Whoever uses it must be sure that the
-    /// authorities sign for nobody else.
-    AnyTrusted,
+/// How one accepted connection differs from the default configuration.
+#[derive(Debug, Clone, Default)]
+#[non_exhaustive]
+pub struct HandshakeOptions {
+    /// The label of the certificate to present. MQSC `CERTLABL`.
+    pub label: Option<String>,
+    /// The cipher suites to use if the client offers one of them. MQSC `SSLCIPH`.
+    pub cipher_spec: Option<CipherSpec>,
+    /// Offer HTTP/1.1 beside HTTP/2.
+    pub http1: bool,
+    /// Require a client certificate even with [`ClientVerification::Optional`].
+    pub require_certificate: bool,
 }
 
-/// What a node needs for TLS, loaded and checked: its own certificate and key, whom it trusts, what is revoked.
-pub struct TlsIdentity {
-    server: Arc<ServerConfig>,
-    client_verifier: Arc<dyn ClientCertVerifier>,
-    trust: Trust,
-    own: Own,
-    certificate: PeerCertificate,
+/// Where an identity is loaded from.
+#[derive(Debug)]
+pub(crate) struct Source {
+    pub(crate) files: TlsFiles,
+    pub(crate) options: TlsOptions,
+    verification: ClientVerification,
 }
 
-struct Own {
-    chain: Vec<CertificateDer<'static>>,
-    key: PrivateKeyDer<'static>,
-    path: PathBuf,
-}
+impl Source {
+    fn password(&self) -> Result<Option<KeyPassword>, TlsError> {
+        self.options
+            .password_file
+            .as_deref()
+            .map(KeyPassword::from_file)
+            .transpose()
+    }
 
-struct Trust {
-    roots: Arc<RootCertStore>,
-    lists: Vec<CertificateRevocationListDer<'static>>,
-    revocation: RevocationPolicy,
-    path: PathBuf,
-}
+    pub(crate) fn load_own(&self) -> Result<OwnCertificates, TlsError> {
+        let default = OwnCertificate::load(
+            &self.files.certificate,
+            &self.files.key,
+            self.password()?.as_ref(),
+        )?;
+        let mut labelled = BTreeMap::new();
+        for (label, files) in &self.options.labels {
+            labelled.insert(label.clone(), files.load()?);
+        }
+        Ok(OwnCertificates { default, labelled })
+    }
 
-impl fmt::Debug for TlsIdentity {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("TlsIdentity")
-            .field("certificate", &self.certificate)
-            .field("authorities", &self.trust.roots.len())
-            .field("revocation_lists", &self.trust.lists.len())
-            .finish_non_exhaustive()
+    pub(crate) fn load_trust(&self, own: &OwnCertificates) -> Result<Arc<Trust>, TlsError> {
+        // An unreadable password file is reported by `load_own`, and must not hold back a revocation.
+        let password = self.password().ok().flatten();
+        let files = &self.files;
+        Trust::load(
+            &files.authorities,
+            password.as_ref(),
+            &files.revocation_lists,
+            files.revocation,
+            own.default.chain(),
+        )
     }
 }
 
+/// What a node needs for TLS: its own certificates and keys, whom it trusts, what is revoked.
+#[derive(Debug)]
+pub struct TlsIdentity {
+    pub(crate) source: Arc<Source>,
+    pub(crate) own: OwnCertificates,
+    pub(crate) trust: Arc<Trust>,
+}
+
 impl TlsIdentity {
-    /// Loads the files and builds the configuration of a listener.
+    /// Loads the files. See [`problems`](Self::problems) for files that load but cannot work.
     ///
     /// # Errors
     /// [`TlsError`] names the file and says what to do; its [`reason`](TlsError::reason) is 2381 or 2393.
     pub fn load(files: &TlsFiles, verification: ClientVerification) -> Result<Self, TlsError> {
-        let own = Own::load(&files.certificate, &files.key)?;
-        let trust = Trust::load(
-            &files.authorities,
-            &files.revocation_lists,
-            files.revocation,
-        )?;
-        let certificate = own
-            .chain
-            .first()
-            .and_then(|der| PeerCertificate::from_der(der).ok())
-            .ok_or_else(|| TlsError::content(&files.certificate, "no certificate in it"))?;
-        let client_verifier = trust.client_verifier(verification)?;
-        let server = server_config(&own, Arc::clone(&client_verifier))?;
-        Ok(Self {
-            server,
-            client_verifier,
-            trust,
-            own,
-            certificate,
-        })
+        Self::load_with_options(files.clone(), TlsOptions::default(), verification)
+    }
+
+    /// As [`load`](Self::load), with a key password and labelled certificates.
+    ///
+    /// # Errors
+    /// As [`load`](Self::load).
+    pub fn load_with_options(
+        files: TlsFiles,
+        options: TlsOptions,
+        verification: ClientVerification,
+    ) -> Result<Self, TlsError> {
+        let source = Arc::new(Source {
+            files,
+            options,
+            verification,
+        });
+        let own = source.load_own()?;
+        let trust = source.load_trust(&own)?;
+        Ok(Self { source, own, trust })
     }
 
     /// For a listener.
     #[must_use]
     pub fn server_config(&self) -> Arc<ServerConfig> {
-        Arc::clone(&self.server)
+        self.build_server(&self.own.default, &HandshakeOptions::default())
     }
 
-    /// For connections that this node opens, with its own certificate.
+    /// The configuration for one accepted connection, and the label of the certificate that it presents.
+    ///
+    /// A label or CipherSpec that cannot be honoured is left out, so that the handshake succeeds and the channel can refuse the
+    /// connection with a precise reason.
+    #[must_use]
+    pub fn server_config_for(
+        &self,
+        hello: &ClientHello<'_>,
+        mut options: HandshakeOptions,
+    ) -> (Arc<ServerConfig>, Option<&str>) {
+        let (label, own) = self
+            .own
+            .select(options.label.as_deref(), hello.server_name());
+        options.cipher_spec = options.cipher_spec.filter(|spec| {
+            let allowed = provider(Some(*spec));
+            allowed.cipher_suites.iter().any(|suite| {
+                own.can_sign_for(*suite) && hello.cipher_suites().contains(&suite.suite())
+            })
+        });
+        (self.build_server(own, &options), label)
+    }
+
+    fn build_server(&self, own: &OwnCertificate, options: &HandshakeOptions) -> Arc<ServerConfig> {
+        let verifier = ClientVerifier {
+            trust: Arc::clone(&self.trust),
+            mandatory: options.require_certificate
+                || self.source.verification == ClientVerification::Required,
+        };
+        let mut config = ServerConfig::builder_with_provider(provider(options.cipher_spec))
+            .with_protocol_versions(VERSIONS)
+            .expect("a CipherSpec is applied only if the provider has one of its suites")
+            .with_client_cert_verifier(Arc::new(verifier))
+            .with_cert_resolver(own.resolver());
+        config.alpn_protocols = vec![HTTP2.to_vec()];
+        if options.http1 {
+            config.alpn_protocols.push(HTTP1.to_vec());
+        }
+        config.session_storage = Arc::new(NoServerSessionStorage {});
+        config.send_tls13_tickets = 0;
+        config.max_early_data_size = 0;
+        Arc::new(config)
+    }
+
+    /// For connections that this node opens, with its default certificate.
     ///
     /// # Errors
-    /// [`TlsError::Unusable`] if the certificate cannot be used by a client.
+    /// [`TlsError::Request`] if the TLS library refuses the configuration.
     pub fn client(&self, rule: ServerRule) -> Result<ClientTls, TlsError> {
-        ClientTls::build(&self.trust, Some(&self.own), rule)
+        ClientTls::build(
+            Arc::clone(&self.trust),
+            Some(Arc::clone(&self.own.default)),
+            rule,
+            None,
+        )
     }
 
-    /// The own certificate.
+    /// As [`client`](Self::client), with a labelled certificate.
+    ///
+    /// # Errors
+    /// [`TlsError::Request`] if no certificate has this label.
+    pub fn client_with_label(&self, label: &str, rule: ServerRule) -> Result<ClientTls, TlsError> {
+        let own = self.own.labelled.get(label).ok_or_else(|| {
+            TlsError::Request(format!("no certificate has the label {label:?}; add [tls.labels.{label:?}] to the node's configuration or clear CERTLABL"))
+        })?;
+        ClientTls::build(Arc::clone(&self.trust), Some(Arc::clone(own)), rule, None)
+    }
+
+    /// The node's default certificate.
     #[must_use]
     pub fn certificate(&self) -> &PeerCertificate {
-        &self.certificate
+        &self.own.default.details().certificate
     }
 
-    /// Judges the chain of a peer again, by the authorities and lists of today: running connections are not judged by TLS itself once they
-    /// are open.
+    /// The node's further certificates, with their labels.
+    pub fn labelled_certificates(&self) -> impl Iterator<Item = (&str, &PeerCertificate)> {
+        self.own
+            .labelled
+            .iter()
+            .map(|(label, own)| (label.as_str(), &own.details().certificate))
+    }
+
+    /// The trusted CA certificates and the intermediate certificates of the node's own chains, each once.
+    #[must_use]
+    pub fn authorities(&self) -> Vec<&PeerCertificate> {
+        let intermediates = self.own.all().flat_map(OwnCertificate::intermediates);
+        let all = self.trust.authorities().iter().chain(intermediates);
+        let unique: BTreeMap<_, _> = all
+            .map(|certificate| (&certificate.der, certificate))
+            .collect();
+        unique.into_values().collect()
+    }
+
+    /// SHA-256 of each trusted CA certificate.
+    #[must_use]
+    pub fn trusted_fingerprints(&self) -> Vec<[u8; 32]> {
+        self.trust
+            .authorities()
+            .iter()
+            .map(|certificate| sha256(&certificate.der))
+            .collect()
+    }
+
+    /// The revocation lists in force: the newest of each issuer key.
+    #[must_use]
+    pub fn revocation_lists(&self) -> &[RevocationList] {
+        self.trust.lists()
+    }
+
+    /// The faults that keep peers from connecting now, or soon will.
+    #[must_use]
+    pub fn problems(&self) -> Vec<TlsProblem> {
+        problems::find(self, UnixTime::now())
+    }
+
+    /// Verifies a client's chain as a handshake would now.
     ///
     /// # Errors
     /// Why the chain would not be accepted now (expired, revoked, no longer trusted).
     pub fn verify_client_again(&self, chain: &[CertificateDer<'_>]) -> Result<(), rustls::Error> {
-        let Some((leaf, intermediates)) = chain.split_first() else {
-            return Err(rustls::Error::NoCertificatesPresented);
-        };
-        self.client_verifier
-            .verify_client_cert(leaf, intermediates, UnixTime::now())
-            .map(|_| ())
+        let (leaf, intermediates) = chain
+            .split_first()
+            .ok_or(rustls::Error::NoCertificatesPresented)?;
+        self.trust
+            .verify(PeerRole::Client, leaf, intermediates, UnixTime::now())
     }
-}
 
-/// How an application or a sender speaks TLS.
-#[derive(Clone)]
-pub struct ClientTls {
-    config: Arc<ClientConfig>,
-    rule: ServerRule,
-}
-
-impl fmt::Debug for ClientTls {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("ClientTls")
-            .field("rule", &self.rule)
-            .finish_non_exhaustive()
-    }
-}
-
-impl ClientTls {
-    /// Loads the files of an application.
+    /// Decides whether an open connection may continue. A missing or outdated revocation list says nothing about this peer, and is
+    /// no error here: a late list must not disconnect everybody.
     ///
     /// # Errors
-    /// [`TlsError`] names the file and says what to do.
-    pub fn load(files: &ClientFiles, rule: ServerRule) -> Result<Self, TlsError> {
-        let own = match &files.certificate_and_key {
-            Some((certificate, key)) => Some(Own::load(certificate, key)?),
-            None => None,
-        };
-        let trust = Trust::load(
-            &files.authorities,
-            &files.revocation_lists,
-            files.revocation,
-        )?;
-        Self::build(&trust, own.as_ref(), rule)
-    }
-
-    /// The rustls configuration.
-    #[must_use]
-    pub fn config(&self) -> Arc<ClientConfig> {
-        Arc::clone(&self.config)
-    }
-
-    /// Which servers it accepts.
-    #[must_use]
-    pub fn rule(&self) -> &ServerRule {
-        &self.rule
-    }
-
-    fn build(trust: &Trust, own: Option<&Own>, rule: ServerRule) -> Result<Self, TlsError> {
-        let (check_host, pattern) = match &rule {
-            ServerRule::HostName => (true, None),
-            ServerRule::Name(pattern) => (false, Some(pattern.clone())),
-            ServerRule::HostNameAndName(pattern) => (true, Some(pattern.clone())),
-            ServerRule::AnyTrusted => (false, None),
-        };
-        let verifier = ServerVerifier {
-            inner: trust.server_verifier()?,
-            check_host,
-            pattern,
-        };
-        let builder = ClientConfig::builder_with_provider(provider())
-            .with_protocol_versions(VERSIONS)
-            .map_err(|error| trust.unusable(&error))?
-            .dangerous()
-            .with_custom_certificate_verifier(Arc::new(verifier));
-        let mut config = match own {
-            Some(own) => builder
-                .with_client_auth_cert(own.chain.clone(), own.key.clone_key())
-                .map_err(|error| own.unusable(&error))?,
-            None => builder.with_no_client_auth(),
-        };
-        config.alpn_protocols = vec![ALPN.to_vec()];
-        config.resumption = Resumption::disabled();
-        config.enable_early_data = false;
-        Ok(Self {
-            config: Arc::new(config),
-            rule,
-        })
-    }
-}
-
-impl Own {
-    fn load(certificate: &std::path::Path, key: &std::path::Path) -> Result<Self, TlsError> {
-        Ok(Self {
-            chain: files::load_certificates(certificate)?,
-            key: files::load_private_key(key)?,
-            path: certificate.to_owned(),
-        })
-    }
-
-    fn unusable(&self, error: &rustls::Error) -> TlsError {
-        let problem = match error {
-            rustls::Error::InconsistentKeys(_) => {
-                "the private key does not belong to the certificate".to_owned()
-            }
-            other => other.to_string(),
-        };
-        TlsError::Unusable {
-            path: self.path.clone(),
-            problem,
-        }
-    }
-}
-
-impl Trust {
-    fn load(
-        authorities: &std::path::Path,
-        lists: &[PathBuf],
-        revocation: RevocationPolicy,
-    ) -> Result<Self, TlsError> {
-        Ok(Self {
-            roots: Arc::new(files::load_authorities(authorities)?),
-            lists: files::load_revocation_lists(lists)?,
-            revocation,
-            path: authorities.to_owned(),
-        })
-    }
-
-    fn unusable(&self, error: &impl fmt::Display) -> TlsError {
-        TlsError::Unusable {
-            path: self.path.clone(),
-            problem: error.to_string(),
-        }
-    }
-
-    fn client_verifier(
+    /// The chain is expired, revoked or no longer trusted.
+    pub fn verify_open_connection(
         &self,
-        verification: ClientVerification,
-    ) -> Result<Arc<dyn ClientCertVerifier>, TlsError> {
-        let mut builder =
-            WebPkiClientVerifier::builder_with_provider(Arc::clone(&self.roots), provider())
-                .with_crls(self.lists.iter().cloned());
-        if self.revocation.unknown == Verdict::Accept {
-            builder = builder.allow_unknown_revocation_status();
-        }
-        if self.revocation.outdated == Verdict::Refuse {
-            builder = builder.enforce_revocation_expiration();
-        }
-        if verification == ClientVerification::Optional {
-            builder = builder.allow_unauthenticated();
-        }
-        builder.build().map_err(|error| self.unusable(&error))
-    }
-
-    fn server_verifier(&self) -> Result<Arc<WebPkiServerVerifier>, TlsError> {
-        let mut builder =
-            WebPkiServerVerifier::builder_with_provider(Arc::clone(&self.roots), provider())
-                .with_crls(self.lists.iter().cloned());
-        if self.revocation.unknown == Verdict::Accept {
-            builder = builder.allow_unknown_revocation_status();
-        }
-        if self.revocation.outdated == Verdict::Refuse {
-            builder = builder.enforce_revocation_expiration();
-        }
-        builder.build().map_err(|error| self.unusable(&error))
-    }
-}
-
-/// ring with all of its cipher suites: each has forward secrecy and authenticated encryption, there are no others in it.
-fn provider() -> Arc<CryptoProvider> {
-    Arc::new(ring::default_provider())
-}
-
-fn server_config(
-    own: &Own,
-    verifier: Arc<dyn ClientCertVerifier>,
-) -> Result<Arc<ServerConfig>, TlsError> {
-    let mut config = ServerConfig::builder_with_provider(provider())
-        .with_protocol_versions(VERSIONS)
-        .map_err(|error| own.unusable(&error))?
-        .with_client_cert_verifier(verifier)
-        .with_single_cert(own.chain.clone(), own.key.clone_key())
-        .map_err(|error| own.unusable(&error))?;
-    config.alpn_protocols = vec![ALPN.to_vec()];
-    config.session_storage = Arc::new(NoServerSessionStorage {});
-    config.send_tls13_tickets = 0;
-    config.max_early_data_size = 0;
-    Ok(Arc::new(config))
-}
-
-/// A [`TlsIdentity`] that follows its files. New connections use the latest that could be loaded; open ones keep what they have.
-#[derive(Debug)]
-pub struct TlsReloader {
-    files: TlsFiles,
-    verification: ClientVerification,
-    current: ArcSwap<TlsIdentity>,
-}
-
-impl TlsReloader {
-    /// Loads the files for the first time.
-    ///
-    /// # Errors
-    /// As [`TlsIdentity::load`].
-    pub fn load(files: TlsFiles, verification: ClientVerification) -> Result<Self, TlsError> {
-        let identity = TlsIdentity::load(&files, verification)?;
-        Ok(Self {
-            files,
-            verification,
-            current: ArcSwap::from_pointee(identity),
-        })
-    }
-
-    /// What new connections use.
-    #[must_use]
-    pub fn current(&self) -> Arc<TlsIdentity> {
-        self.current.load_full()
-    }
-
-    /// Which files it follows.
-    #[must_use]
-    pub fn files(&self) -> &TlsFiles {
-        &self.files
-    }
-
-    /// Loads the files again. All of them are loaded and checked before any is used.
-    ///
-    /// # Errors
-    /// As [`TlsIdentity::load`]; then what was in force stays in force.
-    pub fn reload(&self) -> Result<(), TlsError> {
-        let identity = TlsIdentity::load(&self.files, self.verification)?;
-        tracing::info!(
-            subject = %identity.certificate.subject,
-            serial = %identity.certificate.serial_text(),
-            authorities = identity.trust.roots.len(),
-            revocation_lists = identity.trust.lists.len(),
-            "tls files reloaded"
-        );
-        self.current.store(Arc::new(identity));
-        Ok(())
+        role: PeerRole,
+        chain: &[CertificateDer<'_>],
+    ) -> Result<(), rustls::Error> {
+        let (leaf, intermediates) = chain
+            .split_first()
+            .ok_or(rustls::Error::NoCertificatesPresented)?;
+        self.trust
+            .verify_leniently(role, leaf, intermediates, UnixTime::now())
     }
 }

@@ -7,20 +7,39 @@
 //! debug print; what cannot be loaded leaves what was loaded before in force.
 
 mod certificate;
+mod client;
 mod error;
 mod files;
+mod formats;
 mod identity;
+mod inspect;
+mod own_certificate;
+mod password;
+mod problems;
+mod protocol;
+mod reloader;
+mod revocation;
+mod trust;
 mod verifier;
 
 pub mod authority;
 
 pub use certificate::{CertificateError, PeerCertificate};
+pub use client::{ClientFiles, ClientTls, ServerRule};
 pub use error::TlsError;
+pub use ferrymq_authority::PeerPattern;
+pub use ferrymq_types::{CipherSpec, CipherSpecError};
 pub use files::{
-    load_authorities, load_certificates, load_fingerprints, load_private_key, load_revocation_lists,
+    load_authorities, load_certificates, load_certificates_with_password, load_fingerprints,
+    load_private_key, load_revocation_lists,
 };
-pub use identity::{
-    ClientFiles, ClientTls, ClientVerification, RevocationPolicy, ServerRule, TlsFiles,
-    TlsIdentity, TlsReloader, Verdict,
-};
-pub use verifier::ServerNameMismatch;
+pub use identity::{ClientVerification, HandshakeOptions, TlsFiles, TlsIdentity, TlsOptions};
+pub use inspect::{CertificateDetails, Inspection, inspect};
+pub use own_certificate::KeyFiles;
+pub use password::KeyPassword;
+pub use problems::{ProblemKind, TlsProblem};
+pub use protocol::ChannelHint;
+pub use reloader::TlsReloader;
+pub use revocation::RevocationList;
+pub use trust::{PeerRole, RevocationPolicy, Verdict};
+pub use verifier::{ServerNameMismatch, explain};

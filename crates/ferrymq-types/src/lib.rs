@@ -10,6 +10,7 @@
 
 mod account;
 mod attribute_value;
+mod cipher_spec;
 mod descriptor;
 mod distinguished_name;
 mod failure_record;
@@ -31,6 +32,7 @@ mod write_set;
 
 pub use account::{AccountEntry, AccountReason};
 pub use attribute_value::AttributeValue;
+pub use cipher_spec::{CipherSpec, CipherSpecError};
 pub use descriptor::{
     ApplicationType, MessageDescriptor, MessageType, Persistence, Priority, ReportOptions,
     RequestedReport,

@@ -165,21 +165,23 @@ fn nothing_is_overwritten() {
 
 #[cfg(unix)]
 #[test]
-fn sec_k5_keys_are_created_0600_and_wider_ones_are_refused() {
+fn sec_k5_keys_are_created_0600_and_refused_if_wider_than_0640() {
     use std::os::unix::fs::PermissionsExt;
     let site = Site::new();
     let files = site.server("QM1");
     let mode = |path: &Path| std::fs::metadata(path).unwrap().permissions().mode() & 0o7777;
     assert_eq!(mode(&files.key), 0o600);
     TlsIdentity::load(&files, ClientVerification::Optional).unwrap();
-    for wide in [0o640, 0o604, 0o700, 0o620, 0o601] {
+    for wide in [0o644, 0o660, 0o604, 0o700, 0o620, 0o601] {
         std::fs::set_permissions(&files.key, std::fs::Permissions::from_mode(wide)).unwrap();
         let error = TlsIdentity::load(&files, ClientVerification::Optional).unwrap_err();
         assert!(error.to_string().contains("chmod 600"), "{error}");
         assert_eq!(error.reason().get(), 2381);
     }
-    std::fs::set_permissions(&files.key, std::fs::Permissions::from_mode(0o400)).unwrap();
-    TlsIdentity::load(&files, ClientVerification::Optional).unwrap();
+    for mode in [0o400, 0o440, 0o640] {
+        std::fs::set_permissions(&files.key, std::fs::Permissions::from_mode(mode)).unwrap();
+        TlsIdentity::load(&files, ClientVerification::Optional).unwrap();
+    }
 }
 
 #[test]
