@@ -82,7 +82,7 @@ pub enum ConnectError {
 #[derive(Debug, Clone, PartialEq, thiserror::Error)]
 pub enum TlsFault {
     /// By the rules of the protocol: a bad certificate, an alert, bytes that are no TLS.
-    #[error(transparent)]
+    #[error("{}", ferrymq_tls::explain(.0))]
     Protocol(rustls::Error),
     /// The other end closed the connection.
     #[error("the other end closed the connection during the handshake; does it speak TLS?")]

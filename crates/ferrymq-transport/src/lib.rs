@@ -1,18 +1,27 @@
 //! How frames travel: gRPC over our own TLS acceptor and connector, with the limits that tonic leaves unset.
 //!
 //! **Invariants:** nothing is decided here but who may connect at all (TLS, deadlines, counts): channels, authorities and messages are unknown;
-//! plain text is for loopback addresses only, at both ends; no task outlives the future or the handle that started it.
+//! plain text is for loopback addresses and health probes only; no task outlives the future or the handle that started it.
 
+mod condition;
 mod connect;
 mod error;
+mod handshake;
 mod limits;
 mod listener;
 mod peer;
+mod registry;
+mod request_memory;
+mod slots;
+mod socket;
 
+pub use condition::Condition;
 pub use connect::{Connection, ServerInfo, Target, TargetError, connect};
 pub use error::{ConnectError, ListenError, TlsFault};
 pub use limits::*;
 pub use listener::{
     Listener, ListenerHandle, ListenerSecurity, ListenerStats, Refusal, RefusalCause, StopError,
 };
-pub use peer::{PeerInfo, PeerIo};
+pub use peer::{OsCredentials, PeerInfo, PeerIo};
+pub use registry::{ConnectionRegistry, OpenConnection};
+pub use request_memory::limit_request_memory;

@@ -7,6 +7,15 @@ use tonic::transport::Server;
 /// Open connections of one listener, handshakes included.
 pub const CONNECTIONS_MAX: usize = 10_000;
 
+/// Open connections of one listener from one IP address: one host cannot use up [`CONNECTIONS_MAX`].
+pub const CONNECTIONS_PER_ADDRESS_MAX: usize = 5_000;
+
+/// Bytes of partly received requests on one connection: two messages of the largest size that a node can allow.
+pub const REQUEST_MEMORY_BYTES_MAX: usize = 256 * 1024 * 1024;
+
+/// How long a connection of a listener that offers HTTP/1.1 may go without being sent anything. HTTP/1.1 has no keepalive pings.
+pub const HTTP1_IDLE_TIMEOUT: Duration = Duration::from_secs(10 * 60);
+
 /// TLS handshakes under way at once. One more ends the oldest: a peer that is silent is always older than one that is at work, so silent
 /// peers cannot keep others out.
 pub const HANDSHAKES_MAX: usize = 512;
@@ -23,8 +32,9 @@ pub const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 /// Calls and streams at once on one connection.
 pub const CONCURRENT_STREAMS_MAX: u32 = 1024;
 
-/// Streams that a peer opened and reset before the server saw them, before the connection is closed (rapid reset).
-pub const PENDING_ACCEPT_RESET_STREAMS_MAX: usize = 20;
+/// Streams that a peer opened and reset before the server saw them, before the connection is closed (rapid reset). A call that
+/// times out is such a reset, so every stream of a connection must be able to time out during one pause of the node.
+pub const PENDING_ACCEPT_RESET_STREAMS_MAX: usize = CONCURRENT_STREAMS_MAX as usize;
 
 /// Streams that the server reset because of the peer's errors, before the connection is closed.
 pub const LOCAL_ERROR_RESET_STREAMS_MAX: usize = 64;

@@ -4,24 +4,26 @@ use std::collections::VecDeque;
 use std::fmt;
 use std::io;
 use std::net::SocketAddr;
+use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use ferrymq_tls::{PeerCertificate, TlsReloader};
-use rustls::server::Acceptor;
-use tokio::net::{TcpListener, TcpSocket, TcpStream};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
+use ferrymq_tls::{ChannelHint, HandshakeOptions, PeerRole, TlsReloader};
+use tokio::sync::mpsc;
 use tokio::task::{AbortHandle, JoinError, JoinHandle, JoinSet};
-use tokio::time::{Instant, sleep, timeout_at};
-use tokio_rustls::LazyConfigAcceptor;
+use tokio::time::{Instant, sleep, timeout};
 use tokio_stream::wrappers::ReceiverStream;
 use tokio_util::sync::CancellationToken;
 use tonic::transport::server::Router;
 
-use crate::error::{ListenError, TlsFault, find_tls};
-use crate::limits::{ACCEPT_PAUSE, BACKLOG, ServerLimits};
-use crate::peer::{PeerInfo, PeerIo, Stream};
+use crate::error::{ListenError, TlsFault};
+use crate::handshake::Handshake;
+use crate::limits::{ACCEPT_PAUSE, CONNECTIONS_PER_ADDRESS_MAX, HTTP1_IDLE_TIMEOUT, ServerLimits};
+use crate::peer::{PeerInfo, PeerIo};
+use crate::registry::ConnectionRegistry;
+use crate::slots::{LimitReached, Slot, Slots};
+use crate::socket::{Accepted, Socket, UNIX_ADDRESS};
 
 /// Connections that are ready and wait for the server to take them.
 const READY_MAX: usize = 64;
@@ -42,6 +44,7 @@ pub enum ListenerSecurity {
 /// What a listener has seen since its start. Counters only grow.
 #[derive(Debug, Default)]
 pub struct ListenerStats {
+    slots: Arc<Slots>,
     accepted: AtomicU64,
     established: AtomicU64,
     refused_over_limit: AtomicU64,
@@ -50,6 +53,12 @@ pub struct ListenerStats {
 }
 
 impl ListenerStats {
+    /// Connections that are open now, handshakes included.
+    #[must_use]
+    pub fn open(&self) -> usize {
+        self.slots.taken()
+    }
+
     /// Connections that the kernel handed over.
     #[must_use]
     pub fn accepted(&self) -> u64 {
@@ -115,15 +124,16 @@ pub enum RefusalCause {
 
 /// A bound socket that does not accept yet.
 pub struct Listener {
-    socket: TcpListener,
+    socket: Socket,
     local_addr: SocketAddr,
-    shared: Arc<Shared>,
+    shared: Shared,
 }
 
 struct Shared {
-    security: ListenerSecurity,
+    handshake: Handshake,
     limits: ServerLimits,
-    places: Arc<Semaphore>,
+    per_address_max: usize,
+    registry: ConnectionRegistry,
     stats: Arc<ListenerStats>,
     refusals: Option<mpsc::Sender<Refusal>>,
     /// Cancelled when all connections must end.
@@ -134,7 +144,7 @@ impl fmt::Debug for Listener {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Listener")
             .field("local_addr", &self.local_addr)
-            .field("security", &self.shared.security)
+            .field("security", &self.shared.handshake.security)
             .finish_non_exhaustive()
     }
 }
@@ -155,32 +165,97 @@ impl Listener {
             }
             ListenerSecurity::PlainLoopback | ListenerSecurity::Tls(_) => {}
         }
-        let socket = listen(address).map_err(|source| ListenError::Bind { address, source })?;
-        let local_addr = socket
-            .local_addr()
-            .map_err(|source| ListenError::Bind { address, source })?;
-        Ok(Self {
+        let (socket, local_addr) =
+            Socket::tcp(address).map_err(|source| ListenError::Bind { address, source })?;
+        Ok(Self::new(socket, local_addr, security, limits))
+    }
+
+    /// Binds a Unix socket with these permission bits. Its peers have [`PeerInfo::os_credentials`]. A socket file that nobody listens
+    /// on is replaced, and the file is removed when the listener ends.
+    ///
+    /// # Errors
+    /// The path is in use, is not a socket, or cannot be created.
+    pub fn bind_unix(path: &Path, mode: u32, limits: ServerLimits) -> io::Result<Self> {
+        Ok(Self::new(
+            Socket::unix(path, mode)?,
+            UNIX_ADDRESS,
+            ListenerSecurity::PlainLoopback,
+            limits,
+        ))
+    }
+
+    fn new(
+        socket: Socket,
+        local_addr: SocketAddr,
+        security: ListenerSecurity,
+        limits: ServerLimits,
+    ) -> Self {
+        let shared = Shared {
+            handshake: Handshake::new(security),
+            limits,
+            per_address_max: CONNECTIONS_PER_ADDRESS_MAX,
+            registry: ConnectionRegistry::default(),
+            stats: Arc::default(),
+            refusals: None,
+            cut: CancellationToken::new(),
+        };
+        Self {
             socket,
             local_addr,
-            shared: Arc::new(Shared {
-                security,
-                places: Arc::new(Semaphore::new(
-                    limits.connections_max.min(Semaphore::MAX_PERMITS),
-                )),
-                limits,
-                stats: Arc::default(),
-                refusals: None,
-                cut: CancellationToken::new(),
-            }),
-        })
+            shared,
+        }
+    }
+
+    /// Also accepts TLS clients that offer HTTP/1.1 or no ALPN. The router must accept HTTP/1 too.
+    #[must_use]
+    pub fn with_http1(mut self) -> Self {
+        self.shared.handshake.options.http1 = true;
+        self
+    }
+
+    /// Also accepts plain text from any address on a TLS listener, for health probes. The router must treat a peer without TLS as
+    /// anonymous, not as local.
+    #[must_use]
+    pub fn with_anonymous_plain_text(mut self) -> Self {
+        self.shared.handshake.accepts_plain_text = true;
+        self
+    }
+
+    /// Fails the handshake of a client without a certificate.
+    #[must_use]
+    pub fn with_required_certificate(mut self) -> Self {
+        self.shared.handshake.options.require_certificate = true;
+        self
+    }
+
+    /// Lets `lookup` adapt each handshake to the channel that the client names. It must not block.
+    #[must_use]
+    pub fn with_channel_lookup(
+        mut self,
+        lookup: impl Fn(Option<ChannelHint>, &mut HandshakeOptions) + Send + Sync + 'static,
+    ) -> Self {
+        self.shared.handshake.channel_lookup = Some(Box::new(lookup));
+        self
+    }
+
+    /// Replaces [`CONNECTIONS_PER_ADDRESS_MAX`]. All peers of a Unix socket count as one address.
+    #[must_use]
+    pub fn with_connections_per_address(mut self, max: usize) -> Self {
+        self.shared.per_address_max = max;
+        self
+    }
+
+    /// Lists the listener's open connections in `registry`.
+    #[must_use]
+    pub fn with_registry(mut self, registry: ConnectionRegistry) -> Self {
+        self.shared.registry = registry;
+        self
     }
 
     /// Reports every refused connection to `refusals` as long as there is room in it; the counters miss none.
     #[must_use]
     pub fn with_refusals(mut self, refusals: mpsc::Sender<Refusal>) -> Self {
-        let shared = Arc::get_mut(&mut self.shared)
-            .expect("no other owner exists before the listener is started");
-        shared.refusals = Some(refusals);
+        self.shared.refusals = Some(refusals);
         self
     }
 
@@ -215,7 +290,7 @@ impl Listener {
         let grace = shared.limits.shutdown_grace;
         // Also when tonic ends early, accepting ends with it.
         let stop = shutdown.child_token();
-        let accept = accept_loop(socket, shared, ready, stop.clone());
+        let accept = accept_loop(socket, Arc::new(shared), ready, stop.clone());
         let serve = async {
             let served = router
                 .serve_with_incoming_shutdown(
@@ -322,22 +397,9 @@ impl Drop for ListenerHandle {
     }
 }
 
-fn listen(address: SocketAddr) -> io::Result<TcpListener> {
-    let socket = match address {
-        SocketAddr::V4(_) => TcpSocket::new_v4()?,
-        SocketAddr::V6(_) => TcpSocket::new_v6()?,
-    };
-    #[cfg(unix)]
-    socket.set_reuseaddr(true)?;
-    // Accepted sockets inherit it.
-    socket.set_keepalive(true)?;
-    socket.bind(address)?;
-    socket.listen(BACKLOG)
-}
-
 /// Accepts until told to stop. No error of accept or of a handshake ends it.
 async fn accept_loop(
-    socket: TcpListener,
+    socket: Socket,
     shared: Arc<Shared>,
     ready: mpsc::Sender<io::Result<PeerIo>>,
     stop: CancellationToken,
@@ -359,15 +421,16 @@ async fn accept_loop(
             }
             accepted = socket.accept() => {
                 match accepted {
-                    Ok((tcp, address)) => {
+                    Ok((accepted, address)) => {
                         shared.stats.accepted.fetch_add(1, Ordering::Relaxed);
-                        let Ok(place) = Arc::clone(&shared.places).try_acquire_owned() else {
-                            drop(tcp);
-                            log.refused(&shared, Refusal {
-                                address,
-                                cause: RefusalCause::TooManyConnections,
-                            });
-                            continue;
+                        let (total, per_address) = (shared.limits.connections_max, shared.per_address_max);
+                        let slot = match shared.stats.slots.take(address.ip(), total, per_address) {
+                            Ok(slot) => slot,
+                            Err(limit) => {
+                                drop(accepted);
+                                log.over_limit(&shared, address, limit);
+                                continue;
+                            }
                         };
                         order.retain(|(_, handshake)| !handshake.is_finished());
                         if order.len() >= shared.limits.handshakes_max
@@ -379,7 +442,7 @@ async fn accept_loop(
                                 cause: RefusalCause::TooManyHandshakes,
                             });
                         }
-                        let handshake = establish(tcp, address, Arc::clone(&shared), place, ready.clone());
+                        let handshake = establish(accepted, address, Arc::clone(&shared), slot, ready.clone());
                         order.push_back((address, handshakes.spawn(handshake)));
                     }
                     Err(error) => {
@@ -398,73 +461,34 @@ async fn accept_loop(
 
 /// From an accepted socket to a connection that tonic serves.
 async fn establish(
-    tcp: TcpStream,
+    accepted: Accepted,
     address: SocketAddr,
     shared: Arc<Shared>,
-    place: OwnedSemaphorePermit,
+    slot: Slot,
     ready: mpsc::Sender<io::Result<PeerIo>>,
 ) -> Result<(), Refusal> {
     let refused = |cause| Refusal { address, cause };
     let deadline = shared.limits.handshake_deadline;
-    let (stream, info) =
-        match timeout_at(Instant::now() + deadline, handshake(tcp, address, &shared)).await {
-            Ok(shaken) => shaken.map_err(refused)?,
-            Err(_) => return Err(refused(RefusalCause::HandshakeTimeout(deadline))),
-        };
-    let preface_deadline = Instant::now() + shared.limits.preface_deadline;
-    let io = PeerIo::new(stream, info, preface_deadline, place);
+    let mut info = PeerInfo::new(address, None, shared.cut.child_token());
+    let stream = match timeout(deadline, shared.handshake.run(accepted, &mut info)).await {
+        Ok(shaken) => shaken.map_err(refused)?,
+        Err(_) => return Err(refused(RefusalCause::HandshakeTimeout(deadline))),
+    };
+    let registration = shared.registry.register(PeerRole::Client, info.clone());
+    let idle_timeout = shared.handshake.options.http1.then_some(HTTP1_IDLE_TIMEOUT);
+    let io = PeerIo::new(
+        stream,
+        info,
+        shared.limits.preface_deadline,
+        idle_timeout,
+        slot,
+        registration,
+    );
     // The receiver is gone only when the listener stops, and then this connection is too late.
     if ready.send(Ok(io)).await.is_ok() {
         shared.stats.established.fetch_add(1, Ordering::Relaxed);
     }
     Ok(())
-}
-
-async fn handshake(
-    tcp: TcpStream,
-    address: SocketAddr,
-    shared: &Shared,
-) -> Result<(Stream, PeerInfo), RefusalCause> {
-    tcp.set_nodelay(true).map_err(RefusalCause::Io)?;
-    let mut info = PeerInfo::new(address, tcp.local_addr().ok(), shared.cut.child_token());
-    let reloader = match &shared.security {
-        ListenerSecurity::PlainLoopback => return Ok((Stream::Plain(tcp), info)),
-        ListenerSecurity::Tls(reloader) => reloader,
-    };
-    let start = LazyConfigAcceptor::new(Acceptor::default(), tcp)
-        .await
-        .map_err(tls_cause)?;
-    info.sni = start.client_hello().server_name().map(Arc::from);
-    let stream = start
-        .into_stream(reloader.current().server_config())
-        .await
-        .map_err(tls_cause)?;
-    let session = stream.get_ref().1;
-    if session.alpn_protocol() != Some(b"h2") {
-        return Err(RefusalCause::Tls(TlsFault::NoHttp2));
-    }
-    if let Some(chain) = session.peer_certificates()
-        && let Some(leaf) = chain.first()
-    {
-        let certificate = PeerCertificate::from_der(leaf).map_err(RefusalCause::Certificate)?;
-        info.certificate = Some(Arc::new(certificate));
-        info.chain = chain.iter().map(|der| der.clone().into_owned()).collect();
-    }
-    info.tls = true;
-    info.cipher_suite = session
-        .negotiated_cipher_suite()
-        .and_then(|suite| suite.suite().as_str());
-    Ok((Stream::Tls(Box::new(stream)), info))
-}
-
-fn tls_cause(error: io::Error) -> RefusalCause {
-    if let Some(tls) = find_tls(&error) {
-        return RefusalCause::Tls(TlsFault::Protocol(tls.clone()));
-    }
-    if error.kind() == io::ErrorKind::UnexpectedEof {
-        return RefusalCause::Tls(TlsFault::Closed);
-    }
-    RefusalCause::Io(error)
 }
 
 /// Counts and reports refusals, and keeps a flood of them from flooding the log.
@@ -475,23 +499,30 @@ struct RefusalLog {
 }
 
 impl RefusalLog {
-    fn refused(&mut self, shared: &Shared, refusal: Refusal) {
-        let counter = match &refusal.cause {
-            RefusalCause::TooManyConnections => &shared.stats.refused_over_limit,
-            RefusalCause::HandshakeTimeout(_)
-            | RefusalCause::TooManyHandshakes
-            | RefusalCause::Tls(_)
-            | RefusalCause::Io(_)
-            | RefusalCause::Certificate(_) => &shared.stats.handshakes_failed,
-        };
-        counter.fetch_add(1, Ordering::Relaxed);
+    fn over_limit(&mut self, shared: &Shared, address: SocketAddr, limit: LimitReached) {
+        shared
+            .stats
+            .refused_over_limit
+            .fetch_add(1, Ordering::Relaxed);
         if self.may_log() {
-            tracing::warn!(
-                address = %refusal.address,
-                cause = %refusal.cause,
-                "connection refused"
-            );
+            tracing::warn!(id = "FMQ9421W", %address, cause = %limit, "connection refused");
         }
+        let cause = RefusalCause::TooManyConnections;
+        Self::report(shared, Refusal { address, cause });
+    }
+
+    fn refused(&mut self, shared: &Shared, refusal: Refusal) {
+        shared
+            .stats
+            .handshakes_failed
+            .fetch_add(1, Ordering::Relaxed);
+        if self.may_log() {
+            tracing::warn!(id = "FMQ9420W", address = %refusal.address, cause = %refusal.cause, "connection refused");
+        }
+        Self::report(shared, refusal);
+    }
+
+    fn report(shared: &Shared, refusal: Refusal) {
         if let Some(refusals) = &shared.refusals
             && let Err(error) = refusals.try_send(refusal)
         {

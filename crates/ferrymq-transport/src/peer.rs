@@ -6,19 +6,32 @@ use std::io;
 use std::net::SocketAddr;
 use std::pin::Pin;
 use std::sync::Arc;
+use std::sync::atomic::AtomicUsize;
 use std::task::{Context, Poll};
+use std::time::Duration;
 
-use ferrymq_tls::PeerCertificate;
+use ferrymq_tls::{CipherSpec, PeerCertificate};
 use rustls::pki_types::CertificateDer;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
-use tokio::net::TcpStream;
-use tokio::sync::OwnedSemaphorePermit;
-use tokio::time::{Instant, Sleep, sleep_until};
-use tokio_rustls::server::TlsStream;
+use tokio::time::{Instant, Sleep, sleep};
 use tokio_util::sync::{CancellationToken, WaitForCancellationFutureOwned};
 use tonic::transport::server::Connected;
 
+use crate::condition::{Condition, Conditions};
 use crate::limits::PREFACE_BYTES;
+use crate::registry::Registration;
+use crate::slots::Slot;
+
+/// The process at the other end of a Unix socket, as the kernel reports it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct OsCredentials {
+    /// Its effective user id.
+    pub uid: u32,
+    /// Its effective group id.
+    pub gid: u32,
+    /// Its process id, if the system tells.
+    pub pid: Option<i32>,
+}
 
 /// Who is at the other end of an accepted connection: `request.extensions().get::<PeerInfo>()`.
 #[derive(Clone)]
@@ -38,7 +51,13 @@ pub struct PeerInfo {
     pub cipher_suite: Option<&'static str>,
     /// The server name that the client asked for.
     pub sni: Option<Arc<str>>,
-    pub(crate) cut: CancellationToken,
+    /// The label of the certificate that this node presented; `None` for its default certificate.
+    pub certificate_label: Option<Arc<str>>,
+    /// The peer's process, on a Unix socket. Its `address` is then `127.0.0.1:0`.
+    pub os_credentials: Option<OsCredentials>,
+    pub(crate) incomplete_bytes: Arc<AtomicUsize>,
+    conditions: Arc<Conditions>,
+    cut: CancellationToken,
 }
 
 impl PeerInfo {
@@ -57,6 +76,10 @@ impl PeerInfo {
             tls: false,
             cipher_suite: None,
             sni: None,
+            certificate_label: None,
+            os_credentials: None,
+            incomplete_bytes: Arc::default(),
+            conditions: Arc::default(),
             cut,
         }
     }
@@ -64,6 +87,46 @@ impl PeerInfo {
     /// Ends this connection at once, with everything that runs on it.
     pub fn disconnect(&self) {
         self.cut.cancel();
+    }
+
+    /// Whether this side has ended the connection.
+    #[must_use]
+    pub fn is_disconnected(&self) -> bool {
+        self.cut.is_cancelled()
+    }
+
+    /// Attaches a check that the connection must keep passing. The check must not block; its error is the reason for the log.
+    pub fn require(
+        &self,
+        check: impl Fn() -> Result<(), String> + Send + Sync + 'static,
+    ) -> Condition {
+        self.conditions.add(Arc::new(check))
+    }
+
+    /// Runs the attached checks that have not run in this `round` yet. The caller starts a new round when their inputs change.
+    ///
+    /// # Errors
+    /// The reason of the first check that fails.
+    pub fn evaluate_conditions(&self, round: u64) -> Result<(), String> {
+        self.conditions.evaluate(round)
+    }
+
+    /// Compares the connection with a channel's `SSLCIPH`. A blank value allows any connection.
+    ///
+    /// # Errors
+    /// The reason for the log. An unknown or unsupported CipherSpec allows no connection.
+    pub fn check_cipher_spec(&self, ssl_cipher: &str) -> Result<(), String> {
+        if ssl_cipher.is_empty() {
+            return Ok(());
+        }
+        let spec = CipherSpec::parse(ssl_cipher).map_err(|error| format!("SSLCIPH: {error}"))?;
+        match self.cipher_suite {
+            None => Err("SSLCIPH asks for TLS and the connection has none".to_owned()),
+            Some(suite) if spec.allows(suite) => Ok(()),
+            Some(suite) => Err(format!(
+                "SSLCIPH({spec}) does not allow the negotiated cipher suite {suite}; change the partner's TLS settings or the channel's SSLCIPH"
+            )),
+        }
     }
 }
 
@@ -79,23 +142,42 @@ impl fmt::Debug for PeerInfo {
     }
 }
 
-/// The bytes of an accepted connection.
-pub(crate) enum Stream {
-    /// Decrypted.
-    Tls(Box<TlsStream<TcpStream>>),
-    /// As they are.
-    Plain(TcpStream),
+/// The decrypted bytes of a connection.
+pub(crate) trait Stream: AsyncRead + AsyncWrite + Send + Sync + Unpin {}
+
+impl<T: AsyncRead + AsyncWrite + Send + Sync + Unpin> Stream for T {}
+
+/// Fails the I/O of a connection after [`PeerInfo::disconnect`].
+pub(crate) struct Disconnect(Pin<Box<WaitForCancellationFutureOwned>>);
+
+impl Disconnect {
+    pub(crate) fn of(peer: &PeerInfo) -> Self {
+        Self(Box::pin(peer.cut.clone().cancelled_owned()))
+    }
+
+    /// Writes check too: a task that waits for a peer to read does not poll for input.
+    pub(crate) fn check(&mut self, cx: &mut Context<'_>) -> io::Result<()> {
+        match self.0.as_mut().poll(cx) {
+            Poll::Pending => Ok(()),
+            Poll::Ready(()) => Err(io::Error::new(
+                io::ErrorKind::ConnectionAborted,
+                "the connection was ended by this side",
+            )),
+        }
+    }
 }
 
-/// An accepted connection: reads fail once it is cut or if the peer does not begin to speak HTTP/2 in time.
+/// An accepted connection: I/O fails once it is cut or if the peer does not begin to speak HTTP in time.
 pub struct PeerIo {
-    stream: Stream,
+    stream: Box<dyn Stream>,
     info: PeerInfo,
-    cut: Pin<Box<WaitForCancellationFutureOwned>>,
+    disconnect: Disconnect,
     /// Until so many bytes have come, by then.
     preface: Option<(usize, Pin<Box<Sleep>>)>,
-    /// A place among the listener's connections.
-    _place: OwnedSemaphorePermit,
+    /// The idle timeout, and its timer, which every write restarts.
+    idle: Option<(Duration, Pin<Box<Sleep>>)>,
+    _slot: Slot,
+    _registration: Registration,
 }
 
 impl fmt::Debug for PeerIo {
@@ -106,18 +188,41 @@ impl fmt::Debug for PeerIo {
 
 impl PeerIo {
     pub(crate) fn new(
-        stream: Stream,
+        stream: Box<dyn Stream>,
         info: PeerInfo,
-        preface_deadline: Instant,
-        place: OwnedSemaphorePermit,
+        preface_deadline: Duration,
+        idle_timeout: Option<Duration>,
+        slot: Slot,
+        registration: Registration,
     ) -> Self {
         Self {
             stream,
-            cut: Box::pin(info.cut.clone().cancelled_owned()),
+            disconnect: Disconnect::of(&info),
             info,
-            preface: Some((PREFACE_BYTES, Box::pin(sleep_until(preface_deadline)))),
-            _place: place,
+            preface: Some((PREFACE_BYTES, Box::pin(sleep(preface_deadline)))),
+            idle: idle_timeout.map(|timeout| (timeout, Box::pin(sleep(timeout)))),
+            _slot: slot,
+            _registration: registration,
         }
+    }
+
+    fn check_open(&mut self, cx: &mut Context<'_>) -> io::Result<()> {
+        if let Some((_, timer)) = &mut self.idle
+            && timer.as_mut().poll(cx).is_ready()
+        {
+            return Err(io::Error::new(
+                io::ErrorKind::TimedOut,
+                "the connection was idle for too long",
+            ));
+        }
+        self.disconnect.check(cx)
+    }
+
+    fn note_write(&mut self, written: Poll<io::Result<usize>>) -> Poll<io::Result<usize>> {
+        if let (Poll::Ready(Ok(_)), Some((timeout, timer))) = (&written, &mut self.idle) {
+            timer.as_mut().reset(Instant::now() + *timeout);
+        }
+        written
     }
 }
 
@@ -136,17 +241,9 @@ impl AsyncRead for PeerIo {
         buf: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
         let this = self.get_mut();
-        if this.cut.as_mut().poll(cx).is_ready() {
-            return Poll::Ready(Err(io::Error::new(
-                io::ErrorKind::ConnectionAborted,
-                "the connection was ended by this side",
-            )));
-        }
+        this.check_open(cx)?;
         let before = buf.filled().len();
-        let polled = match &mut this.stream {
-            Stream::Tls(tls) => Pin::new(tls).poll_read(cx, buf),
-            Stream::Plain(tcp) => Pin::new(tcp).poll_read(cx, buf),
-        };
+        let polled = Pin::new(&mut this.stream).poll_read(cx, buf);
         if let Some((missing, deadline)) = &mut this.preface {
             *missing = missing.saturating_sub(buf.filled().len().saturating_sub(before));
             if *missing == 0 {
@@ -164,45 +261,36 @@ impl AsyncRead for PeerIo {
 
 impl AsyncWrite for PeerIo {
     fn poll_write(
-        self: Pin<&mut Self>,
+        mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
         buf: &[u8],
     ) -> Poll<io::Result<usize>> {
-        match &mut self.get_mut().stream {
-            Stream::Tls(tls) => Pin::new(tls).poll_write(cx, buf),
-            Stream::Plain(tcp) => Pin::new(tcp).poll_write(cx, buf),
-        }
+        self.check_open(cx)?;
+        let written = Pin::new(&mut self.stream).poll_write(cx, buf);
+        self.note_write(written)
     }
 
-    fn poll_flush(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        match &mut self.get_mut().stream {
-            Stream::Tls(tls) => Pin::new(tls).poll_flush(cx),
-            Stream::Plain(tcp) => Pin::new(tcp).poll_flush(cx),
-        }
+    fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        self.check_open(cx)?;
+        Pin::new(&mut self.stream).poll_flush(cx)
     }
 
-    fn poll_shutdown(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        match &mut self.get_mut().stream {
-            Stream::Tls(tls) => Pin::new(tls).poll_shutdown(cx),
-            Stream::Plain(tcp) => Pin::new(tcp).poll_shutdown(cx),
-        }
+    fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        self.check_open(cx)?;
+        Pin::new(&mut self.stream).poll_shutdown(cx)
     }
 
     fn poll_write_vectored(
-        self: Pin<&mut Self>,
+        mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
         bufs: &[io::IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
-        match &mut self.get_mut().stream {
-            Stream::Tls(tls) => Pin::new(tls).poll_write_vectored(cx, bufs),
-            Stream::Plain(tcp) => Pin::new(tcp).poll_write_vectored(cx, bufs),
-        }
+        self.check_open(cx)?;
+        let written = Pin::new(&mut self.stream).poll_write_vectored(cx, bufs);
+        self.note_write(written)
     }
 
     fn is_write_vectored(&self) -> bool {
-        match &self.stream {
-            Stream::Tls(tls) => tls.is_write_vectored(),
-            Stream::Plain(tcp) => tcp.is_write_vectored(),
-        }
+        self.stream.is_write_vectored()
     }
 }

@@ -1,0 +1,120 @@
+//! From an accepted socket to a byte stream with a known peer.
+
+use std::io;
+use std::sync::Arc;
+
+use ferrymq_tls::{ChannelHint, HandshakeOptions, PeerCertificate, TlsReloader};
+use rustls::server::Acceptor;
+use tokio::net::TcpStream;
+use tokio_rustls::LazyConfigAcceptor;
+
+use crate::error::{TlsFault, find_tls};
+use crate::listener::{ListenerSecurity, RefusalCause};
+use crate::peer::{OsCredentials, PeerInfo, Stream};
+use crate::socket::Accepted;
+
+/// The first byte of every TLS connection: the content type `handshake`.
+const TLS_FIRST_BYTE: u8 = 0x16;
+
+type ChannelLookup = dyn Fn(Option<ChannelHint>, &mut HandshakeOptions) + Send + Sync;
+
+/// A listener's rules for handshakes.
+pub(crate) struct Handshake {
+    pub(crate) security: ListenerSecurity,
+    pub(crate) options: HandshakeOptions,
+    pub(crate) accepts_plain_text: bool,
+    pub(crate) channel_lookup: Option<Box<ChannelLookup>>,
+}
+
+impl Handshake {
+    pub(crate) fn new(security: ListenerSecurity) -> Self {
+        Self {
+            security,
+            options: HandshakeOptions::default(),
+            accepts_plain_text: false,
+            channel_lookup: None,
+        }
+    }
+
+    /// Completes `info` with what the peer proves about itself.
+    pub(crate) async fn run(
+        &self,
+        accepted: Accepted,
+        info: &mut PeerInfo,
+    ) -> Result<Box<dyn Stream>, RefusalCause> {
+        let tcp = match accepted {
+            Accepted::Tcp(tcp) => tcp,
+            Accepted::Unix(stream) => {
+                let peer = stream.peer_cred().map_err(RefusalCause::Io)?;
+                info.os_credentials = Some(OsCredentials {
+                    uid: peer.uid(),
+                    gid: peer.gid(),
+                    pid: peer.pid(),
+                });
+                return Ok(Box::new(stream));
+            }
+        };
+        tcp.set_nodelay(true).map_err(RefusalCause::Io)?;
+        info.local_address = tcp.local_addr().ok();
+        let ListenerSecurity::Tls(reloader) = &self.security else {
+            return Ok(Box::new(tcp));
+        };
+        if self.accepts_plain_text {
+            let mut first = [0];
+            tcp.peek(&mut first).await.map_err(RefusalCause::Io)?;
+            if first != [TLS_FIRST_BYTE] {
+                return Ok(Box::new(tcp));
+            }
+        }
+        self.tls(tcp, reloader, info).await
+    }
+
+    async fn tls(
+        &self,
+        tcp: TcpStream,
+        reloader: &TlsReloader,
+        info: &mut PeerInfo,
+    ) -> Result<Box<dyn Stream>, RefusalCause> {
+        let start = LazyConfigAcceptor::new(Acceptor::default(), tcp)
+            .await
+            .map_err(tls_cause)?;
+        let config = {
+            let (hello, identity) = (start.client_hello(), reloader.current());
+            let mut options = self.options.clone();
+            if let Some(lookup) = &self.channel_lookup {
+                lookup(ChannelHint::of(&hello), &mut options);
+            }
+            let (config, label) = identity.server_config_for(&hello, options);
+            info.sni = hello.server_name().map(Arc::from);
+            info.certificate_label = label.map(Arc::from);
+            config
+        };
+        let stream = start.into_stream(config).await.map_err(tls_cause)?;
+        let session = stream.get_ref().1;
+        if !self.options.http1 && session.alpn_protocol() != Some(b"h2") {
+            return Err(RefusalCause::Tls(TlsFault::NoHttp2));
+        }
+        if let Some(chain) = session.peer_certificates()
+            && let Some(leaf) = chain.first()
+        {
+            let certificate = PeerCertificate::from_der(leaf).map_err(RefusalCause::Certificate)?;
+            info.certificate = Some(Arc::new(certificate));
+            info.chain = chain.iter().map(|der| der.clone().into_owned()).collect();
+        }
+        info.tls = true;
+        info.cipher_suite = session
+            .negotiated_cipher_suite()
+            .and_then(|suite| suite.suite().as_str());
+        Ok(Box::new(stream))
+    }
+}
+
+fn tls_cause(error: io::Error) -> RefusalCause {
+    if let Some(tls) = find_tls(&error) {
+        return RefusalCause::Tls(TlsFault::Protocol(tls.clone()));
+    }
+    if error.kind() == io::ErrorKind::UnexpectedEof {
+        return RefusalCause::Tls(TlsFault::Closed);
+    }
+    RefusalCause::Io(error)
+}

@@ -1,0 +1,70 @@
+//! The open connections of a node, so that they can be checked again and closed.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use ferrymq_tls::PeerRole;
+
+use crate::peer::PeerInfo;
+
+/// A list of open connections. Clones share it.
+#[derive(Debug, Clone, Default)]
+pub struct ConnectionRegistry {
+    state: Arc<Mutex<State>>,
+}
+
+#[derive(Debug, Default)]
+struct State {
+    last_number: u64,
+    open: BTreeMap<u64, Arc<OpenConnection>>,
+}
+
+/// An entry of a [`ConnectionRegistry`].
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct OpenConnection {
+    /// Counts from 1 in the order of registration.
+    pub number: u64,
+    /// Whether the peer opened or accepted the connection.
+    pub role: PeerRole,
+    /// The peer.
+    pub peer: PeerInfo,
+}
+
+/// Keeps a connection listed until it is dropped.
+#[derive(Debug)]
+pub(crate) struct Registration {
+    registry: ConnectionRegistry,
+    number: u64,
+}
+
+impl ConnectionRegistry {
+    /// The connections that are open now, oldest first.
+    #[must_use]
+    pub fn open(&self) -> Vec<Arc<OpenConnection>> {
+        self.state().open.values().cloned().collect()
+    }
+
+    pub(crate) fn register(&self, role: PeerRole, peer: PeerInfo) -> Registration {
+        let mut state = self.state();
+        state.last_number += 1;
+        let number = state.last_number;
+        state
+            .open
+            .insert(number, Arc::new(OpenConnection { number, role, peer }));
+        Registration {
+            registry: self.clone(),
+            number,
+        }
+    }
+
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Drop for Registration {
+    fn drop(&mut self) {
+        self.registry.state().open.remove(&self.number);
+    }
+}

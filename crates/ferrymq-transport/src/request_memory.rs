@@ -1,0 +1,144 @@
+//! Limits the memory that one connection holds in partly received gRPC messages.
+//!
+//! HTTP/2 flow control does not bound it: tonic returns window for every byte that it moves into a message buffer, before any service
+//! has checked the caller. Without this limit, each of a connection's 1,024 streams could hold a message of the maximum size.
+
+use std::pin::Pin;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::task::{Context, Poll, ready};
+
+use bytes::Bytes;
+use http_body::Frame;
+use tonic::Status;
+use tonic::body::Body;
+
+use crate::peer::PeerInfo;
+
+/// A gRPC message begins with a compression flag and a 32-bit length.
+const PREFIX_BYTES: usize = 5;
+
+/// Fails a request with `refusal` once the incomplete messages of its connection exceed `bytes_max`. Other requests continue.
+pub fn limit_request_memory<B>(
+    request: http::Request<B>,
+    bytes_max: usize,
+    refusal: fn(usize) -> Status,
+) -> http::Request<Body>
+where
+    B: http_body::Body<Data = Bytes> + Send + 'static,
+    B::Error: Into<tower::BoxError>,
+{
+    let peer = request.extensions().get::<PeerInfo>();
+    let connection_bytes = peer
+        .map(|peer| Arc::clone(&peer.incomplete_bytes))
+        .unwrap_or_default();
+    request.map(|body| {
+        Body::new(LimitedBody {
+            inner: Body::new(body),
+            framing: Framing::default(),
+            connection_bytes,
+            bytes_max,
+            refusal,
+        })
+    })
+}
+
+/// Follows the message boundaries of a gRPC stream.
+#[derive(Default)]
+struct Framing {
+    /// Bytes received of the current message, prefix included.
+    received: usize,
+    /// Bytes missing of its payload; the length so far while the prefix arrives.
+    missing: usize,
+}
+
+impl Framing {
+    fn advance(&mut self, mut data: &[u8]) {
+        while let Some(first) = data.first() {
+            let mut taken = 1;
+            if self.received >= PREFIX_BYTES {
+                taken = self.missing.min(data.len());
+                self.missing -= taken;
+            } else if self.received > 0 {
+                self.missing = self.missing << 8 | usize::from(*first);
+            }
+            data = &data[taken..];
+            self.received += taken;
+            if self.received >= PREFIX_BYTES && self.missing == 0 {
+                self.received = 0;
+            }
+        }
+    }
+}
+
+struct LimitedBody {
+    inner: Body,
+    framing: Framing,
+    connection_bytes: Arc<AtomicUsize>,
+    bytes_max: usize,
+    refusal: fn(usize) -> Status,
+}
+
+impl http_body::Body for LimitedBody {
+    type Data = Bytes;
+    type Error = Status;
+
+    fn poll_frame(
+        self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, Status>>> {
+        let this = self.get_mut();
+        let frame = ready!(Pin::new(&mut this.inner).poll_frame(cx));
+        if let Some(Ok(frame)) = &frame
+            && let Some(data) = frame.data_ref()
+        {
+            let before = this.framing.received;
+            this.framing.advance(data);
+            let after = this.framing.received;
+            if after < before {
+                this.connection_bytes
+                    .fetch_sub(before - after, Ordering::Relaxed);
+            } else if after > before {
+                let added = after - before;
+                if this.connection_bytes.fetch_add(added, Ordering::Relaxed) + added
+                    > this.bytes_max
+                {
+                    return Poll::Ready(Some(Err((this.refusal)(this.bytes_max))));
+                }
+            }
+        }
+        Poll::Ready(frame)
+    }
+
+    fn is_end_stream(&self) -> bool {
+        self.inner.is_end_stream()
+    }
+}
+
+impl Drop for LimitedBody {
+    fn drop(&mut self) {
+        self.connection_bytes
+            .fetch_sub(self.framing.received, Ordering::Relaxed);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_incomplete_message_counts_however_the_stream_is_split() {
+        let stream = [
+            &[0, 0, 0, 0, 0][..],
+            &[1, 0, 0, 1, 0],
+            &[7; 256],
+            &[0, 0, 0, 0, 9, 7, 7],
+        ]
+        .concat();
+        for size in 1..=stream.len() {
+            let mut framing = Framing::default();
+            stream.chunks(size).for_each(|chunk| framing.advance(chunk));
+            assert_eq!((framing.received, framing.missing), (7, 7), "{size}");
+        }
+    }
+}
