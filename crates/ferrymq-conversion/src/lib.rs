@@ -14,6 +14,7 @@
 
 mod charset;
 mod ebcdic;
+pub mod text_file;
 
 use ferrymq_types::{DeadLetterHeader, MessageDescriptor, ReasonCode};
 

@@ -53,7 +53,7 @@ const CRATES: &[(&str, Layer, May)] = &[
     (
         "ferrymq-mqsc",
         Layer::Core,
-        May::Use(&["ferrymq-types", "ferrymq-objects"]),
+        May::Use(&["ferrymq-types", "ferrymq-objects", "ferrymq-authority"]),
     ),
     (
         "ferrymq-authority",
@@ -140,6 +140,8 @@ const CRATES: &[(&str, Layer, May)] = &[
         May::Use(&[
             "ferrymq-types",
             "ferrymq-objects",
+            "ferrymq-authority",
+            "ferrymq-conversion",
             "ferrymq-proto",
             "ferrymq-tls",
             "ferrymq-transport",
