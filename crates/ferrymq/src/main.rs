@@ -12,6 +12,7 @@ mod output;
 mod parse;
 mod progress;
 mod structure;
+mod text_input;
 
 use std::process::ExitCode;
 

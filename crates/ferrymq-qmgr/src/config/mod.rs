@@ -8,6 +8,8 @@ mod units;
 
 use std::path::{Path, PathBuf};
 
+use ferrymq_conversion::text_file::{self, Syntax};
+
 pub use cluster::{ClusterConfig, PeerConfig};
 pub use node::{
     AuthConfig, AutoconfigSection, ListenConfig, LogConfig, LogFormat, MetricsSection, NodeConfig,
@@ -44,8 +46,13 @@ pub enum ConfigError {
     },
 }
 
+/// Longest configuration file, in bytes.
+const FILE_LENGTH_MAX: u64 = 16 << 20;
+
 fn read(path: &Path) -> Result<String, ConfigError> {
-    std::fs::read_to_string(path).map_err(|source| ConfigError::Read {
+    let text = std::fs::File::open(path)
+        .and_then(|file| text_file::read(file, Syntax::Toml, FILE_LENGTH_MAX));
+    text.map_err(|source| ConfigError::Read {
         path: path.to_owned(),
         source,
     })

@@ -2,10 +2,10 @@
 
 mod import;
 
-use std::fs::File;
-use std::io::{IsTerminal as _, Read as _};
+use std::io::IsTerminal as _;
 use std::path::Path;
 
+use ferrymq_conversion::text_file::Syntax;
 use ferrymq_mqsc::{
     Change, FindingKind, Judgement, Rehearsal, ScriptCommand, Verdict, findings, parse, propose,
     read_script,
@@ -17,9 +17,7 @@ use crate::commands::TIMEOUT_DEFAULT;
 use crate::commands::seen::Seen;
 use crate::failure::Failure;
 use crate::invocation::{Connected, Invocation, Retry};
-
-/// Longest script that is read, in bytes: 64 MiB, some hundred thousand definitions.
-const SCRIPT_LENGTH_MAX: u64 = 64 * 1024 * 1024;
+use crate::text_input::read_text;
 
 pub(crate) async fn run(
     invocation: &mut Invocation,
@@ -62,22 +60,7 @@ async fn rehearsal(connected: &Connected) -> Result<(Rehearsal, u64), Failure> {
 }
 
 fn read(path: &Path) -> Result<Vec<ScriptCommand>, Failure> {
-    Ok(read_script(&read_text(path)?))
-}
-
-fn read_text(path: &Path) -> Result<String, Failure> {
-    let failed = |error| Failure::Usage(format!("read {}: {error}", path.display()));
-    let file = File::open(path).map_err(failed)?;
-    let mut bytes = Vec::new();
-    let limit = SCRIPT_LENGTH_MAX.saturating_add(1);
-    file.take(limit).read_to_end(&mut bytes).map_err(failed)?;
-    if bytes.len() as u64 > SCRIPT_LENGTH_MAX {
-        let path = path.display();
-        let text = format!("{path} is longer than {SCRIPT_LENGTH_MAX} bytes");
-        return Err(Failure::Usage(text));
-    }
-    // What is not UTF-8 becomes a character that no name allows, and is reported with its line.
-    Ok(String::from_utf8_lossy(&bytes).into_owned())
+    Ok(read_script(&read_text(path, Syntax::Script)?))
 }
 
 /// A script that was run at the start, as JSON.

@@ -4,12 +4,10 @@ mod editor;
 mod shell;
 
 use std::collections::VecDeque;
-use std::fs::File;
-use std::io::BufReader;
-use std::path::Path;
 
 use ferrymq_client::admin_wire::{DisplayedObject, RunMqscResponse};
 use ferrymq_client::{COMMANDS_TOGETHER_MAX, ClientError};
+use ferrymq_conversion::text_file::Syntax;
 use ferrymq_mqsc::{Answer, Place, Report, ScriptError, ScriptReader, Statement, parse};
 use serde::Serialize;
 use serde_json::{Map, Value};
@@ -21,6 +19,7 @@ use crate::commands::seen::Seen;
 use crate::failure::Failure;
 use crate::input;
 use crate::invocation::{Connected, Invocation, Retry};
+use crate::text_input::{read_text, script_lines};
 
 /// The name of the queue manager in the report if nobody said it.
 const UNNAMED: &str = "(default)";
@@ -51,8 +50,7 @@ struct CommandDocument {
 /// Where the lines of the script come from.
 enum Lines {
     Given(std::vec::IntoIter<String>),
-    File(BufReader<File>),
-    Stdin(mpsc::Receiver<Result<Vec<u8>, Failure>>),
+    Stdin(mpsc::Receiver<Result<String, Failure>>),
 }
 
 /// Lines that are read ahead at most, so that definitions can be made together: a dump has some fifty for each.
@@ -68,10 +66,10 @@ impl Lines {
         let mut bytes = some.first().map_or(0, String::len);
         while !some.is_empty() && some.len() < LINES_AHEAD_MAX && bytes < BYTES_TOGETHER_MAX {
             let line = match self {
-                Self::Given(_) | Self::File(_) => self.next().await?,
+                Self::Given(_) => self.next().await?,
                 // Who writes them may wait for an answer.
                 Self::Stdin(lines) => match lines.try_recv() {
-                    Ok(line) => Some(String::from_utf8_lossy(&line?).into_owned()),
+                    Ok(line) => Some(line?),
                     Err(_) => None,
                 },
             };
@@ -87,13 +85,10 @@ impl Lines {
     }
 
     async fn next(&mut self) -> Result<Option<String>, Failure> {
-        let line = match self {
-            Self::Given(lines) => return Ok(lines.next()),
-            Self::File(file) => input::next_line(file)?,
-            Self::Stdin(lines) => lines.recv().await.transpose()?,
-        };
-        // What is not UTF-8 becomes a character that no command allows, and is reported with its line.
-        Ok(line.map(|bytes| String::from_utf8_lossy(&bytes).into_owned()))
+        match self {
+            Self::Given(lines) => Ok(lines.next()),
+            Self::Stdin(lines) => lines.recv().await.transpose(),
+        }
     }
 }
 
@@ -104,11 +99,14 @@ pub(crate) async fn run(invocation: &mut Invocation, args: MqscArgs) -> Result<(
     let is_script = args.execute.is_empty();
     let is_shell = args.file.is_none() && args.execute.is_empty() && input::is_terminal();
     let lines = match &args.file {
-        Some(path) => Lines::File(open(path).map_err(could_not_run)?),
+        Some(path) => {
+            let text = read_text(path, Syntax::Script).map_err(could_not_run)?;
+            Lines::Given(Vec::from_iter(text.lines().map(str::to_owned)).into_iter())
+        }
         None if !args.execute.is_empty() => Lines::Given(args.execute.into_iter()),
         // A person's lines are read one by one, by the shell.
         None if is_shell => Lines::Given(Vec::new().into_iter()),
-        None => Lines::Stdin(input::lines(LINES_AHEAD_MAX)),
+        None => Lines::Stdin(script_lines(LINES_AHEAD_MAX)),
     };
     let check_only = invocation.options.verbose && !is_shell;
     let connected = if check_only {
@@ -157,12 +155,6 @@ fn name(invocation: &Invocation, connected: Option<&Connected>) -> String {
             .map(ToString::to_string)
     })
     .unwrap_or_else(|| UNNAMED.to_owned())
-}
-
-fn open(path: &Path) -> Result<BufReader<File>, Failure> {
-    File::open(path)
-        .map(BufReader::new)
-        .map_err(|error| Failure::Usage(format!("open {}: {error}", path.display())))
 }
 
 struct Script {

@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use ferrymq_conversion::text_file::Syntax;
 use ferrymq_mqsc::{
     Judgement, Product, Rehearsal, ScriptCommand, Translated, Verdict, read_script, translate,
 };
@@ -48,7 +49,11 @@ pub(super) async fn run(
     file: &Path,
     dry_run: bool,
 ) -> Result<(), Failure> {
-    let text = read_text(file)?;
+    let syntax = match from {
+        Origin::Ibm => Syntax::Script,
+        Origin::Activemq | Origin::Artemis => Syntax::Xml,
+    };
+    let text = read_text(file, syntax)?;
     let mut definitions = Rehearsal::new();
     // A file that cannot be read is refused before anybody is asked.
     steps(from, &text, &definitions)?;

@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
+use ferrymq_conversion::text_file::Syntax;
 use ferrymq_mqsc::{complete, parse};
 use serde_json::Value;
 use tokio::time::sleep;
@@ -13,6 +14,7 @@ use crate::context::Environment;
 use crate::failure::Failure;
 use crate::input;
 use crate::invocation::Invocation;
+use crate::text_input::read_file;
 
 /// What the shell understands beside MQSC.
 const HELP: &str = "\
@@ -177,7 +179,7 @@ async fn perform(
         Special::Quit => script.ended = true,
         Special::Timing => settings.is_timed = !settings.is_timed,
         Special::Json(json) => script.shows_json = json,
-        Special::Include(path) => match std::fs::read_to_string(&path) {
+        Special::Include(path) => match read_file(&path, Syntax::Script) {
             Ok(text) => commands(invocation, script, settings, &text).await?,
             Err(error) => invocation
                 .output
@@ -225,7 +227,7 @@ async fn edited(invocation: &Invocation, text: &str) -> Result<Option<String>, F
     let ended = ended.map_err(|error| Failure::System(error.to_string()))?;
     match ended {
         Ok(status) if status.success() => {
-            let text = std::fs::read_to_string(&path).map_err(system)?;
+            let text = read_file(&path, Syntax::Script).map_err(system)?;
             Ok(Some(text).filter(|t| !t.trim().is_empty()))
         }
         Ok(_) => Ok(None),
