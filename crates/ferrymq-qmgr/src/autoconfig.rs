@@ -1,13 +1,16 @@
 //! Scripts of MQSC that are run at each start of a queue manager, so that its definitions can be files that somebody else brings.
 
+mod first_start;
+
 use std::collections::BTreeMap;
-use std::io::{self, Read as _};
+use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use ferrymq_conversion::text_file::{self, Syntax};
 use ferrymq_metadata::PROPOSED_TOGETHER_MAX;
-use ferrymq_mqsc::{Statement, fill_inserts, parse, read_script_with};
+use ferrymq_mqsc::{Answer, Statement, fill_inserts, parse, read_script_with};
 use ferrymq_objects::{Command, KeptKind, ObjectKind};
 use ferrymq_types::QueueManagerName;
 use tokio::time::timeout;
@@ -61,18 +64,20 @@ pub(crate) type Reports = BTreeMap<QueueManagerName, Vec<ScriptReport>>;
 pub(crate) async fn run(node: &Arc<Node>) -> Result<Reports, RunError> {
     let section = &node.config().autoconfig;
     let mut reports = Reports::new();
-    if !section.mqsc.is_empty() && node.all_local().iter().any(commands::is_new) {
+    let has_scripts = !section.mqsc.is_empty() || !section.first_start.is_empty();
+    if has_scripts && node.all_local().iter().any(commands::is_new) {
         // In a new cluster they say so within seconds. If one is down, what only this release has is refused, and the rest is done.
         let mut applied = node.metadata().watch();
         let newest = applied.wait_for(|a| a.definitions.command_version >= Command::VERSION);
         drop(timeout(UPGRADE_WAIT, newest).await);
     }
     for local in node.all_local() {
+        let is_new = commands::is_new(&local);
+        Box::pin(first_start::run(node, &local)).await?;
         if section.mqsc.is_empty() {
             continue;
         }
         let name = local.handle.name();
-        let is_new = commands::is_new(&local);
         let mut scripts = Vec::new();
         for path in &section.mqsc {
             match scripts_of(path, name) {
@@ -150,15 +155,11 @@ fn in_directory(path: &Path) -> io::Result<Vec<PathBuf>> {
 }
 
 fn read(path: &Path) -> io::Result<String> {
-    let mut bytes = Vec::new();
-    let file = std::fs::File::open(path)?;
-    file.take(SCRIPT_LENGTH_MAX.saturating_add(1))
-        .read_to_end(&mut bytes)?;
-    if bytes.len() as u64 > SCRIPT_LENGTH_MAX {
-        return Err(io::Error::other("it is longer than 64 MiB"));
-    }
-    // What is not UTF-8 becomes a character that no name allows, and is reported with its line.
-    Ok(String::from_utf8_lossy(&bytes).into_owned())
+    text_file::read(
+        std::fs::File::open(path)?,
+        Syntax::Script,
+        SCRIPT_LENGTH_MAX,
+    )
 }
 
 /// A command with what its inserts stand for. Those of services stay: they are for the program that is started.
@@ -173,6 +174,15 @@ fn filled(command: &str, name: &QueueManagerName, inserts: &BTreeMap<String, Str
         "QMNAME" => Some(name.as_str()),
         other => inserts.get(other).map(String::as_str),
     })
+}
+
+async fn run_commands(node: &Arc<Node>, local: &LocalQueueManager, all: &[String]) -> Vec<Answer> {
+    let mut answers = Vec::with_capacity(all.len());
+    for some in all.chunks(PROPOSED_TOGETHER_MAX) {
+        let batch = commands::run_all(node, local, some, WHO, None, commands::EVERYTHING);
+        answers.extend(Box::pin(batch).await);
+    }
+    answers
 }
 
 async fn run_script(
@@ -190,21 +200,7 @@ async fn run_script(
     let script = read_script_with(text, |command| filled(command, name, inserts));
     let readable = script.iter().filter(|command| command.statement.is_ok());
     let readable: Vec<String> = readable.map(|command| command.text.clone()).collect();
-    let mut answers = Vec::with_capacity(readable.len());
-    for some in readable.chunks(PROPOSED_TOGETHER_MAX) {
-        answers.extend(
-            Box::pin(commands::run_all(
-                node,
-                local,
-                some,
-                WHO,
-                None,
-                commands::EVERYTHING,
-            ))
-            .await,
-        );
-    }
-    let mut answers = answers.into_iter();
+    let mut answers = run_commands(node, local, &readable).await.into_iter();
     for command in script {
         let answer = match &command.statement {
             Ok(_) => answers

@@ -67,6 +67,8 @@ pub struct AutoconfigSection {
     /// Scripts, and directories of them, that are run at each start of each queue manager of the node. Relative paths count from the
     /// file.
     pub mqsc: Vec<PathBuf>,
+    /// Scripts, and directories of them, that run once, when a queue manager is created. A failing command stops the start.
+    pub first_start: Vec<PathBuf>,
     /// Whether the node does not start if a command fails. Default false.
     pub strict: bool,
     /// What is put in where a script says `+NAME+`, by name in upper case. `+QMNAME+` is the queue manager.
@@ -271,7 +273,8 @@ impl NodeConfig {
             autoconfig: file.autoconfig,
             metrics: file.metrics,
         };
-        for script in &mut config.autoconfig.mqsc {
+        let scripts = config.autoconfig.mqsc.iter_mut();
+        for script in scripts.chain(&mut config.autoconfig.first_start) {
             *script = base.join(&*script);
         }
         config.node.data_dir = base.join(&config.node.data_dir);

@@ -1,0 +1,192 @@
+//! `autoconfig.first_start`: scripts that run once, when a queue manager is created.
+//!
+//! A progress file in the data directory exists from before the first command until after the last, so that a start that fails or
+//! is killed half-way continues at the next start, and a later start never overwrites an operator's changes.
+
+use std::fs::{self, File};
+use std::io::{self, Write as _};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use ferrymq_mqsc::read_script_with;
+use ferrymq_objects::Command;
+use ferrymq_types::ReasonCode;
+use serde::{Deserialize, Serialize};
+use tracing::{error, info, warn};
+
+use super::{filled, read, run_commands, scripts_of};
+use crate::commands;
+use crate::node::{LocalQueueManager, Node};
+use crate::run::RunError;
+
+/// Pause before commands are repeated that found no quorum.
+const RETRY_INTERVAL: Duration = Duration::from_secs(1);
+
+/// `MQRCCF_OBJECT_ALREADY_EXISTS`, `MQRCCF_CHANNEL_ALREADY_EXISTS` and `MQRCCF_CHLAUTH_ALREADY_EXISTS`: on a repeat, the
+/// earlier attempt succeeded.
+const ALREADY_EXISTS: [u32; 3] = [4001, 4042, 3337];
+
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+enum Progress {
+    /// The scripts have not run to their end.
+    Started,
+    /// Only these commands remain. They need every node of the cluster to have started (docs/adr/0005).
+    Deferred(Vec<Step>),
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+struct Step {
+    /// File and line.
+    origin: String,
+    command: String,
+}
+
+/// Runs the scripts if the queue manager is new, or continues an unfinished run.
+pub(super) async fn run(node: &Arc<Node>, local: &LocalQueueManager) -> Result<(), RunError> {
+    if node.config().autoconfig.first_start.is_empty() {
+        return Ok(());
+    }
+    let name = local.handle.name();
+    let file = format!("first-start.{}.json", name.as_str().replace('/', "&"));
+    let file = ProgressFile(node.config().node.data_dir.join(file));
+    let deferred = match file.load()? {
+        None if !commands::is_new(local) => return Ok(()),
+        Some(Progress::Deferred(steps)) => steps,
+        earlier @ (None | Some(Progress::Started)) => {
+            let steps = steps(node, local)?;
+            file.save(Some(&Progress::Started))?;
+            apply(node, local, &steps, earlier.is_some()).await?
+        }
+    };
+    if deferred.is_empty() {
+        return finish(local, &file);
+    }
+    file.save(Some(&Progress::Deferred(deferred.clone())))?;
+    warn!(
+        id = "FMQ9101W", qmgr = %name, commands = deferred.len(),
+        "some first-start definitions will be applied when every node of the cluster has started"
+    );
+    let (owner, local) = (node.clone(), local.clone());
+    node.tasks().spawn(async move {
+        match apply_deferred(&owner, &local, deferred).await.and_then(|()| finish(&local, &file)) {
+            Ok(()) | Err(RunError::Cancelled) => {}
+            Err(cause) => error!(
+                id = "FMQ9102E", qmgr = %local.handle.name(),
+                "{cause}; make this definition with `ferrymq mqsc`, then delete {}", file.0.display()
+            ),
+        }
+    });
+    Ok(())
+}
+
+fn finish(local: &LocalQueueManager, file: &ProgressFile) -> Result<(), RunError> {
+    file.save(None)?;
+    info!(id = "FMQ9100I", qmgr = %local.handle.name(), "first-start definitions applied");
+    Ok(())
+}
+
+/// Reads all scripts. A syntax error is reported before any command runs.
+fn steps(node: &Node, local: &LocalQueueManager) -> Result<Vec<Step>, RunError> {
+    let (section, name) = (&node.config().autoconfig, local.handle.name());
+    let mut steps = Vec::new();
+    for entry in &section.first_start {
+        for path in scripts_of(entry, name).map_err(|cause| failed(entry.display(), cause))? {
+            let text = read(&path).map_err(|cause| failed(path.display(), cause))?;
+            let origin = |line| format!("{}: line {line}", path.display());
+            for command in
+                read_script_with(&text, |command| filled(command, name, &section.inserts))
+            {
+                command
+                    .statement
+                    .map_err(|wrong| failed(origin(wrong.line), wrong.why))?;
+                steps.push(Step {
+                    origin: origin(command.line),
+                    command: command.text,
+                });
+            }
+        }
+    }
+    Ok(steps)
+}
+
+async fn apply_deferred(
+    node: &Arc<Node>,
+    local: &LocalQueueManager,
+    mut steps: Vec<Step>,
+) -> Result<(), RunError> {
+    while !steps.is_empty() {
+        pause(node).await?;
+        if node.metadata().definitions().command_version >= Command::VERSION {
+            steps = apply(node, local, &steps, true).await?;
+        }
+    }
+    Ok(())
+}
+
+/// Runs the steps, and returns those that have to wait for other nodes.
+async fn apply(
+    node: &Arc<Node>,
+    local: &LocalQueueManager,
+    steps: &[Step],
+    mut is_repeat: bool,
+) -> Result<Vec<Step>, RunError> {
+    let commands: Vec<String> = steps.iter().map(|step| step.command.clone()).collect();
+    'attempt: loop {
+        let mut deferred = Vec::new();
+        for (step, answer) in steps.iter().zip(run_commands(node, local, &commands).await) {
+            match answer.reason {
+                _ if answer.is_done() => {}
+                reason if is_repeat && ALREADY_EXISTS.contains(&reason.get()) => {}
+                ReasonCode::NODES_TOO_OLD => deferred.push(step.clone()),
+                ReasonCode::NO_QUORUM | ReasonCode::IN_DOUBT | ReasonCode::STOPPING => {
+                    pause(node).await?;
+                    is_repeat = true;
+                    continue 'attempt;
+                }
+                _ => return Err(failed(&step.origin, answer.lines.join(" "))),
+            }
+        }
+        return Ok(deferred);
+    }
+}
+
+async fn pause(node: &Node) -> Result<(), RunError> {
+    tokio::select! {
+        () = node.cancelled() => Err(RunError::Cancelled),
+        () = tokio::time::sleep(RETRY_INTERVAL) => Ok(()),
+    }
+}
+
+fn failed(origin: impl core::fmt::Display, cause: impl core::fmt::Display) -> RunError {
+    RunError::Config(format!("autoconfig.first_start: {origin}: {cause}"))
+}
+
+struct ProgressFile(PathBuf);
+
+impl ProgressFile {
+    fn load(&self) -> Result<Option<Progress>, RunError> {
+        match fs::read(&self.0).and_then(|bytes| Ok(serde_json::from_slice(&bytes)?)) {
+            Err(cause) if cause.kind() == io::ErrorKind::NotFound => Ok(None),
+            result => result.map_err(|cause| failed(self.0.display(), cause)),
+        }
+    }
+
+    /// Replaces the file durably; `None` removes it.
+    fn save(&self, progress: Option<&Progress>) -> Result<(), RunError> {
+        let save = || -> io::Result<()> {
+            if let Some(progress) = progress {
+                let partial = self.0.with_extension("partial");
+                let mut file = File::create(&partial)?;
+                file.write_all(&serde_json::to_vec(progress)?)?;
+                file.sync_all()?;
+                fs::rename(&partial, &self.0)?;
+            } else {
+                fs::remove_file(&self.0)?;
+            }
+            File::open(self.0.parent().unwrap_or(Path::new(".")))?.sync_all()
+        };
+        save().map_err(|cause| failed(self.0.display(), cause))
+    }
+}
