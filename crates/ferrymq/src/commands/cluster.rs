@@ -9,6 +9,7 @@ use ferrymq_client::admin_wire::{ListMembersResponse, Member};
 use ferrymq_qmgr::config::NodeConfig;
 use ferrymq_qmgr::{JOIN_TOKEN_BYTES_MAX, JoinOptions, Joined};
 use serde::Serialize;
+use tempfile::NamedTempFile;
 
 use crate::cli::{ClusterCommand, LeaderCommand, NodeArgs};
 use crate::commands::TIMEOUT_DEFAULT;
@@ -89,6 +90,14 @@ pub(crate) async fn run(
         } => {
             let node = NodeConfig::load(&config)?;
             let first = ferrymq_qmgr::init(&node, address)?;
+            if node.auth.admin_peers.is_empty() {
+                invocation.output.remark(
+                    "warning: auth.admin_peers is empty, so nobody can run MQSC or create a join token; add the subject of an administrator's certificate",
+                );
+            }
+            invocation.output.remark(
+                "warning: a new queue manager has no DEADQ and no authority records; after the start, run `ferrymq config check`",
+            );
             say_who(invocation, &node, &config, &first)
         }
         ClusterCommand::Join {
@@ -180,7 +189,7 @@ async fn token(
     out: Option<&Path>,
 ) -> Result<(), Failure> {
     // The file first: a token that cannot be written would be wasted.
-    let file = out.map(|path| new_secret_file(path).map(|file| (path, file)));
+    let file = out.map(|path| stage_secret_file(path).map(|file| (path, file)));
     let file = file.transpose()?;
     let connected = invocation.connect(Retry::No, TIMEOUT_DEFAULT).await?;
     let cluster = connected.client.cluster();
@@ -196,16 +205,9 @@ async fn token(
         };
         return say(invocation, &document, || text);
     };
-    let written = made.map_err(Failure::from).and_then(|token| {
-        writeln!(file, "{token}")
-            .and_then(|()| file.sync_all())
-            .map_err(|error| Failure::System(format!("write {}: {error}", path.display())))
-    });
-    if written.is_err() {
-        // Nothing is in it that could be used. It is new, so it is ours to remove.
-        drop(std::fs::remove_file(path));
-    }
-    written?;
+    writeln!(file, "{}", made?)
+        .and_then(|()| file.persist_noclobber(path)?.sync_all())
+        .map_err(|error| Failure::System(format!("write {}: {error}", path.display())))?;
     let document = TokenDocument {
         file: Some(path.to_owned()),
         token: None,
@@ -213,15 +215,15 @@ async fn token(
     say(invocation, &document, || path.display().to_string())
 }
 
-/// A file that was not there, for its owner alone.
-fn new_secret_file(path: &Path) -> Result<File, Failure> {
-    let mut options = File::options();
-    options.write(true).create_new(true);
-    #[cfg(unix)]
-    std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
-    options
-        .open(path)
-        .map_err(|error| Failure::Usage(format!("create {}: {error}", path.display())))
+/// A private temporary file beside `path`, which must not exist. It is removed unless it is persisted.
+fn stage_secret_file(path: &Path) -> Result<NamedTempFile, Failure> {
+    let staged = match path.symlink_metadata() {
+        Ok(_) => Err(std::io::Error::other(
+            "the file exists; remove it or choose another name",
+        )),
+        Err(_) => NamedTempFile::new_in(path.parent().unwrap_or(path)),
+    };
+    staged.map_err(|error| Failure::Usage(format!("create {}: {error}", path.display())))
 }
 
 async fn read_token(path: &Path) -> Result<String, Failure> {
