@@ -5,6 +5,7 @@ mod bench;
 mod cluster;
 mod config;
 mod dlq;
+mod setup;
 mod topics;
 
 use std::path::PathBuf;
@@ -24,6 +25,7 @@ pub(crate) use dlq::{
     AccountArgs, DlqCommand, EditArgs, ExpiryChoice, HandlerArgs, JobArgs, JobCommand,
     MessageFilter, MoveArgs, MoveOptions, PoisonCommand, PolicyCommand, PurgeArgs, RuleCommand,
 };
+pub(crate) use setup::{InitArgs, NODES_MAX, StatusArgs};
 pub(crate) use topics::{PublishArgs, SubscribeArgs};
 
 /// Carries business messages between applications and between sites: queue managers and their tools.
@@ -119,10 +121,14 @@ pub(crate) enum Color {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
+    /// Write the configuration, certificates and definitions of a new TLS cluster
+    Init(InitArgs),
     /// Run a node
     Serve(ServeArgs),
-    /// Try FerryMQ: queue manager QM1 with DEV.* objects, on this machine only
+    /// Try FerryMQ on this machine: QM1 with DEV.* objects, or a TLS cluster with --nodes
     Dev(DevArgs),
+    /// Show the state of every queue manager in the cluster
+    Status(StatusArgs),
     /// Run MQSC commands: from a file, from -e, from stdin, or in a shell
     Mqsc(MqscArgs),
     /// Put messages and print their ids
@@ -250,6 +256,9 @@ pub(crate) enum BackupCommand {
 
 #[derive(Debug, Args)]
 pub(crate) struct ServeArgs {
+    /// Stop when the parent process exits; used by `dev --nodes`
+    #[arg(long, hide = true)]
+    pub(crate) stop_with_parent: bool,
     /// Configuration of the node
     #[arg(
         long,
@@ -265,6 +274,9 @@ pub(crate) struct ServeArgs {
 
 #[derive(Debug, Args)]
 pub(crate) struct DevArgs {
+    /// Create and run a TLS cluster of this many nodes, as `ferrymq init` writes it
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u8).range(1..=i64::from(NODES_MAX)))]
+    pub(crate) nodes: Option<u8>,
     /// Where to keep the data
     #[arg(long, value_name = "DIR")]
     pub(crate) dir: Option<PathBuf>,

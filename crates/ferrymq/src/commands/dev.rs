@@ -1,5 +1,7 @@
 //! `ferrymq dev`: a queue manager to try things with.
 
+mod cluster;
+
 use std::fs::DirBuilder;
 use std::path::PathBuf;
 
@@ -12,6 +14,7 @@ use crate::commands::serve::until_told_to_stop;
 use crate::context::{Context, DEV_CONTEXT};
 use crate::failure::Failure;
 use crate::invocation::{Invocation, fresh_unit_of_work_id};
+pub(super) use cluster::stop_with_parent;
 
 /// The port if none is asked for.
 const PORT_DEFAULT: u16 = 1414;
@@ -30,11 +33,36 @@ pub(crate) async fn run(invocation: &mut Invocation, args: DevArgs) -> Result<()
     let data_dir = match args.dir {
         Some(dir) => dir,
         None if args.ephemeral => temporary_directory()?,
-        None => invocation.environment.data_directory()?.join("dev"),
+        None => {
+            let name = if args.nodes.is_some() {
+                "dev-cluster"
+            } else {
+                "dev"
+            };
+            invocation.environment.data_directory()?.join(name)
+        }
     };
+    let result = match args.nodes {
+        Some(count) => Box::pin(cluster::run(invocation, &data_dir, count, args.port)).await,
+        None => run_single(invocation, data_dir.clone(), args.port).await,
+    };
+    if !args.ephemeral {
+        return result;
+    }
+    let removed = std::fs::remove_dir_all(&data_dir);
+    result.and(
+        removed.map_err(|error| Failure::System(format!("remove {}: {error}", data_dir.display()))),
+    )
+}
+
+async fn run_single(
+    invocation: &mut Invocation,
+    data_dir: PathBuf,
+    port: Option<u16>,
+) -> Result<(), Failure> {
     let options = DevOptions {
         data_dir,
-        port: args.port.unwrap_or(PORT_DEFAULT),
+        port: port.unwrap_or(PORT_DEFAULT),
     };
     let mut log = dev::config(&options).log;
     log.level = Some(
@@ -73,12 +101,6 @@ pub(crate) async fn run(invocation: &mut Invocation, args: DevArgs) -> Result<()
         .and(not_told.map_or(Ok(()), Err));
     if let Some(context) = context {
         result = result.and(invocation.environment.remove_context(DEV_CONTEXT, &context));
-    }
-    if args.ephemeral {
-        let removed = std::fs::remove_dir_all(&options.data_dir).map_err(|error| {
-            Failure::System(format!("remove {}: {error}", options.data_dir.display()))
-        });
-        result = result.and(removed);
     }
     result
 }

@@ -13,6 +13,7 @@ mod dev;
 mod dlq;
 mod dump;
 mod get;
+mod init;
 mod mqsc;
 mod put;
 mod rc;
@@ -20,6 +21,7 @@ mod reply;
 mod request;
 mod seen;
 mod serve;
+mod status;
 mod store;
 mod sugar;
 mod topics;
@@ -136,7 +138,14 @@ async fn until_over(invocation: &mut Invocation, command: Command) -> Result<(),
 
 async fn perform(invocation: &mut Invocation, command: Command) -> Result<(), Failure> {
     match command {
-        Command::Serve(args) => serve::run(invocation, args).await,
+        Command::Init(args) => init::run(invocation, &args),
+        Command::Serve(args) => {
+            if args.stop_with_parent {
+                dev::stop_with_parent()?;
+            }
+            serve::run(invocation, args).await
+        }
+        Command::Status(args) => Box::pin(status::run(invocation, &args)).await,
         Command::Dev(args) => dev::run(invocation, args).await,
         Command::Mqsc(args) => Box::pin(mqsc::run(invocation, args)).await,
         Command::Put(args) => put::run(invocation, *args).await,
@@ -188,6 +197,8 @@ fn completion(invocation: &mut Invocation, shell: clap_complete::Shell) -> Resul
 /// What the command does, for its error.
 fn action(command: &Command) -> String {
     match command {
+        Command::Init(_) => "init".to_owned(),
+        Command::Status(_) => "status".to_owned(),
         Command::Serve(_) => "serve".to_owned(),
         Command::Dev(_) => "dev".to_owned(),
         Command::Mqsc(_) => "mqsc".to_owned(),
@@ -322,6 +333,8 @@ fn limit(cli: &Cli) -> Option<Duration> {
             | Command::Cluster(_)
             | Command::Config(_)
             | Command::Cert(_)
+            | Command::Init(_)
+            | Command::Status(_)
             | Command::Rc(_)
             | Command::Dlq(
                 DlqCommand::List

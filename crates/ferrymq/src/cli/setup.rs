@@ -1,0 +1,34 @@
+//! Arguments of `init` and `status`.
+
+use std::path::PathBuf;
+
+use clap::Args;
+use ferrymq_types::QueueManagerName;
+
+use crate::parse;
+
+/// Most nodes of a generated cluster: at most seven vote. More can join with a token.
+pub(crate) const NODES_MAX: u8 = 7;
+
+#[derive(Debug, Args)]
+pub(crate) struct InitArgs {
+    /// Directory to write; it must be empty or not exist
+    #[arg(value_name = "DIR")]
+    pub(crate) directory: PathBuf,
+    /// Number of nodes, 1 to 7, with one queue manager each [default: the number of hosts, or 1]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u8).range(1..=i64::from(NODES_MAX)))]
+    pub(crate) nodes: Option<u8>,
+    /// DNS name or IP address of each node, separated by commas [default: 127.0.0.1 for all]
+    #[arg(long, value_name = "HOSTS", value_delimiter = ',')]
+    pub(crate) hosts: Vec<String>,
+    /// Client port of the first node. All other ports shift with it; 0 picks free ports [default: 1414]
+    #[arg(long, value_name = "PORT")]
+    pub(crate) port: Option<u16>,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct StatusArgs {
+    /// Show only this queue manager [default: all in the cluster]
+    #[arg(id = "only", value_name = "QMGR", value_parser = parse::name::<QueueManagerName>)]
+    pub(crate) queue_manager: Option<QueueManagerName>,
+}

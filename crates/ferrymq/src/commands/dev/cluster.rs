@@ -1,0 +1,208 @@
+//! `ferrymq dev --nodes N`: creates a TLS cluster and runs each node as a child process, so that one can be killed.
+
+use std::fs::File;
+use std::io;
+use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
+use std::process::Stdio;
+
+use ferrymq_qmgr::config::NodeConfig;
+use futures::StreamExt as _;
+use futures::future::{join_all, try_join_all};
+use futures::stream::FuturesUnordered;
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
+use serde::Serialize;
+use serde_json::json;
+use tokio::io::{AsyncBufReadExt as _, BufReader};
+use tokio::process::{Child, Command};
+
+use crate::commands::init::{self, ADMIN_CHANNEL, configuration_path, shell_word, topology};
+use crate::commands::serve::until_told_to_stop;
+use crate::context::{Context, DEV_CONTEXT};
+use crate::failure::Failure;
+use crate::invocation::Invocation;
+
+/// A smaller journal than the default, because the nodes share one disk.
+const STORAGE: &str = "\n[storage]\nsegment = \"16MiB\"\njournal = \"128MiB\"\n";
+
+/// Runs the cluster in `directory` until the process is told to stop.
+pub(super) async fn run(
+    invocation: &mut Invocation,
+    directory: &Path,
+    count: u8,
+    port: Option<u16>,
+) -> Result<(), Failure> {
+    let shutdown = until_told_to_stop()?;
+    let directory = &std::path::absolute(directory)
+        .map_err(|error| Failure::Usage(format!("--dir: {error}")))?;
+    prepare(directory, count, port)?;
+    let nodes =
+        (1..=usize::from(count)).map(|number| Node::start(configuration_path(directory, number)));
+    let mut nodes = nodes.collect::<Result<Vec<_>, _>>()?;
+    let addresses: Vec<String> = nodes.iter().map(|node| node.address.to_string()).collect();
+    let context = Context {
+        url: Some(format!("https://{}", addresses.join(","))),
+        qmgr: Some("QM1".to_owned()),
+        channel: Some(ADMIN_CHANNEL.to_owned()),
+        ca: Some(directory.join("certs/ca.crt")),
+        cert: Some(directory.join("certs/admin.crt")),
+        key: Some(directory.join("certs/admin.key")),
+        ..Context::default()
+    };
+    // Before the nodes listen: a command that already waits for them must not try plain text.
+    invocation
+        .environment
+        .write_context(DEV_CONTEXT, &context)?;
+    let result = tokio::select! {
+        biased;
+        () = shutdown.cancelled() => Ok(()),
+        result = supervise(invocation, directory, &mut nodes) => result,
+    };
+    join_all(nodes.iter_mut().map(Node::stop)).await;
+    result.and(invocation.environment.remove_context(DEV_CONTEXT, &context))
+}
+
+/// Creates the cluster, or checks that the existing one is the one asked for.
+fn prepare(directory: &Path, count: u8, port: Option<u16>) -> Result<(), Failure> {
+    let first = configuration_path(directory, 1);
+    if !first.exists() {
+        return init::create(directory, &topology::plan(Some(count), &[], port)?, STORAGE);
+    }
+    let config = NodeConfig::load(&first)?;
+    let (nodes, first_port) = (config.cluster.peers.len(), config.listen.mq.port());
+    if nodes != usize::from(count) || port.is_some_and(|port| port != 0 && port != first_port) {
+        return Err(Failure::Usage(format!(
+            "{} holds a cluster created with --nodes {nodes} --port {first_port}; use these values or another --dir",
+            directory.display()
+        )));
+    }
+    Ok(())
+}
+
+async fn supervise(
+    invocation: &mut Invocation,
+    directory: &Path,
+    nodes: &mut [Node],
+) -> Result<(), Failure> {
+    try_join_all(nodes.iter_mut().map(Node::ready)).await?;
+    let output = &mut invocation.output;
+    if output.is_text() {
+        for Node {
+            qmgr,
+            address,
+            pid,
+            log,
+            ..
+        } in &*nodes
+        {
+            output.line(&format!(
+                "{qmgr} listens on {address} (TLS, pid {pid}, log {})",
+                log.display()
+            ))?;
+        }
+        output.line(&format!("data: {}", directory.display()))?;
+        output.line(&format!(
+            "applications: . {}",
+            shell_word(&directory.join("app.env"))
+        ))?;
+        output.line(&format!("context: {DEV_CONTEXT}, used when none is chosen"))?;
+    } else {
+        output.document(&json!({"nodes": nodes, "data_dir": directory, "context": DEV_CONTEXT}))?;
+    }
+    output.flush()?;
+    let mut running: FuturesUnordered<_> = nodes.iter_mut().map(Node::exited).collect();
+    while let Some(notice) = running.next().await {
+        output.remark(&notice);
+    }
+    // The user may have restarted the nodes by hand, so the context and the data stay until the user stops this command.
+    core::future::pending().await
+}
+
+#[derive(Debug, Serialize)]
+struct Node {
+    qmgr: String,
+    address: SocketAddr,
+    pid: u32,
+    config: PathBuf,
+    log: PathBuf,
+    #[serde(skip)]
+    process: Child,
+}
+
+impl Node {
+    fn start(config: PathBuf) -> Result<Self, Failure> {
+        let settings = NodeConfig::load(&config)?;
+        let log = config.with_file_name("ferrymq.log");
+        let spawn = || -> io::Result<Child> {
+            Command::new(std::env::current_exe()?)
+                .args(["serve", "--stop-with-parent", "-o", "ndjson", "--config"])
+                .arg(&config)
+                .stdin(Stdio::null())
+                .stdout(Stdio::piped())
+                .stderr(File::options().create(true).append(true).open(&log)?)
+                .spawn()
+        };
+        let process = spawn()
+            .map_err(|error| Failure::System(format!("start {}: {error}", settings.node.name)))?;
+        Ok(Self {
+            qmgr: settings.node.qmgrs.join(","),
+            address: settings.listen.mq,
+            pid: process.id().unwrap_or_default(),
+            config,
+            log,
+            process,
+        })
+    }
+
+    /// Waits for the line that a node prints once it serves.
+    async fn ready(&mut self) -> Result<(), Failure> {
+        let stdout = self.process.stdout.as_mut().expect("stdout is piped");
+        if let Ok(Some(_)) = BufReader::new(stdout).lines().next_line().await {
+            return Ok(());
+        }
+        let log = std::fs::read_to_string(&self.log).unwrap_or_default();
+        let last: serde_json::Value = log
+            .lines()
+            .last()
+            .and_then(|line| line.parse().ok())
+            .unwrap_or_default();
+        let cause = last["error"]["message"]
+            .as_str()
+            .unwrap_or("its process exited");
+        Err(Failure::System(format!(
+            "{} did not start: {cause}; see {}",
+            self.qmgr,
+            self.log.display()
+        )))
+    }
+
+    /// Waits until the process exits, and returns a notice for the user.
+    async fn exited(&mut self) -> String {
+        let status = self.process.wait().await;
+        let status = status.map_or_else(|error| error.to_string(), |status| status.to_string());
+        format!(
+            "{} stopped ({status}); restart it with: ferrymq serve --config {}",
+            self.qmgr,
+            shell_word(&self.config)
+        )
+    }
+
+    async fn stop(&mut self) {
+        let Some(pid) = self.process.id() else { return };
+        let pid = Pid::from_raw(pid.cast_signed());
+        // SIGCONT, because the user may have frozen it.
+        if kill(pid, Signal::SIGTERM)
+            .and(kill(pid, Signal::SIGCONT))
+            .is_ok()
+        {
+            self.exited().await;
+        }
+    }
+}
+
+/// Makes this node stop when the `dev` command that started it is killed.
+pub(crate) fn stop_with_parent() -> Result<(), Failure> {
+    nix::sys::prctl::set_pdeathsig(Signal::SIGTERM)
+        .map_err(|error| Failure::System(format!("watch the parent process: {error}")))
+}

@@ -1,0 +1,125 @@
+//! The text of the files that `init` writes.
+
+use std::path::Path;
+
+use serde_json::json;
+
+use super::ADMIN_CHANNEL;
+use super::topology::{Listener, Node};
+
+pub(super) fn configuration(node: &Node, all: &[Node], extra: &str) -> String {
+    let peer = |node: &Node| {
+        format!(
+            "\n[[cluster.peers]]\nid = {0}\nname = \"node{0}\"\npeer = \"{1}\"\nssl_peer = \"{2}\"\n",
+            node.number(),
+            node.address(Listener::Peers),
+            node.subject()
+        )
+    };
+    format!(
+        include_str!("node.toml"),
+        number = node.number(),
+        qmgr = node.queue_manager(),
+        mq = node.bind_address(Listener::Clients),
+        peer = node.bind_address(Listener::Peers),
+        metrics = node.bind_address(Listener::Metrics),
+        extra = extra,
+        peers = all.iter().map(peer).collect::<String>(),
+    )
+}
+
+pub(super) fn definitions(node: &Node, all: &[Node]) -> String {
+    let link = |other: &Node| {
+        format!(
+            include_str!("link.mqsc"),
+            qmgr = node.queue_manager(),
+            other = other.queue_manager(),
+            conname = other.connection_name(),
+            subject = other.subject(),
+        )
+    };
+    let others = all.iter().filter(|other| other.number() != node.number());
+    format!(
+        include_str!("objects.mqsc"),
+        qmgr = node.queue_manager(),
+        conname = node.connection_name(),
+        subject = node.subject(),
+        links = others.map(link).collect::<String>(),
+    )
+}
+
+/// The same entries as the CLNTCONN definitions of `objects.mqsc`.
+pub(super) fn ccdt(nodes: &[Node]) -> String {
+    let entry = |node: &Node, channel: &str, name: &str, weight: u8, affinity: &str| {
+        json!({
+            "name": channel,
+            "type": "clientConnection",
+            "clientConnection": {
+                "queueManager": name,
+                "connection": [{"host": node.host(), "port": node.port(Listener::Clients)}],
+            },
+            "connectionManagement": {"clientWeight": weight, "affinity": affinity, "defaultReconnect": "yes"},
+            "transmissionSecurity": {
+                "cipherSpecification": "ANY_TLS12_OR_HIGHER",
+                "certificatePeerName": node.subject(),
+            },
+        })
+    };
+    let named = nodes
+        .iter()
+        .map(|node| entry(node, "APP.SVRCONN", &node.queue_manager(), 0, "preferred"));
+    let group = nodes
+        .iter()
+        .map(|node| entry(node, "APP.ANY.SVRCONN", "ANY", 1, "none"));
+    format!(
+        "{:#}\n",
+        json!({"channel": named.chain(group).collect::<Vec<_>>()})
+    )
+}
+
+pub(super) fn admin_environment(directory: &Path, nodes: &[Node]) -> String {
+    let addresses: Vec<String> = nodes
+        .iter()
+        .map(|node| node.address(Listener::Clients))
+        .collect();
+    format!(
+        "# Source this file to administer the cluster. Choose another queue manager with -m.\n\
+         unset FERRYMQ_CONTEXT MQSERVER MQCCDTURL\n\
+         export FERRYMQ_URL='https://{}'\n\
+         export FERRYMQ_CHANNEL={ADMIN_CHANNEL}\n{}",
+        addresses.join(","),
+        identity(directory, "admin")
+    )
+}
+
+pub(super) fn application_environment(directory: &Path) -> String {
+    format!(
+        "# Source this file to connect as an application. Set FERRYMQ_QMGR='*ANY' to use any queue manager that is up.\n\
+         unset FERRYMQ_CONTEXT MQSERVER FERRYMQ_URL FERRYMQ_CHANNEL\n\
+         export MQCCDTURL={}\n{}",
+        shell_word(&directory.join("ccdt.json")),
+        identity(directory, "app")
+    )
+}
+
+fn identity(directory: &Path, name: &str) -> String {
+    let file = |name: &str| shell_word(&directory.join("certs").join(name));
+    format!(
+        "export FERRYMQ_QMGR=QM1\nexport FERRYMQ_CA={}\nexport FERRYMQ_CERT={}\nexport FERRYMQ_KEY={}\n",
+        file("ca.crt"),
+        file(&format!("{name}.crt")),
+        file(&format!("{name}.key"))
+    )
+}
+
+/// A path as one word of a POSIX shell.
+pub(crate) fn shell_word(path: &Path) -> String {
+    let text = path.to_string_lossy();
+    if text
+        .chars()
+        .all(|c| c.is_ascii_alphanumeric() || "/._-".contains(c))
+    {
+        return text.into_owned();
+    }
+    format!("'{}'", text.replace('\'', r"'\''"))
+}

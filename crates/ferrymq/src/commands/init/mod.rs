@@ -1,0 +1,144 @@
+//! `ferrymq init`: writes the configuration, certificates and definitions of a new TLS cluster.
+
+mod files;
+pub(super) mod topology;
+
+use std::fs;
+use std::io::ErrorKind;
+use std::path::{Path, PathBuf};
+
+use ferrymq_tls::authority::{
+    AUTHORITY_DAYS_DEFAULT, Authority, CertificatePaths, LEAF_DAYS_DEFAULT, Validity, parse_subject,
+};
+use serde_json::json;
+
+use crate::cli::InitArgs;
+use crate::failure::Failure;
+use crate::invocation::{Invocation, now};
+pub(super) use files::shell_word;
+use topology::{Listener, Node};
+
+/// The server-connection channel that admits administrators.
+pub(super) const ADMIN_CHANNEL: &str = "ADMIN.SVRCONN";
+
+pub(crate) fn run(invocation: &mut Invocation, args: &InitArgs) -> Result<(), Failure> {
+    let nodes = topology::plan(args.nodes, &args.hosts, args.port)?;
+    let directory = &args.directory;
+    create(directory, &nodes, "")?;
+    let output = &mut invocation.output;
+    if !output.is_text() {
+        let node = |node: &Node| {
+            json!({
+                "qmgr": node.queue_manager(),
+                "address": node.address(Listener::Clients),
+                "config": configuration_path(directory, node.number()),
+            })
+        };
+        return output.document(&json!({
+            "nodes": nodes.iter().map(node).collect::<Vec<_>>(),
+            "ccdt": directory.join("ccdt.json"),
+            "admin_env": directory.join("admin.env"),
+            "app_env": directory.join("app.env"),
+        }));
+    }
+    let file = |name: &str| shell_word(&directory.join(name));
+    output.line("Start each node. To run one on another machine, copy its directory there.")?;
+    for node in &nodes {
+        output.line(&format!(
+            "  ferrymq serve --config {}    # {} on {}",
+            shell_word(&configuration_path(directory, node.number())),
+            node.queue_manager(),
+            node.address(Listener::Clients)
+        ))?;
+    }
+    output.line("Then:")?;
+    output.line(&format!("  . {} && ferrymq status", file("admin.env")))?;
+    output.line(&format!(
+        "  . {} && ferrymq put ORDERS hello && ferrymq get ORDERS",
+        file("app.env")
+    ))?;
+    output.line(&format!(
+        "Keep {} safe: it signs certificates, and no node needs it.",
+        file("certs/ca.key")
+    ))
+}
+
+pub(super) fn configuration_path(directory: &Path, number: usize) -> PathBuf {
+    directory.join(format!("node{number}/ferrymq.toml"))
+}
+
+/// Writes a cluster into `directory`, which must be empty or absent. `extra` is added to each node's configuration.
+pub(super) fn create(directory: &Path, nodes: &[Node], extra: &str) -> Result<(), Failure> {
+    let failed =
+        |error| Failure::Usage(format!("cannot write to {}: {error}", directory.display()));
+    match fs::read_dir(directory).map(|mut entries| entries.next()) {
+        Ok(None) => {}
+        Ok(Some(_)) => {
+            return Err(Failure::Usage(format!(
+                "{} is not empty, so nothing was written; choose a new or empty directory",
+                directory.display()
+            )));
+        }
+        Err(error) if error.kind() == ErrorKind::NotFound => {
+            fs::create_dir_all(directory).map_err(failed)?
+        }
+        Err(error) => return Err(failed(error)),
+    }
+    let absolute = fs::canonicalize(directory).map_err(failed)?;
+    if absolute.to_str().and(directory.to_str()).is_none() {
+        return Err(failed(std::io::Error::other(
+            "its name is not UTF-8; choose another",
+        )));
+    }
+    // A failure removes the staging directory, so that the command can be repeated.
+    let staging = tempfile::tempdir_in(directory).map_err(failed)?;
+    let write = |name: &str, text: &str| fs::write(staging.path().join(name), text).map_err(failed);
+    let subdirectory = |name: &str| {
+        let path = staging.path().join(name);
+        fs::create_dir(&path).map(|()| path).map_err(failed)
+    };
+
+    let certs = subdirectory("certs")?;
+    let root = Authority::create(
+        &parse_subject("CN=FerryMQ authority,O=FerryMQ")?,
+        Validity::days(now(), AUTHORITY_DAYS_DEFAULT),
+    )?;
+    let root_paths = CertificatePaths::in_directory(&certs, "ca");
+    root.write(&root_paths)?;
+    let authority = Authority::load(&root_paths)?;
+    let validity = Validity::days(now(), LEAF_DAYS_DEFAULT);
+    for (name, unit) in [("admin", "Administrators"), ("app", "Applications")] {
+        let subject = parse_subject(&format!("CN={name},OU={unit},O=FerryMQ"))?;
+        authority
+            .issue_client(&subject, validity)?
+            .write(&CertificatePaths::in_directory(&certs, name))?;
+    }
+    for node in nodes {
+        let name = format!("node{}", node.number());
+        let mut hosts = vec![node.host().to_owned()];
+        hosts.extend((node.host() == "127.0.0.1").then(|| "localhost".to_owned()));
+        let issued = authority.issue_server(&parse_subject(&node.subject())?, &hosts, validity)?;
+        issued.write(&CertificatePaths::in_directory(
+            &subdirectory(&name)?,
+            "node",
+        ))?;
+        write(&format!("{name}/ca.crt"), &root.certificate_pem)?;
+        write(
+            &format!("{name}/ferrymq.toml"),
+            &files::configuration(node, nodes, extra),
+        )?;
+        write(
+            &format!("{name}/objects.mqsc"),
+            &files::definitions(node, nodes),
+        )?;
+    }
+    write("ccdt.json", &files::ccdt(nodes))?;
+    write("admin.env", &files::admin_environment(&absolute, nodes))?;
+    write("app.env", &files::application_environment(&absolute))?;
+
+    for entry in fs::read_dir(staging.path()).map_err(failed)? {
+        let entry = entry.map_err(failed)?;
+        fs::rename(entry.path(), directory.join(entry.file_name())).map_err(failed)?;
+    }
+    Ok(())
+}

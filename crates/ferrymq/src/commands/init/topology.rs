@@ -1,0 +1,182 @@
+//! The hosts and ports of a new cluster.
+
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener};
+use std::ops::Range;
+
+use rustls::pki_types::ServerName;
+
+use crate::cli::NODES_MAX;
+use crate::failure::Failure;
+
+/// A listener of a node, with its default port.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Listener {
+    Clients = 1414,
+    Metrics = 9157,
+    Peers = 9414,
+    Console = 9443,
+}
+
+/// Client ports that `--port 0` picks from. With them, every listener stays below the ports that Linux gives to outgoing
+/// connections, so a stopped node finds its ports free when it restarts.
+const FREE_PORTS: Range<u16> = 2000..12_000;
+
+const FREE_PORT_ATTEMPTS: usize = 100;
+
+/// One node of a new cluster.
+#[derive(Debug)]
+pub(crate) struct Node {
+    number: usize,
+    host: String,
+    client_port: u16,
+}
+
+impl Node {
+    /// Counted from 1.
+    pub(crate) const fn number(&self) -> usize {
+        self.number
+    }
+
+    pub(crate) fn host(&self) -> &str {
+        &self.host
+    }
+
+    pub(crate) fn queue_manager(&self) -> String {
+        format!("QM{}", self.number)
+    }
+
+    /// Nodes, administrators and applications each have their own OU, because SSLPEER ignores attributes that it does not name.
+    pub(crate) fn subject(&self) -> String {
+        format!("CN=QM{},OU=Nodes,O=FerryMQ", self.number)
+    }
+
+    pub(crate) const fn port(&self, listener: Listener) -> u16 {
+        self.client_port + (listener as u16 - Listener::Clients as u16)
+    }
+
+    /// `host:port`, as others dial it.
+    pub(crate) fn address(&self, listener: Listener) -> String {
+        match self.host.parse::<IpAddr>() {
+            Ok(ip) => SocketAddr::new(ip, self.port(listener)).to_string(),
+            Err(_) => format!("{}:{}", self.host, self.port(listener)),
+        }
+    }
+
+    /// MQSC `CONNAME`.
+    pub(crate) fn connection_name(&self) -> String {
+        format!("{}({})", self.host, self.client_port)
+    }
+
+    /// The address to bind. Metrics stay on loopback until the operator opens them.
+    pub(crate) fn bind_address(&self, listener: Listener) -> SocketAddr {
+        let ip = match (loopback(&self.host), listener) {
+            (Some(ip), _) => ip,
+            (None, Listener::Metrics) => Ipv4Addr::LOCALHOST.into(),
+            (None, _) if self.host.contains(':') => Ipv6Addr::UNSPECIFIED.into(),
+            (None, _) => Ipv4Addr::UNSPECIFIED.into(),
+        };
+        SocketAddr::new(ip, self.port(listener))
+    }
+
+    fn has_free_ports(&self) -> bool {
+        [
+            Listener::Clients,
+            Listener::Metrics,
+            Listener::Peers,
+            Listener::Console,
+        ]
+        .into_iter()
+        .all(|listener| TcpListener::bind(self.bind_address(listener)).is_ok())
+    }
+}
+
+fn loopback(host: &str) -> Option<IpAddr> {
+    if host.eq_ignore_ascii_case("localhost") {
+        return Some(Ipv4Addr::LOCALHOST.into());
+    }
+    host.parse().ok().filter(IpAddr::is_loopback)
+}
+
+/// The nodes that `--nodes`, `--hosts` and `--port` describe.
+pub(crate) fn plan(
+    count: Option<u8>,
+    hosts: &[String],
+    port: Option<u16>,
+) -> Result<Vec<Node>, Failure> {
+    let hosts = checked_hosts(count, hosts).map_err(Failure::Usage)?;
+    let highest =
+        u16::MAX - (Listener::Console as u16 - Listener::Clients as u16) - u16::from(NODES_MAX);
+    match port.unwrap_or(Listener::Clients as u16) {
+        0 => on_free_ports(&hosts),
+        port if port > highest => Err(Failure::Usage(format!(
+            "--port {port} leaves no room for the other listeners; use {highest} or less"
+        ))),
+        port => Ok(on_port(&hosts, port)),
+    }
+}
+
+fn checked_hosts(count: Option<u8>, hosts: &[String]) -> Result<Vec<&str>, String> {
+    let hosts: Vec<&str> = hosts.iter().map(|host| host.trim()).collect();
+    match (count.map(usize::from), hosts.len()) {
+        (count, 0) => return Ok(vec!["127.0.0.1"; count.unwrap_or(1)]),
+        (Some(count), given) if count != given => {
+            return Err(format!(
+                "--nodes is {count}, but --hosts names {given}; give one host for each node"
+            ));
+        }
+        (_, given) if given > usize::from(NODES_MAX) => {
+            return Err(format!(
+                "--hosts names {given} nodes, but the limit is {NODES_MAX}; add more later with `ferrymq cluster join`"
+            ));
+        }
+        _ => {}
+    }
+    for &host in &hosts {
+        if ServerName::try_from(host).is_err()
+            || host.parse().is_ok_and(|ip: IpAddr| ip.is_unspecified())
+        {
+            return Err(format!(
+                "--hosts: {host:?} is not a DNS name or IP address that clients can dial; give it without scheme and port"
+            ));
+        }
+    }
+    match hosts.iter().find(|host| loopback(host).is_some()) {
+        Some(local) if hosts.iter().any(|host| loopback(host).is_none()) => Err(format!(
+            "--hosts: other machines cannot reach {local}; give this machine's own name or address"
+        )),
+        _ => Ok(hosts),
+    }
+}
+
+/// Nodes that share a host get consecutive ports.
+fn on_port(hosts: &[&str], port: u16) -> Vec<Node> {
+    let key = |host: &str| loopback(host).ok_or_else(|| host.to_ascii_lowercase());
+    let mut nodes: Vec<Node> = Vec::new();
+    for (number, &host) in (1..).zip(hosts) {
+        let neighbour = nodes.iter().rfind(|node| key(&node.host) == key(host));
+        let client_port = neighbour.map_or(port, |node| node.client_port + 1);
+        nodes.push(Node {
+            number,
+            host: host.to_owned(),
+            client_port,
+        });
+    }
+    nodes
+}
+
+fn on_free_ports(hosts: &[&str]) -> Result<Vec<Node>, Failure> {
+    for _ in 0..FREE_PORT_ATTEMPTS {
+        let mut random = [0; 2];
+        getrandom::fill(&mut random)
+            .map_err(|error| Failure::System(format!("no random numbers: {error}")))?;
+        let port =
+            FREE_PORTS.start + u16::from_le_bytes(random) % (FREE_PORTS.end - FREE_PORTS.start);
+        let nodes = on_port(hosts, port);
+        if nodes.iter().all(Node::has_free_ports) {
+            return Ok(nodes);
+        }
+    }
+    Err(Failure::System(
+        "no free ports were found; choose one with --port".to_owned(),
+    ))
+}

@@ -1,0 +1,132 @@
+//! `ferrymq status`: the state of every queue manager in the cluster.
+
+use std::time::Duration;
+
+use ferrymq_client::Client;
+use ferrymq_client::admin_wire::Member;
+use futures::future::join_all;
+use serde::Serialize;
+use serde_json::json;
+
+use crate::cli::StatusArgs;
+use crate::commands::TIMEOUT_DEFAULT;
+use crate::failure::Failure;
+use crate::invocation::{Invocation, Retry};
+
+/// How long one queue manager may take to answer before it is shown as unavailable.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
+
+#[derive(Debug, Serialize)]
+struct Status<'a> {
+    qmgr: &'a str,
+    /// `running` or `unavailable`.
+    status: &'static str,
+    node: &'a str,
+    /// The node's role in replicating definitions.
+    role: &'a str,
+    connections: Option<u64>,
+    started: Option<String>,
+    problem: Option<String>,
+}
+
+pub(crate) async fn run(invocation: &mut Invocation, args: &StatusArgs) -> Result<(), Failure> {
+    let connected = invocation.connect(Retry::Yes, TIMEOUT_DEFAULT).await?;
+    let cluster = connected.client.admin().members().await?;
+    let client = connected.client.clone().with_timeout(Some(ANSWER_TIMEOUT));
+    let only = args.queue_manager.as_ref().map(ToString::to_string);
+    let only = only.or_else(|| {
+        invocation
+            .options
+            .queue_manager
+            .as_ref()
+            .map(ToString::to_string)
+    });
+    let hosted = cluster
+        .members
+        .iter()
+        .flat_map(|member| member.queue_managers.iter().map(move |name| (member, name)));
+    let wanted = hosted.filter(|(_, name)| only.as_ref().is_none_or(|only| only == *name));
+    let statuses = join_all(wanted.map(|(member, name)| Status::ask(&client, member, name))).await;
+    if let (Some(name), []) = (&only, statuses.as_slice()) {
+        return Err(Failure::NothingThere(format!(
+            "the cluster has no queue manager {name}; `ferrymq status` lists all"
+        )));
+    }
+    let output = &mut invocation.output;
+    if !output.is_text() {
+        return output.document(&json!({"quorum": cluster.quorum, "qmgrs": statuses}));
+    }
+    let rows: Vec<_> = statuses.iter().map(Status::row).collect();
+    output.table(
+        &["QMGR", "STATUS", "NODE", "ROLE", "CONNECTIONS", "STARTED"],
+        &rows,
+    )?;
+    output.flush()?;
+    for Status { qmgr, problem, .. } in &statuses {
+        if let Some(problem) = problem {
+            output.remark(&format!("{qmgr}: {problem}"));
+        }
+    }
+    for member in cluster
+        .members
+        .iter()
+        .filter(|member| member.queue_managers.is_empty())
+    {
+        output.remark(&format!(
+            "{} ({}) has not started a queue manager yet",
+            member.name, member.role
+        ));
+    }
+    if !cluster.quorum {
+        output.remark("no quorum: messaging continues, but definitions cannot change until a majority of the nodes is up");
+    }
+    Ok(())
+}
+
+impl<'a> Status<'a> {
+    async fn ask(client: &Client, member: &'a Member, qmgr: &'a str) -> Self {
+        let answer = Box::pin(
+            client
+                .admin()
+                .run_mqsc(qmgr, "DISPLAY QMSTATUS CONNS STARTDA STARTTI"),
+        )
+        .await;
+        let shown = answer.map_err(|error| error.to_string());
+        let shown =
+            shown.and_then(|mut answer| answer.objects.pop().ok_or_else(|| answer.lines.join(" ")));
+        let value = |keyword: &str| {
+            let mut attributes = shown.as_ref().ok()?.attributes.iter();
+            attributes
+                .find(|attribute| attribute.keyword == keyword)?
+                .value
+                .as_deref()
+        };
+        let started = value("STARTDA").zip(value("STARTTI"));
+        Self {
+            qmgr,
+            status: if shown.is_ok() {
+                "running"
+            } else {
+                "unavailable"
+            },
+            node: &member.name,
+            role: &member.role,
+            connections: value("CONNS").and_then(|count| count.parse().ok()),
+            started: started.map(|(date, time)| format!("{date}T{}Z", time.replace('.', ":"))),
+            problem: shown.err(),
+        }
+    }
+
+    fn row(&self) -> Vec<String> {
+        let optional = [
+            self.connections.map(|count| count.to_string()),
+            self.started.clone(),
+        ];
+        let optional = optional.map(|value| value.unwrap_or_else(|| "-".to_owned()));
+        [self.qmgr, self.status, self.node, self.role]
+            .map(str::to_owned)
+            .into_iter()
+            .chain(optional)
+            .collect()
+    }
+}
