@@ -411,7 +411,7 @@ impl Script {
             return;
         }
         self.commands.push(CommandDocument {
-            command,
+            command: ferrymq_mqsc::without_secrets(&command).0,
             mqcc: response.completion_code,
             mqrc: response.reason,
             reason: (response.reason != 0)
