@@ -384,9 +384,10 @@ pub fn displayed_rule(rule: &ChannelRule) -> DisplayedObject {
     choose(&all, channel_rule(rule))
 }
 
-/// What tells a channel authentication record from others: always shown.
-const RULE_KEYS: [&str; 7] = [
-    "ADDRLIST", "USERLIST", "CLNTUSER", "QMNAME", "SSLPEER", "SSLCERTI", "ADDRESS",
+/// Always shown of a channel authentication record: whom it matches, and whether it maps or blocks them.
+const RULE_KEYS: [&str; 9] = [
+    "ADDRLIST", "USERLIST", "CLNTUSER", "QMNAME", "SSLPEER", "SSLCERTI", "ADDRESS", "USERSRC",
+    "MCAUSER",
 ];
 
 fn channel_statuses(display: &Display, view: StatusView, status: &RuntimeStatus) -> Vec<Found> {
