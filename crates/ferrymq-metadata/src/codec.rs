@@ -123,11 +123,23 @@ fn delete_to_proto(kind: DeleteKind, name: &str, keep_authorities: bool) -> pb::
 }
 
 /// What is proposed to the cluster.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq)]
 pub(crate) enum Proposed {
     Command(Command),
     /// Commands up to this version may come from here on.
     RaisedVersion(u32),
+    User(pb::ReplaceUser),
+}
+
+/// Checks a proposal that any node may make: a command or a change of a user.
+///
+/// # Errors
+/// [`FormatError`] for anything else.
+pub(crate) fn check_proposal(bytes: &Bytes) -> Result<(), FormatError> {
+    match decode_proposal(bytes)? {
+        Proposed::Command(_) | Proposed::User(_) => Ok(()),
+        Proposed::RaisedVersion(_) => Err(FormatError::Missing("command")),
+    }
 }
 
 /// Decodes a command.
@@ -137,7 +149,7 @@ pub(crate) enum Proposed {
 pub(crate) fn decode_command(bytes: &Bytes) -> Result<Command, FormatError> {
     match decode_proposal(bytes)? {
         Proposed::Command(command) => Ok(command),
-        Proposed::RaisedVersion(_) => Err(FormatError::Missing("command")),
+        Proposed::RaisedVersion(_) | Proposed::User(_) => Err(FormatError::Missing("command")),
     }
 }
 
@@ -154,6 +166,7 @@ pub(crate) fn decode_proposal(bytes: &Bytes) -> Result<Proposed, FormatError> {
     }
     let action = match proposal.action.ok_or(FormatError::Missing("action"))? {
         Pb::RaiseVersion(version) => return Ok(Proposed::RaisedVersion(version)),
+        Pb::ReplaceUser(replace) => return Ok(Proposed::User(replace)),
         Pb::CreateQueueManager(create) => Action::CreateQueueManager {
             id: QueueManagerId::from_slice(&create.id)
                 .filter(|_| create.id.len() == QueueManagerId::LENGTH)

@@ -37,6 +37,7 @@ use crate::state::{AppliedDefinitions, SnapshotDirectory, StateMachine};
 use crate::status::{self, ClusterStatus};
 use crate::store::StateStore;
 use crate::types::{PeerNode, StoredMembership, TypeConfig, with_cause};
+use crate::users::Users;
 
 /// Snapshots that are received at once.
 const SNAPSHOTS_RECEIVED_MAX: usize = 1;
@@ -68,6 +69,7 @@ pub(crate) struct Inner {
     pub(crate) snapshots_received: Semaphore,
     pub(crate) stopping: CancellationToken,
     pub(crate) applied: watch::Receiver<AppliedDefinitions>,
+    pub(crate) users: watch::Receiver<Arc<Users>>,
     /// Taken for each change of members.
     pub(crate) changes: Mutex<()>,
     /// When others were last asked who is part of the cluster.
@@ -203,6 +205,7 @@ impl Metadata {
         let mut storage = opened.storage;
         let closed = storage.machine.closed();
         let applied = storage.machine.watch();
+        let users = storage.machine.watch_users();
         let crowding = storage.thread.crowding();
         let mut thread = storage.thread;
         let raft = Raft::new(
@@ -230,6 +233,7 @@ impl Metadata {
                 snapshots_received: Semaphore::new(SNAPSHOTS_RECEIVED_MAX),
                 stopping: CancellationToken::new(),
                 applied,
+                users,
                 changes: Mutex::default(),
                 members_asked: Mutex::default(),
                 told_members: std::sync::Mutex::default(),

@@ -25,6 +25,7 @@ mod store;
 #[cfg(test)]
 mod tests;
 mod types;
+mod users;
 mod versions;
 
 pub use config::{
@@ -46,6 +47,7 @@ pub use service::{PeerServer, PeerService};
 pub use state::AppliedDefinitions;
 pub use status::{ClusterStatus, MemberStatus, Role};
 pub use store::{StateBatch, StateStore, VisitRow};
+pub use users::{UserAccount, Users};
 
 /// The crash points of this crate, for `ferrymq_store::register_crash_points`.
 pub const CRASH_POINTS: &[&str] = &[

@@ -299,14 +299,22 @@ impl Inner {
 
     /// Proposes a command, wherever the leader is, until it is applied or time runs out.
     pub(crate) async fn propose(&self, command: &Command) -> Result<Committed, ProposeError> {
-        let proposal = codec::encode_command(command);
+        let outcome = self.propose_encoded(codec::encode_command(command)).await?;
+        read_outcome(command, &outcome)
+    }
+
+    /// As [`Inner::propose`], for a proposal that is safe to repeat.
+    pub(crate) async fn propose_encoded(
+        &self,
+        proposal: Bytes,
+    ) -> Result<pb::DefinitionOutcome, ProposeError> {
         if proposal.len() > COMMAND_BYTES_MAX {
             return Err(ProposeError::TooLarge {
                 bytes: proposal.len(),
                 max: COMMAND_BYTES_MAX,
             });
         }
-        codec::decode_command(&proposal).map_err(|e| ProposeError::Format(with_cause(&e)))?;
+        codec::check_proposal(&proposal).map_err(|e| ProposeError::Format(with_cause(&e)))?;
         let deadline = Instant::now() + self.config.propose_timeout;
         let mut in_doubt = None;
         let mut asked = None;
@@ -332,7 +340,11 @@ impl Inner {
                 Some(id) => self.propose_there(id, proposal.clone(), left).await,
             };
             let why = match taken {
-                Taken::Applied(outcome) => return self.answer(command, &outcome, deadline).await,
+                Taken::Applied(outcome) => {
+                    // Let the caller see the change on this node too. It is done even if that takes too long.
+                    drop(self.wait_applied(outcome.index, deadline).await);
+                    return Ok(outcome);
+                }
                 Taken::No { leader, why } => {
                     asked = leader;
                     why
@@ -354,18 +366,6 @@ impl Inner {
             // A redirect is followed after a pause too: two nodes that each believe in the other would spin.
             sleep(PAUSE.min(deadline.saturating_duration_since(now))).await;
         }
-    }
-
-    /// Reads the outcome, and waits a while for this node to have it too, so that the caller sees what it did.
-    async fn answer(
-        &self,
-        command: &Command,
-        outcome: &pb::DefinitionOutcome,
-        deadline: Instant,
-    ) -> Result<Committed, ProposeError> {
-        // It is done, whether this node has it or not.
-        drop(self.wait_applied(outcome.index, deadline).await);
-        read_outcome(command, outcome)
     }
 
     /// The index that a current read waits for, from whoever leads.

@@ -463,7 +463,7 @@ impl RaftService for PeerService {
         if proposal.len() > COMMAND_BYTES_MAX {
             return Err(Status::invalid_argument("the command is too large"));
         }
-        codec::decode_command(&proposal).map_err(|e| malformed(&e))?;
+        codec::check_proposal(&proposal).map_err(|e| malformed(&e))?;
         let time = self.inner.config.propose_timeout;
         let result = proposed(self.inner.propose_here(proposal, time).await)?;
         self.introduced(wire::ProposeResponse {

@@ -47,7 +47,10 @@ pub struct Author {
 
 impl Command {
     /// The newest version that this code writes. It understands every version up to this one.
-    pub const VERSION: u32 = 8;
+    pub const VERSION: u32 = 9;
+
+    /// The first version with replicated users.
+    pub const VERSION_OF_USERS: u32 = 9;
 
     /// The newest version that releases write which do not ask whether all nodes understand it. Until the log says otherwise, no newer one
     /// is applied.

@@ -26,6 +26,7 @@ use crate::codec::{self, Proposed};
 use crate::config::APPLIED_AT_ONCE_MAX;
 use crate::store::{StateBatch, StateStore};
 use crate::types::{LogId, Reply, StoredMembership, TypeConfig, malformed, with_cause};
+use crate::users::Users;
 
 use rows::{Applicable, Changes, Loader};
 pub(crate) use snapshot::{SnapshotDirectory, SnapshotFile};
@@ -57,6 +58,7 @@ pub(crate) struct StateMachine {
     snapshots: Arc<SnapshotDirectory>,
     contents: Arc<Applicable>,
     shown: watch::Sender<AppliedDefinitions>,
+    users: watch::Sender<Arc<Users>>,
 }
 
 fn store_error(error: &StoreError) -> io::Error {
@@ -93,6 +95,7 @@ impl StateMachine {
             snapshots,
             contents: Arc::new(contents),
             shown,
+            users: watch::Sender::default(),
         };
         machine.show();
         Ok(machine)
@@ -113,7 +116,13 @@ impl StateMachine {
         self.shown.subscribe()
     }
 
+    /// Follows the users.
+    pub(crate) fn watch_users(&self) -> watch::Receiver<Arc<Users>> {
+        self.users.subscribe()
+    }
+
     fn show(&self) {
+        self.users.send_replace(Arc::clone(&self.contents.users));
         let index = self.contents.applied.map_or(0, |id| id.index);
         self.shown.send_modify(|shown| {
             shown.index = index;
@@ -159,6 +168,10 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
                                 Proposed::Command(command) => {
                                     contents.apply(entry.log_id.index, &command, &mut changes)?;
                                     Ok(contents.answer(&command))
+                                }
+                                Proposed::User(replace) => {
+                                    let index = entry.log_id.index;
+                                    Ok(Some(contents.replace_user(index, replace, &mut changes)))
                                 }
                                 Proposed::RaisedVersion(version) => {
                                     contents.raise_version(version, &mut changes);

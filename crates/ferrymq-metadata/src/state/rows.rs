@@ -1,6 +1,6 @@
 //! Definitions as rows.
 //!
-//! Keys start with a letter: `d` a definition, `r` a remembered request (index in the log), `s` how far all this is.
+//! Keys start with a letter: `d` a definition, `r` a remembered request (index in the log), `s` how far all this is, `u` a user (name).
 //!
 //! A definition goes on with the name of the queue manager and a zero byte, then nothing, or `c`, `p`, `q` or `y` and the object's name, or `a`
 //! and a profile of channels, or `k` or `u`, a kind of object, a zero byte, and a name or a profile. So a queue manager comes before its
@@ -27,6 +27,7 @@ use crate::types::{
     LogId, StoredMembership, log_id_from_proto, log_id_to_proto, stored_membership_from_proto,
     stored_membership_to_proto,
 };
+use crate::users::{CONFLICT, REPLACED, UserAccount, Users};
 
 /// Level of the rows.
 const VERSION: u32 = 1;
@@ -36,11 +37,13 @@ pub(super) const NAME: &str = "the rows of definitions";
 const DEFINITION: u8 = b'd';
 const REQUEST: u8 = b'r';
 const STATE: u8 = b's';
+const USER: u8 = b'u';
 
 /// Everything that applied commands made.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Applicable {
     pub(super) definitions: Arc<Definitions>,
+    pub(super) users: Arc<Users>,
     pub(super) applied: Option<LogId>,
     pub(super) membership: StoredMembership,
     /// The highest number that a node of the cluster has had.
@@ -115,7 +118,41 @@ fn request_key(index: u64) -> Vec<u8> {
     key
 }
 
+fn user_key(name: &str) -> Vec<u8> {
+    [&[USER], name.as_bytes()].concat()
+}
+
 impl Applicable {
+    /// Replaces a user's account if it has the expected revision. A repeated proposal finds its own result and succeeds again.
+    pub(super) fn replace_user(
+        &mut self,
+        index: u64,
+        replace: pb::ReplaceUser,
+        changes: &mut Changes,
+    ) -> pb::DefinitionOutcome {
+        let stored = self.users.get(&replace.name).map(|user| user.revision);
+        let proposed = replace.account.as_ref().map(|user| user.revision);
+        let outcome = |word: &str| pb::DefinitionOutcome {
+            index,
+            words: vec![word.to_owned()],
+        };
+        if stored != replace.expected_revision && stored != proposed {
+            return outcome(CONFLICT);
+        }
+        let users = Arc::make_mut(&mut self.users);
+        match replace.account {
+            Some(account) => {
+                changes.put(user_key(&replace.name), account.encode_to_vec());
+                users.insert(replace.name, Arc::new(UserAccount::from_proto(account)));
+            }
+            None => {
+                changes.delete(user_key(&replace.name));
+                users.remove(&replace.name);
+            }
+        }
+        outcome(REPLACED)
+    }
+
     /// Takes a new membership.
     pub(super) fn set_membership(&mut self, membership: StoredMembership) {
         let highest = membership.nodes().map(|(id, _)| *id).max().unwrap_or(0);
@@ -228,6 +265,7 @@ impl Applicable {
             command_index: self.definitions.applied_index,
             highest_node_id: self.highest_node,
             command_version: self.definitions.command_version,
+            users: self.users.len() as u64,
         }
     }
 
@@ -239,7 +277,10 @@ impl Applicable {
             .iter()
             .flat_map(|(name, queue_manager)| Rows(name, queue_manager).all());
         let requests = self.definitions.remembered.iter();
-        definitions.chain(requests.map(|r| (request_key(r.index), codec::encode_request(r))))
+        let requests = requests.map(|r| (request_key(r.index), codec::encode_request(r)));
+        let users = self.users.iter();
+        let users = users.map(|(name, user)| (user_key(name), user.to_proto().encode_to_vec()));
+        definitions.chain(requests).chain(users)
     }
 }
 
@@ -394,6 +435,11 @@ impl Loader {
                     .push_back(remembered);
                 self.requests = self.requests.saturating_add(1);
             }
+            Some(USER) => {
+                let name = String::from_utf8_lossy(key.get(1..).unwrap_or_default());
+                let account = UserAccount::from_proto(pb::UserAccount::decode(value)?);
+                Arc::make_mut(&mut self.loaded.users).insert(name.into_owned(), Arc::new(account));
+            }
             Some(STATE) => self.state(pb::DefinitionsState::decode(value)?)?,
             Some(_) | None => {
                 return Err(FormatError::Value {
@@ -423,7 +469,7 @@ impl Loader {
     /// [`StoreError::Corrupt`] if rows are missing.
     pub(super) fn finish(self) -> Result<Option<Applicable>, StoreError> {
         let Some(state) = self.state else {
-            if self.definitions == 0 && self.requests == 0 {
+            if self.definitions == 0 && self.requests == 0 && self.loaded.users.is_empty() {
                 return Ok(None);
             }
             return Err(StoreError::corrupt(
@@ -443,6 +489,14 @@ impl Loader {
             ));
         }
         let mut loaded = self.loaded;
+        if loaded.users.len() as u64 != state.users {
+            let counts = format!(
+                "found {} users, expected {}",
+                loaded.users.len(),
+                state.users
+            );
+            return Err(StoreError::corrupt(NAME, None, counts));
+        }
         loaded.applied = state.applied.as_ref().map(log_id_from_proto);
         let membership = stored_membership_from_proto(state.membership.unwrap_or_default())
             .map_err(|source| StoreError::Format {
