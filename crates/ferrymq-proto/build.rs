@@ -7,6 +7,7 @@ use prost::Message as _;
 const FILES: &[&str] = &[
     "ferrymq/v1/messaging.proto",
     "ferrymq/admin/v1/admin.proto",
+    "ferrymq/admin/v1/auth.proto",
     "ferrymq/admin/v1/cluster.proto",
     "ferrymq/admin/v1/dlq.proto",
     "ferrymq/channel/v1/channel_service.proto",

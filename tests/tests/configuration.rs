@@ -225,11 +225,12 @@ fn what_does_nothing_is_said_and_what_is_secret_is_not() {
         out.contains("FMQ8030I: The value of LDAPPWD is not kept"),
         "{out}"
     );
-    let alter = "ALTER QMGR CONNAUTH(A)";
+    assert!(!out.contains("hidden word"), "{out}");
+    let alter = "ALTER QMGR SSLKEYR(A)";
     let (out, _) = dev.check(&["mqsc", "-e", alter], 0);
-    assert!(out.contains("FMQ8029W: CONNAUTH has no effect: "), "{out}");
+    assert!(out.contains("FMQ8029W: SSLKEYR has no effect: "), "{out}");
     let (out, _) = dev.check(&["config", "check"], 0);
-    assert!(out.contains("QMGR CONNAUTH('A') has no effect: "), "{out}");
+    assert!(out.contains("QMGR SSLKEYR('A') has no effect: "), "{out}");
     let (exported, _) = dev.check(&["config", "export"], 0);
     assert!(!exported.contains("hidden word"), "{exported}");
 

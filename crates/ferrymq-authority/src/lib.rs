@@ -15,8 +15,10 @@ mod client_authentication;
 mod parse;
 mod pattern;
 mod rights;
+mod roles;
 #[cfg(test)]
 mod tests;
+mod unenforceable;
 
 pub use address::{AddressPattern, AddressPatternError};
 pub use channel_rules::{Admission, Applicant, Identity, admit, check_rule_texts, check_user};
@@ -26,3 +28,5 @@ pub use pattern::{MismatchKind, PeerMismatch, PeerPattern, serial_text};
 pub use rights::{
     EVERYBODY, Grant, ObjectName, Refusal, User, check, grants, opened, records_decide, rights,
 };
+pub use roles::{Permission, Role};
+pub use unenforceable::{Unenforceable, check_channel_enforceable, check_queue_enforceable};

@@ -135,6 +135,10 @@ fn missing(
     queue_manager: &QueueManager,
 ) -> Option<String> {
     let name = value.as_str().filter(|name| !name.is_empty())?;
+    if keyword == "CONNAUTH" {
+        let why = queue_manager.connection_authentication().err()?;
+        return Some(format!("{why}, so all applications are refused"));
+    }
     if names_topic(subject, keyword, queue_manager) {
         let missing = queue_manager.resolve_topic(name, "x").is_err();
         return missing.then(|| format!("there is no topic object {name}"));

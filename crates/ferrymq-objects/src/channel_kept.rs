@@ -5,7 +5,7 @@ use crate::channel_table::{
     CALLING, CLUSTER, CONNECTION, EVERY, MESSAGE, ONLY_SENDING, RECEIVER, SENDER,
 };
 use crate::kept::forms::{NINES, YES_NO, number, number_or, text, words};
-use crate::kept::reasons::{CERTIFICATES, EXITS, STATISTICS};
+use crate::kept::reasons::{EXITS, STATISTICS};
 use crate::kept::{NoEffect, kept_rows};
 
 const RANK: AttributeForm = number(0, 9);
@@ -30,12 +30,16 @@ const TASKS: NoEffect = NoEffect::new("every channel is a task of the node");
 const TRANSPORTS: NoEffect = NoEffect::new("there is one transport");
 const PROPERTIES: NoEffect = NoEffect::new("properties always travel with their message");
 const SHARING: NoEffect = NoEffect::new("a connection carries as many sessions as it is given");
-const POLICIES: NoEffect = NoEffect::missed("no policy signs or encrypts messages");
+const POLICIES: NoEffect = NoEffect::missed(
+    "no policy signs or encrypts messages; the channel admits nobody while this is set",
+);
+const GUARDING_EXITS: NoEffect =
+    NoEffect::missed("user exits are not called; the channel admits nobody while this is set");
 
 // Source: IBM MQ, "DEFINE CHANNEL": defaults and ranges by channel type.
 kept_rows! {
     CHANNEL_KEPT;
-    "CERTLABL", EVERY, text(64), "", CERTIFICATES;
+    "CERTLABL", EVERY, text(64), "", USED;
     "CLUSNL", CLUSTER, AttributeForm::ObjectName, "", USED;
     "CLUSTER", CLUSTER, AttributeForm::ObjectName, "", USED;
     "CLWLPRTY", CLUSTER, RANK, "0", USED;
@@ -55,16 +59,16 @@ kept_rows! {
     "MRDATA", RECEIVER, text(32), "", EXITS;
     "MREXIT", RECEIVER, EXIT, "", EXITS;
     "MSGDATA", MESSAGE, EXIT, "", EXITS;
-    "MSGEXIT", MESSAGE, EXIT, "", EXITS;
+    "MSGEXIT", MESSAGE, EXIT, "", GUARDING_EXITS;
     "NETPRTY", CLUSTER, RANK, "0", USED;
     "PASSWORD", CALLING, AttributeForm::Secret, "", TRANSPORTS;
     "PROPCTL", SENDER, words(&["COMPAT", "NONE", "ALL", "FORCE", "V6COMPAT"]), "COMPAT", PROPERTIES;
     "RCVDATA", EVERY, EXIT, "", EXITS;
-    "RCVEXIT", EVERY, EXIT, "", EXITS;
+    "RCVEXIT", EVERY, EXIT, "", GUARDING_EXITS;
     "SCYDATA", EVERY, text(32), "", EXITS;
-    "SCYEXIT", EVERY, EXIT, "", EXITS;
+    "SCYEXIT", EVERY, EXIT, "", GUARDING_EXITS;
     "SENDDATA", EVERY, EXIT, "", EXITS;
-    "SENDEXIT", EVERY, EXIT, "", EXITS;
+    "SENDEXIT", EVERY, EXIT, "", GUARDING_EXITS;
     "SHARECNV", CONNECTION, NINES, "10", SHARING;
     "SPLPROT", MESSAGE, words(&["PASSTHRU", "REMOVE", "ASPOLICY"]), "PASSTHRU", POLICIES;
     "STATCHL", MESSAGE, LEVELS, "QMGR", USED;

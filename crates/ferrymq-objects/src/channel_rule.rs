@@ -47,7 +47,7 @@ pub enum UserSource {
 
 /// Whether a partner has to give a password. `CHCKCLNT`.
 ///
-/// It is kept and has no effect: partners prove who they are by certificates.
+/// It can only tighten `CHCKCLNT` of the queue manager's `CONNAUTH` object.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub enum CheckClient {
     /// `ASQMGR`: as the queue manager says.
@@ -275,8 +275,8 @@ const NOT_SUPPORTED: &[&str] = &["CMDSCOPE"];
 /// Why the attribute `keyword` of a record has no effect with this value; `None` if it has one, or if the value asks for nothing.
 #[must_use]
 pub fn channel_rule_no_effect(keyword: &str, value: &AttributeValue) -> Option<NoEffect> {
-    let asks = *value != CheckClient::default().value();
-    (keyword == CHECK_CLIENT && asks).then_some(reasons::PASSWORDS)
+    let asks = value.as_str().is_some_and(|text| !text.is_empty());
+    (keyword == "CUSTOM" && asks).then_some(reasons::CUSTOM)
 }
 
 /// The attribute that `word`, in upper case, means in a record of a type, or of any.

@@ -172,9 +172,6 @@ pub(crate) mod reasons {
         "topics say which publications other queue managers of a cluster hear of, and these travel as other messages do",
     );
     pub(crate) const MULTICAST: NoEffect = NoEffect::new("publications are not sent by multicast");
-    pub(crate) const PASSWORDS: NoEffect = NoEffect::missed(
-        "nobody is asked for a password: partners prove who they are by certificates",
-    );
     pub(crate) const MEDIA: NoEffect = NoEffect::new(
         "the journal is checkpointed by itself, and backups are made by `ferrymq backup`",
     );

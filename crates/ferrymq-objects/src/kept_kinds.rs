@@ -4,7 +4,7 @@ use ferrymq_types::{DESCRIPTION_LENGTH_MAX, MESSAGE_LENGTH_MAX};
 
 use crate::channel_kept::{EXIT, HEADERS, MESSAGES};
 use crate::kept::forms::{NINES, ON_OFF, YES_NO, number, number_or, text, words};
-use crate::kept::reasons::{MULTICAST, PASSWORDS};
+use crate::kept::reasons::MULTICAST;
 use crate::kept::{KeptRow, NoEffect, kept_rows};
 use crate::kept_topics::{SUBSCRIPTION, TOPIC};
 use crate::{AttributeForm, KeptKind, KindMessages, ObjectKind};
@@ -159,7 +159,7 @@ static AUTHENTICATION_INFORMATION: KindTable = KindTable {
         ),
         displayed: "AMQ8566I: Display authentication information details.",
     },
-    no_effect: PASSWORDS,
+    no_effect: NoEffect::HAS_ONE,
 };
 
 const A: &[ObjectKind] = &[ObjectKind::Kept(KeptKind::AuthenticationInformation)];
@@ -171,31 +171,35 @@ const OS: &[&str] = &["IDPWOS"];
 const LDAP: &[&str] = &["IDPWLDAP"];
 const SERVERS: &[&str] = &["CRLLDAP", "IDPWLDAP"];
 const OCSP: &[&str] = &["OCSP"];
+const DIRECTORIES: NoEffect = NoEffect::new("LDAP is not supported");
+const EXTERNAL_CHECKS: NoEffect = NoEffect::missed(
+    "LDAP, PAM and OCSP are not supported; connections that depend on this object are refused",
+);
 
 kept_rows! {
     AUTHENTICATION_INFORMATION_ROWS;
-    "AUTHTYPE", A, TYPES, "CRLLDAP", PASSWORDS;
-    "ADOPTCTX", A, YES_NO, "YES", PASSWORDS, USERS;
-    "AUTHENMD", A, words(&["OS", "PAM"]), "OS", PASSWORDS, OS;
-    "AUTHORMD", A, GROUPS, "OS", PASSWORDS, LDAP;
-    "BASEDNG", A, text(1024), "", PASSWORDS, LDAP;
-    "BASEDNU", A, text(1024), "", PASSWORDS, LDAP;
-    "CHCKCLNT", A, CHECK, "REQDADM", PASSWORDS, USERS;
-    "CHCKLOCL", A, CHECK, "OPTIONAL", PASSWORDS, USERS;
-    "CLASSGRP", A, text(128), "", PASSWORDS, LDAP;
-    "CLASSUSR", A, text(128), "", PASSWORDS, LDAP;
-    "CONNAME", A, AttributeForm::ConnectionName, "", PASSWORDS, SERVERS;
-    "DESCR", A, DESCRIPTION, "", PASSWORDS;
-    "FAILDLAY", A, number(0, 60), "1", PASSWORDS, USERS;
-    "FINDGRP", A, text(128), "", PASSWORDS, LDAP;
-    "GRPFIELD", A, text(128), "", PASSWORDS, LDAP;
-    "LDAPPWD", A, AttributeForm::Secret, "", PASSWORDS, SERVERS;
-    "LDAPUSER", A, text(1024), "", PASSWORDS, SERVERS;
-    "NESTGRP", A, YES_NO, "NO", PASSWORDS, LDAP;
-    "OCSPURL", A, text(256), "", PASSWORDS, OCSP;
-    "SECCOMM", A, words(&["NO", "YES", "ANON"]), "NO", PASSWORDS, LDAP;
-    "SHORTUSR", A, text(128), "", PASSWORDS, LDAP;
-    "USRFIELD", A, text(128), "", PASSWORDS, LDAP;
+    "AUTHTYPE", A, TYPES, "CRLLDAP", USED;
+    "ADOPTCTX", A, YES_NO, "YES", USED, USERS;
+    "AUTHENMD", A, words(&["OS", "PAM"]), "OS", EXTERNAL_CHECKS, OS;
+    "AUTHORMD", A, GROUPS, "OS", DIRECTORIES, LDAP;
+    "BASEDNG", A, text(1024), "", DIRECTORIES, LDAP;
+    "BASEDNU", A, text(1024), "", DIRECTORIES, LDAP;
+    "CHCKCLNT", A, CHECK, "REQDADM", USED, USERS;
+    "CHCKLOCL", A, CHECK, "OPTIONAL", USED, USERS;
+    "CLASSGRP", A, text(128), "", DIRECTORIES, LDAP;
+    "CLASSUSR", A, text(128), "", DIRECTORIES, LDAP;
+    "CONNAME", A, AttributeForm::ConnectionName, "", EXTERNAL_CHECKS, SERVERS;
+    "DESCR", A, DESCRIPTION, "", USED;
+    "FAILDLAY", A, number(0, 60), "1", USED, USERS;
+    "FINDGRP", A, text(128), "", DIRECTORIES, LDAP;
+    "GRPFIELD", A, text(128), "", DIRECTORIES, LDAP;
+    "LDAPPWD", A, AttributeForm::Secret, "", DIRECTORIES, SERVERS;
+    "LDAPUSER", A, text(1024), "", DIRECTORIES, SERVERS;
+    "NESTGRP", A, YES_NO, "NO", DIRECTORIES, LDAP;
+    "OCSPURL", A, text(256), "", EXTERNAL_CHECKS, OCSP;
+    "SECCOMM", A, words(&["NO", "YES", "ANON"]), "NO", DIRECTORIES, LDAP;
+    "SHORTUSR", A, text(128), "", DIRECTORIES, LDAP;
+    "USRFIELD", A, text(128), "", DIRECTORIES, LDAP;
 }
 
 /// Source: IBM MQ, "DEFINE COMMINFO". The message ids are our own.
@@ -246,8 +250,9 @@ kept_rows! {
     "PORT", C, PORT, "1414", MULTICAST;
 }
 
-const PROTECTION: NoEffect =
-    NoEffect::missed("messages are neither signed nor encrypted by policies; channels use TLS");
+const PROTECTION: NoEffect = NoEffect::missed(
+    "messages are neither signed nor encrypted by policies; applications cannot open a queue whose policy requires either",
+);
 
 /// Source: IBM MQ, "SET POLICY". The message ids are our own.
 static POLICY: KindTable = KindTable {

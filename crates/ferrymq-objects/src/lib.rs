@@ -18,6 +18,7 @@ mod channel_rule;
 mod channel_table;
 mod clusters;
 mod command;
+mod connection_authentication;
 mod dead_letter_rule;
 mod definitions;
 mod events;
@@ -73,6 +74,7 @@ pub use clusters::{Binding, ClusterMember, ClusterQueue, Clusters};
 pub use command::{
     Action, Applied, Author, Command, CommandError, DeleteKind, OperatorMessage, RequestId,
 };
+pub use connection_authentication::{ConnectionAuthentication, CredentialCheck};
 pub use dead_letter_rule::{
     DeadLetterRule, UNDO_WINDOW_DEFAULT, dead_letter_rule_attribute, dead_letter_rule_attributes,
 };

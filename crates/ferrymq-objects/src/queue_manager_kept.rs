@@ -2,8 +2,8 @@
 
 use crate::kept::forms::{NAME, NINES, ON_OFF, YES_NO, number, number_or, text, words};
 use crate::kept::reasons::{
-    CERTIFICATES, CLUSTER_QUEUES, CUSTOM, EXITS, MEDIA, PASSWORDS, PUBLICATIONS, REPOSITORIES,
-    STATISTICS, TRACES,
+    CERTIFICATES, CLUSTER_QUEUES, CUSTOM, EXITS, MEDIA, PUBLICATIONS, REPOSITORIES, STATISTICS,
+    TRACES,
 };
 use crate::kept::{NoEffect, kept_rows};
 use crate::{AttributeForm, ObjectKind};
@@ -35,11 +35,13 @@ const HOST_NAMES: NoEffect =
     NoEffect::new("host names are not looked up: channel authentication records match addresses");
 const SUITE_RULES: NoEffect =
     NoEffect::missed("TLS 1.2 and 1.3 with the suites of rustls are used, whatever it says");
+const CERTIFIED_MODES: NoEffect =
+    NoEffect::missed("there is no FIPS or Suite B mode; channels admit nobody while this is set");
 const KEY_STORES: NoEffect = NoEffect::missed(
     "key stores are not read: certificates are those of the node's configuration ([tls])",
 );
 const REVOCATION: NoEffect = NoEffect::missed(
-    "revoked certificates are those in the lists of the node's configuration ([tls])",
+    "LDAP and OCSP servers are not queried (use tls.crl); channels admit nobody while this is set",
 );
 
 // Source: IBM MQ, "ALTER QMGR": defaults and ranges.
@@ -53,7 +55,7 @@ kept_rows! {
     "ACTVCONO", QMGR, ON_OFF, "DISABLED", TRACES;
     "ACTVTRC", QMGR, SWITCH, "OFF", TRACES;
     "CCSID", QMGR, number(1, 65_535), "1208", TEXT;
-    "CERTLABL", QMGR, text(64), "", CERTIFICATES;
+    "CERTLABL", QMGR, text(64), "", USED;
     "CERTVPOL", QMGR, words(&["ANY", "RFC5280", "NONE"]), "ANY", CERTIFICATES;
     "CHAD", QMGR, ON_OFF, "DISABLED", AUTO_DEFINITION;
     "CHADEV", QMGR, ON_OFF, "DISABLED", AUTO_DEFINITION;
@@ -66,7 +68,7 @@ kept_rows! {
     "CLWLUSEQ", QMGR, words(&["LOCAL", "ANY"]), "LOCAL", USED;
     "CMDEV", QMGR, words(&["DISABLED", "ENABLED", "NODISPLAY"]), "DISABLED", EVENTS;
     "CONFIGEV", QMGR, ON_OFF, "DISABLED", EVENTS;
-    "CONNAUTH", QMGR, NAME, "", PASSWORDS;
+    "CONNAUTH", QMGR, NAME, "", USED;
     "CUSTOM", QMGR, text(128), "", CUSTOM;
     "DEFCLXQ", QMGR, words(&["SCTQ", "CHANNEL"]), "CHANNEL", CLUSTER_QUEUES;
     "IMGINTVL", QMGR, number_or("OFF", 1, 999_999_999), "60", MEDIA;
@@ -99,7 +101,7 @@ kept_rows! {
     "SSLCRLNL", QMGR, NAME, "", REVOCATION;
     "SSLCRYP", QMGR, AttributeForm::Secret, "", KEY_STORES;
     "SSLEV", QMGR, ON_OFF, "DISABLED", EVENTS;
-    "SSLFIPS", QMGR, YES_NO, "NO", SUITE_RULES;
+    "SSLFIPS", QMGR, YES_NO, "NO", CERTIFIED_MODES;
     "SSLKEYR", QMGR, text(256), "", KEY_STORES;
     "SSLRKEYC", QMGR, NINES, "0", SUITE_RULES;
     "STATACLS", QMGR, words(&["QMGR", "OFF", "LOW", "MEDIUM", "HIGH"]), "QMGR", STATISTICS;
@@ -107,6 +109,6 @@ kept_rows! {
     "STATINT", QMGR, INTERVAL, "1800", USED;
     "STATMQI", QMGR, SWITCH, "OFF", STATISTICS;
     "STATQ", QMGR, SWITCH_ALL, "OFF", STATISTICS;
-    "SUITEB", QMGR, SUITES, "NONE", SUITE_RULES;
+    "SUITEB", QMGR, SUITES, "NONE", CERTIFIED_MODES;
     "TREELIFE", QMGR, number(0, 604_000), "1800", TREE;
 }

@@ -222,7 +222,7 @@ fn findings_name_what_does_nothing_and_what_leads_nowhere() {
     assert_eq!(
         lines,
         [
-            "QMGR CONNAUTH('PW') has no effect: nobody is asked for a password: partners prove who they are by certificates",
+            "QMGR CONNAUTH('PW') leads nowhere: AUTHINFO(PW) is not defined, so all applications are refused",
             "QMGR DEADQ('DLQ') leads nowhere: there is no queue DLQ",
             "QALIAS('A') TARGET('NONE') leads nowhere: there is no queue NONE",
             "QLOCAL('Q') PROCESS('P') leads nowhere: there is no process P",

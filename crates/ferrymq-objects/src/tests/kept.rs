@@ -132,7 +132,7 @@ fn a_queue_keeps_what_does_nothing_and_says_why() {
     assert_eq!(kind.no_effect("STREAMQ", Some(&text(""))), None);
     assert_eq!(kind.no_effect("CLUSTER", Some(&text("C"))), None);
     assert_eq!(kind.no_effect("MAXDEPTH", None), None);
-    assert!(queue_manager_no_effect("CONNAUTH", Some(&text("X"))).is_some_and(|n| n.missed));
+    assert!(queue_manager_no_effect("SSLCRLNL", Some(&text("X"))).is_some_and(|n| n.missed));
 }
 
 #[test]
