@@ -65,8 +65,8 @@ pub fn binary() -> PathBuf {
 pub fn crash_points_binary() -> Option<PathBuf> {
     let binary = std::env::var_os("FERRYMQ_CRASH_POINTS_BIN").map(PathBuf::from);
     if binary.is_none() {
-        eprintln!(
-            "SKIPPED: FERRYMQ_CRASH_POINTS_BIN names no binary with crash points; `cargo xtask test` makes one"
+        crate::skip::skipped(
+            "FERRYMQ_CRASH_POINTS_BIN names no binary with crash points; `cargo xtask test` makes one",
         );
     }
     binary

@@ -7,5 +7,6 @@ mod invariants;
 mod oracle;
 pub mod power;
 pub mod sim;
+pub mod skip;
 pub mod small_disk;
 pub mod traffic;

@@ -5,12 +5,14 @@ use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use crate::skip::skipped;
+
 /// A file system of its own, mounted at a directory; unmounted at the end.
 #[derive(Debug)]
 pub struct SmallDisk(PathBuf);
 
 impl SmallDisk {
-    /// `None`, and a line that says so, where this process may not mount.
+    /// `None`, and the test counts as [`skipped`], where this process may not mount.
     ///
     /// # Panics
     /// If there cannot be such a directory.
@@ -25,14 +27,14 @@ impl SmallDisk {
         match mounted {
             Ok(output) if output.status.success() => Some(Self(at)),
             Ok(output) => {
-                eprintln!(
-                    "SKIPPED: cannot mount a small file system: {}",
+                skipped(format!(
+                    "cannot mount a small file system: {}",
                     String::from_utf8_lossy(&output.stderr)
-                );
+                ));
                 None
             }
             Err(error) => {
-                eprintln!("SKIPPED: cannot mount a small file system: {error}");
+                skipped(format!("cannot mount a small file system: {error}"));
                 None
             }
         }

@@ -126,7 +126,7 @@ async fn run_in(plan: Plan, hosts: Vec<Namespace>, relay: Relay) -> Report {
     });
     let disks: io::Result<Vec<PoweredDisk>> = disks.collect();
     let disks = disks.unwrap_or_else(|error| {
-        eprintln!("SKIPPED: D1, D2, D5: nodes have no disks of their own here: {error}");
+        crate::skip::skipped_as("chaos: power loss and full disk faults", error);
         Vec::new()
     });
     for number in 1..=HOSTS {

@@ -321,7 +321,7 @@ mod tests {
                 Some((a, b, Relay::start(devices, 1).expect("a relay")))
             }
             (Err(why), _) | (_, Err(why)) => {
-                eprintln!("SKIPPED: no network namespaces here: {why}");
+                crate::skip::skipped(format!("no network namespaces: {why}"));
                 None
             }
         }
