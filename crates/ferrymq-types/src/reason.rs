@@ -259,6 +259,8 @@ reasons! {
     INCONSISTENT_BROWSE = 2259;
     /// No place where a cluster has the queue can be put to.
     CLUSTER_PUT_INHIBITED = 2268;
+    /// The client connection definition is not valid.
+    CLIENT_CONN_ERROR = 2278;
     /// What should be a message token is none.
     MSG_TOKEN_ERROR = 2331;
     /// A rules and formatting header is malformed.
@@ -309,8 +311,14 @@ reasons! {
     CHANNEL_NOT_AVAILABLE = 2537;
     /// The host cannot be reached.
     HOST_NOT_AVAILABLE = 2538;
+    /// A reconnect reached another queue manager than before.
+    RECONNECT_QMID_MISMATCH = 2546;
     /// Nobody subscribes to what was published.
     NO_SUBS_MATCHED = 2550;
+    /// The client could not reconnect in time.
+    RECONNECT_TIMED_OUT = 2556;
+    /// The client channel definition table cannot be fetched.
+    CCDT_URL_ERROR = 2600;
     /// Nobody knows here whether the partner of a channel has a batch.
     CHANNEL_INDOUBT = 4025;
     /// Definitions cannot change: no majority.
@@ -343,6 +351,10 @@ reasons! {
     CHANGED_MEANWHILE = 9014;
     /// Some nodes of the cluster run an older release, which does not understand the command.
     NODES_TOO_OLD = 9015;
+    /// The id of a put belongs to an earlier put with another destination or other data.
+    PUT_ID_REUSED = 9020;
+    /// The delivery delay is not valid for the message.
+    DELIVERY_DELAY_ERROR = 9021;
 }
 
 impl ReasonCode {
