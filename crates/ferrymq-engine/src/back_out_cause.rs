@@ -28,6 +28,18 @@ impl BackOutCause {
         Self::of("timed out")
     }
 
+    pub(crate) fn call_failed() -> Self {
+        Self::of("a call in the unit of work failed")
+    }
+
+    /// The application asks for the outcome on another connection, so its messages did not make it fail.
+    pub(crate) fn resolved() -> Self {
+        Self {
+            released: true,
+            ..Self::connection_lost()
+        }
+    }
+
     fn of(text: &str) -> Self {
         Self {
             text: text.to_owned(),

@@ -1,15 +1,16 @@
-//! Messages that failed and wait until they are delivered again.
+//! Messages that wait until they are due: after a failure, or because they were put with a delivery delay.
 
 use core::time::Duration;
 
 use ferrymq_objects::{DeliveryOrder, Redelivery};
-use ferrymq_types::{MessageId, ObjectId, Position, Sequence, Timestamp};
+use ferrymq_types::{MessageId, ObjectId, Position, Sequence, Timestamp, UnitOfWorkId};
 
 use crate::Engine;
 use crate::engine::Step;
 use crate::limits::{CHANGES_PER_WRITE_SET, ENDLESS_DELAY_MIN};
 use crate::pending::Pending;
 use crate::queue::State;
+use crate::trigger::{Arrival, Cause};
 
 impl Engine {
     /// How long a message waits after a failure before it is delivered again; `None`: not at all.
@@ -77,7 +78,35 @@ impl Engine {
             .map(|((_, queue, sequence), ())| (queue, sequence))
             .collect();
         for (queue, sequence) in due {
+            // A message that was put with a delay triggers as if it arrived now.
+            let arrival = self.queues.get(&queue).and_then(|q| {
+                let entry = q.entry(sequence)?;
+                let is_new = entry.backout_count == 0 && q.triggers_with(entry.priority);
+                is_new.then(|| Arrival {
+                    queue,
+                    sequence,
+                    before: q.counted(),
+                    unit: None,
+                })
+            });
+            let check = (queue, Cause::Closed);
+            let was_checked = self.trigger_checks.contains(&check);
             self.show(queue, sequence, Position::ZERO);
+            if arrival.is_some() && !was_checked {
+                self.trigger_checks.remove(&check);
+            }
+            self.arrivals.extend(arrival);
+        }
+    }
+
+    /// Gives the latest put of a unit of work its delivery time, if it has one.
+    pub(crate) fn delay_last_put(&mut self, unit: UnitOfWorkId, due: Option<Timestamp>) {
+        if let Some(due) = due
+            && let Some(unit) = self.units.get_mut(&unit)
+            && let Some(&(_, sequence)) = unit.puts.last()
+        {
+            unit.delays.insert(sequence, due);
+            self.arrivals.pop_if(|arrival| arrival.sequence == sequence);
         }
     }
 

@@ -418,6 +418,8 @@ pub struct Ruling {
 pub enum Reply {
     /// It is done.
     Done,
+    /// The answer to a [`crate::ClientRequest`].
+    Client(crate::ClientReply),
     /// A handle is closed.
     Closed {
         /// [`ReasonCode::NONE`], or 2241 if it left a group incomplete.

@@ -366,7 +366,12 @@ impl Engine {
         request: Request,
     ) {
         let answer = match request {
-            Request::Put(put) => self.put(step, connection, *put),
+            Request::Put(put) => {
+                let unit = put.syncpoint;
+                let answer = self.put(step, connection, *put);
+                answer.inspect_err(|_| self.note_failed_call(connection, unit))
+            }
+            Request::Client(request) => self.client_request(step, connection, request),
             // These may wait; they answer by themselves.
             Request::Get(get) => return self.get(step, id, connection, get),
             Request::Browse(browse) => return self.browse(step, id, connection, browse),

@@ -16,6 +16,7 @@ use crate::messages::{DELETE_BYTES, row_of};
 use crate::pending::Pending;
 use crate::performance::Watched;
 use crate::queue::{Entry, Key, QueueState, State, Wanted};
+use crate::reading::envelope_bytes;
 use crate::report::{Report, report_bytes_max};
 use crate::selection::{Walk, Walked};
 use crate::trigger::Cause;
@@ -386,6 +387,12 @@ impl Engine {
         let too_long = asked.and_then(|max| {
             let length = self.data_length(&p.name, p.get.properties, &found.message, length);
             (length > max).then_some(length)
+        });
+        let too_long = too_long.or_else(|| {
+            let max = p.get.response_max?;
+            let length = self.data_length(&p.name, p.get.properties, &found.message, length);
+            let room = (max as usize).saturating_sub(envelope_bytes(&found.message.descriptor));
+            (length as usize > room).then_some(length)
         });
         let refused = if misses {
             Some(Err(Failure::of(ReasonCode::MATCH_OPTIONS_ERROR, &p.name)))

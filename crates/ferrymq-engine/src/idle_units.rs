@@ -8,7 +8,7 @@ use ferrymq_types::{ReasonCode, Timestamp, UnitOfWorkId};
 use crate::engine::Step;
 use crate::pending::Pending;
 use crate::unit_of_work::UnitOfWork;
-use crate::{BackOutCause, Engine, Event, Failure, RequestId};
+use crate::{BackOutCause, ConnectionId, Engine, Event, Failure, RequestId};
 
 /// Looks that find nothing new before a unit of work is backed out.
 const LOOKS: u32 = 10;
@@ -83,6 +83,16 @@ impl Engine {
             messages: messages as u64,
         };
         step.report(position, event);
+        self.fail_gets_in(step, connection, id);
+    }
+
+    /// Ends, with 2003, the gets that wait in a unit of work that the queue manager backed out.
+    pub(crate) fn fail_gets_in(
+        &mut self,
+        step: &mut Step<'_>,
+        connection: ConnectionId,
+        id: UnitOfWorkId,
+    ) {
         let asked = self
             .pending_by_connection
             .range((connection, RequestId(0))..=(connection, RequestId(u64::MAX)));

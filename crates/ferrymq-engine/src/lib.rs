@@ -17,6 +17,7 @@ mod back_out_cause;
 mod browse;
 mod channel;
 mod circles;
+mod client_requests;
 mod cluster;
 mod context;
 mod dead_groups;
@@ -71,6 +72,7 @@ mod wanted;
 
 pub use alerts::RaisedAlert;
 pub use back_out_cause::BackOutCause;
+pub use client_requests::{BackoutAction, BackoutResult, ClientReply, ClientRequest};
 pub use cluster::ChannelHealth;
 pub use dead_groups::{DeadGroup, DeadGroupPlace};
 pub use effect::{
@@ -82,6 +84,7 @@ pub use ferrymq_types::MoveExpiry;
 pub use inquire::SETTABLE;
 pub use jobs::JobControl;
 pub use limits::{Limits, OUTCOME_KEPT};
+pub use outcomes::ScopedId;
 pub use presentation::{Presentation, PropertyOption};
 pub use reading::{Browse, BrowseStep, Get, Many, MarkOptions, MatchIds, Source};
 pub use recovery::EngineBuilder;

@@ -1,8 +1,10 @@
 //! How units of work ended, and puts with a token: kept for a while, for whoever lost the answer (invariants A6, I1).
 
-use std::collections::BTreeMap;
+mod scoped_id;
 
-use ferrymq_types::{Change, Position, Timestamp, UnitOfWorkId, UnitOfWorkRow};
+use std::collections::{BTreeMap, BTreeSet};
+
+use ferrymq_types::{Change, Position, Timestamp, UnitOfWorkId, UnitOfWorkOutcome, UnitOfWorkRow};
 
 use crate::Engine;
 use crate::limits::{
@@ -10,6 +12,11 @@ use crate::limits::{
     OUTCOME_SCAN_INTERVAL, POISON_RETRY_INTERVAL,
 };
 use crate::ordered::Ordered;
+pub use scoped_id::ScopedId;
+pub(crate) use scoped_id::{id_range, with_destination};
+
+/// The row whose time is [`Outcomes::horizon`]. It is written only when outcomes are forgotten early.
+const HORIZON_ROW: UnitOfWorkId = UnitOfWorkId::new(*b"\0outcome horizon");
 
 #[derive(Debug)]
 pub(crate) struct Outcome {
@@ -31,11 +38,33 @@ pub(crate) struct Outcomes {
     /// When this run began. Who lost an answer could not ask before it, however long the queue manager was down or wherever the
     /// wall clock is now: nothing is forgotten earlier than its time after that.
     started: Timestamp,
+    /// Every outcome after this time is still here.
+    horizon: Timestamp,
+    /// The next write set must store the horizon.
+    horizon_unwritten: bool,
 }
 
 impl Outcomes {
     pub(crate) fn get(&self, id: UnitOfWorkId) -> Option<&Outcome> {
-        self.by_id.get(&id)
+        let (first, last) = id_range(id);
+        self.by_id
+            .range(first..=last)
+            .next()
+            .map(|(_, outcome)| outcome)
+    }
+
+    /// Whether a commit at or after `time` would still be on record.
+    pub(crate) fn is_complete_since(&self, time: Timestamp) -> bool {
+        time > self.horizon
+    }
+
+    /// The stored ids that belong to no user.
+    pub(crate) fn unscoped(&self) -> BTreeSet<UnitOfWorkId> {
+        let stored = self.by_id.values().filter(|outcome| outcome.written);
+        stored
+            .map(|outcome| outcome.row.id)
+            .filter(|id| ScopedId::of(*id).is_none())
+            .collect()
     }
 
     pub(crate) fn len(&self) -> usize {
@@ -45,9 +74,16 @@ impl Outcomes {
     /// The queue manager starts.
     pub(crate) fn start(&mut self, now: Timestamp) {
         self.started = now;
+        // Earlier runs forgot in order of age, and nothing younger than `OUTCOME_KEPT` without storing the horizon.
+        let oldest = self.by_time.first().map_or(now, |((time, _), ())| time);
+        self.horizon = self.horizon.max(oldest.min(earlier(now, OUTCOME_KEPT)));
     }
 
     pub(crate) fn insert(&mut self, row: UnitOfWorkRow, position: Position, written: bool) {
+        if row.id == HORIZON_ROW {
+            self.horizon = self.horizon.max(row.time);
+            return;
+        }
         self.by_time.insert((row.time, row.id), ());
         self.by_id.insert(
             row.id,
@@ -60,9 +96,14 @@ impl Outcomes {
     }
 
     fn forget_first(&mut self) {
-        if let Some(((_, id), ())) = self.by_time.pop_first()
-            && let Some(outcome) = self.by_id.remove(&id)
-            && outcome.written
+        let Some(((time, id), ())) = self.by_time.pop_first() else {
+            return;
+        };
+        self.horizon = self.horizon.max(time);
+        if self
+            .by_id
+            .remove(&id)
+            .is_some_and(|outcome| outcome.written)
         {
             self.forgotten.push(id);
         }
@@ -76,6 +117,14 @@ impl Outcomes {
     }
 
     pub(crate) fn take_forgotten(&mut self, changes: &mut Vec<Change>) {
+        if !self.forgotten.is_empty() && std::mem::take(&mut self.horizon_unwritten) {
+            changes.push(Change::SetUnitOfWork(UnitOfWorkRow {
+                id: HORIZON_ROW,
+                outcome: UnitOfWorkOutcome::BackedOut,
+                time: self.horizon,
+                message_id: None,
+            }));
+        }
         let some = self.forgotten.len().min(CHANGES_PER_WRITE_SET);
         changes.extend(
             self.forgotten
@@ -83,6 +132,12 @@ impl Outcomes {
                 .map(|id| Change::DeleteUnitOfWork { id }),
         );
     }
+}
+
+/// The time `by` before `now`.
+pub(crate) fn earlier(now: Timestamp, by: core::time::Duration) -> Timestamp {
+    let by = u64::try_from(by.as_millis()).unwrap_or(u64::MAX);
+    Timestamp::from_millis(now.as_millis().saturating_sub(by))
 }
 
 impl Engine {
@@ -96,14 +151,19 @@ impl Engine {
     ) {
         self.outcomes.insert(row, position, written);
         while self.outcomes.len() > self.limits.outcomes_max {
+            self.outcomes.horizon_unwritten = true;
             self.outcomes.forget_first();
         }
     }
 
     /// Forgets what is past its time, with a write set for what has rows.
     pub(crate) fn forget_outcomes(&mut self, step: &mut crate::engine::Step<'_>) {
-        if self.outcomes.due().is_none_or(|due| due > step.now) {
+        let Some(due) = self.outcomes.due().filter(|due| *due <= step.now) else {
             return;
+        };
+        if due.saturating_add(OUTCOME_SCAN_INTERVAL) < step.now {
+            // The clock jumped, so the outcomes that are dropped now may be recent.
+            self.outcomes.horizon = step.now;
         }
         self.outcomes.scanned = step.now;
         while let Some(((time, _), ())) = self.outcomes.by_time.first()
@@ -120,6 +180,7 @@ impl Engine {
     pub(crate) fn clamp(&mut self, now: Timestamp) {
         self.outcomes.scanned = self.outcomes.scanned.min(now);
         self.outcomes.started = self.outcomes.started.min(now);
+        self.outcomes.horizon = self.outcomes.horizon.min(now);
         let latest = now.saturating_add(EXPIRY_SCAN_INTERVAL);
         self.expiry_scan = self.expiry_scan.min(latest);
         if let Some(idle_max) = self.limits.unit_of_work_idle_max {

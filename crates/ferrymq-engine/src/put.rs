@@ -16,6 +16,7 @@ use crate::cluster::{NOT_FIXED, Resolved, Wish};
 use crate::engine::{Answer, Step};
 use crate::memory::memory_bytes;
 use crate::messages::{ROW_BYTES, entry_of, row_of};
+use crate::outcomes::{id_range, with_destination};
 use crate::queue::{Entry, State};
 use crate::report::Report;
 use crate::resting::usual_body;
@@ -64,6 +65,12 @@ impl Engine {
             // It was published.
             Object::Topic(_) => return Err(ReasonCode::UNEXPECTED_ERROR.into()),
         };
+        let queue_manager = name
+            .queue_manager
+            .as_ref()
+            .unwrap_or(&self.qmgr.attributes.name);
+        let destination = [name.queue.as_str(), queue_manager.as_str()];
+        put.token = put.token.map(|token| with_destination(token, &destination));
         if let Some(token) = put.token {
             if put.syncpoint.is_some() {
                 return Err(ReasonCode::OPTIONS_ERROR.into());
@@ -80,7 +87,7 @@ impl Engine {
             return Err(ReasonCode::OPTIONS_ERROR.into());
         }
         self.check_quiescing(put.options.fail_if_quiescing)?;
-        let (syncpoint, token) = (put.syncpoint, put.token);
+        let (syncpoint, token, due) = (put.syncpoint, put.token, put.options.deliver_at);
         let qmgr = Arc::clone(&self.qmgr);
         let wish = self.wish(connection, &put);
         let mut route = self.route(&qmgr, &name, &wish)?;
@@ -122,14 +129,17 @@ impl Engine {
         let position = match (syncpoint, report) {
             (Some(unit), report) => {
                 self.put_in_unit(unit, checked.queue, checked.message, bytes, write_bytes);
+                self.delay_last_put(unit, due);
                 if let Some(report) = report {
                     self.report_in_unit(unit, report);
                 }
                 Position::ZERO
             }
-            (None, None) => self.put_now(step, checked.queue, checked.message, token),
-            (None, Some(report)) => {
-                // Both or neither.
+            (None, None) if due.is_none() => {
+                self.put_now(step, checked.queue, checked.message, token)
+            }
+            (None, report) => {
+                // The message, its delay and its report: all or nothing.
                 let record = match token {
                     Some(id) => CommitRecord::Token(UnitOfWorkRow {
                         id,
@@ -141,7 +151,10 @@ impl Engine {
                 };
                 let unit = self.begin_own(connection);
                 self.put_in_unit(unit, checked.queue, checked.message, bytes, write_bytes);
-                self.report_in_unit(unit, report);
+                self.delay_last_put(unit, due);
+                if let Some(report) = report {
+                    self.report_in_unit(unit, report);
+                }
                 self.commit_unit(step, unit, record)
             }
         };
@@ -176,11 +189,14 @@ impl Engine {
         token: UnitOfWorkId,
     ) -> Option<Result<(Position, MessageId), Failure>> {
         let refused = || Some(Err(Failure::of(ReasonCode::UOW_NOT_AVAILABLE, &token)));
-        if self.units.contains_key(&token) {
+        if self.units.contains_key(&id_range(token).0) {
             return refused();
         }
         let outcome = self.outcomes.get(token)?;
         match (outcome.row.outcome, outcome.row.message_id) {
+            (UnitOfWorkOutcome::Committed, Some(_)) if outcome.row.id != token => {
+                Some(Err(Failure::of(ReasonCode::PUT_ID_REUSED, &token)))
+            }
             (UnitOfWorkOutcome::Committed, Some(id)) => Some(Ok((outcome.position, id))),
             (UnitOfWorkOutcome::Committed | UnitOfWorkOutcome::BackedOut, _) => refused(),
         }

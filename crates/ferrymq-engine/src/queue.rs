@@ -180,8 +180,8 @@ pub(crate) struct QueueState {
     pub(crate) poison_tried: Sequence,
     /// How often messages were given back without a failure.
     pub(crate) releases: BTreeMap<Sequence, u32>,
-    /// Messages in [`State::Delayed`], in the order of delivery.
-    delayed: BTreeSet<Key>,
+    /// Messages in [`State::Delayed`], by [`QueueState::delayed_key`].
+    delayed: BTreeSet<(bool, Key)>,
     /// Its dead messages by groups, if it has some.
     pub(crate) dead: Option<Box<DeadGroups>>,
     /// How many dead messages came and left since the queue manager started.
@@ -313,7 +313,13 @@ impl QueueState {
 
     /// The message that nothing may pass, if one is: in strict order, the first that waits for its next delivery.
     pub(crate) fn barrier(&self) -> Option<Key> {
-        self.delayed.first().copied().filter(|_| self.is_strict())
+        let &(is_new, key) = self.delayed.first()?;
+        (!is_new && self.is_strict()).then_some(key)
+    }
+
+    /// Sorts failed messages before those that were put with a delay, which hold up no others.
+    fn delayed_key(&self, sequence: Sequence, entry: &Entry) -> (bool, Key) {
+        (entry.backout_count == 0, self.key(sequence, entry.priority))
     }
 
     /// Messages that nobody can get.
@@ -458,7 +464,7 @@ impl QueueState {
 
     /// Keeps the order of those that wait.
     fn keep_delayed(&mut self, sequence: Sequence, entry: &Entry) {
-        let key = self.key(sequence, entry.priority);
+        let key = self.delayed_key(sequence, entry);
         if entry.state == State::Delayed {
             self.delayed.insert(key);
         } else if !self.delayed.is_empty() {
@@ -521,7 +527,7 @@ impl QueueState {
             Some(entry) => {
                 self.poison.remove(&sequence);
                 if entry.state == State::Delayed {
-                    self.delayed.remove(&self.key(sequence, entry.priority));
+                    self.delayed.remove(&self.delayed_key(sequence, &entry));
                 }
                 entry
             }
@@ -567,7 +573,7 @@ impl QueueState {
             self.held.remove(&sequence);
             self.poison.remove(&sequence);
             if before == State::Delayed {
-                self.delayed.remove(&self.key(sequence, changed.priority));
+                self.delayed.remove(&self.delayed_key(sequence, &changed));
             }
             self.tally(Some(before), None);
             self.place(sequence, changed);
@@ -608,7 +614,7 @@ impl QueueState {
             .iter()
             .filter(|(_, entry)| entry.state == State::Delayed);
         self.delayed = waits
-            .map(|(sequence, entry)| self.key(*sequence, entry.priority))
+            .map(|(sequence, entry)| self.delayed_key(*sequence, entry))
             .collect();
     }
 

@@ -3,7 +3,9 @@
 use std::sync::Arc;
 
 use ferrymq_selector::Selector;
-use ferrymq_types::{CorrelationId, MessageId, QueueName, Sequence, Timestamp, UnitOfWorkId};
+use ferrymq_types::{
+    CorrelationId, MessageDescriptor, MessageId, QueueName, Sequence, Timestamp, UnitOfWorkId,
+};
 
 use crate::{Cursor, HandleId, PropertyOption};
 
@@ -69,6 +71,8 @@ pub struct Get {
     pub wait_until: Option<Timestamp>,
     /// Longest message that is taken, in bytes; a longer one stays: [`crate::Reply::TooLong`], which is 2080.
     pub length_max: Option<u32>,
+    /// Bytes that data and descriptor may take together on the wire. A longer message stays, also with `accept_truncated`.
+    pub response_max: Option<u32>,
     /// Ends with 2161 while the queue manager quiesces, also when it waits then. `MQGMO_FAIL_IF_QUIESCING`.
     pub fail_if_quiescing: bool,
     /// The unit of work that locks it.
@@ -93,6 +97,7 @@ impl Get {
             logical_order: false,
             all_messages_available: false,
             wait_until: None,
+            response_max: None,
             length_max: None,
             fail_if_quiescing: false,
             syncpoint: None,
@@ -194,4 +199,16 @@ pub enum BrowseStep {
     Next(HandleId),
     /// The message under the cursor of the handle again: 2034 if it is gone. `MQGMO_BROWSE_MSG_UNDER_CURSOR`.
     UnderCursor(HandleId),
+}
+
+/// An upper bound of the bytes that a response needs beside the data of a message.
+pub(crate) fn envelope_bytes(descriptor: &MessageDescriptor) -> usize {
+    const FIXED_FIELDS: usize = 768;
+    const PER_PROPERTY: usize = 24;
+    const FAILURE_RECORD: usize = 8 * 1024;
+    let properties = &descriptor.properties;
+    FIXED_FIELDS
+        .saturating_add(properties.length())
+        .saturating_add(properties.iter().count().saturating_mul(PER_PROPERTY))
+        .saturating_add(descriptor.failure.as_ref().map_or(0, |_| FAILURE_RECORD))
 }

@@ -85,7 +85,7 @@ impl EngineBuilder {
         let mut entry = entry_of(&row.descriptor, row.body, length_of(row), state);
         entry.backout_count = delivery.count;
         entry.journaled_count = delivery.count;
-        if delivery.count > 0 || delivery.rejection.is_some() {
+        if delivery.count > 0 || delivery.due.is_some() || delivery.rejection.is_some() {
             self.failed.push((queue, sequence, delivery));
         }
         let record = row.descriptor.failure.as_ref();
@@ -276,6 +276,8 @@ impl Engine {
                 .and_then(|q| q.redelivery.as_deref())
                 .map(|r| Duration::from_millis(r.schedule.longest));
             let due = match (delivery.due, longest) {
+                // The delivery delay of its put.
+                (due, _) if delivery.count == 0 => due,
                 (_, None) => None,
                 (Some(due), Some(longest)) => Some(due.min(now.saturating_add(longest))),
                 (None, Some(_)) => self

@@ -240,6 +240,8 @@ pub struct PutOptions {
     pub retain: bool,
     /// A publication that nobody gets is answered with warning 2550. `MQPMO_WARN_IF_NO_SUBS_MATCHED`.
     pub warn_if_no_subscriptions: bool,
+    /// No get, browse or channel sees the message before this time.
+    pub deliver_at: Option<Timestamp>,
 }
 
 /// What a put goes to.
@@ -477,6 +479,8 @@ pub enum Request {
         /// Why they are backed out, if the application says so.
         cause: Option<Box<crate::BackOutCause>>,
     },
+    /// A request on behalf of a remote application.
+    Client(crate::ClientRequest),
     /// How a unit of work ended. Reply: [`crate::Reply::UnitOfWork`].
     GetUnitOfWork {
         /// The unit of work.

@@ -20,7 +20,10 @@ impl Engine {
         let (id, commits) = match settlement {
             Settlement::Commit(id) => (id, true),
             Settlement::BackOut(id) => (id, false),
-            Settlement::Join(id) => return self.join(connection, of, messages, id),
+            Settlement::Join(id) => {
+                let joined = self.join(connection, of, messages, id);
+                return joined.inspect_err(|_| self.note_failed_call(connection, Some(id)));
+            }
         };
         if let Some(id) = id
             && self.outcomes.get(id).is_some()

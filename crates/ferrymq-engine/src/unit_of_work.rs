@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ferrymq_types::{
-    Change, DeliveryCount, MessageRow, ObjectId, Position, ReasonCode, Sequence, TopicString,
-    UnitOfWorkId, UnitOfWorkOutcome, UnitOfWorkRow,
+    Change, DeliveryCount, MessageRow, ObjectId, Position, ReasonCode, Sequence, Timestamp,
+    TopicString, UnitOfWorkId, UnitOfWorkOutcome, UnitOfWorkRow,
 };
 
 use crate::account::Note;
@@ -46,6 +46,10 @@ pub(crate) struct UnitOfWork {
     pub(crate) shown: Option<u64>,
     /// For how long nothing has happened in it.
     pub(crate) idleness: Idleness,
+    /// Puts and joins that were refused.
+    pub(crate) failed_calls: u32,
+    /// When its puts with a delivery delay are due.
+    pub(crate) delays: BTreeMap<Sequence, Timestamp>,
 }
 
 #[derive(Debug)]
@@ -79,6 +83,8 @@ impl UnitOfWork {
             got: 0,
             shown: None,
             idleness: Idleness::default(),
+            failed_calls: 0,
+            delays: BTreeMap::new(),
         }
     }
 
@@ -344,6 +350,17 @@ impl Engine {
                 let is_first = self.shared_bodies.is_first(entry.body);
                 let body = is_first.then(|| message.body.clone());
                 self.changes_of_put(queue, sequence, row, body, &mut changes);
+                if let Some(due) = unit.delays.get(&sequence) {
+                    let delivery = DeliveryCount {
+                        due: Some(*due),
+                        ..DeliveryCount::of(0)
+                    };
+                    changes.push(Change::SetDeliveryCount {
+                        queue,
+                        sequence,
+                        delivery,
+                    });
+                }
             }
         }
         for (sequence, locked) in &unit.gets {
@@ -396,6 +413,13 @@ impl Engine {
                 }
             }
             self.show(queue, sequence, position);
+            if let Some(due) = unit.delays.get(&sequence) {
+                self.delay(queue, sequence, *due);
+                if id != UnitOfWorkId::NONE {
+                    // While uncommitted it counted for the trigger, and may have kept another message from being the first.
+                    self.check_trigger(queue, Cause::Closed);
+                }
+            }
         }
         self.show_triggers(step, &unit.triggers, true, after);
         self.account_written(step, entries, position);

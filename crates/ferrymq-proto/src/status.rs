@@ -10,6 +10,9 @@ use tonic_types::{ErrorDetails, StatusExt as _};
 /// The domain of our error details.
 pub const DOMAIN: &str = "ferrymq.dev";
 
+/// The descriptors of `google.rpc`, with which reflection clients decode the error details.
+pub const ERROR_DESCRIPTOR_SET: &[u8] = tonic_types::pb::FILE_DESCRIPTOR_SET;
+
 /// Why a call failed: what an application sees.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{reason}{}: {text}", object.as_ref().map(|o| format!(" for {o}")).unwrap_or_default())]
@@ -46,6 +49,16 @@ impl CallError {
     /// The status to send.
     #[must_use]
     pub fn to_status(&self) -> Status {
+        self.status_with(None)
+    }
+
+    /// As [`CallError::to_status`], with reason code and object in the message too, for clients that do not decode details.
+    #[must_use]
+    pub fn to_descriptive_status(&self) -> Status {
+        self.status_with(Some(self.to_string()))
+    }
+
+    fn status_with(&self, description: Option<String>) -> Status {
         let reason = self.reason;
         let mut metadata = HashMap::from([
             ("mqcc".to_owned(), "2".to_owned()),
@@ -59,6 +72,9 @@ impl CallError {
         if let Some(length) = self.message_length {
             metadata.insert("message_length".to_owned(), length.to_string());
         }
+        if description.is_some() {
+            metadata.insert("text".to_owned(), self.text.clone());
+        }
         let name = reason
             .name()
             .map_or_else(|| reason.get().to_string(), str::to_owned);
@@ -69,7 +85,11 @@ impl CallError {
         ) {
             details.set_retry_info(Some(Duration::from_secs(1)));
         }
-        Status::with_error_details(code(reason), self.text.clone(), details)
+        Status::with_error_details(
+            code(reason),
+            description.unwrap_or_else(|| self.text.clone()),
+            details,
+        )
     }
 
     /// What a status says; a status that is not ours becomes the reason that is nearest.
@@ -83,7 +103,11 @@ impl CallError {
                 reason: ReasonCode::new(reason),
                 object: info.metadata.get("object").cloned(),
                 queue_manager: info.metadata.get("qmgr").cloned(),
-                text: status.message().to_owned(),
+                text: info
+                    .metadata
+                    .get("text")
+                    .map_or(status.message(), String::as_str)
+                    .to_owned(),
                 message_length: info
                     .metadata
                     .get("message_length")
@@ -151,7 +175,8 @@ pub fn code(reason: ReasonCode) -> Code {
         | 9015 => Code::FailedPrecondition,
         2010 | 2013 | 2026 | 2027 | 2029 | 2030 | 2031 | 2046 | 2047 | 2049 | 2050 | 2061
         | 2090 | 2110 | 2255 | 2331 | 2334 | 2335 | 2425 | 2440 | 2442 | 2459 | 2473 | 2478
-        | 2504 | 2516 | 2519 | 2522 => Code::InvalidArgument,
+        | 2504 | 2516 | 2519 | 2522 | 9021 => Code::InvalidArgument,
+        9020 => Code::AlreadyExists,
         2080 => Code::OutOfRange,
         2003 | 9014 => Code::Aborted,
         2009 | 2059 | 2161 | 2162 | 2538 | 9007 => Code::Unavailable,

@@ -13,6 +13,16 @@ use crate::conversion::Reading;
 pub(crate) struct CallTag {
     pub(crate) call_id: u64,
     pub(crate) kind: Kind,
+    pub(crate) unit: Option<CallUnit>,
+}
+
+/// The unit of work that a call names.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct CallUnit {
+    /// The client's id, not the engine's.
+    pub(crate) id: UnitOfWorkId,
+    /// The call is a put or a join: if it fails, the unit of work is incomplete.
+    pub(crate) adds_work: bool,
 }
 
 /// The kinds of calls.

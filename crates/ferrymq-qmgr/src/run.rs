@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use ferrymq_authority::PeerPattern;
 use ferrymq_metadata::{Joined, Member, Metadata, MetadataConfig};
-use ferrymq_proto::{DESCRIPTOR_SET, admin_v1, channel_v1, v1};
+use ferrymq_proto::{admin_v1, channel_v1};
 use ferrymq_store::RecordLog as _;
 use ferrymq_tls::{ClientVerification, RevocationPolicy, TlsFiles, TlsReloader};
 use ferrymq_transport::{
@@ -27,7 +27,7 @@ use crate::services::admin::{AdminService, Callers};
 use crate::services::channel::ChannelService;
 use crate::services::cluster::ClusterService;
 use crate::services::dlq::DlqService;
-use crate::services::messaging::MessagingService;
+use crate::services::messaging::routes::application_routes;
 use crate::{autoconfig, commands, metadata_store, metrics, reload};
 
 /// Why a node does not run, or ended.
@@ -403,18 +403,6 @@ async fn mq_routes(
             .set_service_status(service, tonic_health::ServingStatus::Serving)
             .await;
     }
-    let reflection = tonic_reflection::server::Builder::configure()
-        .register_encoded_file_descriptor_set(DESCRIPTOR_SET)
-        .register_encoded_file_descriptor_set(tonic_health::pb::FILE_DESCRIPTOR_SET)
-        .build_v1()
-        .map_err(|error| RunError::Config(format!("reflection: {error}")))?;
-    let message_max = usize::try_from(node.config().storage.max_message.0)
-        .unwrap_or(usize::MAX)
-        .saturating_add(64 * 1024);
-    // What comes in is limited. What goes out has no limit of its own: an answer that could not be sent would lose the message
-    // that was got for it, and a session brings messages in that are longer than one request.
-    let messaging = v1::messaging_server::MessagingServer::new(MessagingService::new(node.clone()))
-        .max_decoding_message_size(message_max);
     let channel = channel_v1::channel_server::ChannelServer::new(ChannelService::new(node.clone()))
         .max_decoding_message_size(FRAME_BYTES_MAX)
         .max_encoding_message_size(FRAME_BYTES_MAX);
@@ -423,12 +411,12 @@ async fn mq_routes(
     let cluster = ClusterService(admin.clone());
     let cluster = admin_v1::cluster_server::ClusterServer::new(cluster);
     let admin = admin_v1::admin_server::AdminServer::new(admin);
-    let routes = Routes::new(messaging)
+    let routes = application_routes(node)
+        .map_err(|error| RunError::Config(format!("reflection: {error}")))?
         .add_service(channel)
         .add_service(admin)
         .add_service(dlq)
         .add_service(cluster)
-        .add_service(health_service)
-        .add_service(reflection);
+        .add_service(health_service);
     Ok((health, routes))
 }

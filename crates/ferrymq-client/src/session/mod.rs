@@ -251,7 +251,10 @@ impl Session {
     /// [`Client::get_unit_of_work`] what became of it.
     pub async fn commit(&self, unit_of_work: UnitOfWorkId) -> Result<(), ClientError> {
         let unit_of_work_id = bytes_of(Some(unit_of_work));
-        let commit = Call::Commit(CommitCall { unit_of_work_id });
+        let commit = Call::Commit(CommitCall {
+            unit_of_work_id,
+            failures_seen: None,
+        });
         let read = |response| matches!(response, Response::Done(_)).then_some(());
         self.send(commit, read).await?.wait().await
     }
@@ -318,8 +321,14 @@ impl Session {
     pub async fn send_commit(&self, unit_of_work: UnitOfWorkId) -> Result<Answer<()>, ClientError> {
         let unit_of_work_id = bytes_of(Some(unit_of_work));
         let read = |response| matches!(response, Response::Done(_)).then_some(());
-        self.send(Call::Commit(CommitCall { unit_of_work_id }), read)
-            .await
+        self.send(
+            Call::Commit(CommitCall {
+                unit_of_work_id,
+                failures_seen: None,
+            }),
+            read,
+        )
+        .await
     }
 
     /// Ends the session and waits until the queue manager has ended it too. Open units of work are backed out.

@@ -14,6 +14,7 @@ mod admin;
 mod backout;
 mod browse;
 mod browse_waits;
+mod client_requests;
 mod cluster;
 mod cluster_topics;
 mod consuming;

@@ -7,7 +7,8 @@ use std::sync::Arc;
 use ferrymq_objects::{DefinitionType, LocalQueue, PublicationCorrelation, PublicationPriority};
 use ferrymq_types::{
     BodyId, DeadLetterHeader, Message, MessageDescriptor, MessageId, ObjectId, Persistence,
-    Properties, Property, PropertyValue, ReasonCode, RequestedReport, TopicString, UnitOfWorkId,
+    Properties, Property, PropertyValue, ReasonCode, RequestedReport, Timestamp, TopicString,
+    UnitOfWorkId,
 };
 
 use crate::account::Note;
@@ -116,6 +117,8 @@ pub(crate) struct Copies {
     planned: BTreeMap<ObjectId, u64>,
     /// Copies that no queue takes, and that nobody has to have.
     notes: Vec<Note>,
+    /// When they are due, if the publication has a delivery delay.
+    due: Option<Timestamp>,
 }
 
 /// What copies take in memory and in a write set.
@@ -141,6 +144,13 @@ fn row_bytes(message: &Message) -> u64 {
 }
 
 impl Copies {
+    pub(crate) fn due_at(due: Option<Timestamp>) -> Self {
+        Self {
+            due,
+            ..Self::default()
+        }
+    }
+
     pub(crate) const fn is_empty(&self) -> bool {
         self.copies.is_empty() && self.notes.is_empty()
     }
@@ -369,6 +379,7 @@ impl Engine {
             }
             self.insert(copy.queue, sequence, entry, Some(Arc::new(copy.message)));
             self.add_put(unit, copy.queue, sequence, bytes, write_bytes);
+            self.delay_last_put(unit, copies.due);
             if let Some(report) = copy.report {
                 self.report_in_unit(unit, report);
             }

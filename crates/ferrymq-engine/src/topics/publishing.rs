@@ -13,6 +13,7 @@ use super::elsewhere::HEARD_RETAINED_PROPERTY;
 use super::{PUBLICATION_REACH_MAX, TopicHandle, TopicName};
 use crate::account::Note;
 use crate::engine::{Answer, Step};
+use crate::outcomes::with_destination;
 use crate::put::check_descriptor;
 use crate::unit_of_work::CommitRecord;
 use crate::{ConnectionId, Engine, Failure, Object, ObjectName, Put, PutDone, Reply};
@@ -93,6 +94,9 @@ impl Engine {
         mut put: Put,
         to: PublishedTo,
     ) -> Answer {
+        put.token = put
+            .token
+            .map(|token| with_destination(token, &[to.topic.as_str()]));
         if let Some(token) = put.token {
             if put.syncpoint.is_some() || put.options.new_correlation_id {
                 return Err(ReasonCode::OPTIONS_ERROR.into());
@@ -155,7 +159,7 @@ impl Engine {
         if length > u64::from(self.qmgr.attributes.max_message_length) {
             return Err(ReasonCode::MSG_TOO_BIG_FOR_Q_MGR.into());
         }
-        let mut copies = Copies::default();
+        let mut copies = Copies::due_at(put.options.deliver_at);
         let delivery = match publication.message.descriptor.persistence {
             Persistence::Persistent => attributes.persistent_delivery,
             Persistence::NonPersistent => attributes.non_persistent_delivery,

@@ -1,72 +1,53 @@
-//! `ferrymq.v1.Messaging`: put, get, browse, sessions.
+//! `ferrymq.v1.Messaging`: the translation between a client's calls and the engine's requests.
 
-use std::pin::Pin;
+mod channel_table;
+mod receive_limit;
+pub(crate) mod routes;
+mod service;
+mod unary_get;
+pub(crate) mod unit_ids;
+pub(crate) mod validation;
+
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use ferrymq_engine::{
-    Browse, BrowseStep, Context, Failure, Get, Got, HandleId, MatchIds, Object, ObjectName, Put,
-    PutDone, PutOptions, Reply, Request as Ask, Source, TopicName,
+    Context, Failure, Get, Got, HandleId, MatchIds, Object, ObjectName, Put, PutDone, PutOptions,
+    Reply, Request as Ask, Source, TopicName,
 };
-use ferrymq_mqsc::ConnectionStatus;
 use ferrymq_objects::{Authority, AuthorityObject, QUEUE_MANAGER_PROFILE, Queue};
 use ferrymq_proto::status::CallError;
 use ferrymq_proto::{convert, v1};
 use ferrymq_selector::Selector;
-use ferrymq_transport::PeerInfo;
 use ferrymq_types::{
     ApplicationType, CorrelationId, MessageId, QueueName, ReasonCode, Sequence, Timestamp,
-    TopicString, UnitOfWorkId, UnitOfWorkOutcome, rfh2,
+    TopicString, UnitOfWorkId, rfh2,
 };
-use futures::Stream;
-use tonic::{Request, Response, Status, Streaming};
 
 use crate::authorities::Attempt;
 use crate::conversion::{Reading, wanted};
-use crate::handle::{Connection, QueueManagerHandle};
-use crate::node::Node;
-use crate::security::{self, Client};
+use crate::handle::Connection;
+use crate::security::Client;
 use crate::services::properties::{present, property_option};
-use crate::services::{message_token, no_message, session, status, topics};
+use crate::services::{message_token, no_message, topics};
+use receive_limit::ReceiveLimit;
+pub(crate) use service::MessagingService;
+use unit_ids::UnitIds;
 
 /// A get or a browse that no client limits waits no longer than this: half a day.
 const WAIT_MAX: Duration = Duration::from_secs(12 * 3600);
 
-/// The service of one listener.
-#[derive(Debug, Clone)]
-pub(crate) struct MessagingService {
-    node: Arc<Node>,
-}
-
-impl MessagingService {
-    pub(crate) fn new(node: Arc<Node>) -> Self {
-        Self { node }
-    }
-
-    /// The queue manager that the caller means, and who the caller is.
-    fn open<T>(
-        &self,
-        request: &Request<T>,
-        queue_manager: &str,
-    ) -> Result<(QueueManagerHandle, Client), Status> {
-        let handle = self
-            .node
-            .queue_manager(queue_manager)
-            .map_err(|e| e.to_status())?;
-        let peer = request.extensions().get::<PeerInfo>();
-        let administrators = self.node.administrators();
-        let client = security::authorize_client(&handle, peer, administrators, request.metadata())
-            .map_err(|e| e.to_status())?;
-        Ok((handle, client))
-    }
-}
+/// Metadata key of the queue manager that a client means.
+const QUEUE_MANAGER_KEY: &str = "ferrymq-queue-manager";
 
 /// What a connection to a queue manager is asked on behalf of a client.
 #[derive(Debug)]
 pub(crate) struct Caller {
     pub(crate) connection: Connection,
     pub(crate) client: Client,
+    pub(crate) receive: ReceiveLimit,
+    pub(crate) unit_ids: UnitIds,
 }
 
 impl Caller {
@@ -142,6 +123,8 @@ impl Caller {
             descriptor.message_id = MessageId::NONE;
         }
         let token = unit_of_work_id(&request.unit_of_work_id)?;
+        let token = token.map(|id| self.unit_ids.put_token(id, &message.data));
+        let delay = Duration::from_millis(request.delivery_delay_ms);
         Ok(Ask::Put(Box::new(Put {
             object,
             descriptor,
@@ -155,6 +138,7 @@ impl Caller {
                 fail_if_quiescing: request.fail_if_quiescing,
                 priority_exceeds_maximum: parsed.priority_exceeds_maximum,
                 retain: request.retain,
+                deliver_at: (!delay.is_zero()).then(|| self.now().saturating_add(delay)),
                 warn_if_no_subscriptions: request.warn_if_no_subscriptions,
             },
             syncpoint,
@@ -202,10 +186,16 @@ impl Caller {
         length_max: u32,
         accept_truncated: bool,
     ) -> Reading {
+        let (asked, fits) = (
+            self.length_max(length_max),
+            self.receive.data_max(length_max),
+        );
+        let length_max = asked.into_iter().chain(fits).min();
         Reading {
             target: wanted(convert),
-            length_max: self.length_max(length_max),
-            accept_truncated,
+            length_max,
+            // Data is never cut to a length that the caller did not choose.
+            accept_truncated: accept_truncated && length_max == asked,
         }
     }
 
@@ -316,6 +306,7 @@ impl Caller {
             all_messages_available: request.all_messages_available,
             wait_until: self.wait_until(request.wait_ms, deadline),
             length_max: self.length_max(request.length_max),
+            response_max: self.receive.response_max(request.length_max),
             fail_if_quiescing: request.fail_if_quiescing,
             syncpoint,
             properties: property_option(request.properties)
@@ -530,260 +521,4 @@ pub(crate) fn matching(
         message_sequence_number: (message_sequence_number != 0).then_some(message_sequence_number),
         sequence: None,
     })
-}
-
-/// The deadline that the client set, as `grpc-timeout`.
-fn deadline(metadata: &tonic::metadata::MetadataMap) -> Option<Duration> {
-    let text = metadata.get("grpc-timeout")?.to_str().ok()?;
-    let (digits, unit) = text.split_at_checked(text.len().checked_sub(1)?)?;
-    let n: u64 = digits.parse().ok()?;
-    let timeout = match unit {
-        "H" => Duration::from_secs(n.checked_mul(3600)?),
-        "M" => Duration::from_secs(n.checked_mul(60)?),
-        "S" => Duration::from_secs(n),
-        "m" => Duration::from_millis(n),
-        "u" => Duration::from_micros(n),
-        "n" => Duration::from_nanos(n),
-        _ => return None,
-    };
-    // Leave time for the answer.
-    Some(timeout.saturating_sub((timeout / 10).min(Duration::from_millis(200))))
-}
-
-type BrowseStream = Pin<Box<dyn Stream<Item = Result<v1::BrowseResponse, Status>> + Send>>;
-type SessionStream = Pin<Box<dyn Stream<Item = Result<v1::SessionResponse, Status>> + Send>>;
-
-#[tonic::async_trait]
-impl v1::messaging_server::Messaging for MessagingService {
-    type BrowseStream = BrowseStream;
-    type SessionStream = SessionStream;
-
-    async fn put(
-        &self,
-        request: Request<v1::PutRequest>,
-    ) -> Result<Response<v1::PutResponse>, Status> {
-        let (handle, client) = self.open(&request, &request.get_ref().queue_manager)?;
-        let caller = Caller {
-            connection: handle.connect(),
-            client,
-        };
-        caller
-            .connection
-            .introduce_once(&caller.client.asker.application);
-        let fail = |failure| *status(failure, handle.name());
-        let ask = caller
-            .put(request.into_inner(), None, None, false)
-            .map_err(fail)?;
-        let reply = caller.connection.ask(ask).await.map_err(fail)?;
-        Ok(Response::new(put_response(reply).map_err(fail)?))
-    }
-
-    async fn get(
-        &self,
-        request: Request<v1::GetRequest>,
-    ) -> Result<Response<v1::GetResponse>, Status> {
-        let (handle, client) = self.open(&request, &request.get_ref().queue_manager)?;
-        let caller = Caller {
-            connection: handle.connect(),
-            client,
-        };
-        caller
-            .connection
-            .introduce_once(&caller.client.asker.application);
-        let fail = |failure| *status(failure, handle.name());
-        let deadline = deadline(request.metadata());
-        let request = request.into_inner();
-        let source = Source::Queue(queue_name(&request.queue).map_err(fail)?);
-        let reading = caller.reading(request.convert, request.length_max, false);
-        let get = caller.get(&request, source, None, deadline).map_err(fail)?;
-        let reply = caller.connection.ask(Ask::Get(get)).await;
-        let response = caller.got(reply, reading).map_err(|e| e.to_status())?;
-        Ok(Response::new(response))
-    }
-
-    async fn browse(
-        &self,
-        request: Request<v1::BrowseRequest>,
-    ) -> Result<Response<Self::BrowseStream>, Status> {
-        let (handle, client) = self.open(&request, &request.get_ref().queue_manager)?;
-        let request = request.into_inner();
-        let fail = |failure| *status(failure, handle.name());
-        let queue = queue_name(&request.queue).map_err(fail)?;
-        let matching = matching(
-            &request.message_id,
-            &request.correlation_id,
-            &request.group_id,
-            request.message_sequence_number,
-        )
-        .map_err(|reason| fail(failed(reason, Some(&queue))))?;
-        let caller = Caller {
-            connection: handle.connect(),
-            client,
-        };
-        let name = ObjectName::local(queue.clone());
-        caller.may_open(&name, &[Authority::Browse]).map_err(fail)?;
-        caller
-            .connection
-            .introduce_once(&caller.client.asker.application);
-        let reading = caller.reading(request.convert, request.length_max, true);
-        let state = BrowseState {
-            reading,
-            caller,
-            wait_ms: request.wait_ms,
-            queue: queue.clone(),
-            step: Browse {
-                matching,
-                selector: selector(&request.selector).map_err(fail)?,
-                all_messages_available: request.all_messages_available,
-                length_max: reading.length_max,
-                accept_truncated: reading.accept_truncated,
-                fail_if_quiescing: request.fail_if_quiescing,
-                properties: property_option(request.properties)
-                    .map_err(|reason| fail(failed(reason, Some(&queue))))?,
-                ..Browse::of(BrowseStep::First(queue))
-            },
-            left: if request.limit == 0 {
-                u32::MAX
-            } else {
-                request.limit
-            },
-        };
-        let stream = futures::stream::try_unfold(state, BrowseState::next);
-        Ok(Response::new(Box::pin(stream)))
-    }
-
-    async fn session(
-        &self,
-        request: Request<Streaming<v1::SessionRequest>>,
-    ) -> Result<Response<Self::SessionStream>, Status> {
-        let queue_manager = request
-            .metadata()
-            .get("ferrymq-queue-manager")
-            .and_then(|v| v.to_str().ok())
-            .unwrap_or_default()
-            .to_owned();
-        let (handle, client) = self.open(&request, &queue_manager)?;
-        let caller = Caller {
-            connection: handle.connect(),
-            client,
-        };
-        caller
-            .connection
-            .introduce(&caller.client.asker.application);
-        let address = request.extensions().get::<PeerInfo>().map(|p| p.address);
-        let listed = handle.sessions().list(ConnectionStatus {
-            id: caller.connection.id().0,
-            application: caller.client.asker.application.clone(),
-            user: caller.client.asker.user.name.clone(),
-            channel: caller.client.channel().cloned(),
-            address: address.map(|a| a.ip().to_string()).unwrap_or_default(),
-        });
-        let stream = session::run(self.node.clone(), caller, listed, request.into_inner());
-        Ok(Response::new(Box::pin(stream)))
-    }
-
-    async fn get_unit_of_work(
-        &self,
-        request: Request<v1::GetUnitOfWorkRequest>,
-    ) -> Result<Response<v1::GetUnitOfWorkResponse>, Status> {
-        let (handle, _client) = self.open(&request, &request.get_ref().queue_manager)?;
-        let fail = |failure| *status(failure, handle.name());
-        let none = Failure {
-            reason: ReasonCode::UOW_NOT_AVAILABLE,
-            object: None,
-        };
-        let id = unit_of_work_id(&request.get_ref().unit_of_work_id)
-            .and_then(|id| id.ok_or(none))
-            .map_err(fail)?;
-        let reply = handle
-            .connect()
-            .ask(Ask::GetUnitOfWork { id })
-            .await
-            .map_err(fail)?;
-        let Reply::UnitOfWork(row) = reply else {
-            return Err(fail(unexpected()));
-        };
-        let state = match row.as_ref().map(|row| row.outcome) {
-            Some(UnitOfWorkOutcome::Committed) => v1::UnitOfWorkState::Committed,
-            Some(UnitOfWorkOutcome::BackedOut) => v1::UnitOfWorkState::BackedOut,
-            None => v1::UnitOfWorkState::Unknown,
-        };
-        let message_id = row
-            .and_then(|row| row.message_id)
-            .map(|id| Bytes::copy_from_slice(id.as_bytes()))
-            .unwrap_or_default();
-        Ok(Response::new(v1::GetUnitOfWorkResponse {
-            state: state.into(),
-            message_id,
-        }))
-    }
-}
-
-struct BrowseState {
-    caller: Caller,
-    reading: Reading,
-    /// How long each next message is waited for.
-    wait_ms: u32,
-    queue: QueueName,
-    step: Browse,
-    left: u32,
-}
-
-impl BrowseState {
-    async fn next(mut self) -> Result<Option<(v1::BrowseResponse, Self)>, Status> {
-        let Some(left) = self.left.checked_sub(1) else {
-            return Ok(None);
-        };
-        self.left = left;
-        self.step.wait_until = self.caller.wait_until(self.wait_ms, None);
-        let browse = Ask::Browse(self.step.clone());
-        let reply = self.caller.connection.ask(browse).await;
-        let cursor = match &reply {
-            Ok(Reply::Browsed(browsed)) => Some(browsed.cursor),
-            Ok(_) | Err(_) => None,
-        };
-        let shown = self
-            .caller
-            .got(reply, self.reading)
-            .map_err(|e| e.to_status())?;
-        let (Some(v1::get_response::Result::Message(message)), Some(cursor)) =
-            (shown.result, cursor)
-        else {
-            return Ok(None);
-        };
-        let response = v1::BrowseResponse {
-            message: Some(message),
-            position: cursor.sequence.get(),
-            examined: shown.examined,
-            reason: shown.reason,
-            message_length: shown.message_length,
-            message_token: shown.message_token,
-        };
-        self.step.step = BrowseStep::After(self.queue.clone(), cursor);
-        Ok(Some((response, self)))
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_deadline_of_any_unit_caps_the_wait() {
-        let check = |text: &'static str, expected: Option<u64>| {
-            let mut metadata = tonic::metadata::MetadataMap::new();
-            metadata.insert("grpc-timeout", text.parse().unwrap());
-            assert_eq!(
-                deadline(&metadata).map(|d| d.as_millis()),
-                expected.map(u128::from),
-                "{text}"
-            );
-        };
-        check("1S", Some(900));
-        check("60S", Some(59_800));
-        check("500m", Some(450));
-        check("x", None);
-        check("99999999999999999999S", None);
-        check("9999999999999999999H", None);
-    }
 }

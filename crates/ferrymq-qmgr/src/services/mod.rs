@@ -38,6 +38,9 @@ pub(crate) fn no_message(
             };
             CallError {
                 message_length: Some(length),
+                text: format!(
+                    "the message has {length} bytes and stays on its queue: it exceeds length_max, the channel's MAXMSGL or the client's receive limit (metadata ferrymq-receive-max)"
+                ),
                 ..call_error(failure, queue_manager)
             }
         }

@@ -1,15 +1,15 @@
 //! Calls as requests to the engine.
 
 use ferrymq_engine::{
-    BackOutCause, Browse, BrowseStep, CloseOption, ContextUse, Failure, HandleId, InputUse,
-    MarkOptions, MatchIds, OpenOptions, Request, Source,
+    BackOutCause, Browse, BrowseStep, ClientRequest, CloseOption, ContextUse, Failure, HandleId,
+    InputUse, MarkOptions, MatchIds, OpenOptions, Request, Source,
 };
 use ferrymq_objects::{Authority, Binding};
 use ferrymq_proto::v1::{self, session_call};
 use ferrymq_types::{ReasonCode, UnitOfWorkId};
 
 use super::{FOR_EVER, Session, failure};
-use crate::answers::Kind;
+use crate::answers::{CallUnit, Kind};
 use crate::ids;
 use crate::services::messaging::{
     Caller, matching, object_name, queue_name, selector, unit_of_work_id,
@@ -22,6 +22,7 @@ use crate::services::topics;
 pub(super) struct Asked {
     pub(super) call_id: u64,
     pub(super) kind: Kind,
+    pub(super) unit: Option<CallUnit>,
     pub(super) request: Request,
 }
 
@@ -147,7 +148,7 @@ impl Session {
                 caller.wait_until(call.wait_ms, None)
             },
             length_max: reading.length_max,
-            accept_truncated: call.accept_truncated,
+            accept_truncated: reading.accept_truncated,
             marks: MarkOptions {
                 unmarked: call.unmarked,
                 mark: call.mark,
@@ -165,7 +166,7 @@ impl Session {
     fn get(&self, call: v1::GetCall) -> Result<(Kind, Request), Failure> {
         let options_error = || failure(ReasonCode::OPTIONS_ERROR);
         let get = call.get.ok_or_else(options_error)?;
-        let syncpoint = unit_of_work_id(&call.syncpoint)?;
+        let syncpoint = self.caller.unit_ids.parse(&call.syncpoint)?;
         let source = match (handle(call.handle), call.under_cursor) {
             (None, false) => Source::Queue(queue_name(&get.queue)?),
             (None, true) => return Err(options_error()),
@@ -187,7 +188,12 @@ impl Session {
     }
 
     /// The request of a call.
-    pub(super) fn request(&self, call_id: u64, call: session_call::Call) -> Result<Asked, Failure> {
+    pub(super) fn request(
+        &self,
+        call_id: u64,
+        call: session_call::Call,
+        unit: Option<CallUnit>,
+    ) -> Result<Asked, Failure> {
         let (kind, request) = match call {
             session_call::Call::Begin(begin) => {
                 // Named here if the client did not, so that the answer can name it.
@@ -195,7 +201,13 @@ impl Session {
                     Some(id) => id,
                     None => ids::random_unit_of_work()?,
                 };
-                (Kind::Begin(id), Request::Begin { id })
+                self.calls().units.begin(id, call_id);
+                (
+                    Kind::Begin(id),
+                    Request::Begin {
+                        id: self.caller.unit_ids.engine_id(id),
+                    },
+                )
             }
             session_call::Call::Put(call) => {
                 let put = call.put.ok_or_else(|| failure(ReasonCode::MD_ERROR))?;
@@ -204,7 +216,7 @@ impl Session {
                 } else {
                     Kind::Put
                 };
-                let syncpoint = unit_of_work_id(&call.syncpoint)?;
+                let syncpoint = self.caller.unit_ids.parse(&call.syncpoint)?;
                 let handle = handle(call.handle);
                 let request = self
                     .caller
@@ -247,12 +259,23 @@ impl Session {
             session_call::Call::Browse(call) => self.browse(call)?,
             session_call::Call::Commit(commit) => {
                 let id = needed(&commit.unit_of_work_id)?;
-                (Kind::Done, Request::Commit { id })
+                let failures = self.calls().units.end(id);
+                let commit = ClientRequest::Commit {
+                    id: self.caller.unit_ids.engine_id(id),
+                    failures_seen: commit.failures_seen.unwrap_or(failures.reported),
+                    failures_outside: failures.outside_engine,
+                };
+                (Kind::Done, Request::Client(commit))
             }
             session_call::Call::Back(back) => {
                 let id = needed(&back.unit_of_work_id)?;
                 let cause = back_out_cause(back.cause, back.reject, back.release)?;
-                (Kind::Done, Request::BackOut { id, cause })
+                self.calls().units.end(id);
+                let id = self.caller.unit_ids.engine_id(id);
+                (
+                    Kind::Done,
+                    Request::Client(ClientRequest::BackOut { id, cause }),
+                )
             }
             session_call::Call::Settle(settle) => (Kind::Done, self.settle(&settle)?),
             session_call::Call::Inquire(call) => {
@@ -272,9 +295,13 @@ impl Session {
                 return Err(failure(ReasonCode::OPTIONS_ERROR));
             }
         };
+        if let Some(unit) = unit {
+            self.calls().units.call_accepted(unit);
+        }
         Ok(Asked {
             call_id,
             kind,
+            unit,
             request,
         })
     }

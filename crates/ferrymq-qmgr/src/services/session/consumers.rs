@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use ferrymq_engine::{
-    CloseOption, Failure, Get, HandleId, InputUse, Many, ObjectName, OpenOptions, Reply, Request,
-    RequestId, Settlement, Source,
+    ClientRequest, CloseOption, Failure, Get, HandleId, InputUse, Many, ObjectName, OpenOptions,
+    Reply, Request, RequestId, Settlement, Source,
 };
 use ferrymq_proto::v1;
 use ferrymq_selector::Selector;
@@ -16,7 +16,7 @@ use crate::answers::{CallTag, Kind};
 use crate::conversion::Reading;
 use crate::handle::{AnswerTo, Asking};
 use crate::ids;
-use crate::services::messaging::{queue_name, unit_of_work_id};
+use crate::services::messaging::queue_name;
 
 /// Consumers of one session. Beyond: 9004.
 const CONSUMERS_MAX: usize = 256;
@@ -193,7 +193,11 @@ impl Session {
     fn send_one(&self, call_id: u64, kind: Kind, request: Request) -> Result<RequestId, Failure> {
         let connection = &self.caller.connection;
         let id = connection.request_ids(1);
-        let tag = CallTag { call_id, kind };
+        let tag = CallTag {
+            call_id,
+            kind,
+            unit: None,
+        };
         let asking = Asking {
             id,
             request,
@@ -283,6 +287,7 @@ impl Session {
         let tag = CallTag {
             call_id,
             kind: Kind::Consume(Reading::default()),
+            unit: None,
         };
         let none = failure(ReasonCode::NO_MSG_AVAILABLE);
         self.answers.push(tag, Err(none));
@@ -333,7 +338,7 @@ impl Session {
 
     /// The request of a settlement.
     pub(super) fn settle(&self, call: &v1::SettleCall) -> Result<Request, Failure> {
-        let id = unit_of_work_id(&call.unit_of_work_id)?;
+        let id = self.caller.unit_ids.parse(&call.unit_of_work_id)?;
         let settlement = match call.settlement() {
             v1::Settlement::Unspecified => return Err(failure(ReasonCode::OPTIONS_ERROR)),
             v1::Settlement::Commit => Settlement::Commit(id),
@@ -353,6 +358,14 @@ impl Session {
             .unit
             .ok_or_else(|| failure(ReasonCode::OPTIONS_ERROR))?;
         let messages = call.deliveries.iter().copied().map(Sequence::new).collect();
+        if let Settlement::BackOut(id) = settlement {
+            return Ok(Request::Client(ClientRequest::BackOutDeliveries {
+                of,
+                messages,
+                id,
+                cause,
+            }));
+        }
         Ok(Request::Settle {
             of,
             messages,

@@ -4,6 +4,7 @@
 mod calls;
 mod consumers;
 mod responses;
+mod units;
 mod uploads;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -12,24 +13,27 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use ferrymq_engine::{Failure, Reply, Request, RequestId};
 use ferrymq_objects::Action;
+use ferrymq_proto::status::CallError;
 use ferrymq_proto::v1::{self, session_call};
 use ferrymq_types::{ReasonCode, Timestamp};
+use futures::stream::BoxStream;
 use futures::{Stream, StreamExt as _};
 use prost::Message as _;
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
-use tonic::{Status, Streaming};
+use tonic::Status;
 
-use crate::answers::{Answers, CallTag, Kind};
+use crate::answers::{Answers, CallTag, CallUnit, Kind};
 use crate::commands;
 use crate::handle::{AnswerTo, Asking};
 use crate::node::Node;
 use crate::services::attributes;
-use crate::services::messaging::{Caller, unexpected};
+use crate::services::messaging::{Caller, routes, unexpected, validation};
 use crate::sessions::Listed;
 use calls::Asked;
 use consumers::Consumer;
 use responses::Responses;
+use units::{Units, unit_of};
 use uploads::Uploads;
 
 /// Calls of one session that are under way at once; beyond it the stream is not read (limit L3).
@@ -43,6 +47,8 @@ const HANDED_OVER_MAX: usize = 1024;
 
 /// Until when a get or a browse waits that waits until it is cancelled.
 const FOR_EVER: Timestamp = Timestamp::from_millis(u64::MAX);
+
+type Frames = BoxStream<'static, Result<v1::SessionRequest, Status>>;
 
 /// What both directions of a session know.
 #[derive(Debug)]
@@ -72,6 +78,11 @@ struct Calls {
     making: BTreeSet<u64>,
     /// What inquiries that are under way want, by name.
     inquiries: BTreeMap<u64, Vec<String>>,
+    units: Units,
+    /// The errors of calls with invalid fields, until they are sent.
+    invalid: BTreeMap<u64, CallError>,
+    /// Why the calls could not be read to their end: the status with which the stream ends.
+    read_error: Option<Status>,
 }
 
 /// What a call counts for while it is under way.
@@ -103,7 +114,7 @@ pub(crate) fn run(
     node: Arc<Node>,
     caller: Caller,
     listed: Listed,
-    requests: Streaming<v1::SessionRequest>,
+    requests: Frames,
 ) -> impl Stream<Item = Result<v1::SessionResponse, Status>> + Send + use<> {
     let tasks = node.tasks().clone();
     let session = Arc::new(Session {
@@ -120,7 +131,7 @@ pub(crate) fn run(
     Responses::new(session)
 }
 
-async fn read(session: Arc<Session>, requests: Streaming<v1::SessionRequest>) {
+async fn read(session: Arc<Session>, requests: Frames) {
     let gone = session.gone.clone();
     tokio::select! {
         () = read_calls(&session, requests) => session.end_of_calls(),
@@ -129,9 +140,17 @@ async fn read(session: Arc<Session>, requests: Streaming<v1::SessionRequest>) {
 }
 
 /// Reads calls until the stream ends, or breaks: what is open is backed out when both directions have let go of the session.
-async fn read_calls(session: &Session, mut requests: Streaming<v1::SessionRequest>) {
+async fn read_calls(session: &Session, mut requests: Frames) {
     let mut uploads = Uploads::default();
-    while let Some(Ok(request)) = requests.next().await {
+    while let Some(frame) = requests.next().await {
+        let request = match frame {
+            Ok(request) => request,
+            Err(status) => {
+                session.calls().read_error = Some(routes::describe(status));
+                return;
+            }
+        };
+        session.calls().units.frame_arrived();
         if let Some(traffic) = session.caller.client.traffic() {
             let now = session.caller.connection.queue_manager().clock().now();
             traffic.received(request.calls.len(), request.encoded_len(), now);
@@ -169,9 +188,14 @@ impl Session {
         for call in calls {
             let call_id = call.call_id;
             let Some(call) = call.call else {
-                refused.push((call_id, failure(ReasonCode::OPTIONS_ERROR)));
+                refused.push((call_id, None, failure(ReasonCode::OPTIONS_ERROR)));
                 continue;
             };
+            let mut unit = unit_of(&call);
+            if let Err(why) = self.check(call_id, &call, unit) {
+                refused.push((call_id, unit, why));
+                continue;
+            }
             let upload = match call {
                 session_call::Call::Put(put) if put.data_length > 0 => {
                     uploads.begin(call_id, put, &self.caller)
@@ -195,14 +219,14 @@ impl Session {
                 session_call::Call::Consume(consume) => {
                     self.ask(&mut asked, &mut credits).await?;
                     if let Err(why) = self.consume(call_id, &consume).await {
-                        refused.push((call_id, why));
+                        refused.push((call_id, unit, why));
                     }
                     continue;
                 }
                 session_call::Call::Set(set) => {
                     self.ask(&mut asked, &mut credits).await?;
                     let answer = self.set(&set).await.map(|()| Reply::Done);
-                    self.answer(call_id, answer).await;
+                    self.answer(call_id, None, answer).await;
                     continue;
                 }
                 session_call::Call::Settle(settle) => {
@@ -213,17 +237,38 @@ impl Session {
             };
             let request = match upload {
                 Ok(None) => continue,
-                Ok(Some(call)) => self.request(call_id, call),
+                Ok(Some(call)) => {
+                    // The last chunk has become its put.
+                    unit = unit_of(&call);
+                    self.request(call_id, call, unit)
+                }
                 Err(why) => Err(why),
             };
             match request {
                 Ok(request) => asked.push(request),
-                Err(why) => refused.push((call_id, why)),
+                Err(why) => refused.push((call_id, unit, why)),
             }
         }
         self.ask(&mut asked, &mut credits).await?;
         self.refuse(refused).await;
         Ok(())
+    }
+
+    /// Counts a call for its unit of work and checks its fields.
+    fn check(
+        &self,
+        call_id: u64,
+        call: &session_call::Call,
+        unit: Option<CallUnit>,
+    ) -> Result<(), Failure> {
+        if let Some(unit) = unit {
+            self.calls().units.call_arrived(unit);
+        }
+        validation::call(call, self.caller.connection.queue_manager().name()).map_err(|error| {
+            let why = failure(error.reason);
+            self.calls().invalid.insert(call_id, error);
+            why
+        })
     }
 
     /// Asks the engine, once there is room for so many answers. Then consumers have their credit: what was settled before is no
@@ -274,6 +319,7 @@ impl Session {
                 let tag = CallTag {
                     call_id: asked.call_id,
                     kind: asked.kind,
+                    unit: asked.unit,
                 };
                 Asking {
                     id,
@@ -285,17 +331,18 @@ impl Session {
     }
 
     /// Answers calls that cannot be asked.
-    async fn refuse(&self, refused: Vec<(u64, Failure)>) {
-        for (call_id, why) in refused {
-            self.answer(call_id, Err(why)).await;
+    async fn refuse(&self, refused: Vec<(u64, Option<CallUnit>, Failure)>) {
+        for (call_id, unit, why) in refused {
+            self.answer(call_id, unit, Err(why)).await;
         }
     }
 
     /// Answers a call that the engine is not asked, or no more.
-    async fn answer(&self, call_id: u64, answer: Result<Reply, Failure>) {
+    async fn answer(&self, call_id: u64, unit: Option<CallUnit>, answer: Result<Reply, Failure>) {
         let tag = CallTag {
             call_id,
             kind: Kind::Done,
+            unit,
         };
         if let Ok(permit) = self.permits.acquire().await {
             permit.forget();

@@ -8,7 +8,7 @@ use std::sync::atomic::Ordering;
 use std::task::{Context, Poll};
 
 use bytes::{Bytes, BytesMut};
-use ferrymq_engine::{Failure, Got, Reply};
+use ferrymq_engine::{BackoutAction, BackoutResult, ClientReply, Failure, Got, Reply};
 use ferrymq_proto::status::CallError;
 use ferrymq_proto::v1::{self, get_response, session_answer};
 use ferrymq_types::{QueueName, ReasonCode};
@@ -19,13 +19,14 @@ use tonic::Status;
 use super::{Session, weight};
 use crate::answers::{Answered, CallTag, Kind};
 use crate::conversion::Reading;
-use crate::services::messaging::{put_response, unexpected};
+use crate::services::messaging::unit_ids::with_client_id;
+use crate::services::messaging::{Caller, put_response, unexpected};
 use crate::services::{attributes, call_error, no_message, topics};
 
 /// Bytes of a frame that are enough: what is left goes into the next one.
 const FRAME_BYTES: usize = 128 * 1024;
 
-/// Data of a message above this leaves in chunks of this size, in bytes.
+/// Data of a message above this many bytes leaves in chunks of this size, for a client that takes chunks.
 const CHUNK_BYTES: usize = 256 * 1024;
 
 /// Roughly what an answer takes beside data, in bytes.
@@ -47,6 +48,8 @@ pub(super) struct Responses {
     taken: Vec<Answered>,
     /// Data that leaves in chunks, in turn.
     chunks: VecDeque<Chunks>,
+    /// The parts of a frame that was too large for the client: each leaves in a frame of its own.
+    parts: VecDeque<v1::SessionAnswer>,
 }
 
 /// What is left of the data of a message.
@@ -110,6 +113,7 @@ impl Responses {
             ready: VecDeque::new(),
             taken: Vec::new(),
             chunks: VecDeque::new(),
+            parts: VecDeque::new(),
         }
     }
 
@@ -151,15 +155,47 @@ impl Responses {
         let response = v1::SessionResponse {
             answers: frame.answers,
         };
+        let bytes = response.encoded_len();
         if let Some(traffic) = self.session.caller.client.traffic() {
-            traffic.sent(response.encoded_len());
+            traffic.sent(bytes);
         }
-        response
+        if self.session.caller.receive.accepts(bytes) {
+            return response;
+        }
+        self.split(response);
+        v1::SessionResponse::default()
+    }
+
+    fn split(&mut self, frame: v1::SessionResponse) {
+        for v1::SessionAnswer { call_id, answer } in frame.answers {
+            let Some(session_answer::Answer::Deliveries(all)) = answer else {
+                self.parts.push_back(v1::SessionAnswer { call_id, answer });
+                continue;
+            };
+            for delivery in all.deliveries {
+                let one = v1::Deliveries {
+                    deliveries: vec![delivery],
+                };
+                let answer = Some(session_answer::Answer::Deliveries(one));
+                self.parts.push_back(v1::SessionAnswer { call_id, answer });
+            }
+        }
+    }
+
+    /// Notes that the client is about to hear of a failure.
+    fn failed(&self, tag: CallTag, why: Failure) -> Failure {
+        match (tag.kind, tag.unit) {
+            (Kind::Begin(id), _) => self.session.calls().units.begin_failed(id, tag.call_id),
+            (_, Some(unit)) => self.session.calls().units.error_sent(unit),
+            (_, None) => {}
+        }
+        with_client_id(why, tag.unit.map(|unit| unit.id))
     }
 
     /// Puts an answer into a frame. Says whether its call is over.
     fn answer(&mut self, frame: &mut Frame, tag: CallTag, reply: Result<Reply, Failure>) -> bool {
         let call_id = tag.call_id;
+        let reply = reply.map_err(|why| self.failed(tag, why));
         match (tag.kind, reply) {
             (Kind::Silent, _) => return true,
             (Kind::BriefPut, Ok(Reply::Put(done))) if done.warning == ReasonCode::NONE => {
@@ -206,12 +242,24 @@ impl Responses {
             },
             (Kind::Done, Ok(Reply::Closed { warning })) => {
                 let reason = warning.get();
-                let done = v1::DoneAnswer { reason };
+                let done = v1::DoneAnswer {
+                    reason,
+                    backouts: Vec::new(),
+                };
                 frame.push(call_id, session_answer::Answer::Done(done), 0);
             }
             (Kind::Done, Ok(Reply::Done)) => {
-                let done = v1::DoneAnswer { reason: 0 };
+                let done = v1::DoneAnswer::default();
                 frame.push(call_id, session_answer::Answer::Done(done), 0);
+            }
+            (Kind::Done, Ok(Reply::Client(ClientReply::BackedOut(results)))) => {
+                let bytes = results.len().saturating_mul(ANSWER_BYTES);
+                let backouts = results.into_iter().map(backout_result).collect();
+                let done = v1::DoneAnswer {
+                    reason: 0,
+                    backouts,
+                };
+                frame.push(call_id, session_answer::Answer::Done(done), bytes);
             }
             (Kind::Open, Ok(Reply::Opened(opened))) => {
                 if self.session.calls().making.remove(&call_id)
@@ -245,7 +293,12 @@ impl Responses {
 
     fn refuse(&self, frame: &mut Frame, call_id: u64, why: Failure) {
         let name = self.session.caller.connection.queue_manager().name();
-        refuse(frame, call_id, call_error(why, name));
+        let invalid = self.session.calls().invalid.remove(&call_id);
+        refuse(
+            frame,
+            call_id,
+            invalid.unwrap_or_else(|| call_error(why, name)),
+        );
     }
 
     fn got(
@@ -263,7 +316,7 @@ impl Responses {
         if let Some(get_response::Result::Message(message)) = &mut response.result {
             let properties = ferrymq_proto::properties_frame_bytes(message);
             bytes = message.data.len().saturating_add(properties);
-            if let Some((length, data)) = large(message) {
+            if let Some((length, data)) = large(message, &self.session.caller) {
                 response.data_length = length;
                 bytes = properties;
                 self.chunks.push_back(Chunks {
@@ -283,7 +336,7 @@ impl Responses {
             let delivery = got.sequence.get();
             let (mut message, warning, _) = self.session.caller.message(&got, reading);
             let mut data_length = 0;
-            if let Some((length, data)) = large(&mut message) {
+            if let Some((length, data)) = large(&mut message, &self.session.caller) {
                 data_length = length;
                 self.chunks.push_back(Chunks {
                     call_id,
@@ -312,9 +365,36 @@ impl Responses {
     }
 }
 
+fn backout_result(result: BackoutResult) -> v1::BackoutResult {
+    let mut wire = v1::BackoutResult {
+        message_id: Bytes::copy_from_slice(result.message_id.as_bytes()),
+        delivery: result.sequence.get(),
+        attempt: result.attempt,
+        attempts_max: result.attempts_max.unwrap_or(0),
+        text: result.to_string(),
+        ..v1::BackoutResult::default()
+    };
+    let action = match result.action {
+        BackoutAction::Redeliver(delay) => {
+            wire.delay_ms = u64::try_from(delay.as_millis()).unwrap_or(u64::MAX);
+            v1::BackoutAction::Redeliver
+        }
+        BackoutAction::Moved(queue) => {
+            wire.moved_to = queue;
+            v1::BackoutAction::Moved
+        }
+        BackoutAction::Released => v1::BackoutAction::Released,
+        BackoutAction::Isolated => v1::BackoutAction::Isolated,
+        BackoutAction::Discarded => v1::BackoutAction::Discarded,
+        BackoutAction::Held => v1::BackoutAction::Held,
+    };
+    wire.set_action(action);
+    wire
+}
+
 /// Takes the data out of a message that is to leave in chunks.
-fn large(message: &mut v1::Message) -> Option<(u32, Bytes)> {
-    if message.data.len() <= CHUNK_BYTES {
+fn large(message: &mut v1::Message, caller: &Caller) -> Option<(u32, Bytes)> {
+    if message.data.len() <= CHUNK_BYTES || !caller.receive.wants_chunks(message) {
         return None;
     }
     let length = u32::try_from(message.data.len()).ok()?;
@@ -344,6 +424,11 @@ impl Stream for Responses {
 
     fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
         loop {
+            if let Some(part) = self.parts.pop_front() {
+                return Poll::Ready(Some(Ok(v1::SessionResponse {
+                    answers: vec![part],
+                })));
+            }
             if self.is_empty() {
                 let this = &mut *self;
                 this.session.answers.take(&mut this.taken, cx.waker());
@@ -353,7 +438,7 @@ impl Stream for Responses {
                 let over = self.session.read_to_end.load(Ordering::Acquire)
                     && self.session.calls().under_way == 0;
                 return if over {
-                    Poll::Ready(None)
+                    Poll::Ready(self.session.calls().read_error.take().map(Err))
                 } else {
                     Poll::Pending
                 };

@@ -1,0 +1,219 @@
+//! Checks of a call's fields, with errors that name the field and the valid values.
+
+use ferrymq_proto::status::CallError;
+use ferrymq_proto::v1::{self, session_call::Call};
+use ferrymq_types::{MessageId, QueueManagerName, QueueName, ReasonCode, UnitOfWorkId};
+
+use super::QUEUE_MANAGER_KEY;
+
+/// The longest delivery delay: 365 days.
+const DELIVERY_DELAY_MS_MAX: u64 = 365 * 24 * 3600 * 1000;
+
+type Checked = Result<(), CallError>;
+
+/// The queue and queue manager that errors name.
+#[derive(Clone, Copy)]
+struct Subject<'a>(&'a str, &'a QueueManagerName);
+
+impl Subject<'_> {
+    fn error(self, reason: ReasonCode, text: String) -> CallError {
+        let object = QueueName::new(self.0).ok().map(|name| name.to_string());
+        CallError {
+            text,
+            ..CallError::new(reason, object, Some(self.1.to_string()))
+        }
+    }
+
+    fn length(self, reason: ReasonCode, field: &str, id: &[u8], length: usize) -> Checked {
+        if id.is_empty() || id.len() == length {
+            return Ok(());
+        }
+        Err(self.error(
+            reason,
+            format!("{field} has {} bytes; it must have {length}", id.len()),
+        ))
+    }
+
+    fn unit(self, field: &str, id: &[u8]) -> Checked {
+        self.length(
+            ReasonCode::UOW_NOT_AVAILABLE,
+            field,
+            id,
+            UnitOfWorkId::LENGTH,
+        )
+    }
+
+    fn ids(self, message: &[u8], correlation: &[u8], group: &[u8]) -> Checked {
+        for (field, id) in [
+            ("message_id", message),
+            ("correlation_id", correlation),
+            ("group_id", group),
+        ] {
+            self.length(ReasonCode::MD_ERROR, field, id, MessageId::LENGTH)?;
+        }
+        Ok(())
+    }
+
+    fn text(self, field: &str, value: &str, max: usize) -> Checked {
+        if value.len() <= max && !value.chars().any(char::is_control) {
+            return Ok(());
+        }
+        let text = format!("{field} must have at most {max} bytes and no control characters");
+        Err(self.error(ReasonCode::MD_ERROR, text))
+    }
+
+    fn descriptor(self, d: &v1::MessageDescriptor, context: v1::ContextOption) -> Checked {
+        self.ids(&d.message_id, &d.correlation_id, &d.group_id)?;
+        self.text("format", &d.format, 8)?;
+        self.text("reply_to_queue", &d.reply_to_queue, 48)?;
+        self.text("reply_to_queue_manager", &d.reply_to_queue_manager, 48)?;
+        if matches!(
+            context,
+            v1::ContextOption::SetIdentity | v1::ContextOption::SetAll
+        ) {
+            self.text("user_identifier", &d.user_identifier, 12)?;
+            self.text(
+                "application_identity_data",
+                &d.application_identity_data,
+                32,
+            )?;
+            self.length(
+                ReasonCode::MD_ERROR,
+                "accounting_token",
+                &d.accounting_token,
+                32,
+            )?;
+        }
+        if context == v1::ContextOption::SetAll {
+            self.text("put_application_name", &d.put_application_name, 28)?;
+            self.text("application_origin_data", &d.application_origin_data, 4)?;
+        }
+        Ok(())
+    }
+}
+
+/// 2058 for a name that is not of a queue manager on this node.
+pub(super) fn not_hosted(name: &str) -> CallError {
+    let text = match QueueManagerName::new(name) {
+        Ok(name) => format!("this node does not host queue manager {name}"),
+        Err(_) if name.is_empty() => format!(
+            "this node hosts several queue managers; name one in the metadata {QUEUE_MANAGER_KEY}"
+        ),
+        Err(_) => "the queue manager name is not valid".to_owned(),
+    };
+    CallError {
+        text,
+        ..CallError::new(ReasonCode::Q_MGR_NAME_ERROR, None, None)
+    }
+}
+
+/// 2058 if a call names another queue manager than the one that serves it.
+pub(super) fn queue_manager(field: &str, serving: &QueueManagerName) -> Checked {
+    if field.is_empty() || field.trim_end_matches(' ') == serving.as_str() {
+        return Ok(());
+    }
+    let named = QueueManagerName::new(field).map_err(|_| not_hosted(field))?;
+    let text = format!("the call names queue manager {named}, but the connection is to {serving}");
+    Err(Subject("", serving).error(ReasonCode::Q_MGR_NAME_ERROR, text))
+}
+
+/// The first queue manager that a call of the frame names; empty if none does.
+pub(super) fn first_queue_manager(frame: &v1::SessionRequest) -> &str {
+    let mut names = frame
+        .calls
+        .iter()
+        .filter_map(|call| match call.call.as_ref()? {
+            Call::Put(call) => Some(call.put.as_ref()?.queue_manager.as_str()),
+            Call::Get(call) => Some(call.get.as_ref()?.queue_manager.as_str()),
+            Call::Consume(call) => Some(call.get.as_ref()?.queue_manager.as_str()),
+            _ => None,
+        });
+    names.find(|name| !name.is_empty()).unwrap_or_default()
+}
+
+pub(super) fn required_unit(
+    id: &[u8],
+    serving: &QueueManagerName,
+) -> Result<UnitOfWorkId, CallError> {
+    let subject = Subject("", serving);
+    subject.unit("unit_of_work_id", id)?;
+    UnitOfWorkId::from_slice(id)
+        .filter(|id| !id.is_none())
+        .ok_or_else(|| {
+            subject.error(
+                ReasonCode::UOW_NOT_AVAILABLE,
+                "unit_of_work_id is missing or all zeros".to_owned(),
+            )
+        })
+}
+
+pub(super) fn put(put: &v1::PutRequest, serving: &QueueManagerName) -> Checked {
+    queue_manager(&put.queue_manager, serving)?;
+    let subject = Subject(&put.queue, serving);
+    let Some(message) = &put.message else {
+        return Err(subject.error(
+            ReasonCode::MD_ERROR,
+            "the field message is missing".to_owned(),
+        ));
+    };
+    if let Some(descriptor) = &message.descriptor {
+        subject.descriptor(descriptor, put.context())?;
+    }
+    subject.unit("unit_of_work_id", &put.unit_of_work_id)?;
+    let expiry = message.descriptor.as_ref().and_then(|d| d.expiry);
+    let problem = match put.delivery_delay_ms {
+        0 => return Ok(()),
+        delay if delay > DELIVERY_DELAY_MS_MAX => "is longer than 365 days",
+        delay if expiry.is_some_and(|tenths| u64::from(tenths) * 100 <= delay) => {
+            "must be shorter than the expiry"
+        }
+        _ if put.retain => "cannot be combined with retain",
+        _ => return Ok(()),
+    };
+    Err(subject.error(
+        ReasonCode::DELIVERY_DELAY_ERROR,
+        format!("delivery_delay_ms {problem}"),
+    ))
+}
+
+pub(super) fn get(get: &v1::GetRequest, serving: &QueueManagerName) -> Checked {
+    queue_manager(&get.queue_manager, serving)?;
+    Subject(&get.queue, serving).ids(&get.message_id, &get.correlation_id, &get.group_id)
+}
+
+pub(super) fn browse(browse: &v1::BrowseRequest, serving: &QueueManagerName) -> Checked {
+    Subject(&browse.queue, serving).ids(
+        &browse.message_id,
+        &browse.correlation_id,
+        &browse.group_id,
+    )
+}
+
+/// Checks a call of a session.
+pub(crate) fn call(call: &Call, serving: &QueueManagerName) -> Checked {
+    let subject = Subject("", serving);
+    match call {
+        Call::Put(call) => {
+            subject.unit("syncpoint", &call.syncpoint)?;
+            call.put
+                .iter()
+                .try_for_each(|request| put(request, serving))
+        }
+        Call::Get(call) => {
+            subject.unit("syncpoint", &call.syncpoint)?;
+            call.get
+                .iter()
+                .try_for_each(|request| get(request, serving))
+        }
+        Call::Consume(call) => call
+            .get
+            .iter()
+            .try_for_each(|request| get(request, serving)),
+        Call::Browse(call) => subject.ids(&call.message_id, &call.correlation_id, &call.group_id),
+        Call::Begin(call) => subject.unit("unit_of_work_id", &call.unit_of_work_id),
+        Call::Settle(call) => subject.unit("unit_of_work_id", &call.unit_of_work_id),
+        Call::Commit(call) => required_unit(&call.unit_of_work_id, serving).map(drop),
+        Call::Back(call) => required_unit(&call.unit_of_work_id, serving).map(drop),
+        _ => Ok(()),
+    }
+}

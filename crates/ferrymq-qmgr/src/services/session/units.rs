@@ -1,0 +1,114 @@
+//! Tracks whether the client can know of every failed put and join of a unit of work when its commit arrives.
+
+use std::collections::BTreeMap;
+
+use ferrymq_proto::v1::{self, session_call::Call};
+use ferrymq_types::UnitOfWorkId;
+
+use crate::answers::CallUnit;
+
+/// The unit of work that a call names, by the client's id.
+pub(super) fn unit_of(call: &Call) -> Option<CallUnit> {
+    let (id, adds_work) = match call {
+        Call::Put(put) if put.syncpoint.is_empty() => (&put.put.as_ref()?.unit_of_work_id, false),
+        Call::Put(put) => (&put.syncpoint, true),
+        Call::Settle(settle) => (
+            &settle.unit_of_work_id,
+            settle.settlement() == v1::Settlement::Join,
+        ),
+        Call::Get(get) => (&get.syncpoint, false),
+        Call::Begin(begin) => (&begin.unit_of_work_id, false),
+        Call::Commit(commit) => (&commit.unit_of_work_id, false),
+        Call::Back(back) => (&back.unit_of_work_id, false),
+        _ => return None,
+    };
+    UnitOfWorkId::from_slice(id).map(|id| CallUnit { id, adds_work })
+}
+
+/// The open units of work of a session.
+#[derive(Debug, Default)]
+pub(super) struct Units {
+    open: BTreeMap<UnitOfWorkId, Unit>,
+    /// The number of the frame that was read last.
+    frame: u64,
+}
+
+#[derive(Debug, Default)]
+struct Unit {
+    begin_call: u64,
+    /// Puts and joins that have not reached the engine: refused, or still arriving in chunks.
+    outside: u32,
+    errors_sent: u32,
+    /// The frame that had been read when the latest error left, and `errors_sent` before that frame.
+    latest_error: (u64, u32),
+}
+
+/// The failures of a unit of work, as far as the session knows them.
+#[derive(Debug, Default)]
+pub(super) struct Failures {
+    pub(super) outside_engine: u32,
+    /// Errors that were sent before the current frame arrived.
+    pub(super) reported: u32,
+}
+
+impl Units {
+    pub(super) const fn frame_arrived(&mut self) {
+        self.frame += 1;
+    }
+
+    pub(super) fn begin(&mut self, id: UnitOfWorkId, begin_call: u64) {
+        self.open.entry(id).or_insert(Unit {
+            begin_call,
+            ..Unit::default()
+        });
+    }
+
+    pub(super) fn begin_failed(&mut self, id: UnitOfWorkId, call_id: u64) {
+        if self
+            .open
+            .get(&id)
+            .is_some_and(|unit| unit.begin_call == call_id)
+        {
+            self.open.remove(&id);
+        }
+    }
+
+    pub(super) fn call_arrived(&mut self, call: CallUnit) {
+        if let Some(unit) = self.added_to(call) {
+            unit.outside = unit.outside.saturating_add(1);
+        }
+    }
+
+    pub(super) fn call_accepted(&mut self, call: CallUnit) {
+        if let Some(unit) = self.added_to(call) {
+            unit.outside = unit.outside.saturating_sub(1);
+        }
+    }
+
+    pub(super) fn error_sent(&mut self, call: CallUnit) {
+        let frame = self.frame;
+        if let Some(unit) = self.added_to(call) {
+            if unit.latest_error.0 != frame {
+                unit.latest_error = (frame, unit.errors_sent);
+            }
+            unit.errors_sent = unit.errors_sent.saturating_add(1);
+        }
+    }
+
+    /// The commit or backout of a unit of work has arrived.
+    pub(super) fn end(&mut self, id: UnitOfWorkId) -> Failures {
+        self.open
+            .remove(&id)
+            .map_or_else(Failures::default, |unit| Failures {
+                outside_engine: unit.outside,
+                reported: match unit.latest_error {
+                    (frame, before) if frame == self.frame => before,
+                    _ => unit.errors_sent,
+                },
+            })
+    }
+
+    fn added_to(&mut self, call: CallUnit) -> Option<&mut Unit> {
+        self.open.get_mut(&call.id).filter(|_| call.adds_work)
+    }
+}
