@@ -1,6 +1,6 @@
-//! Texts that a machine thinks of, for the parser of MQSC.
+//! Fuzzes the parsers of MQSC, distinguished names, SSLPEER patterns, selectors and MQRFH2 headers.
 //!
-//! libFuzzer finds new ones by what they reach in the code. The compiler's instrumentation for that is in the stable one; only its
+//! libFuzzer finds new inputs by what they reach in the code. The compiler's instrumentation for that is in the stable one; only its
 //! sanitizers are not, and they look for what safe code cannot do.
 
 use std::fs;
@@ -15,7 +15,10 @@ const FLAGS: &str = "--cfg fuzzing -Cpasses=sancov-module -Cllvm-args=-sanitizer
 /// Bytes of a text: enough for a command with much in it, and short enough that thousands are tried in a second.
 const TEXT_BYTES_MAX: usize = 600;
 
-/// Builds the fuzzer in a target directory of its own, and runs it for so many minutes. What it found is kept for the next run.
+/// The binaries in `fuzz/`.
+const TARGETS: [&str; 5] = ["mqsc", "dn", "sslpeer", "selector", "rfh2"];
+
+/// Builds the fuzzers in a target directory of their own, and runs each for so many minutes. Their corpora are kept for the next run.
 pub(crate) fn run(workspace: &Workspace, minutes: u64) -> Result<(), Outcome> {
     let folder = workspace.root.join("fuzz");
     let target = workspace.target.join("fuzz");
@@ -27,36 +30,42 @@ pub(crate) fn run(workspace: &Workspace, minutes: u64) -> Result<(), Outcome> {
     build.env("CARGO_TARGET_DIR", &target);
     workspace.step(&mut build)?;
 
-    let corpus = target.join("corpus");
-    make(&corpus)?;
-    let seeds = target.join("seeds");
-    write_seeds(&workspace.root.join("cluster-config"), &seeds)?;
-    let found = target.join("found");
-    make(&found)?;
-    let mut fuzz = workspace.command(target.join(&machine).join("release/mqsc"));
-    fuzz.arg(&corpus)
-        .arg(&seeds)
-        .arg(format!("-dict={}", folder.join("mqsc.dict").display()))
-        .arg(format!("-artifact_prefix={}/", found.display()))
-        .arg(format!("-max_total_time={}", minutes.saturating_mul(60)))
-        .arg(format!("-max_len={TEXT_BYTES_MAX}"))
-        .args(["-timeout=5", "-rss_limit_mb=2048", "-print_final_stats=1"]);
-    workspace.step(&mut fuzz)
+    for name in TARGETS {
+        let (corpus, found) = (
+            target.join(name).join("corpus"),
+            target.join(name).join("found"),
+        );
+        make(&corpus)?;
+        make(&found)?;
+        let mut fuzz = workspace.command(target.join(&machine).join("release").join(name));
+        if name == "mqsc" {
+            write_seeds(&workspace.root.join("cluster-config"), ".mqsc", &corpus)?;
+            fuzz.arg(format!("-dict={}", folder.join("mqsc.dict").display()));
+        } else {
+            write_seeds(&folder.join("seeds"), &format!("{name}.txt"), &corpus)?;
+        }
+        fuzz.arg(&corpus)
+            .arg(format!("-artifact_prefix={}/", found.display()))
+            .arg(format!("-max_total_time={}", minutes.saturating_mul(60)))
+            .arg(format!("-max_len={TEXT_BYTES_MAX}"))
+            .args(["-timeout=5", "-rss_limit_mb=2048", "-print_final_stats=1"]);
+        workspace.step(&mut fuzz)?;
+    }
+    Ok(())
 }
 
-/// Writes a file for each line of the scripts in a folder: what the fuzzer begins with.
-fn write_seeds(scripts: &Path, seeds: &Path) -> Result<(), Outcome> {
-    make(seeds)?;
+/// Adds each line of the files in `folder` whose names end with `suffix` to a corpus.
+fn write_seeds(folder: &Path, suffix: &str, corpus: &Path) -> Result<(), Outcome> {
     let failed = |error: std::io::Error| Outcome::Failed(format!("write seeds: {error}"));
     let mut number = 0_u32;
-    for entry in fs::read_dir(scripts).map_err(failed)? {
+    for entry in fs::read_dir(folder).map_err(failed)? {
         let path = entry.map_err(failed)?.path();
-        if path.extension().is_none_or(|e| e != "mqsc") {
+        if !path.to_string_lossy().ends_with(suffix) {
             continue;
         }
         for line in fs::read_to_string(&path).map_err(failed)?.lines() {
             if !line.trim().is_empty() && !line.starts_with('*') {
-                fs::write(seeds.join(number.to_string()), line).map_err(failed)?;
+                fs::write(corpus.join(number.to_string()), line).map_err(failed)?;
                 number = number.saturating_add(1);
             }
         }
