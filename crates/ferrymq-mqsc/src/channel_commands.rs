@@ -1,6 +1,6 @@
-//! START, STOP, RESET, RESOLVE and PING CHANNEL, from words.
+//! START, STOP, RESET, RESOLVE and PING CHANNEL and STOP CONN, from words.
 
-use ferrymq_types::{QueueManagerName, UnitOfWorkId};
+use ferrymq_types::{CipherSpec, CipherSpecError, QueueManagerName, UnitOfWorkId};
 
 use crate::SyntaxError;
 use crate::lex::Clause;
@@ -167,4 +167,44 @@ pub(crate) fn ping_channel(second: &Clause, rest: Clauses) -> Result<Statement, 
         name,
         data_length: length.unwrap_or(PING_LENGTH),
     })
+}
+
+/// `STOP CONN`. `EXTCONN` is accepted because `DISPLAY CONN` shows it; it is always zero.
+pub(crate) fn stop_connection(second: &Clause, rest: Clauses) -> Result<Statement, SyntaxError> {
+    let item = value(second)?;
+    let id = u64::from_str_radix(&item.text, 16).map_err(|_| {
+        SyntaxError::at(
+            item.end,
+            &item.text,
+            "expected one hexadecimal connection id, as DISPLAY CONN(*) shows it",
+        )
+    })?;
+    for clause in rest {
+        if clause.keyword != "EXTCONN" {
+            return Err(wrong(&clause, "not a keyword of STOP CONN").suggest(["EXTCONN"]));
+        }
+        if value(&clause)?.text.bytes().any(|digit| digit != b'0') {
+            return Err(wrong(
+                &clause,
+                "EXTCONN is zero for every connection; leave it out",
+            ));
+        }
+    }
+    Ok(Statement::StopConnection { id })
+}
+
+/// Refuses an `SSLCIPH` that IBM MQ does not know either. The attribute table cannot do this: stored definitions and replicated
+/// commands may hold any name.
+pub(crate) fn check_cipher_spec(clause: &Clause) -> Result<(), SyntaxError> {
+    let item = value(clause)?;
+    if !item.text.trim().is_empty()
+        && matches!(
+            CipherSpec::parse(&item.text),
+            Err(CipherSpecError::Unknown(_))
+        )
+    {
+        let message = "SSLCIPH needs a CipherSpec, such as ANY_TLS12_OR_HIGHER";
+        return Err(SyntaxError::at(item.end, &item.text, message).suggest(CipherSpec::names()));
+    }
+    Ok(())
 }

@@ -122,6 +122,7 @@ impl Subject {
             | Statement::RemoveFromCluster { .. }
             | Statement::ClearQueue { .. }
             | Statement::MoveQueue { .. }
+            | Statement::StopConnection { .. }
             | Statement::PingQueueManager
             | Statement::End
             | Statement::ClearTopic { .. }

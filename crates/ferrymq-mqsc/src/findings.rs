@@ -4,7 +4,7 @@ use ferrymq_objects::{
     AttributeForm, AttributeValue, AuthorityChecks, NoEffect, ObjectKind, Queue, QueueManager,
     Usage, channel_rule_no_effect, queue_manager_attribute, queue_manager_no_effect,
 };
-use ferrymq_types::{ProcessName, QueueName};
+use ferrymq_types::{CipherSpec, ProcessName, QueueName};
 
 use crate::export::{Attribute, Definition, Subject, definitions};
 
@@ -138,6 +138,10 @@ fn missing(
     if keyword == "CONNAUTH" {
         let why = queue_manager.connection_authentication().err()?;
         return Some(format!("{why}, so all applications are refused"));
+    }
+    if keyword == "SSLCIPH" {
+        let why = CipherSpec::parse(name).err()?;
+        return Some(format!("the channel admits nobody: {why}"));
     }
     if names_topic(subject, keyword, queue_manager) {
         let missing = queue_manager.resolve_topic(name, "x").is_err();

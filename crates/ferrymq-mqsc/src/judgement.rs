@@ -81,7 +81,15 @@ impl Rehearsal {
         let remark = |(what, no_effect): (&str, NoEffect)| {
             format!("{what} has no effect: {}", no_effect.why)
         };
-        let remarks = statement.in_vain().into_iter().map(remark).collect();
+        let cipher_spec = statement
+            .unsupported_cipher_spec()
+            .map(|warning| warning.text);
+        let remarks = statement
+            .in_vain()
+            .into_iter()
+            .map(remark)
+            .chain(cipher_spec)
+            .collect();
         judged(command.line, verdict, remarks)
     }
 }

@@ -11,7 +11,8 @@ use crate::authority_commands::{
     delete_authorities, display_authorities, display_rights, set_authorities,
 };
 use crate::channel_commands::{
-    ping_channel, reset_channel, resolve_channel, start_channel, stop_channel,
+    check_cipher_spec, ping_channel, reset_channel, resolve_channel, start_channel, stop_channel,
+    stop_connection,
 };
 use crate::channel_rule_commands::{refresh_security, set_channel_rule};
 use crate::cluster_commands::{refresh_cluster, remove_from_cluster, suspension};
@@ -108,6 +109,7 @@ fn statement(
         ("REFRESH", "SECURITY") => refresh_security(second, rest),
         ("START", "CHANNEL") => start_channel(second, rest),
         ("STOP", "CHANNEL") => stop_channel(second, rest),
+        ("STOP", "CONN") => stop_connection(second, rest),
         ("RESET", "CLUSTER") => remove_from_cluster(second, rest),
         ("RESET", "CHANNEL") => reset_channel(second, rest),
         ("RESOLVE", "CHANNEL") => resolve_channel(second, rest),
@@ -406,6 +408,9 @@ impl Collector {
                 }
             }
         };
+        if spec.keyword == "SSLCIPH" {
+            check_cipher_spec(clause)?;
+        }
         self.attributes
             .insert(spec.keyword, read)
             .map_err(|e| wrong(clause, e.to_string()))

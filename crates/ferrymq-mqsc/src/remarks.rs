@@ -3,7 +3,7 @@
 use ferrymq_objects::{
     NoEffect, ObjectKind, OperatorMessage, channel_rule_no_effect, queue_manager_no_effect,
 };
-use ferrymq_types::AttributeValue;
+use ferrymq_types::{AttributeValue, CipherSpec};
 
 use crate::statement::Statement;
 
@@ -71,6 +71,7 @@ impl Statement {
             | Self::ClearQueue { .. }
             | Self::MoveQueue { .. }
             | Self::ClearTopic { .. }
+            | Self::StopConnection { .. }
             | Self::PingQueueManager
             | Self::End
             | Self::NotSupported { .. } => Vec::new(),
@@ -101,7 +102,27 @@ impl Statement {
             id: "FMQ8014W",
             text: "With DLQMODE(SHARED) the dead messages of many queues lie on one: who looks after one of them has to pick its own. DLQMODE(INDIVIDUAL) keeps them apart.".to_owned(),
         });
-        missed.chain(not_shown).chain(shares).collect()
+        missed
+            .chain(not_shown)
+            .chain(shares)
+            .chain(self.unsupported_cipher_spec())
+            .collect()
+    }
+
+    /// The warning for an `SSLCIPH` of IBM MQ that FerryMQ never negotiates.
+    pub(crate) fn unsupported_cipher_spec(&self) -> Option<OperatorMessage> {
+        let (Self::Define { attributes, .. } | Self::Alter { attributes, .. }) = self else {
+            return None;
+        };
+        let name = attributes
+            .get("SSLCIPH")?
+            .as_str()
+            .filter(|name| !name.is_empty())?;
+        let why = CipherSpec::parse(name).err()?;
+        Some(OperatorMessage {
+            id: "FMQ8200W",
+            text: format!("The channel admits nobody: {why}."),
+        })
     }
 
     /// Whether it is a redelivery policy that gives several queues one dead-letter queue.

@@ -156,6 +156,26 @@ impl Answer {
         Self::done("FMQ8038I", "Retained publication cleared.")
     }
 
+    /// `STOP CONN`.
+    #[must_use]
+    pub fn connection_stopped() -> Self {
+        Self::done("AMQ8457I", "FerryMQ connection stopped.")
+    }
+
+    /// `STOP CONN` of a connection that does not exist.
+    #[must_use]
+    pub fn connection_not_found(id: u64) -> Self {
+        let text =
+            format!("Connection {id:016X} not found. DISPLAY CONN(*) lists the connections.");
+        Self::message(
+            &OperatorMessage {
+                id: "AMQ8461E",
+                text,
+            },
+            ReasonCode::UNKNOWN_OBJECT_NAME,
+        )
+    }
+
     /// `REFRESH SECURITY`.
     #[must_use]
     pub fn security_refreshed() -> Self {

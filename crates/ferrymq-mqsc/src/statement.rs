@@ -185,6 +185,11 @@ pub enum Statement {
         /// The topic string.
         topic: String,
     },
+    /// `STOP CONN`: ends a session and backs out its open units of work.
+    StopConnection {
+        /// The connection id that `DISPLAY CONN` shows.
+        id: u64,
+    },
     /// `PING QMGR`.
     PingQueueManager,
     /// `END`, `QUIT`, `EXIT`: the script ends here.
@@ -649,6 +654,7 @@ impl Statement {
             | Self::ClearQueue { .. }
             | Self::MoveQueue { .. }
             | Self::ClearTopic { .. }
+            | Self::StopConnection { .. }
             | Self::PingQueueManager
             | Self::End
             | Self::NotSupported { .. } => None,

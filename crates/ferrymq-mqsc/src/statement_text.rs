@@ -277,6 +277,7 @@ impl fmt::Display for Statement {
             Self::ClearTopic { topic } => {
                 write!(f, "CLEAR TOPICSTR({}) CLRTYPE(RETAINED)", quote(topic))
             }
+            Self::StopConnection { id } => write!(f, "STOP CONN({id:016X})"),
             Self::PingQueueManager => f.write_str("PING QMGR"),
             Self::End => f.write_str("END"),
             Self::NotSupported { what } => f.write_str(what),

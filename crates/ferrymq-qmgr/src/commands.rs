@@ -3,6 +3,7 @@
 mod channel_rules;
 mod channel_status;
 mod clusters;
+mod connections;
 mod display;
 mod in_use;
 mod moving;
@@ -166,6 +167,7 @@ impl Executor<'_> {
             return Answer::failed(failure.reason, self.name().as_str());
         }
         let action = statement.action();
+        let label_warning = self.unknown_label(&statement);
         match statement {
             Statement::SetChannelRule {
                 profile,
@@ -183,8 +185,9 @@ impl Executor<'_> {
             }
             Statement::RefreshSecurity => {
                 self.local.handle.authorities().forget();
-                Answer::security_refreshed()
+                Answer::security_refreshed().with_remarks(self.reload_tls().await.as_slice())
             }
+            Statement::StopConnection { id } => self.stop_connection(id).await,
             Statement::Suspension {
                 suspend,
                 clusters,
@@ -199,7 +202,8 @@ impl Executor<'_> {
             Statement::Define { attributes, .. }
             | Statement::Alter { attributes, .. }
             | Statement::AlterQueueManager { attributes, .. } => {
-                self.change(action, &attributes).await
+                let answer = self.change(action, &attributes).await;
+                answer.with_remarks(label_warning.as_slice())
             }
             Statement::ChangeAuthorities { .. } => {
                 let before = self.objects().attributes.authority_checks;

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use tokio_util::sync::CancellationToken;
 
 use crate::config::{
-    AuthConfig, AutoconfigSection, ByteSize, ClusterConfig, ListenConfig, LogConfig,
+    AuthConfig, AutoconfigSection, ByteSize, ClusterConfig, LimitsSection, ListenConfig, LogConfig,
     MetricsSection, NodeConfig, NodeSection, SessionsSection, StorageConfig,
 };
 use crate::run::{Ready, RunError, run_with};
@@ -63,6 +63,7 @@ pub fn config(options: &DevOptions) -> NodeConfig {
             ..StorageConfig::default()
         },
         sessions: SessionsSection::default(),
+        limits: LimitsSection::default(),
         log: LogConfig::default(),
         autoconfig: AutoconfigSection::default(),
         metrics: MetricsSection::default(),

@@ -4,13 +4,13 @@ use std::str::FromStr as _;
 
 use ferrymq_authority::PeerPattern;
 use ferrymq_metadata::{JoinError, JoinToken, Joined, Newcomer};
-use ferrymq_tls::{ClientVerification, ServerRule, TlsFiles, TlsIdentity, load_fingerprints};
+use ferrymq_tls::{ClientVerification, ServerRule, TlsIdentity};
 use ferrymq_transport::Target;
 
 use crate::channels::with_causes;
 use crate::config::{NodeConfig, TlsConfig};
 use crate::network::{CONNECT_TIMEOUT, subject_pattern};
-use crate::run::{RunError, metadata_directory, tls_files};
+use crate::run::{RunError, metadata_directory};
 
 /// How a machine joins.
 #[derive(Debug, Clone, Default)]
@@ -25,9 +25,9 @@ pub struct JoinOptions {
 fn prepared(
     config: &NodeConfig,
     address: Option<String>,
-) -> Result<(TlsFiles, &TlsConfig, Target), RunError> {
+) -> Result<(TlsIdentity, &TlsConfig, Target), RunError> {
     let wrong = |what: String| Err(RunError::Config(what));
-    let Some((files, section)) = tls_files(config).zip(config.tls.as_ref()) else {
+    let Some(section) = &config.tls else {
         return wrong("[tls] is missing: nodes of a cluster talk over mutual TLS only".into());
     };
     if let Some(id) = config.node.id {
@@ -46,7 +46,14 @@ fn prepared(
         None => config.listen.peer.to_string(),
     };
     match address.parse() {
-        Ok(address) => Ok((files, section, address)),
+        Ok(address) => {
+            let identity = TlsIdentity::load_with_options(
+                section.files(),
+                section.options(),
+                ClientVerification::Required,
+            )?;
+            Ok((identity, section, address))
+        }
         Err(error) => wrong(format!("{error}")),
     }
 }
@@ -62,8 +69,7 @@ pub fn init(config: &NodeConfig, address: Option<String>) -> Result<Joined, RunE
                 .to_owned(),
         ));
     }
-    let (files, _, address) = prepared(config, address)?;
-    let identity = TlsIdentity::load(&files, ClientVerification::Required)?;
+    let (identity, _, address) = prepared(config, address)?;
     let first = Newcomer {
         name: config.node.name.clone(),
         address: address.to_string(),
@@ -93,14 +99,14 @@ pub async fn join(
 ) -> Result<Joined, RunError> {
     let wrong = |what: String| Err(RunError::Config(what));
     let token = JoinToken::from_str(token).map_err(|e| RunError::Config(e.to_string()))?;
-    let (files, section, address) = prepared(config, options.address)?;
+    let (identity, section, address) = prepared(config, options.address)?;
     if config.cluster.name != token.cluster {
         return wrong(format!(
             "cluster.name is {:?}, the token is for cluster {:?}",
             config.cluster.name, token.cluster
         ));
     }
-    let own = load_fingerprints(&section.ca)?;
+    let own = identity.trusted_fingerprints();
     if !own.iter().any(|sum| token.authorities.contains(sum)) {
         return wrong(format!(
             "tls.ca ({}) has none of the authorities that cluster {:?} trusts: copy the file from one of its nodes",
@@ -111,7 +117,6 @@ pub async fn join(
     let pattern = PeerPattern::parse(&token.maker.certificate);
     let pattern =
         pattern.map_err(|e| RunError::Config(format!("the token makes no sense: {e}")))?;
-    let identity = TlsIdentity::load(&files, ClientVerification::Required)?;
     let tls = identity.client(ServerRule::Name(pattern))?;
     let maker = &token.maker.address;
     let target = maker.parse().map_err(|e| RunError::metadata(&e))?;

@@ -7,11 +7,14 @@ mod answers;
 mod authorities;
 mod autoconfig;
 mod backup;
+mod channel_tls;
 mod channels;
 mod clock;
 mod commands;
 pub mod config;
+mod connections;
 mod conversion;
+mod data_permissions;
 pub mod dev;
 mod engine_thread;
 mod events;
@@ -44,7 +47,8 @@ pub use clock::Clock;
 pub use ferrymq_metadata::{JOIN_TOKEN_BYTES_MAX, Joined};
 pub use join::{JoinOptions, init, join};
 pub use queue_manager::StartError;
-pub use run::{Ready, RunError, check, run};
+pub use reload::request_reload;
+pub use run::{Ready, RunError, check, check_with_warnings, run};
 pub use store_check::{CheckError, StoreReport, StoredQueue, check_stores};
 
 /// Every crash point of this build, for tests; none unless it was compiled with `crash-points`.

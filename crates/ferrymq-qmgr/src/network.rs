@@ -6,20 +6,20 @@ use std::time::Duration;
 
 use ferrymq_authority::{PATTERN_LENGTH_MAX, PeerPattern};
 use ferrymq_metadata::{BoxError, Connecting, Member, PeerNetwork};
-use ferrymq_tls::{ClientTls, PeerCertificate, ServerRule, TlsReloader};
+use ferrymq_tls::{ClientTls, PeerCertificate, ServerRule};
 use ferrymq_transport::{PeerInfo, Target};
 use futures::FutureExt as _;
 use tonic::Extensions;
 
 use crate::config::ClusterConfig;
+use crate::connections::Connections;
 
 /// How long connecting to another node and the TLS handshake may take.
 pub(crate) const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The network between nodes.
 pub(crate) struct Network {
-    /// `None`: other nodes cannot reach this one.
-    tls: Option<Arc<TlsReloader>>,
+    connections: Arc<Connections>,
     /// `ssl_peer` of the configuration, by node id.
     patterns: Vec<(u64, PeerPattern)>,
 }
@@ -61,7 +61,7 @@ impl Network {
     /// From the configuration.
     pub(crate) fn new(
         cluster: &ClusterConfig,
-        tls: Option<Arc<TlsReloader>>,
+        connections: Arc<Connections>,
     ) -> Result<Self, String> {
         let mut patterns = Vec::new();
         for peer in &cluster.peers {
@@ -69,7 +69,10 @@ impl Network {
             let pattern = pattern.map_err(|e| format!("ssl_peer of node {}: {e}", peer.id))?;
             patterns.extend(pattern.map(|p| (peer.id, p)));
         }
-        Ok(Self { tls, patterns })
+        Ok(Self {
+            connections,
+            patterns,
+        })
     }
 
     fn known(&self, member: &Member) -> Result<Known<'_>, String> {
@@ -88,7 +91,7 @@ impl Network {
     }
 
     fn prepare(&self, member: &Member) -> Result<(Target, ClientTls), BoxError> {
-        let tls = self.tls.as_ref().ok_or("[tls] is missing")?;
+        let tls = self.connections.tls().ok_or("[tls] is missing")?;
         let rule = match self.known(member)? {
             Known::Joined(pattern) => ServerRule::Name(pattern),
             Known::Configured(pattern) => ServerRule::Name(pattern.clone()),
@@ -132,10 +135,12 @@ fn certificate(extensions: &Extensions) -> Result<&PeerCertificate, String> {
 impl PeerNetwork for Network {
     fn connect(&self, member: &Member) -> Connecting {
         let prepared = self.prepare(member);
+        let connections = self.connections.clone();
         async move {
             let (target, tls) = prepared?;
-            let connection =
-                ferrymq_transport::connect(&[target], Some(&tls), CONNECT_TIMEOUT).await?;
+            let connection = connections
+                .connect(target, Some(&tls), CONNECT_TIMEOUT)
+                .await?;
             Ok(connection.channel())
         }
         .boxed()

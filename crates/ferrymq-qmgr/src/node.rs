@@ -22,6 +22,7 @@ use crate::autoconfig::{Reports, ScriptReport};
 use crate::channels::{ChannelInitiator, Dialer};
 use crate::clock::Clock;
 use crate::config::NodeConfig;
+use crate::connections::Connections;
 use crate::handle::QueueManagerHandle;
 use crate::metadata_store::CopyDefinitions;
 use crate::queue_manager::Started;
@@ -45,7 +46,7 @@ pub(crate) struct Node {
     metadata: Metadata,
     copy: CopyDefinitions,
     network: Arc<crate::network::Network>,
-    tls: Option<Arc<TlsReloader>>,
+    connections: Arc<Connections>,
     administrators: Vec<PeerPattern>,
     monitors: Vec<PeerPattern>,
     /// Whether its queue managers serve.
@@ -76,7 +77,7 @@ impl Node {
         clock: Clock,
         (metadata, copy): (Metadata, CopyDefinitions),
         network: Arc<crate::network::Network>,
-        tls: Option<Arc<TlsReloader>>,
+        connections: Arc<Connections>,
         (administrators, monitors): (Vec<PeerPattern>, Vec<PeerPattern>),
         shutdown: CancellationToken,
     ) -> Arc<Self> {
@@ -86,7 +87,7 @@ impl Node {
             metadata,
             copy,
             network,
-            tls,
+            connections,
             administrators,
             monitors,
             serves: AtomicBool::new(false),
@@ -134,7 +135,11 @@ impl Node {
 
     /// What this node shows to clients and channels; `None`: plain text on loopback.
     pub(crate) fn tls(&self) -> Option<&Arc<TlsReloader>> {
-        self.tls.as_ref()
+        self.connections.tls()
+    }
+
+    pub(crate) fn connections(&self) -> &Connections {
+        &self.connections
     }
 
     pub(crate) fn administrators(&self) -> &[PeerPattern] {
@@ -378,7 +383,8 @@ impl Node {
         self.tasks
             .spawn(events::run(name.clone(), received, triggers));
         let dialer = Dialer {
-            tls: self.tls.clone(),
+            connections: self.connections.clone(),
+            handle: handle.clone(),
         };
         let channels = ChannelInitiator::start(handle.clone(), dialer, self.tasks.clone())
             .await

@@ -1,59 +1,194 @@
-//! Certificates, keys and revocation lists are read again when their files change; connections stay as they are.
+//! Reloads the TLS files when they change or on request, and reports their problems.
 
-use std::path::PathBuf;
-use std::sync::Arc;
-use std::time::{Duration, SystemTime};
+use std::collections::BTreeMap;
+use std::os::unix::fs::MetadataExt;
+use std::sync::{Arc, LazyLock, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
 
-use ferrymq_tls::TlsReloader;
-use tokio_util::sync::CancellationToken;
-use tracing::error;
+use ferrymq_tls::{TlsIdentity, TlsReloader};
+use tokio::sync::watch;
+use tracing::{error, warn};
 
 use crate::channels::with_causes;
+use crate::connections::certificates;
+use crate::node::Node;
 
-/// How often the files are looked at.
-const LOOK_INTERVAL: Duration = Duration::from_secs(2);
+/// How often the files are polled. A change is loaded when two polls agree.
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
+/// How often a failed reload is retried and dates are checked. A failure is logged only at its first retry, because a certificate
+/// and its key are rarely replaced in the same instant.
+const REVIEW_INTERVAL: Duration = Duration::from_secs(3);
+/// How often a lasting problem is logged again.
+const REMINDER_INTERVAL: Duration = Duration::from_secs(6 * 3600);
 
-/// When each file was changed; `None` for one that cannot be read at this moment.
-type Seen = Vec<(PathBuf, Option<SystemTime>)>;
+/// Process-wide, like the signal that it stands for.
+static REQUESTS: LazyLock<watch::Sender<()>> = LazyLock::new(|| watch::Sender::new(()));
 
-fn look(reloaders: &[Arc<TlsReloader>]) -> Seen {
-    let mut seen = Seen::new();
-    for reloader in reloaders {
-        let files = reloader.files();
-        let fixed = [&files.certificate, &files.key, &files.authorities];
-        for path in fixed.into_iter().chain(&files.revocation_lists) {
-            let changed = std::fs::metadata(path).and_then(|m| m.modified()).ok();
-            seen.push((path.clone(), changed));
-        }
-    }
-    seen
+/// Makes every node of this process read its certificates, keys and revocation lists again. `ferrymq serve` calls it on SIGHUP.
+pub fn request_reload() {
+    REQUESTS.send_replace(());
 }
 
-/// Watches the files until `shutdown`. A change is taken when two looks agree, so that files that are written one after another
-/// come together; what cannot be loaded leaves the old in force, whole.
-pub(crate) async fn run(reloaders: Vec<Arc<TlsReloader>>, shutdown: CancellationToken) {
-    let mut in_force = look(&reloaders);
-    let mut last = in_force.clone();
-    loop {
-        tokio::select! {
-            () = shutdown.cancelled() => return,
-            () = tokio::time::sleep(LOOK_INTERVAL) => {}
+/// Changes at each [`request_reload`].
+pub(crate) fn requests() -> watch::Receiver<()> {
+    REQUESTS.subscribe()
+}
+
+/// A node's TLS files and their condition.
+#[derive(Debug)]
+pub(crate) struct TlsWatcher {
+    reloader: Arc<TlsReloader>,
+    /// The files as they were at the start, which can precede the first poll by a long recovery.
+    initial: Vec<Stamp>,
+    status: Mutex<TlsStatus>,
+}
+
+/// The condition of the TLS files, for metrics and `/readyz`.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct TlsStatus {
+    /// Why the files on disk are not the ones in force.
+    pub(crate) reload_failure: Option<String>,
+    /// The problem that keeps clients from connecting.
+    pub(crate) outage: Option<String>,
+}
+
+impl TlsWatcher {
+    pub(crate) fn new(identity: TlsIdentity) -> Self {
+        let reloader = Arc::new(TlsReloader::from(identity));
+        Self {
+            initial: stamps(&reloader),
+            reloader,
+            status: Mutex::default(),
         }
-        let seen = look(&reloaders);
-        let settled = seen == last;
-        last.clone_from(&seen);
-        if !settled || seen == in_force {
-            continue;
+    }
+
+    pub(crate) fn reloader(&self) -> &Arc<TlsReloader> {
+        &self.reloader
+    }
+
+    pub(crate) fn status(&self) -> TlsStatus {
+        self.locked().clone()
+    }
+
+    fn locked(&self) -> MutexGuard<'_, TlsStatus> {
+        self.status.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Reloads now, blocking, and returns the failure if there is one.
+    pub(crate) fn reload(&self) -> Option<String> {
+        let failure = self
+            .reloader
+            .reload()
+            .err()
+            .map(|error| with_causes(&error));
+        self.locked().reload_failure.clone_from(&failure);
+        failure
+    }
+}
+
+/// A file's inode, length and change time. Unlike the modification time, these follow `chmod`, `cp -p` and a swapped symbolic link.
+type Stamp = Option<(u64, u64, i64, i64)>;
+
+fn stamps(reloader: &TlsReloader) -> Vec<Stamp> {
+    let metadata = reloader
+        .paths()
+        .into_iter()
+        .map(|path| path.metadata().ok());
+    metadata
+        .map(|m| m.map(|m| (m.ino(), m.len(), m.ctime(), m.ctime_nsec())))
+        .collect()
+}
+
+#[derive(Default)]
+struct Poller {
+    seen: Vec<Stamp>,
+    loaded: Vec<Stamp>,
+    reviewed: Option<Instant>,
+    /// When each current problem was last logged.
+    logged: BTreeMap<String, Instant>,
+}
+
+impl Poller {
+    fn poll(&mut self, node: &Node, tls: &TlsWatcher, requested: bool) {
+        let previous = std::mem::replace(&mut self.seen, stamps(&tls.reloader));
+        let changed = self.seen == previous && self.seen != self.loaded;
+        if !requested
+            && !changed
+            && self
+                .reviewed
+                .is_some_and(|at| at.elapsed() < REVIEW_INTERVAL)
+        {
+            return;
         }
-        in_force = seen;
-        for reloader in &reloaders {
-            if let Err(error) = reloader.reload() {
-                let text = with_causes(&error);
-                error!(
-                    id = "FMQ9047E",
-                    "changed TLS files are not taken, the old ones stay in force: {text}"
-                );
+        let mut failure = None;
+        if requested || changed || tls.status().reload_failure.is_some() {
+            self.loaded.clone_from(&self.seen);
+            failure = tls.reload().filter(|_| requested || !changed);
+        }
+        if requested {
+            self.logged.clear();
+        }
+        self.review(node, tls, failure);
+        self.reviewed = Some(Instant::now());
+    }
+
+    fn review(&mut self, node: &Node, tls: &TlsWatcher, failure: Option<String>) {
+        let before = std::mem::take(&mut self.logged);
+        let mut is_news = |text: String| {
+            let recent = before
+                .get(&text)
+                .copied()
+                .filter(|at| at.elapsed() < REMINDER_INTERVAL);
+            self.logged
+                .insert(text, recent.unwrap_or_else(Instant::now));
+            recent.is_none()
+        };
+        let identity = tls.reloader.current();
+        let problems = identity.problems();
+        let outage = problems
+            .iter()
+            .find(|problem| certificates::blocks_clients(problem, &identity, node.config()));
+        tls.locked().outage = outage.map(ToString::to_string);
+        if let Some(text) = failure.filter(|text| is_news(text.clone())) {
+            error!(
+                id = "FMQ9047E",
+                "changed TLS files are not taken, the old ones stay in force: {text}"
+            );
+        }
+        for problem in problems
+            .iter()
+            .filter(|problem| is_news(problem.to_string()))
+        {
+            if certificates::is_error(problem, node.metadata().nodes().len() > 1) {
+                error!(id = "FMQ9402E", "{problem}");
+            } else {
+                warn!(id = "FMQ9401W", "{problem}");
             }
         }
+    }
+}
+
+/// Watches the files until the node ends.
+pub(crate) async fn run(node: Arc<Node>) {
+    let Some(tls) = node.connections().tls_watcher() else {
+        return;
+    };
+    let mut poller = Poller {
+        loaded: tls.initial.clone(),
+        ..Poller::default()
+    };
+    let (mut requests, mut requested) = (requests(), false);
+    loop {
+        let (polled_node, tls) = (node.clone(), tls.clone());
+        let polled = tokio::task::spawn_blocking(move || {
+            poller.poll(&polled_node, &tls, requested);
+            poller
+        });
+        poller = polled.await.unwrap_or_default();
+        requested = tokio::select! {
+            () = node.cancelled() => return,
+            Ok(()) = requests.changed() => true,
+            () = tokio::time::sleep(POLL_INTERVAL) => false,
+        };
     }
 }

@@ -8,9 +8,9 @@ use ferrymq_authority::PeerPattern;
 use ferrymq_metadata::{Joined, Member, Metadata, MetadataConfig};
 use ferrymq_proto::{admin_v1, channel_v1};
 use ferrymq_store::RecordLog as _;
-use ferrymq_tls::{ClientVerification, RevocationPolicy, TlsFiles, TlsReloader};
 use ferrymq_transport::{
-    ListenError, Listener, ListenerHandle, ListenerSecurity, ServerLimits, server_builder,
+    CONNECTIONS_PER_ADDRESS_MAX, ListenError, Listener, ListenerHandle, ListenerSecurity,
+    ServerLimits, server_builder,
 };
 use tokio_util::sync::CancellationToken;
 use tonic::service::Routes;
@@ -19,6 +19,7 @@ use tracing::{info, warn};
 use crate::channels::{FRAME_BYTES_MAX, with_causes};
 use crate::clock::Clock;
 use crate::config::NodeConfig;
+use crate::connections::{self, Connections, certificates};
 use crate::metadata_store::CopyDefinitions;
 use crate::network::Network;
 use crate::node::Node;
@@ -28,7 +29,7 @@ use crate::services::channel::ChannelService;
 use crate::services::cluster::ClusterService;
 use crate::services::dlq::DlqService;
 use crate::services::messaging::routes::application_routes;
-use crate::{autoconfig, commands, metadata_store, metrics, reload};
+use crate::{autoconfig, channel_tls, commands, data_permissions, metadata_store, metrics};
 
 /// Why a node does not run, or ended.
 #[derive(Debug, thiserror::Error)]
@@ -93,24 +94,22 @@ fn patterns(texts: &[String]) -> Result<Vec<PeerPattern>, RunError> {
     patterns.collect()
 }
 
-pub(crate) fn tls_files(config: &NodeConfig) -> Option<TlsFiles> {
-    config.tls.as_ref().map(|tls| TlsFiles {
-        certificate: tls.cert.clone(),
-        key: tls.key.clone(),
-        authorities: tls.ca.clone(),
-        revocation_lists: tls.crl.clone(),
-        revocation: RevocationPolicy::default(),
-    })
-}
-
 /// Checks a configuration as far as that is possible without running it: files, certificates, addresses.
 ///
 /// # Errors
 /// What is wrong, naming key or file.
 pub fn check(config: &NodeConfig) -> Result<(), RunError> {
-    if let Some(files) = tls_files(config) {
-        TlsReloader::load(files, ClientVerification::Optional)?;
-    }
+    check_with_warnings(config).map(drop)
+}
+
+/// As [`check`], and returns the warnings about a configuration that can run.
+///
+/// # Errors
+/// As [`check`].
+pub fn check_with_warnings(config: &NodeConfig) -> Result<Vec<String>, RunError> {
+    let joined =
+        Joined::read(&metadata_directory(config)).map_err(|error| RunError::metadata(&error))?;
+    let warnings = certificates::check(config, joined.as_ref())?;
     std::fs::create_dir_all(&config.node.data_dir).map_err(|source| RunError::DataDirectory {
         path: config.node.data_dir.clone(),
         source,
@@ -120,10 +119,10 @@ pub fn check(config: &NodeConfig) -> Result<(), RunError> {
         // Bound and let go of again; plain or not was checked with the configuration.
         let security = ListenerSecurity::PlainLoopback;
         if address.ip().is_loopback() {
-            bind(key, address, security)?;
+            bind(key, address, security, ServerLimits::default())?;
         }
     }
-    Ok(())
+    Ok(warnings)
 }
 
 /// Runs a node until `shutdown` is cancelled. `on_ready` is called once it serves.
@@ -150,63 +149,55 @@ pub(crate) async fn run_with(
         path: data_dir.clone(),
         source,
     })?;
+    data_permissions::restrict(&data_dir);
     let joined = joined(&mut config)?;
-    // One set of files for both listeners; they differ in whether a certificate must come at the handshake.
-    let mq_tls = tls_files(&config)
-        .map(|files| TlsReloader::load(files, ClientVerification::Optional).map(Arc::new))
-        .transpose()?;
-    let peer_tls = tls_files(&config)
-        .filter(|_| joined.is_some() || !config.cluster.peers.is_empty())
-        .map(|files| TlsReloader::load(files, ClientVerification::Required).map(Arc::new))
-        .transpose()?;
-    // On a loopback address in plain text; elsewhere who reads metrics has to show a certificate.
-    let metrics_tls = tls_files(&config)
-        .filter(|_| config.listen.metrics.is_some_and(|a| !a.ip().is_loopback()))
-        .map(|files| TlsReloader::load(files, ClientVerification::Required).map(Arc::new))
-        .transpose()?;
+    let identity = certificates::load(&config, joined.as_ref())?;
+    let has_peers = identity.is_some() && (joined.is_some() || !config.cluster.peers.is_empty());
+    let connections = Connections::new(identity, config.limits.clone());
     let administrators = patterns(&config.auth.admin_peers)?;
     let monitors = patterns(&config.metrics.peers)?;
-    let network = Network::new(&config.cluster, peer_tls.clone()).map_err(RunError::Config)?;
+    let network = Network::new(&config.cluster, connections.clone()).map_err(RunError::Config)?;
     let network = Arc::new(network);
     // Addresses first: a port that is in use is told before anything is opened or changed.
-    let security = mq_tls
-        .clone()
-        .map_or(ListenerSecurity::PlainLoopback, ListenerSecurity::Tls);
-    let mq = bind("listen.mq", config.listen.mq, security)?;
+    let listen = |key, address, security| {
+        bind(key, address, security, connections.server_limits())
+            .map(|listener| connections.manage(key, listener))
+    };
+    let mq = listen("listen.mq", config.listen.mq, connections.security())?;
     // Where the configuration says port 0, it is one that was free.
     config.listen.mq = mq.local_addr();
-    let peer = peer_tls
-        .clone()
-        .map(|tls| {
-            bind(
-                "listen.peer",
-                config.listen.peer,
-                ListenerSecurity::Tls(tls),
-            )
-        })
-        .transpose()?;
-    let metrics = config.listen.metrics.map(|address| {
-        let security = metrics_tls
-            .clone()
-            .map_or(ListenerSecurity::PlainLoopback, ListenerSecurity::Tls);
-        bind("listen.metrics", address, security)
+    let peer = has_peers.then(|| listen("listen.peer", config.listen.peer, connections.security()));
+    // A limit that suits applications must not partition the cluster.
+    let peer = peer.transpose()?.map(|peer| {
+        peer.with_required_certificate()
+            .with_connections_per_address(CONNECTIONS_PER_ADDRESS_MAX)
     });
-    let metrics = metrics.transpose()?;
+    let metrics = config.listen.metrics.map(|address| {
+        let security = if address.ip().is_loopback() {
+            ListenerSecurity::PlainLoopback
+        } else {
+            connections.security()
+        };
+        listen("listen.metrics", address, security)
+    });
+    let metrics = metrics
+        .transpose()?
+        .map(|metrics| metrics.with_http1().with_anonymous_plain_text());
     let metadata = open_metadata(&config, joined, network.clone()).await?;
     let node = Node::new(
         config,
         Clock::start(),
         metadata,
         network,
-        mq_tls.clone(),
+        connections,
         (administrators, monitors),
         shutdown.child_token(),
     );
-    let watched = mq_tls.iter().chain(&peer_tls).chain(&metrics_tls);
-    let watched: Vec<_> = watched.cloned().collect();
-    if !watched.is_empty() {
-        node.tasks().spawn(reload::run(watched, shutdown.clone()));
-    }
+    connections::supervise(&node);
+    let owner = node.clone();
+    let mq = mq.with_channel_lookup(move |hint, options| {
+        channel_tls::adapt_handshake(&owner, hint, options)
+    });
     // From here on somebody can see how far the start is, and at the end until all is stored.
     let metrics = metrics.map(|listener| {
         let routes = Routes::from(metrics::routes(node.clone()));
@@ -265,9 +256,9 @@ fn bind(
     key: &'static str,
     address: SocketAddr,
     security: ListenerSecurity,
+    limits: ServerLimits,
 ) -> Result<Listener, RunError> {
-    Listener::bind(address, security, ServerLimits::default())
-        .map_err(|source| RunError::Listen { key, source })
+    Listener::bind(address, security, limits).map_err(|source| RunError::Listen { key, source })
 }
 
 /// Opens log and state of the definitions, and starts Raft.
@@ -339,7 +330,7 @@ async fn serve(
     shutdown: &CancellationToken,
     on_ready: impl FnOnce() + Send,
 ) -> Result<(), RunError> {
-    let peer = peer.map(|listener| listener.start(router(peer_routes(node))));
+    let peer = peer.map(|listener| listener.start(router(node, peer_routes(node))));
     if peer.is_some() {
         node.metadata()
             .bootstrap()
@@ -352,7 +343,7 @@ async fn serve(
     }
     node.configured(autoconfig::run(node).await?);
     let (health, routes) = mq_routes(node).await?;
-    let mq = mq.start(router(routes));
+    let mq = mq.start(router(node, routes));
     info!(id = "FMQ9043I", mq = %mq.local_addr(), "the node serves");
     node.set_serving(true);
     on_ready();
@@ -376,8 +367,8 @@ async fn serve(
     Ok(())
 }
 
-fn router(routes: Routes) -> tonic::transport::server::Router {
-    server_builder(&ServerLimits::default()).add_routes(routes)
+fn router(node: &Node, routes: Routes) -> tonic::transport::server::Router {
+    server_builder(&ServerLimits::default()).add_routes(node.connections().limit_memory(routes))
 }
 
 fn peer_routes(node: &Arc<Node>) -> Routes {

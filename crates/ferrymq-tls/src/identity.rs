@@ -64,6 +64,8 @@ pub enum ClientVerification {
 pub struct HandshakeOptions {
     /// The label of the certificate to present. MQSC `CERTLABL`.
     pub label: Option<String>,
+    /// The label to use if neither `label` nor the host name selects a certificate. `CERTLABL` of the queue manager.
+    pub fallback_label: Option<String>,
     /// The cipher suites to use if the client offers one of them. MQSC `SSLCIPH`.
     pub cipher_spec: Option<CipherSpec>,
     /// Offer HTTP/1.1 beside HTTP/2.
@@ -168,9 +170,11 @@ impl TlsIdentity {
         hello: &ClientHello<'_>,
         mut options: HandshakeOptions,
     ) -> (Arc<ServerConfig>, Option<&str>) {
-        let (label, own) = self
-            .own
-            .select(options.label.as_deref(), hello.server_name());
+        let (label, own) = self.own.select(
+            options.label.as_deref(),
+            hello.server_name(),
+            options.fallback_label.as_deref(),
+        );
         options.cipher_spec = options.cipher_spec.filter(|spec| {
             let allowed = provider(Some(*spec));
             allowed.cipher_suites.iter().any(|suite| {

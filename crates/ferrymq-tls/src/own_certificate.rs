@@ -161,22 +161,25 @@ impl OwnCertificates {
             .map(Arc::as_ref)
     }
 
-    /// Selects by label; without one, a host name that only a labelled certificate covers selects that certificate.
+    /// Selects by label. Without one, a host name that the fallback certificate does not cover selects a certificate that does.
     pub(crate) fn select(
         &self,
         label: Option<&str>,
         host: Option<&str>,
+        fallback: Option<&str>,
     ) -> (Option<&str>, &OwnCertificate) {
         let covers = |own: &OwnCertificate| {
             host.is_some_and(|host| own.details.certificate.is_for_host(host))
         };
-        let labelled = match label {
-            Some(label) => self.labelled.get_key_value(label),
-            None => self
-                .labelled
-                .iter()
-                .find(|(_, own)| covers(own) && !covers(&self.default)),
-        };
+        let mut labelled = label
+            .or(fallback)
+            .and_then(|label| self.labelled.get_key_value(label));
+        if label.is_none() && !covers(labelled.map_or(&self.default, |(_, own)| own)) {
+            labelled = match self.labelled.iter().find(|(_, own)| covers(own)) {
+                None if covers(&self.default) => None,
+                found => found.or(labelled),
+            };
+        }
         match labelled {
             Some((label, own)) => (Some(label.as_str()), own.as_ref()),
             None => (None, self.default.as_ref()),

@@ -13,7 +13,7 @@ use ferrymq_channel::{
 use ferrymq_objects::ChannelBase;
 use ferrymq_proto::channel_v1 as pb;
 use ferrymq_proto::channel_v1::channel_client::ChannelClient;
-use ferrymq_tls::{ServerRule, TlsReloader};
+use ferrymq_tls::ServerRule;
 use ferrymq_transport::{ConnectError, Target};
 use ferrymq_types::Timestamp;
 use futures::future::BoxFuture;
@@ -25,11 +25,13 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::Streaming;
 use tracing::error;
 
+use crate::channel_tls;
 use crate::channels::unsent::Unsent;
 use crate::channels::{
     ConnectionStatus, Packing, Shown, Status as _, events, health, report, wire,
 };
-use crate::handle::{Asked, Connection, stopping};
+use crate::connections::Connections;
+use crate::handle::{Asked, Connection, QueueManagerHandle, stopping};
 
 /// How long connecting and the TLS handshake may take.
 pub(super) const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
@@ -40,8 +42,9 @@ pub(super) const FRAMES_MAX: usize = 64;
 /// Opens connections to partners.
 #[derive(Debug, Clone)]
 pub(crate) struct Dialer {
-    /// The node's certificate; without it channels reach loopback addresses only.
-    pub(crate) tls: Option<Arc<TlsReloader>>,
+    pub(crate) connections: Arc<Connections>,
+    /// The queue manager whose channels it connects.
+    pub(crate) handle: QueueManagerHandle,
 }
 
 /// A conversation's stream.
@@ -121,7 +124,8 @@ impl Dialer {
             host: address.host.clone(),
             port: address.port,
         };
-        ferrymq_transport::connect(&[target], tls.as_ref(), CONNECT_TIMEOUT)
+        self.connections
+            .connect(target, tls.as_ref(), CONNECT_TIMEOUT)
             .await
             .map_err(DialError::from_connect)
     }
@@ -165,14 +169,13 @@ impl Dialer {
                 )),
             };
         }
-        let tls = self.tls.as_ref().ok_or_else(|| {
+        let tls = self.connections.tls().ok_or_else(|| {
             DialError::refused("SSLCIPH asks for TLS, but [tls] is not configured on this node")
         })?;
         let rule = pattern.map_or(ServerRule::AnyTrusted, ServerRule::Name);
-        let client = tls.current().client(rule);
-        client
+        channel_tls::client(&tls.current(), &self.handle.objects(), channel, rule)
             .map(Some)
-            .map_err(|error| DialError::refused(error.to_string()))
+            .map_err(DialError::refused)
     }
 }
 

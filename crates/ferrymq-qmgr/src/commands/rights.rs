@@ -98,6 +98,7 @@ fn needed(statement: &Statement, objects: &QueueManager) -> Vec<Need> {
         | Statement::Suspension { .. }
         | Statement::RefreshCluster
         | Statement::RemoveFromCluster { .. }
+        | Statement::StopConnection { .. }
         | Statement::RefreshSecurity => vec![of_queue_manager(Change)],
         Statement::StartListener { name } | Statement::StopListener { name } => {
             vec![(AuthorityObject::Listener, name.clone(), Control)]

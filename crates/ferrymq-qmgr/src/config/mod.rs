@@ -3,7 +3,9 @@
 //! Objects are no configuration: they are MQSC, and replicated.
 
 mod cluster;
+mod limits;
 mod node;
+mod tls;
 mod units;
 
 use std::path::{Path, PathBuf};
@@ -11,10 +13,12 @@ use std::path::{Path, PathBuf};
 use ferrymq_conversion::text_file::{self, Syntax};
 
 pub use cluster::{ClusterConfig, PeerConfig};
+pub use limits::LimitsSection;
 pub use node::{
     AuthConfig, AutoconfigSection, ListenConfig, LogConfig, LogFormat, MetricsSection, NodeConfig,
-    NodeSection, SessionsSection, StorageConfig, TlsConfig,
+    NodeSection, SessionsSection, StorageConfig,
 };
+pub use tls::{LabelConfig, TlsConfig};
 pub use units::{ByteSize, Interval};
 
 /// Why a configuration is refused.

@@ -11,7 +11,9 @@ use serde::Deserialize;
 
 use crate::queue_manager::WRITE_SETS_IN_JOURNAL;
 
-use super::{ByteSize, ClusterConfig, ConfigError, Interval, parse, read};
+use super::{
+    ByteSize, ClusterConfig, ConfigError, Interval, LimitsSection, TlsConfig, parse, read,
+};
 
 /// A node's whole configuration.
 #[derive(Debug, Clone)]
@@ -30,6 +32,8 @@ pub struct NodeConfig {
     pub storage: StorageConfig,
     /// `[sessions]`.
     pub sessions: SessionsSection,
+    /// `[limits]`.
+    pub limits: LimitsSection,
     /// `[log]`.
     pub log: LogConfig,
     /// `[autoconfig]`.
@@ -91,6 +95,8 @@ struct NodeFile {
     #[serde(default)]
     sessions: SessionsSection,
     #[serde(default)]
+    limits: LimitsSection,
+    #[serde(default)]
     log: LogConfig,
     #[serde(default)]
     autoconfig: AutoconfigSection,
@@ -131,8 +137,8 @@ pub struct ListenConfig {
     pub mq: SocketAddr,
     /// Raft, between nodes; mutual TLS always. Default `127.0.0.1:9414`. Not opened by a node that is alone.
     pub peer: SocketAddr,
-    /// Monitoring: `/metrics`, `/livez`, `/startupz` and `/readyz` over HTTP; over TLS with a client certificate unless it is a loopback
-    /// address. Not opened unless it is given.
+    /// Monitoring: `/metrics`, `/livez`, `/startupz` and `/readyz` over HTTP. Off loopback, `/metrics` needs TLS and a client
+    /// certificate. Not opened unless it is given.
     pub metrics: Option<SocketAddr>,
 }
 
@@ -144,21 +150,6 @@ impl Default for ListenConfig {
             metrics: None,
         }
     }
-}
-
-/// `[tls]`. Relative paths count from the file.
-#[derive(Debug, Clone, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct TlsConfig {
-    /// Certificate chain, PEM.
-    pub cert: PathBuf,
-    /// Private key, PEM, mode 0600.
-    pub key: PathBuf,
-    /// Certificates of the authorities that are trusted, PEM.
-    pub ca: PathBuf,
-    /// Revocation lists, PEM.
-    #[serde(default)]
-    pub crl: Vec<PathBuf>,
 }
 
 /// `[auth]`.
@@ -269,6 +260,7 @@ impl NodeConfig {
             cluster,
             storage: file.storage,
             sessions: file.sessions,
+            limits: file.limits,
             log: file.log,
             autoconfig: file.autoconfig,
             metrics: file.metrics,
@@ -279,12 +271,7 @@ impl NodeConfig {
         }
         config.node.data_dir = base.join(&config.node.data_dir);
         if let Some(tls) = &mut config.tls {
-            for file in [&mut tls.cert, &mut tls.key, &mut tls.ca]
-                .into_iter()
-                .chain(&mut tls.crl)
-            {
-                *file = base.join(&*file);
-            }
+            tls.resolve_paths(base);
         }
         config.validate().map_err(|text| ConfigError::Invalid {
             path: path.to_owned(),
@@ -363,6 +350,7 @@ impl NodeConfig {
         if storage.max_message.0 > u64::from(ferrymq_types::MESSAGE_LENGTH_MAX) {
             return Err("storage.max_message is above 100MiB".into());
         }
+        self.limits.validate(storage.max_message)?;
         // A message has up to 1 MiB of properties and descriptor beside its data.
         let largest = storage.max_message.0.saturating_add(1 << 20);
         if storage.journal.0 / WRITE_SETS_IN_JOURNAL < largest {

@@ -1,5 +1,6 @@
 //! What monitoring reads: metrics, and whether the node lives and serves. `listen.metrics`.
 
+mod connections;
 mod measures;
 mod reading;
 
@@ -47,24 +48,33 @@ pub(crate) fn routes(node: Arc<Node>) -> Router {
         .with_state(node)
 }
 
-/// Over TLS metrics are for administrators and for whom `metrics.peers` names: they tell the names of objects.
+/// Off loopback, metrics are for administrators and for whom `metrics.peers` names: they tell the names of objects.
 async fn metrics(
     State(node): State<Arc<Node>>,
     Query(wanted): Query<Wanted>,
     request: Request,
 ) -> Response {
     let peer = request.extensions().get::<PeerInfo>();
+    let is_local = node
+        .config()
+        .listen
+        .metrics
+        .is_some_and(|address| address.ip().is_loopback());
     let may_read = peer.is_some_and(|peer| {
-        !peer.tls
+        is_local
             || security::is_administrator(node.administrators(), peer)
             || security::is_administrator(node.monitors(), peer)
     });
     if !may_read {
-        let why = "no pattern of metrics.peers or auth.admin_peers is for this certificate\n";
+        let why = "metrics need HTTPS with a certificate that matches metrics.peers or auth.admin_peers\n";
         return (StatusCode::FORBIDDEN, why).into_response();
     }
     let read = measures::read(&node, &wanted).await;
-    match read.and_then(|reading| reading.into_text(node.config())) {
+    let text = read.and_then(|mut reading| {
+        connections::read(node.connections(), &mut reading);
+        reading.into_text(node.config())
+    });
+    match text {
         Ok(text) => ([(header::CONTENT_TYPE, OPEN_METRICS)], text).into_response(),
         Err(why) => (StatusCode::SERVICE_UNAVAILABLE, format!("{why}\n")).into_response(),
     }
@@ -83,7 +93,10 @@ async fn started(State(node): State<Arc<Node>>) -> Response {
 async fn ready(State(node): State<Arc<Node>>) -> Response {
     let status = node.metadata().status();
     let definitions = status.stopped.map_or(Ok(()), Err);
-    answer(vec![serves(&node), check("definitions", definitions)])
+    let mut checks = vec![serves(&node), check("definitions", definitions)];
+    let tls = node.connections().tls_watcher();
+    checks.extend(tls.map(|tls| check("tls", tls.status().outage.map_or(Ok(()), Err))));
+    answer(checks)
 }
 
 fn serves(node: &Node) -> Check {

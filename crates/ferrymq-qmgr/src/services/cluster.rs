@@ -5,7 +5,6 @@ use std::time::Duration;
 use ferrymq_metadata::{Member, MembershipError, TokenTerms};
 use ferrymq_proto::admin_v1 as pb;
 use ferrymq_proto::status::CallError;
-use ferrymq_tls::load_fingerprints;
 use ferrymq_types::ReasonCode;
 use tonic::{Request, Response, Status};
 use tracing::info;
@@ -61,15 +60,14 @@ impl pb::cluster_server::Cluster for ClusterService {
             called => Some(self.find(called)?.id),
         };
         let node = &self.0.node;
-        let (tls, files) = node
+        let tls = node
             .tls()
-            .zip(node.config().tls.as_ref())
             .ok_or_else(|| refused("[tls] is missing: nodes of a cluster talk over mutual TLS"))?;
         let terms = TokenTerms {
             valid_for: Duration::from_millis(request.valid_ms),
             replaces,
             certificate: subject_pattern(tls.current().certificate()).map_err(refused)?,
-            authorities: load_fingerprints(&files.ca).map_err(refused)?,
+            authorities: tls.current().trusted_fingerprints(),
         };
         let token = node.metadata().create_token(&terms).await;
         let token = token.map_err(|error| failed(&error))?;

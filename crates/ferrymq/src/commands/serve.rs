@@ -25,6 +25,8 @@ struct ReadyDocument<'a> {
 struct CheckDocument {
     config: PathBuf,
     valid: bool,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    warnings: Vec<String>,
 }
 
 impl From<ConfigError> for Failure {
@@ -52,8 +54,11 @@ impl From<RunError> for Failure {
 pub(crate) async fn run(invocation: &mut Invocation, args: ServeArgs) -> Result<(), Failure> {
     let config = NodeConfig::load(&args.config)?;
     if args.check {
-        ferrymq_qmgr::check(&config)?;
+        let warnings = ferrymq_qmgr::check_with_warnings(&config)?;
         return if invocation.output.is_text() {
+            for warning in &warnings {
+                invocation.output.remark(&format!("warning: {warning}"));
+            }
             invocation
                 .output
                 .line(&format!("{} is valid", args.config.display()))
@@ -61,12 +66,14 @@ pub(crate) async fn run(invocation: &mut Invocation, args: ServeArgs) -> Result<
             invocation.output.document(&CheckDocument {
                 config: args.config,
                 valid: true,
+                warnings,
             })
         };
     }
     logging::init(&config.log, &config.node.name);
     let node = config.node.clone();
     let shutdown = until_told_to_stop()?;
+    reload_on_hangup()?;
     let told = shutdown.clone();
     let mut not_told = None;
     let output = &mut invocation.output;
@@ -92,6 +99,18 @@ pub(crate) async fn run(invocation: &mut Invocation, args: ServeArgs) -> Result<
     };
     Box::pin(ferrymq_qmgr::run(config, shutdown, on_ready)).await?;
     not_told.map_or(Ok(()), Err)
+}
+
+/// Makes SIGHUP reload the TLS files, until the process ends.
+fn reload_on_hangup() -> Result<(), Failure> {
+    let mut hangup = tokio::signal::unix::signal(tokio::signal::unix::SignalKind::hangup())
+        .map_err(|error| Failure::System(format!("watch for signals: {error}")))?;
+    tokio::spawn(async move {
+        while hangup.recv().await.is_some() {
+            ferrymq_qmgr::request_reload();
+        }
+    });
+    Ok(())
 }
 
 /// A token that is cancelled when the process is told to stop: by SIGTERM or by Ctrl-C.

@@ -115,25 +115,22 @@ impl MessagingService {
         caller
             .connection
             .introduce(&caller.client.asker.application);
-        let address = request.extensions().get::<PeerInfo>().map(|p| p.address);
-        let listed = caller
-            .connection
-            .queue_manager()
-            .sessions()
-            .list(ConnectionStatus {
+        let peer = request.extensions().get::<PeerInfo>();
+        let listed = caller.connection.queue_manager().sessions().list(
+            ConnectionStatus {
                 id: caller.connection.id().0,
                 application: caller.client.asker.application.clone(),
                 user: caller.client.asker.user.name.clone(),
                 channel: caller.client.channel().cloned(),
-                address: address.map(|a| a.ip().to_string()).unwrap_or_default(),
-            });
+                address: peer.map(|p| p.address.ip().to_string()).unwrap_or_default(),
+            },
+            peer.cloned(),
+        );
         let requests = stream::iter(first.map(Ok)).chain(rest).boxed();
-        Ok(Box::pin(session::run(
-            self.node.clone(),
-            caller,
-            listed,
-            requests,
-        )))
+        Ok(
+            listed
+                .until_stopped(|listed| session::run(self.node.clone(), caller, listed, requests)),
+        )
     }
 }
 

@@ -1,0 +1,116 @@
+//! Applies a channel's `SSLCIPH` and `CERTLABL` to the TLS handshake, at both ends.
+
+use ferrymq_objects::{ChannelBase, QueueManager};
+use ferrymq_tls::{ChannelHint, CipherSpec, ClientTls, HandshakeOptions, ServerRule, TlsIdentity};
+use ferrymq_transport::PeerInfo;
+
+use crate::node::Node;
+
+/// `CERTLABL` of the channel, or else of its queue manager.
+fn label<'a>(objects: &'a QueueManager, channel: Option<&'a ChannelBase>) -> Option<&'a str> {
+    let mut owners = channel
+        .map(|channel| &channel.kept)
+        .into_iter()
+        .chain([&objects.attributes.kept]);
+    owners.find_map(|kept| {
+        kept.get("CERTLABL")?
+            .as_str()
+            .filter(|label| !label.is_empty())
+    })
+}
+
+/// IBM MQ's default label, `ibmwebspheremq` and the queue manager's name, is in every exported configuration. It stands for
+/// `tls.cert` unless `[tls.labels]` defines it.
+fn is_default(label: &str) -> bool {
+    label.to_ascii_lowercase().starts_with("ibmwebspheremq")
+}
+
+fn is_configured(identity: &TlsIdentity, label: &str) -> bool {
+    identity
+        .labelled_certificates()
+        .any(|(name, _)| name == label)
+}
+
+/// Whether a node has a certificate for this value of `CERTLABL`.
+pub(crate) fn has_label(node: &Node, label: &str) -> bool {
+    label.is_empty()
+        || is_default(label)
+        || node
+            .tls()
+            .is_some_and(|tls| is_configured(&tls.current(), label))
+}
+
+/// Adapts an incoming handshake to the channel that the client names, or else to the node's only queue manager.
+pub(crate) fn adapt_handshake(
+    node: &Node,
+    hint: Option<ChannelHint>,
+    options: &mut HandshakeOptions,
+) {
+    let mut all: Vec<_> = node
+        .all_local()
+        .iter()
+        .map(|local| local.handle.objects())
+        .collect();
+    if let Some(hint) = hint {
+        all.retain(|objects| {
+            hint.queue_manager
+                .as_ref()
+                .is_none_or(|name| *name == objects.attributes.name)
+        });
+        if let Some((objects, channel)) = all
+            .iter()
+            .find_map(|objects| Some((objects, objects.channels.get(&hint.channel)?.base())))
+        {
+            options.label = label(objects, Some(channel)).map(str::to_owned);
+            options.cipher_spec = CipherSpec::parse(&channel.ssl_cipher).ok();
+            return;
+        }
+    }
+    if let [only] = all.as_slice() {
+        options.fallback_label = label(only, None).map(str::to_owned);
+    }
+}
+
+/// Checks that an accepted connection was given the channel's certificate.
+pub(crate) fn check_label(
+    objects: &QueueManager,
+    channel: &ChannelBase,
+    peer: &PeerInfo,
+) -> Result<(), String> {
+    let Some(wanted) = label(objects, Some(channel)).filter(|_| peer.tls) else {
+        return Ok(());
+    };
+    if peer
+        .certificate_label
+        .as_deref()
+        .map_or_else(|| is_default(wanted), |presented| presented == wanted)
+    {
+        return Ok(());
+    }
+    Err(format!(
+        "the handshake did not use the certificate of CERTLABL({wanted:?}); the node needs [tls.labels.{wanted:?}], and the partner must name the channel in its handshake or connect to a host name that only this certificate covers"
+    ))
+}
+
+/// The TLS configuration of an outgoing channel.
+pub(crate) fn client(
+    identity: &TlsIdentity,
+    objects: &QueueManager,
+    channel: &ChannelBase,
+    rule: ServerRule,
+) -> Result<ClientTls, String> {
+    let spec =
+        CipherSpec::parse(&channel.ssl_cipher).map_err(|error| format!("SSLCIPH: {error}"))?;
+    // A cluster sender is derived from the partner's cluster receiver, whose label names the partner's certificate.
+    let own_definition = objects.channels.get(&channel.name).map(|own| own.base());
+    let client = match label(objects, own_definition) {
+        Some(label) if !is_default(label) || is_configured(identity, label) => {
+            identity.client_with_label(label, rule)
+        }
+        Some(_) | None => identity.client(rule),
+    };
+    let client = client
+        .and_then(|client| client.with_cipher_spec(spec))
+        .map_err(|error| error.to_string())?;
+    Ok(client.for_channel(channel.name.as_str(), ""))
+}

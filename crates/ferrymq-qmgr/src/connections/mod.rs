@@ -1,0 +1,123 @@
+//! A node's connections: their TLS identity, their limits, and the checks that continue after the handshake.
+
+pub(crate) mod certificates;
+mod recheck;
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use ferrymq_proto::status::CallError;
+use ferrymq_tls::{ClientTls, TlsIdentity, TlsReloader};
+use ferrymq_transport::{
+    ConnectError, Connection, ConnectionRegistry, Listener, ListenerSecurity, ListenerStats,
+    ServerLimits, Target, limit_request_memory,
+};
+use ferrymq_types::ReasonCode;
+use tonic::Status;
+use tonic::service::Routes;
+use tower::util::MapRequestLayer;
+
+use crate::config::LimitsSection;
+use crate::node::Node;
+use crate::reload::{self, TlsWatcher};
+
+/// State shared by all listeners and outgoing connections of a node.
+#[derive(Debug)]
+pub(crate) struct Connections {
+    tls: Option<Arc<TlsWatcher>>,
+    limits: LimitsSection,
+    registry: ConnectionRegistry,
+    listeners: Mutex<BTreeMap<&'static str, Arc<ListenerStats>>>,
+}
+
+impl Connections {
+    pub(crate) fn new(identity: Option<TlsIdentity>, limits: LimitsSection) -> Arc<Self> {
+        Arc::new(Self {
+            tls: identity.map(|identity| Arc::new(TlsWatcher::new(identity))),
+            limits,
+            registry: ConnectionRegistry::default(),
+            listeners: Mutex::default(),
+        })
+    }
+
+    /// `None`: plain text on loopback.
+    pub(crate) fn tls(&self) -> Option<&Arc<TlsReloader>> {
+        self.tls.as_deref().map(TlsWatcher::reloader)
+    }
+
+    pub(crate) fn tls_watcher(&self) -> Option<&Arc<TlsWatcher>> {
+        self.tls.as_ref()
+    }
+
+    /// TLS with an optional client certificate, if the node has `[tls]`.
+    pub(crate) fn security(&self) -> ListenerSecurity {
+        self.tls()
+            .cloned()
+            .map_or(ListenerSecurity::PlainLoopback, ListenerSecurity::Tls)
+    }
+
+    pub(crate) fn server_limits(&self) -> ServerLimits {
+        let timeout = self.limits.handshake_timeout.0;
+        ServerLimits {
+            handshake_deadline: timeout,
+            preface_deadline: timeout,
+            ..ServerLimits::default()
+        }
+    }
+
+    /// Subjects a listener to the per-address limit, the continuing checks and the metrics. `key` is its configuration key.
+    pub(crate) fn manage(&self, key: &'static str, listener: Listener) -> Listener {
+        let mut listeners = self
+            .listeners
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
+        listeners.insert(key.trim_start_matches("listen."), listener.stats());
+        listener
+            .with_registry(self.registry.clone())
+            .with_connections_per_address(self.limits.connections_per_address)
+    }
+
+    pub(crate) fn listener_stats(&self) -> BTreeMap<&'static str, Arc<ListenerStats>> {
+        self.listeners
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .clone()
+    }
+
+    /// Opens a connection that is closed when the server's certificate stops being valid.
+    pub(crate) async fn connect(
+        &self,
+        target: Target,
+        tls: Option<&ClientTls>,
+        timeout: Duration,
+    ) -> Result<Connection, ConnectError> {
+        ferrymq_transport::connect(&[target], tls, timeout).await
+    }
+
+    /// Applies `limits.connection_memory` to gRPC services.
+    pub(crate) fn limit_memory(&self, routes: Routes) -> Routes {
+        let bytes_max = usize::try_from(self.limits.connection_memory.0).unwrap_or(usize::MAX);
+        let limit = move |request: axum::extract::Request| {
+            limit_request_memory(request, bytes_max, out_of_memory)
+        };
+        routes
+            .into_axum_router()
+            .layer(MapRequestLayer::new(limit))
+            .into()
+    }
+}
+
+/// Starts the tasks that reload the TLS files and recheck open connections. They end with the node.
+pub(crate) fn supervise(node: &Arc<Node>) {
+    node.tasks().spawn(reload::run(node.clone()));
+    node.tasks().spawn(recheck::run(node.clone()));
+}
+
+fn out_of_memory(bytes_max: usize) -> Status {
+    let mut error = CallError::new(ReasonCode::STORAGE_NOT_AVAILABLE, None, None);
+    error.text = format!(
+        "the incomplete requests of this connection exceed limits.connection_memory ({bytes_max} bytes); send fewer large messages at once"
+    );
+    error.to_status()
+}
