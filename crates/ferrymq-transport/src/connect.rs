@@ -1,21 +1,23 @@
 //! Opening connections: one per call, owned by its caller, never reconnected behind his back.
 
+mod socket;
+
 use std::fmt;
 use std::future::ready;
 use std::io;
-use std::net::{IpAddr, Ipv6Addr, SocketAddr};
-use std::pin::Pin;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::path::Path;
 use std::str::FromStr;
 use std::sync::{Arc, Mutex, PoisonError};
-use std::task::{Context, Poll};
 use std::time::Duration;
 
 use ferrymq_tls::{ClientTls, PeerCertificate};
 use hyper_util::rt::TokioIo;
 use rustls::pki_types::ServerName;
-use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
-use tokio::net::{TcpSocket, TcpStream, lookup_host};
-use tokio::time::{Instant, timeout_at};
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::{TcpSocket, TcpStream, UnixStream, lookup_host};
+use tokio::sync::watch;
+use tokio::time::{Instant, timeout, timeout_at};
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 use tonic::transport::{Channel as GrpcChannel, Endpoint};
@@ -25,6 +27,16 @@ use crate::limits::{
     CLIENT_KEEPALIVE_INTERVAL, CONNECTION_WINDOW_BYTES, HEADER_LIST_BYTES_MAX, KEEPALIVE_TIMEOUT,
     STREAM_WINDOW_BYTES,
 };
+use socket::{ClientIo, Stream};
+
+/// The first byte of an HTTP/2 server: the high byte of the length of its SETTINGS frame.
+const HTTP2_FIRST_BYTE: u8 = 0;
+
+/// The first byte of a TLS alert record.
+const TLS_ALERT: u8 = 0x15;
+
+/// How long the check for a TLS port may take.
+const TLS_PROBE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A server to dial: `host:port`, `[::1]:port`.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -103,13 +115,140 @@ pub struct ServerInfo {
 pub struct Connection {
     channel: GrpcChannel,
     server: Arc<ServerInfo>,
+    name: Arc<str>,
     failure: Failure,
+    /// The first byte from the server. Closed with the socket.
+    first_byte: watch::Receiver<Option<u8>>,
 }
 
 /// The first error of the socket.
 type Failure = Arc<Mutex<Option<io::Error>>>;
 
 impl Connection {
+    /// Connects and waits for the server's first HTTP/2 frame, so that a frozen server, a refused certificate and plain text
+    /// to a TLS port all fail here. The connection is given up when the server is silent for `heartbeat_timeout`
+    /// (default: [`CLIENT_KEEPALIVE_INTERVAL`] plus [`KEEPALIVE_TIMEOUT`]).
+    ///
+    /// # Errors
+    /// As [`connect`].
+    pub async fn open(
+        target: &Target,
+        tls: Option<&ClientTls>,
+        limit: Duration,
+        heartbeat_timeout: Option<Duration>,
+    ) -> Result<Self, ConnectError> {
+        let opening = async {
+            let (tcp, address) = dial(target, tls.is_some(), limit).await?;
+            let opened = async {
+                establish(target, tcp, address, tls, heartbeat_timeout)
+                    .await?
+                    .greeted()
+                    .await
+            };
+            let opened = Box::pin(opened).await;
+            if opened.is_err() && tls.is_none() && speaks_tls(address).await {
+                let text =
+                    "this port speaks TLS: use https://, or a cipherSpecification in the CCDT";
+                return Err(protocol_error(&target.to_string(), text));
+            }
+            opened
+        };
+        timeout(limit, opening)
+            .await
+            .map_err(|_| ConnectError::Timeout {
+                target: target.to_string(),
+                after: limit,
+            })?
+    }
+
+    /// As [`open`](Self::open), over a Unix socket. Its [`server`](Self::server) is the loopback address with port 0.
+    ///
+    /// # Errors
+    /// [`ConnectError::Unreachable`] or [`ConnectError::Timeout`].
+    pub async fn open_unix(
+        path: &Path,
+        limit: Duration,
+        heartbeat_timeout: Option<Duration>,
+    ) -> Result<Self, ConnectError> {
+        let name = format!("unix:{}", path.display());
+        let opening = async {
+            let socket = UnixStream::connect(path)
+                .await
+                .map_err(|error| ConnectError::from_io(&name, error, false))?;
+            let address = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));
+            let server = ServerInfo {
+                target: address.into(),
+                address,
+                local_address: None,
+                certificate: None,
+                cipher_suite: None,
+            };
+            Self::over(Box::new(socket), &name, server, heartbeat_timeout)
+                .await?
+                .greeted()
+                .await
+        };
+        let opened = timeout(limit, opening).await;
+        opened.map_err(|_| ConnectError::Timeout {
+            target: name,
+            after: limit,
+        })?
+    }
+
+    async fn over(
+        stream: Box<dyn Stream>,
+        name: &str,
+        server: ServerInfo,
+        heartbeat_timeout: Option<Duration>,
+    ) -> Result<Self, ConnectError> {
+        let failure = Failure::default();
+        let (io, first_byte) = ClientIo::new(stream, Arc::clone(&failure));
+        let channel = speak_grpc(&server.target, io, heartbeat_timeout)
+            .await
+            .map_err(|error| {
+                let cause = failure
+                    .lock()
+                    .unwrap_or_else(PoisonError::into_inner)
+                    .take();
+                ConnectError::from_io(name, cause.unwrap_or(error), false)
+            })?;
+        Ok(Self {
+            channel,
+            server: Arc::new(server),
+            name: name.into(),
+            failure,
+            first_byte,
+        })
+    }
+
+    async fn greeted(mut self) -> Result<Self, ConnectError> {
+        let first = self
+            .first_byte
+            .wait_for(Option::is_some)
+            .await
+            .ok()
+            .and_then(|byte| *byte);
+        match first {
+            Some(HTTP2_FIRST_BYTE) => Ok(self),
+            Some(_) => Err(protocol_error(
+                &self.name,
+                "the server does not speak HTTP/2; check the port",
+            )),
+            None => Err(self.failure().unwrap_or_else(|| {
+                protocol_error(
+                    &self.name,
+                    "the server closed the connection without an answer",
+                )
+            })),
+        }
+    }
+
+    /// `host:port` or `unix:PATH`.
+    #[must_use]
+    pub fn name(&self) -> &str {
+        &self.name
+    }
+
     /// For the clients that tonic generates.
     #[must_use]
     pub fn channel(&self) -> GrpcChannel {
@@ -130,11 +269,7 @@ impl Connection {
             .lock()
             .unwrap_or_else(PoisonError::into_inner)
             .take()?;
-        Some(ConnectError::from_io(
-            &self.server.target.to_string(),
-            error,
-            false,
-        ))
+        Some(ConnectError::from_io(&self.name, error, false))
     }
 }
 
@@ -156,7 +291,10 @@ pub async fn connect(
         let left = end.saturating_duration_since(Instant::now());
         let shares = u32::try_from(targets.len() - index).unwrap_or(u32::MAX);
         let share = left / shares.max(1);
-        let attempt = Box::pin(connect_one(target, tls));
+        let attempt = Box::pin(async {
+            let (tcp, address) = dial(target, tls.is_some(), share).await?;
+            establish(target, tcp, address, tls, None).await
+        });
         let error = match timeout_at(Instant::now() + share, attempt).await {
             Ok(Ok(connection)) => return Ok(connection),
             Ok(Err(error)) => error,
@@ -176,9 +314,30 @@ pub async fn connect(
     }))
 }
 
-async fn connect_one(target: &Target, tls: Option<&ClientTls>) -> Result<Connection, ConnectError> {
-    let name = target.to_string();
-    let (tcp, address) = dial(target, tls.is_some()).await?;
+fn protocol_error(target: &str, text: &str) -> ConnectError {
+    ConnectError::Unreachable {
+        target: target.to_owned(),
+        source: io::Error::new(io::ErrorKind::InvalidData, text),
+    }
+}
+
+/// Whether the server answers plain HTTP/2 with a TLS alert. On the failed connection, a reset can overtake that alert.
+async fn speaks_tls(address: SocketAddr) -> bool {
+    let probe = async {
+        let mut tcp = open_socket(address).await?;
+        tcp.write_all(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n").await?;
+        tcp.read_u8().await
+    };
+    matches!(timeout(TLS_PROBE_TIMEOUT, probe).await, Ok(Ok(TLS_ALERT)))
+}
+
+async fn establish(
+    target: &Target,
+    tcp: TcpStream,
+    address: SocketAddr,
+    tls: Option<&ClientTls>,
+    heartbeat_timeout: Option<Duration>,
+) -> Result<Connection, ConnectError> {
     let mut server = ServerInfo {
         target: target.clone(),
         address,
@@ -186,8 +345,8 @@ async fn connect_one(target: &Target, tls: Option<&ClientTls>) -> Result<Connect
         certificate: None,
         cipher_suite: None,
     };
-    let stream = match tls {
-        None => Stream::Plain(tcp),
+    let stream: Box<dyn Stream> = match tls {
+        None => Box::new(tcp),
         Some(tls) => {
             let stream = shake_hands(target, tcp, tls).await?;
             let session = stream.get_ref().1;
@@ -199,29 +358,18 @@ async fn connect_one(target: &Target, tls: Option<&ClientTls>) -> Result<Connect
             server.cipher_suite = session
                 .negotiated_cipher_suite()
                 .and_then(|suite| suite.suite().as_str());
-            Stream::Tls(Box::new(stream))
+            Box::new(stream)
         }
     };
-    let failure = Failure::default();
-    let io = ClientIo {
-        stream,
-        failure: Arc::clone(&failure),
-    };
-    let channel = speak_grpc(&name, io)
-        .await
-        .map_err(|source| ConnectError::Unreachable {
-            target: name,
-            source,
-        })?;
-    Ok(Connection {
-        channel,
-        server: Arc::new(server),
-        failure,
-    })
+    Connection::over(stream, &target.to_string(), server, heartbeat_timeout).await
 }
 
 /// The first address that accepts.
-async fn dial(target: &Target, encrypted: bool) -> Result<(TcpStream, SocketAddr), ConnectError> {
+async fn dial(
+    target: &Target,
+    encrypted: bool,
+    limit: Duration,
+) -> Result<(TcpStream, SocketAddr), ConnectError> {
     let unreachable = |source| ConnectError::Unreachable {
         target: target.to_string(),
         source,
@@ -233,20 +381,41 @@ async fn dial(target: &Target, encrypted: bool) -> Result<(TcpStream, SocketAddr
             .map_err(unreachable)?
             .collect(),
     };
-    let mut last = io::Error::new(io::ErrorKind::NotFound, "the name has no address");
-    for address in addresses {
-        if !encrypted && !address.ip().to_canonical().is_loopback() {
-            return Err(ConnectError::PlainText {
+    let (allowed, remote): (Vec<SocketAddr>, Vec<SocketAddr>) = addresses
+        .into_iter()
+        .partition(|address| encrypted || address.ip().to_canonical().is_loopback());
+    first_to_accept(&allowed, limit, open_socket)
+        .await
+        .map_err(|error| match remote.first() {
+            Some(&address) => ConnectError::PlainText {
                 target: target.to_string(),
                 address,
-            });
-        }
-        match open_socket(address).await {
-            Ok(tcp) => return Ok((tcp, address)),
-            Err(error) => last = error,
+            },
+            None => unreachable(error),
+        })
+}
+
+/// Gives each address an equal share of the remaining time, so that one that drops packets does not hide the next.
+async fn first_to_accept<T, F: Future<Output = io::Result<T>>>(
+    addresses: &[SocketAddr],
+    limit: Duration,
+    open: impl Fn(SocketAddr) -> F,
+) -> io::Result<(T, SocketAddr)> {
+    let started = Instant::now();
+    let mut last = io::Error::new(io::ErrorKind::NotFound, "the name has no address");
+    for (index, &address) in addresses.iter().enumerate() {
+        let share = match u32::try_from(addresses.len() - index).unwrap_or(u32::MAX) {
+            // The caller's own timeout ends the last attempt.
+            1 => Duration::MAX,
+            shares => limit.saturating_sub(started.elapsed()) / shares,
+        };
+        match timeout(share, open(address)).await {
+            Ok(Ok(socket)) => return Ok((socket, address)),
+            Ok(Err(error)) => last = error,
+            Err(elapsed) => last = elapsed.into(),
         }
     }
-    Err(unreachable(last))
+    Err(last)
 }
 
 async fn open_socket(address: SocketAddr) -> io::Result<TcpStream> {
@@ -285,14 +454,22 @@ async fn shake_hands(
 }
 
 /// Gives the open connection to tonic, which finds no second one when the first is lost.
-async fn speak_grpc(name: &str, io: ClientIo) -> io::Result<GrpcChannel> {
-    let endpoint = Endpoint::from_shared(format!("http://{name}"))
+async fn speak_grpc(
+    target: &Target,
+    io: ClientIo,
+    heartbeat_timeout: Option<Duration>,
+) -> io::Result<GrpcChannel> {
+    let (ping_after, ping_timeout) = heartbeat_timeout
+        .map_or((CLIENT_KEEPALIVE_INTERVAL, KEEPALIVE_TIMEOUT), |total| {
+            (total / 4, total / 4 * 3)
+        });
+    let endpoint = Endpoint::from_shared(format!("http://{target}"))
         .map_err(io::Error::other)?
         .initial_stream_window_size(STREAM_WINDOW_BYTES)
         .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
         .http2_max_header_list_size(HEADER_LIST_BYTES_MAX)
-        .http2_keep_alive_interval(CLIENT_KEEPALIVE_INTERVAL)
-        .keep_alive_timeout(KEEPALIVE_TIMEOUT)
+        .http2_keep_alive_interval(ping_after)
+        .keep_alive_timeout(ping_timeout)
         .keep_alive_while_idle(true);
     let mut only = Some(TokioIo::new(io));
     let connector =
@@ -307,96 +484,20 @@ async fn speak_grpc(name: &str, io: ClientIo) -> io::Result<GrpcChannel> {
         .map_err(io::Error::other)
 }
 
-enum Stream {
-    Tls(Box<TlsStream<TcpStream>>),
-    Plain(TcpStream),
-}
+#[cfg(test)]
+mod tests {
+    use super::*;
 
-/// Remembers the first error, since HTTP/2 keeps only its text.
-struct ClientIo {
-    stream: Stream,
-    failure: Failure,
-}
-
-impl ClientIo {
-    fn note<T>(&self, polled: Poll<io::Result<T>>) -> Poll<io::Result<T>> {
-        match polled {
-            Poll::Ready(Err(error)) => {
-                let kind = error.kind();
-                let text = error.to_string();
-                self.failure
-                    .lock()
-                    .unwrap_or_else(PoisonError::into_inner)
-                    .get_or_insert(error);
-                Poll::Ready(Err(io::Error::new(kind, text)))
+    #[tokio::test]
+    async fn regression_an_address_that_drops_packets_does_not_hide_the_next() {
+        let addresses = [1, 2].map(|port| SocketAddr::from((Ipv4Addr::LOCALHOST, port)));
+        let open = |address: SocketAddr| async move {
+            if address.port() == 1 {
+                std::future::pending::<()>().await;
             }
-            Poll::Ready(Ok(_)) | Poll::Pending => polled,
-        }
-    }
-}
-
-impl AsyncRead for ClientIo {
-    fn poll_read(
-        self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-        buf: &mut ReadBuf<'_>,
-    ) -> Poll<io::Result<()>> {
-        let this = self.get_mut();
-        let polled = match &mut this.stream {
-            Stream::Tls(tls) => Pin::new(tls).poll_read(cx, buf),
-            Stream::Plain(tcp) => Pin::new(tcp).poll_read(cx, buf),
+            Ok(())
         };
-        this.note(polled)
-    }
-}
-
-impl AsyncWrite for ClientIo {
-    fn poll_write(
-        self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-        buf: &[u8],
-    ) -> Poll<io::Result<usize>> {
-        let this = self.get_mut();
-        let polled = match &mut this.stream {
-            Stream::Tls(tls) => Pin::new(tls).poll_write(cx, buf),
-            Stream::Plain(tcp) => Pin::new(tcp).poll_write(cx, buf),
-        };
-        this.note(polled)
-    }
-
-    fn poll_flush(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        let this = self.get_mut();
-        let polled = match &mut this.stream {
-            Stream::Tls(tls) => Pin::new(tls).poll_flush(cx),
-            Stream::Plain(tcp) => Pin::new(tcp).poll_flush(cx),
-        };
-        this.note(polled)
-    }
-
-    fn poll_shutdown(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        match &mut self.get_mut().stream {
-            Stream::Tls(tls) => Pin::new(tls).poll_shutdown(cx),
-            Stream::Plain(tcp) => Pin::new(tcp).poll_shutdown(cx),
-        }
-    }
-
-    fn poll_write_vectored(
-        self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-        bufs: &[io::IoSlice<'_>],
-    ) -> Poll<io::Result<usize>> {
-        let this = self.get_mut();
-        let polled = match &mut this.stream {
-            Stream::Tls(tls) => Pin::new(tls).poll_write_vectored(cx, bufs),
-            Stream::Plain(tcp) => Pin::new(tcp).poll_write_vectored(cx, bufs),
-        };
-        this.note(polled)
-    }
-
-    fn is_write_vectored(&self) -> bool {
-        match &self.stream {
-            Stream::Tls(tls) => tls.is_write_vectored(),
-            Stream::Plain(tcp) => tcp.is_write_vectored(),
-        }
+        let accepted = first_to_accept(&addresses, Duration::from_millis(20), open).await;
+        assert_eq!(accepted.unwrap().1, addresses[1]);
     }
 }
