@@ -3,22 +3,24 @@
 use core::fmt;
 use core::str::FromStr;
 use std::net::IpAddr;
+use std::path::{Path, PathBuf};
 
 use ferrymq_transport::Target;
 
 /// Where a queue manager can be reached: `http://127.0.0.1:1414` for plain text, which is for loopback only, or
-/// `https://host:port[,host:port...]`, tried in that order.
+/// `https://host:port[,host:port...]`, tried in that order, or `unix:PATH` for a bindings connection.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ServerUrl {
     secure: bool,
     targets: Vec<Target>,
+    socket: Option<PathBuf>,
 }
 
 /// Why a text is no [`ServerUrl`].
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ServerUrlError {
     /// Neither `http://` nor `https://`.
-    #[error("the address `{0}` begins with neither http:// nor https://")]
+    #[error("the address `{0}` begins with neither http:// nor https://, and is not unix:PATH")]
     Scheme(String),
     /// Not `host:port`.
     #[error("`{0}` is not host:port")]
@@ -40,9 +42,34 @@ impl ServerUrl {
     pub fn targets(&self) -> &[Target] {
         &self.targets
     }
+
+    /// The socket of a `unix:` URL, which has no targets.
+    #[must_use]
+    pub fn socket_path(&self) -> Option<&Path> {
+        self.socket.as_deref()
+    }
+
+    pub(crate) fn of_targets(secure: bool, targets: Vec<Target>) -> Self {
+        Self {
+            secure,
+            targets,
+            socket: None,
+        }
+    }
+
+    /// One URL for each address.
+    pub(crate) fn split(&self) -> Vec<Self> {
+        if self.targets.is_empty() {
+            return vec![self.clone()];
+        }
+        self.targets
+            .iter()
+            .map(|target| Self::of_targets(self.secure, vec![target.clone()]))
+            .collect()
+    }
 }
 
-fn is_loopback(host: &str) -> bool {
+pub(crate) fn is_loopback(host: &str) -> bool {
     host.eq_ignore_ascii_case("localhost")
         || host
             .parse::<IpAddr>()
@@ -53,6 +80,14 @@ impl FromStr for ServerUrl {
     type Err = ServerUrlError;
 
     fn from_str(text: &str) -> Result<Self, ServerUrlError> {
+        let socket = text.strip_prefix("unix://").or(text.strip_prefix("unix:"));
+        if let Some(path) = socket.filter(|path| !path.is_empty()) {
+            return Ok(Self {
+                secure: false,
+                targets: Vec::new(),
+                socket: Some(path.into()),
+            });
+        }
         let (secure, rest) = if let Some(rest) = text.strip_prefix("https://") {
             (true, rest)
         } else if let Some(rest) = text.strip_prefix("http://") {
@@ -73,12 +108,15 @@ impl FromStr for ServerUrl {
             }
             targets.push(target);
         }
-        Ok(Self { secure, targets })
+        Ok(Self::of_targets(secure, targets))
     }
 }
 
 impl fmt::Display for ServerUrl {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if let Some(path) = &self.socket {
+            return write!(f, "unix:{}", path.display());
+        }
         let scheme = if self.secure { "https" } else { "http" };
         let targets: Vec<String> = self.targets.iter().map(Target::to_string).collect();
         write!(f, "{scheme}://{}", targets.join(","))
@@ -95,6 +133,7 @@ mod tests {
             "http://127.0.0.1:1414",
             "http://localhost:1414",
             "http://[::1]:1414",
+            "unix:/run/ferrymq/mq.sock",
             "https://qm1.example:1414,qm2.example:1415",
         ] {
             let parsed: ServerUrl = url.parse().unwrap();

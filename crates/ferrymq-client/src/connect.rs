@@ -18,10 +18,13 @@ use ferrymq_tls::{ClientFiles, ClientTls, ServerRule};
 use ferrymq_transport::{ConnectError, Connection, connect};
 use ferrymq_types::{ChannelName, MESSAGE_LENGTH_MAX};
 
-use crate::{Admin, ClientError, Cluster, Dlq, ServerUrl};
+use crate::{Admin, ClientError, Cluster, ConnectionError, Credentials, Dlq, ServerUrl};
 
 /// Bytes of a gRPC message beside the data of the message that it carries: descriptor, headers, framing.
 const ENVELOPE_LENGTH_MAX: usize = 64 * 1024;
+
+/// The largest gRPC message that the client accepts, in bytes.
+const RECEIVE_MAX: usize = MESSAGE_LENGTH_MAX as usize + ENVELOPE_LENGTH_MAX;
 
 /// How long to wait before a closed port is tried again: short, since a queue manager that starts is up soon.
 const RETRY_INTERVAL: Duration = Duration::from_millis(100);
@@ -123,13 +126,16 @@ impl Deadline {
 pub(crate) struct Introduction {
     channel: Option<AsciiMetadataValue>,
     application: Option<AsciiMetadataValue>,
+    queue_manager: Option<AsciiMetadataValue>,
+    authorization: Option<AsciiMetadataValue>,
 }
 
 impl Introduction {
-    fn new(options: &ConnectOptions) -> Self {
+    pub(crate) fn new(channel: Option<&ChannelName>, application: Option<&str>) -> Self {
         Self {
-            channel: options.channel.as_ref().and_then(|c| ascii(c.as_str())),
-            application: options.application.as_deref().and_then(ascii),
+            channel: channel.and_then(|c| ascii(c.as_str())),
+            application: application.and_then(ascii),
+            ..Self::default()
         }
     }
 }
@@ -150,7 +156,11 @@ fn ascii(text: &str) -> Option<AsciiMetadataValue> {
 impl Interceptor for Introduction {
     fn call(&mut self, mut request: Request<()>) -> Result<Request<()>, Status> {
         let metadata = request.metadata_mut();
+        metadata.insert("ferrymq-chunks", AsciiMetadataValue::from_static("true"));
+        metadata.insert("ferrymq-receive-max", RECEIVE_MAX.into());
         for (key, value) in [
+            ("ferrymq-queue-manager", &self.queue_manager),
+            ("authorization", &self.authorization),
             ("ferrymq-channel", &self.channel),
             ("ferrymq-app-name", &self.application),
         ] {
@@ -167,10 +177,7 @@ type Service = InterceptedService<GrpcChannel, Introduction>;
 /// A connection to a queue manager. Clones share it.
 #[derive(Debug, Clone)]
 pub struct Client {
-    messaging: MessagingClient<Service>,
-    admin: AdminClient<Service>,
-    dlq: DlqClient<Service>,
-    cluster: ClusterClient<Service>,
+    introduction: Introduction,
     connection: Connection,
     deadline: Option<Deadline>,
 }
@@ -184,16 +191,26 @@ impl Client {
     pub async fn connect(options: &ConnectOptions) -> Result<Self, ClientError> {
         let tls = if options.server.is_secure() {
             let files = options.tls.as_ref().ok_or(ClientError::NoAuthorities)?;
-            Some(ClientTls::load(files, options.server_rule.clone())?)
+            let tls = ClientTls::load(files, options.server_rule.clone())?;
+            Some(match &options.channel {
+                Some(channel) => tls.for_channel(channel.as_str(), ""),
+                None => tls,
+            })
         } else {
             None
         };
         let deadline = options.timeout.and_then(Deadline::after);
         let retries = Deadline::after(options.retry_for);
+        let introduction =
+            Introduction::new(options.channel.as_ref(), options.application.as_deref());
         loop {
             let time = deadline.map_or(CONNECT_TIMEOUT_DEFAULT, Deadline::left);
-            let error = match connect(options.server.targets(), tls.as_ref(), time).await {
-                Ok(connection) => return Ok(Self::over(connection, options, deadline)),
+            let connected = match options.server.socket_path() {
+                Some(path) => Box::pin(Connection::open_unix(path, time, None)).await,
+                None => connect(options.server.targets(), tls.as_ref(), time).await,
+            };
+            let error = match connected {
+                Ok(connection) => return Ok(Self::over(connection, introduction, deadline)),
                 Err(error) => ClientError::from(error),
             };
             let left =
@@ -205,25 +222,45 @@ impl Client {
         }
     }
 
-    fn over(connection: Connection, options: &ConnectOptions, deadline: Option<Deadline>) -> Self {
-        let service = InterceptedService::new(connection.channel(), Introduction::new(options));
-        let length_max = usize::try_from(MESSAGE_LENGTH_MAX)
-            .unwrap_or(usize::MAX)
-            .saturating_add(ENVELOPE_LENGTH_MAX);
+    pub(crate) fn over(
+        connection: Connection,
+        introduction: Introduction,
+        deadline: Option<Deadline>,
+    ) -> Self {
         Self {
-            messaging: MessagingClient::new(service.clone()).max_decoding_message_size(length_max),
-            admin: AdminClient::new(service.clone()).max_decoding_message_size(length_max),
-            dlq: DlqClient::new(service.clone()).max_decoding_message_size(length_max),
-            cluster: ClusterClient::new(service),
+            introduction,
             connection,
             deadline,
         }
     }
 
-    /// `host:port` of the address that answered.
+    /// `host:port` or `unix:PATH` of the address that answered.
     #[must_use]
     pub fn address(&self) -> String {
-        self.connection.server().target.to_string()
+        self.connection.name().to_owned()
+    }
+
+    /// This client for the named queue manager: any other refuses its sessions and messaging calls with 2058.
+    /// An empty name means the node's only queue manager.
+    #[must_use]
+    pub fn with_queue_manager(mut self, name: &str) -> Self {
+        self.introduction.queue_manager = ascii(name).filter(|name| !name.is_empty());
+        self
+    }
+
+    /// The queue manager that this client is for, if it was named or a handshake reported it.
+    #[must_use]
+    pub fn queue_manager(&self) -> Option<&str> {
+        self.introduction.queue_manager.as_ref()?.to_str().ok()
+    }
+
+    /// This client with a password or token, which it sends with every call.
+    ///
+    /// # Errors
+    /// [`ConnectionError::Configuration`] if the secret cannot be read or sent.
+    pub fn with_credentials(mut self, credentials: &Credentials) -> Result<Self, ConnectionError> {
+        self.introduction.authorization = Some(credentials.authorization()?);
+        Ok(self)
     }
 
     /// Administration over this connection.
@@ -251,20 +288,24 @@ impl Client {
         self
     }
 
+    pub(crate) fn service(&self) -> Service {
+        InterceptedService::new(self.connection.channel(), self.introduction.clone())
+    }
+
     pub(crate) fn messaging(&self) -> MessagingClient<Service> {
-        self.messaging.clone()
+        MessagingClient::new(self.service()).max_decoding_message_size(RECEIVE_MAX)
     }
 
     pub(crate) fn administration(&self) -> AdminClient<Service> {
-        self.admin.clone()
+        AdminClient::new(self.service()).max_decoding_message_size(RECEIVE_MAX)
     }
 
     pub(crate) fn membership(&self) -> ClusterClient<Service> {
-        self.cluster.clone()
+        ClusterClient::new(self.service())
     }
 
     pub(crate) fn dead_letters(&self) -> DlqClient<Service> {
-        self.dlq.clone()
+        DlqClient::new(self.service()).max_decoding_message_size(RECEIVE_MAX)
     }
 
     pub(crate) fn deadline(&self) -> Option<Deadline> {

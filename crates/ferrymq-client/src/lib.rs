@@ -1,34 +1,36 @@
 //! The client of a FerryMQ queue manager over gRPC: connect, put, get, browse, units of work, administration.
 //!
-//! [`Client::connect`] finds the first of several addresses that answers, [`Client`] has the calls that stand alone,
-//! [`Session`] the ones that belong to units of work, [`Admin`] what operators use. Every call ends with a
-//! [`ClientError`] that says completion and reason code, as an application of IBM MQ expects.
+//! Applications use [`Connection`]. It finds its queue manager through a URL or a [CCDT](ccdt), reconnects, and settles puts and
+//! commits whose answers were lost.
 //!
 //! ```no_run
-//! # async fn example() -> Result<(), ferrymq_client::ClientError> {
-//! use ferrymq_client::{Client, ConnectOptions, wire};
+//! # async fn example() -> Result<(), ferrymq_client::ConnectionError> {
+//! use ferrymq_client::{Connection, Put};
 //!
-//! let server = "http://127.0.0.1:1414".parse().expect("a loopback address");
-//! let client = Client::connect(&ConnectOptions::new(server)).await?;
-//! let message = wire::Message { data: "hello".into(), ..wire::Message::default() };
-//! let put = wire::PutRequest {
-//!     queue: "DEV.QUEUE.1".into(),
-//!     message: Some(message),
-//!     ..wire::PutRequest::default()
-//! };
-//! client.put(put).await?;
+//! let connection = Connection::from_env().await?;
+//! connection.put(Put::queue("ORDERS").text("hello").persistent()).await?;
 //! # Ok(()) }
 //! ```
+//!
+//! The layer below maps directly to the gRPC API and never reconnects: [`Client`] has the single calls, [`Session`] pipelined
+//! calls and units of work, and [`Admin`] administration. Every error has an IBM MQ reason code.
+
+pub mod ccdt;
 
 mod address;
 mod admin;
 mod cluster;
 mod connect;
+mod connection;
+mod connector;
+mod credentials;
 mod dlq;
 mod error;
 mod messaging;
 mod session;
 mod stream;
+
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
 /// Requests and responses, as they travel.
 pub use ferrymq_proto::v1 as wire;
@@ -38,16 +40,32 @@ pub use ferrymq_proto::admin_v1 as admin_wire;
 
 pub use address::{ServerUrl, ServerUrlError};
 pub use admin::{Admin, COMMANDS_TOGETHER_MAX};
+pub use ccdt::{CcdtSource, QueueManagerSelector};
 pub use cluster::Cluster;
 pub use connect::{Client, ConnectOptions};
+pub use connection::{
+    Connection, Get, InDoubt, MessageConsumer, Outcome, Put, QueueHandle, Receipt, RequestHandle,
+    SubscriptionHandle, Transaction,
+};
+pub use connector::{
+    Attempt, Attempts, Candidate, ConnectionError, ConnectionOptions, Connector, Event, Reconnect,
+    Route,
+};
+pub use credentials::Credentials;
 pub use dlq::Dlq;
 pub use error::ClientError;
 pub use ferrymq_proto::status::CallError;
 pub use ferrymq_proto::{properties_from_wire, properties_to_wire};
-pub use ferrymq_tls::{ClientFiles, RevocationPolicy, ServerRule};
+pub use ferrymq_tls::{ClientFiles, KeyPassword, RevocationPolicy, ServerRule};
 pub use ferrymq_transport::{ConnectError, Target};
+pub use ferrymq_types::ReasonCode;
 pub use session::{
     Answer, ConsumeMode, Consumer, Delivered, GotMessage, Queue, Reply, ReplyQueue, Requester,
     Session, Subscription, reply_to,
 };
 pub use stream::Responses;
+
+/// Locks a mutex whose value stays valid if a holder panics.
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}

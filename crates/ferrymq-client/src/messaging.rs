@@ -1,13 +1,63 @@
 //! Calls that stand alone: put, get, browse, and what became of a unit of work.
 
+use tonic::{Code, Response};
+
 use ferrymq_proto::v1::{
-    BrowseRequest, BrowseResponse, GetRequest, GetUnitOfWorkRequest, GetUnitOfWorkResponse,
-    Message, PutRequest, PutResponse, get_response,
+    BrowseRequest, BrowseResponse, GetChannelTableRequest, GetRequest, GetUnitOfWorkRequest,
+    GetUnitOfWorkResponse, HandshakeRequest, HandshakeResponse, Message, PutRequest, PutResponse,
+    ResolveUnitOfWorkRequest, ResolveUnitOfWorkResponse, get_response,
 };
 
 use crate::{Client, ClientError, Responses};
 
 impl Client {
+    /// Asks the queue manager to admit the client and to identify itself. For a node too old to do so, the answer only repeats
+    /// the requested name.
+    ///
+    /// # Errors
+    /// [`ClientError::Refused`], such as 2035 or 2058.
+    pub async fn handshake(&self) -> Result<HandshakeResponse, ClientError> {
+        let request = self.request(HandshakeRequest::default());
+        let mut messaging = self.messaging();
+        let call = async {
+            match messaging.handshake(request).await {
+                Err(status) if status.code() == Code::Unimplemented => {
+                    Ok(Response::new(HandshakeResponse {
+                        queue_manager: self.queue_manager().unwrap_or_default().to_owned(),
+                        ..HandshakeResponse::default()
+                    }))
+                }
+                answer => answer,
+            }
+        };
+        Box::pin(self.answer(call)).await
+    }
+
+    /// The cluster's CCDT as JSON, built from its `CLNTCONN` definitions.
+    ///
+    /// # Errors
+    /// [`ClientError::Refused`] with the queue manager's reason.
+    pub async fn channel_table(&self) -> Result<String, ClientError> {
+        let request = self.request(GetChannelTableRequest::default());
+        let mut messaging = self.messaging();
+        Ok(Box::pin(self.answer(messaging.get_channel_table(request)))
+            .await?
+            .json)
+    }
+
+    /// The final outcome of a put or commit whose answer was lost. Unless it has committed, it is backed out now.
+    ///
+    /// # Errors
+    /// [`ClientError::Refused`] with the queue manager's reason.
+    pub async fn resolve_unit_of_work(
+        &self,
+        of: ResolveUnitOfWorkRequest,
+    ) -> Result<ResolveUnitOfWorkResponse, ClientError> {
+        let request = self.request(of);
+        let mut messaging = self.messaging();
+        Box::pin(self.answer(messaging.resolve_unit_of_work(request))).await
+    }
+
     /// Puts one message outside a unit of work. The answer comes when a persistent message is durable.
     ///
     /// With a `unit_of_work_id` the put can be repeated after a lost answer: it takes effect once.

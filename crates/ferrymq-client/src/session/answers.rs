@@ -5,6 +5,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use bytes::BytesMut;
 use tokio::sync::{mpsc, oneshot};
+use tokio_util::sync::CancellationToken;
 use tonic::Streaming;
 
 use ferrymq_proto::v1::session_answer::Answer as Response;
@@ -52,12 +53,14 @@ enum State {
 #[derive(Debug)]
 pub(super) struct Waiters {
     state: Mutex<State>,
+    closed: CancellationToken,
 }
 
 impl Default for Waiters {
     fn default() -> Self {
         Self {
             state: Mutex::new(State::Open(BTreeMap::new())),
+            closed: CancellationToken::new(),
         }
     }
 }
@@ -93,8 +96,27 @@ impl Waiters {
         }
     }
 
-    fn close(&self, end: &ClientError) {
-        let before = core::mem::replace(&mut *self.state(), State::Closed(end.clone()));
+    /// Why the session ended, if it has.
+    pub(super) fn end(&self) -> Option<ClientError> {
+        match &*self.state() {
+            State::Open(_) => None,
+            State::Closed(error) => Some(error.clone()),
+        }
+    }
+
+    pub(super) async fn ended(&self) -> ClientError {
+        self.closed.cancelled().await;
+        self.end()
+            .expect("the state is set before the token is cancelled")
+    }
+
+    /// Fails all waiters. The first cause is kept.
+    pub(super) fn close(&self, end: &ClientError) {
+        let before = match &mut *self.state() {
+            State::Closed(_) => return,
+            open @ State::Open(_) => core::mem::replace(open, State::Closed(end.clone())),
+        };
+        self.closed.cancel();
         if let State::Open(waiting) = before {
             for waiter in waiting.into_values() {
                 // Whoever waited may have given up.

@@ -57,8 +57,15 @@ impl Calls {
 
     /// Waits until one more call can be queued.
     pub(super) async fn room(&self) {
-        // Never closed.
+        // Closed with the session, which then refuses the call.
         if let Ok(permit) = self.room.acquire().await {
+            permit.forget();
+        }
+    }
+
+    /// Takes room for a call if there is any, without waiting.
+    pub(super) fn take_room(&self) {
+        if let Ok(permit) = self.room.try_acquire() {
             permit.forget();
         }
     }
@@ -84,9 +91,7 @@ impl Calls {
     /// Queues a call that belongs to another one and has no answer.
     pub(super) fn push_about(&self, call_id: u64, call: Call) {
         // It takes room like others, and does not wait for it: there are no more of these than of messages.
-        if let Ok(permit) = self.room.try_acquire() {
-            permit.forget();
-        }
+        self.take_room();
         Self::queue(self.state(), call_id, call);
     }
 
@@ -115,6 +120,7 @@ impl Calls {
 
     /// No more calls come.
     pub(super) fn close(&self) {
+        self.room.close();
         let mut state = self.state();
         state.closed = true;
         if let Some(waker) = state.waker.take() {

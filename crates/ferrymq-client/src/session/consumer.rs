@@ -257,6 +257,11 @@ impl Consumer {
             .await
     }
 
+    /// The call that adds one delivery to a unit of work.
+    pub(crate) fn join_call(&self, delivery: u64, unit_of_work: UnitOfWorkId) -> Call {
+        Call::Settle(self.settlement(vec![delivery], Settlement::Join, Some(unit_of_work)))
+    }
+
     async fn settle(
         &self,
         deliveries: Vec<u64>,

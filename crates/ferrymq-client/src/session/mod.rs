@@ -3,11 +3,13 @@
 mod answers;
 mod calls;
 mod consumer;
+mod failures;
 mod queue;
 mod request_reply;
 mod subscription;
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, Ordering};
 
 use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
@@ -23,6 +25,7 @@ use ferrymq_types::{MessageId, ReasonCode, UnitOfWorkId};
 
 use answers::Waiters;
 use calls::Calls;
+use failures::FailuresSeen;
 
 use crate::connect::Deadline;
 use crate::{Client, ClientError};
@@ -30,6 +33,7 @@ use crate::{Client, ClientError};
 pub use consumer::{ConsumeMode, Consumer, Delivered};
 pub use queue::{GotMessage, Queue};
 pub use request_reply::{Reply, ReplyQueue, Requester, reply_to};
+pub(crate) use request_reply::{ReplyQueueType, expiry_of, passes_correlation_id};
 pub use subscription::Subscription;
 
 /// A stream of calls on one connection. Each method sends at once and returns when the answer is there; the `send_`
@@ -48,6 +52,7 @@ pub struct Session {
 struct Line {
     calls: Calls,
     waiters: Waiters,
+    failures_seen: FailuresSeen,
 }
 
 /// The task that hands out answers; it ends with the session.
@@ -77,6 +82,7 @@ pub struct Answer<T> {
     receiver: oneshot::Receiver<Result<Response, ClientError>>,
     read: fn(Response) -> Option<T>,
     deadline: Option<Deadline>,
+    failures_seen: Option<Arc<AtomicU32>>,
 }
 
 impl<T> core::fmt::Debug for Answer<T> {
@@ -92,18 +98,29 @@ impl<T> Answer<T> {
     /// What the queue manager said, [`ClientError::Broken`] (2009), or [`ClientError::TimedOut`] at the client's
     /// deadline.
     pub async fn wait(self) -> Result<T, ClientError> {
+        self.outcome().await?
+    }
+
+    /// The queue manager's answer, or the outer error if none arrived.
+    pub(crate) async fn outcome(self) -> Result<Result<T, ClientError>, ClientError> {
         let Self {
             receiver,
             read,
             deadline,
+            failures_seen,
         } = self;
         let answer = Deadline::apply_to_result(deadline, async {
             let gone = || Err(ClientError::Broken("the session has ended".to_owned()));
             receiver.await.unwrap_or_else(|_| gone())
         });
         match answer.await? {
-            Response::Error(error) => Err(refused(error)),
-            response => read(response).ok_or(ClientError::UnexpectedAnswer),
+            Response::Error(error) => {
+                if let Some(seen) = failures_seen {
+                    seen.fetch_add(1, Ordering::Relaxed);
+                }
+                Ok(Err(refused(error)))
+            }
+            response => read(response).map(Ok).ok_or(ClientError::UnexpectedAnswer),
         }
     }
 }
@@ -346,6 +363,33 @@ impl Session {
         .await
     }
 
+    /// Queues any call at once. The caller limits how many are under way.
+    pub(crate) fn post(&self, call: Call) -> Result<Answer<Response>, ClientError> {
+        self.line.calls.take_room();
+        enqueue(&self.line, self.deadline, call, Some)
+    }
+
+    pub(crate) fn has_ended(&self) -> bool {
+        self.line.waiters.end().is_some()
+    }
+
+    /// Waits until the session ends, and returns the cause.
+    pub(crate) async fn ended(&self) -> ClientError {
+        self.line.waiters.ended().await
+    }
+
+    /// Gives the session up: all calls under way fail with `cause`.
+    pub(crate) fn abort(&self, cause: &ClientError) {
+        self.line.waiters.close(cause);
+        self.line.calls.close();
+    }
+
+    /// As [`Session::close`], for a shared session.
+    pub(crate) async fn finish(&self) {
+        self.line.calls.close();
+        self.ended().await;
+    }
+
     async fn send<T>(
         &self,
         call: Call,
@@ -366,6 +410,16 @@ async fn send<T>(
         Ok(())
     });
     room.await?;
+    enqueue(line, deadline, call, read)
+}
+
+fn enqueue<T>(
+    line: &Line,
+    deadline: Option<Deadline>,
+    mut call: Call,
+    read: fn(Response) -> Option<T>,
+) -> Result<Answer<T>, ClientError> {
+    let failures_seen = line.failures_seen.track(&mut call);
     let (sender, receiver) = oneshot::channel();
     // In one step, so that calls have rising ids in the order in which they are sent.
     line.calls.push(call, |call_id| {
@@ -375,6 +429,7 @@ async fn send<T>(
         receiver,
         read,
         deadline,
+        failures_seen,
     })
 }
 

@@ -8,8 +8,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use ferrymq_proto::v1::attribute::Value;
 use ferrymq_proto::v1::{
-    CloseOption, Conversion, GetCall, GetRequest, InputUse, Message, MessageDescriptor, OpenCall,
-    Persistence, PutRequest, PutResponse,
+    CloseOption, Conversion, GetCall, GetRequest, InputUse, InquireAnswer, Message,
+    MessageDescriptor, OpenCall, Persistence, PutRequest, PutResponse,
 };
 use ferrymq_types::{MessageType, ReasonCode, ReportOptions};
 
@@ -38,13 +38,94 @@ pub enum ReplyQueue {
     Named(String),
 }
 
+/// A temporary queue from `SYSTEM.DEFAULT.MODEL.QUEUE`.
+impl Default for ReplyQueue {
+    fn default() -> Self {
+        Self::Model {
+            model: "SYSTEM.DEFAULT.MODEL.QUEUE".to_owned(),
+            name: String::new(),
+        }
+    }
+}
+
+impl ReplyQueue {
+    pub(crate) fn open_call(self) -> OpenCall {
+        match self {
+            Self::Model { model, name } => OpenCall {
+                queue: model,
+                dynamic_queue: name,
+                input: InputUse::AsQueueDefined.into(),
+                inquire: true,
+                ..OpenCall::default()
+            },
+            Self::Named(queue) => OpenCall {
+                queue,
+                input: InputUse::Shared.into(),
+                inquire: true,
+                ..OpenCall::default()
+            },
+        }
+    }
+}
+
+/// The `DefinitionType` of a reply queue.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct ReplyQueueType(i64);
+
+impl ReplyQueueType {
+    pub(crate) fn of(answer: InquireAnswer) -> Self {
+        match answer.attributes.into_iter().next().and_then(|a| a.value) {
+            Some(Value::Integer(definition_type)) => Self(definition_type),
+            // An alias has no such attribute: it is not dynamic itself.
+            Some(Value::Text(_)) | None => Self(0),
+        }
+    }
+
+    pub(crate) fn close_option(self) -> CloseOption {
+        if self.0 == PERMANENT_DYNAMIC {
+            CloseOption::DeletePurge
+        } else {
+            CloseOption::Unspecified
+        }
+    }
+
+    /// Turns a put into a request whose reply goes to `queue` at `queue_manager`.
+    pub(crate) fn request(
+        self,
+        mut put: PutRequest,
+        wait: Duration,
+        queue: &str,
+        queue_manager: &str,
+    ) -> PutRequest {
+        let descriptor = put
+            .message
+            .get_or_insert_default()
+            .descriptor
+            .get_or_insert_default();
+        descriptor.message_type = MessageType::REQUEST.get();
+        descriptor.reply_to_queue = queue.to_owned();
+        descriptor.reply_to_queue_manager = queue_manager.to_owned();
+        if descriptor.expiry.is_none() {
+            descriptor.expiry = expiry_of(wait);
+            descriptor.report |= ReportOptions::NONE.with_pass_discard_and_expiry().bits();
+        }
+        if self.0 == TEMPORARY_DYNAMIC && descriptor.persistence() == Persistence::Unspecified {
+            descriptor.set_persistence(Persistence::NonPersistent);
+        }
+        let lacks_correlation_id = descriptor.correlation_id.iter().all(|byte| *byte == 0);
+        if lacks_correlation_id && passes_correlation_id(&put) {
+            put.new_correlation_id = true;
+        }
+        put
+    }
+}
+
 /// Asks, and waits for replies. See [`Session::requester`].
 #[derive(Debug)]
 pub struct Requester<'a> {
     session: &'a Session,
     replies: Queue<'a>,
-    /// `DefinitionType` of the queue for replies.
-    definition_type: i64,
+    queue_type: ReplyQueueType,
     /// How replies are converted; `None` is not at all, which is the default.
     pub convert: Option<Conversion>,
 }
@@ -64,33 +145,12 @@ impl Session {
     /// # Errors
     /// As [`Session::open`].
     pub async fn requester(&self, reply_queue: ReplyQueue) -> Result<Requester<'_>, ClientError> {
-        let open = match reply_queue {
-            ReplyQueue::Model { model, name } => OpenCall {
-                queue: model,
-                dynamic_queue: name,
-                input: InputUse::AsQueueDefined.into(),
-                inquire: true,
-                ..OpenCall::default()
-            },
-            ReplyQueue::Named(queue) => OpenCall {
-                queue,
-                input: InputUse::Shared.into(),
-                inquire: true,
-                ..OpenCall::default()
-            },
-        };
-        let replies = self.open(open).await?;
-        let asked = replies.inquire(&["DefinitionType"]).await?;
-        let value = asked.attributes.into_iter().next().and_then(|a| a.value);
-        let definition_type = match value {
-            Some(Value::Integer(definition_type)) => definition_type,
-            // An alias has no such attribute: it is not dynamic itself.
-            Some(Value::Text(_)) | None => 0,
-        };
+        let replies = self.open(reply_queue.open_call()).await?;
+        let queue_type = ReplyQueueType::of(replies.inquire(&["DefinitionType"]).await?);
         Ok(Requester {
             session: self,
             replies,
-            definition_type,
+            queue_type,
             convert: None,
         })
     }
@@ -114,7 +174,12 @@ impl Requester<'_> {
     /// # Errors
     /// As [`Session::put`] and [`Queue::get`].
     pub async fn request(&self, put: PutRequest, wait: Duration) -> Result<Reply, ClientError> {
-        let put = self.filled_in(put, wait);
+        let put = self.queue_type.request(
+            put,
+            wait,
+            &self.replies.resolved_queue,
+            &self.replies.resolved_queue_manager,
+        );
         let passes_correlation_id = passes_correlation_id(&put);
         let asked = self.session.put(put, None).await?;
         let correlation_id = if passes_correlation_id {
@@ -138,56 +203,24 @@ impl Requester<'_> {
         })
     }
 
-    fn filled_in(&self, mut put: PutRequest, wait: Duration) -> PutRequest {
-        let descriptor = put
-            .message
-            .get_or_insert_default()
-            .descriptor
-            .get_or_insert_default();
-        descriptor.message_type = MessageType::REQUEST.get();
-        descriptor
-            .reply_to_queue
-            .clone_from(&self.replies.resolved_queue);
-        descriptor
-            .reply_to_queue_manager
-            .clone_from(&self.replies.resolved_queue_manager);
-        if descriptor.expiry.is_none() {
-            descriptor.expiry = expiry_of(wait);
-            descriptor.report |= ReportOptions::NONE.with_pass_discard_and_expiry().bits();
-        }
-        if self.definition_type == TEMPORARY_DYNAMIC
-            && descriptor.persistence() == Persistence::Unspecified
-        {
-            descriptor.set_persistence(Persistence::NonPersistent);
-        }
-        let lacks_correlation_id = descriptor.correlation_id.iter().all(|byte| *byte == 0);
-        if lacks_correlation_id && passes_correlation_id(&put) {
-            put.new_correlation_id = true;
-        }
-        put
-    }
-
     /// Closes the queue for replies; a dynamic one is gone then, with replies that came too late.
     ///
     /// # Errors
     /// What ends the session.
     pub async fn close(self) -> Result<ReasonCode, ClientError> {
-        let option = if self.definition_type == PERMANENT_DYNAMIC {
-            CloseOption::DeletePurge
-        } else {
-            CloseOption::Unspecified
-        };
-        self.replies.close_with(option).await
+        self.replies
+            .close_with(self.queue_type.close_option())
+            .await
     }
 }
 
-fn passes_correlation_id(put: &PutRequest) -> bool {
+pub(crate) fn passes_correlation_id(put: &PutRequest) -> bool {
     let descriptor = put.message.as_ref().and_then(|m| m.descriptor.as_ref());
     descriptor.is_some_and(|d| ReportOptions::from_bits(d.report).pass_correlation_id())
 }
 
 /// A wait as an expiry, in tenths of a second, rounded up: at least one, and none if it is longer than an expiry can be.
-fn expiry_of(wait: Duration) -> Option<u32> {
+pub(crate) fn expiry_of(wait: Duration) -> Option<u32> {
     let tenths = u32::try_from(wait.as_millis().div_ceil(100)).ok()?;
     (tenths <= EXPIRY_TENTHS_MAX).then_some(tenths.max(1))
 }

@@ -1,0 +1,417 @@
+//! Open queues and subscriptions, which are opened again on each new link.
+
+use std::sync::{Arc, Mutex, Weak};
+use std::time::Duration;
+
+use futures::FutureExt as _;
+use tokio::time::Instant;
+
+use ferrymq_proto::v1::session_answer::Answer as Response;
+use ferrymq_proto::v1::session_call::Call;
+use ferrymq_proto::v1::{
+    BrowseCall, CloseCall, CloseOption, GetRequest, InquireAnswer, InquireCall, Message, OpenCall,
+    PutRequest, SubscribeCall,
+};
+use ferrymq_types::ReasonCode;
+
+use super::backoff::Backoff;
+use super::link::{Fault, Link};
+use super::transaction::message_of;
+use super::{Connection, MessageConsumer, Receipt};
+use crate::connector::refusal;
+use crate::{ClientError, ConnectionError, lock};
+
+/// Waits for the queue manager to notice that the previous session is gone, and to free what it held exclusively.
+#[derive(Debug)]
+pub(super) struct Takeover {
+    started: Instant,
+    backoff: Backoff,
+}
+
+impl Takeover {
+    /// Longer than a node's keepalive interval and timeout together.
+    const TIMEOUT: Duration = Duration::from_secs(60);
+
+    pub(super) fn start() -> Self {
+        Self {
+            started: Instant::now(),
+            backoff: Backoff::up_to(Duration::from_secs(2)),
+        }
+    }
+
+    /// Pauses before the next attempt, or returns the fault if another attempt is useless.
+    pub(super) async fn retry(&mut self, fault: Fault) -> Result<(), Fault> {
+        let in_use =
+            fault.is(ReasonCode::OBJECT_IN_USE) || fault.is(ReasonCode::SUBSCRIPTION_IN_USE);
+        if !in_use || self.started.elapsed() > Self::TIMEOUT {
+            return Err(fault);
+        }
+        self.backoff.wait().await;
+        Ok(())
+    }
+}
+
+#[derive(Debug)]
+enum Definition {
+    Queue(OpenCall),
+    Subscription(SubscribeCall),
+}
+
+/// An object as it is open on one link.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Opened {
+    link: Weak<Link>,
+    /// 0 for a subscription that delivers to a queue of the application's.
+    pub(super) queue_handle: u64,
+    subscription_handle: u64,
+    queue: String,
+    topic: String,
+    /// A dynamic queue that still existed. A temporary one is deleted when its old session ends.
+    adopted: bool,
+    closed: bool,
+}
+
+impl Definition {
+    async fn open(&self, link: &Arc<Link>, previous: Option<&Opened>) -> Result<Opened, Fault> {
+        let mut opened = Opened {
+            link: Arc::downgrade(link),
+            ..Opened::default()
+        };
+        let response = match (self, previous) {
+            (Self::Queue(open), None) => link.call(Call::Open(open.clone())).await?,
+            // A dynamic queue keeps its name, which requests under way have as their reply queue.
+            (Self::Queue(open), Some(Opened { queue, .. })) => {
+                match link
+                    .call(Call::Open(OpenCall {
+                        dynamic_queue: queue.clone(),
+                        ..open.clone()
+                    }))
+                    .await
+                {
+                    Err(fault) if fault.is(ReasonCode::OBJECT_ALREADY_EXISTS) => {
+                        opened.adopted = true;
+                        link.call(Call::Open(OpenCall {
+                            queue: queue.clone(),
+                            ..open.clone()
+                        }))
+                        .await?
+                    }
+                    result => result?,
+                }
+            }
+            (Self::Subscription(subscribe), previous) => {
+                let resume = subscribe.resume || (previous.is_some() && !subscribe.name.is_empty());
+                link.call(Call::Subscribe(SubscribeCall {
+                    resume,
+                    ..subscribe.clone()
+                }))
+                .await?
+            }
+        };
+        match response {
+            Response::Open(answer) => Ok(Opened {
+                queue_handle: answer.handle,
+                queue: answer.resolved_queue,
+                ..opened
+            }),
+            Response::Subscribe(answer) => Ok(Opened {
+                queue_handle: answer.queue_handle,
+                subscription_handle: answer.handle,
+                queue: answer.queue,
+                topic: answer.topic,
+                ..opened
+            }),
+            _ => Err(Fault::UNEXPECTED),
+        }
+    }
+}
+
+#[derive(Debug)]
+struct Object {
+    definition: Definition,
+    opened: Mutex<Opened>,
+    /// Held while the object is opened again.
+    reopening: tokio::sync::Mutex<()>,
+}
+
+impl Object {
+    async fn on(&self, link: &Arc<Link>) -> Result<Opened, Fault> {
+        let _turn = self.reopening.lock().await;
+        let previous = lock(&self.opened).clone();
+        if previous.closed {
+            return Err(Fault::Refused(refusal(
+                ReasonCode::HOBJ_ERROR,
+                "the handle is closed",
+            )));
+        }
+        if previous.link.ptr_eq(&Arc::downgrade(link)) {
+            return Ok(previous);
+        }
+        let opened = self.definition.open(link, Some(&previous)).boxed().await?;
+        *lock(&self.opened) = opened.clone();
+        Ok(opened)
+    }
+}
+
+impl Drop for Object {
+    fn drop(&mut self) {
+        let opened = lock(&self.opened);
+        if let Some(link) = opened.link.upgrade() {
+            for handle in [opened.subscription_handle, opened.queue_handle] {
+                if handle != 0 {
+                    drop(link.send(Call::Close(CloseCall {
+                        handle,
+                        ..CloseCall::default()
+                    })));
+                }
+            }
+        }
+    }
+}
+
+/// The open objects of a connection.
+#[derive(Debug, Default)]
+pub(super) struct Registry(Mutex<Vec<Weak<Object>>>);
+
+impl Registry {
+    fn add(&self, object: &Arc<Object>) {
+        let mut objects = lock(&self.0);
+        objects.retain(|object| object.strong_count() > 0);
+        objects.push(Arc::downgrade(object));
+    }
+
+    /// Opens all objects on a new link. One that fails is tried again at its next use, which reports the error.
+    pub(super) async fn restore(&self, link: &Arc<Link>) {
+        let objects: Vec<Arc<Object>> = lock(&self.0).iter().filter_map(Weak::upgrade).collect();
+        for object in objects {
+            drop(object.on(link).await);
+        }
+    }
+}
+
+impl Connection {
+    /// Opens a queue or topic. `MQOPEN`.
+    ///
+    /// # Errors
+    /// As [`Session::open`](crate::Session::open); the error that closed the connection.
+    pub async fn open(&self, open: OpenCall) -> Result<QueueHandle, ConnectionError> {
+        self.open_object(Definition::Queue(open)).await
+    }
+
+    /// Subscribes to topics. `MQSUB`.
+    ///
+    /// # Errors
+    /// As [`Session::subscribe`](crate::Session::subscribe); the error that closed the connection.
+    pub async fn subscribe(
+        &self,
+        subscribe: SubscribeCall,
+    ) -> Result<SubscriptionHandle, ConnectionError> {
+        self.open_object(Definition::Subscription(subscribe))
+            .await
+            .map(SubscriptionHandle)
+    }
+
+    async fn open_object(&self, definition: Definition) -> Result<QueueHandle, ConnectionError> {
+        let opened = loop {
+            let link = self.link().await?;
+            match definition.open(&link, None).boxed().await {
+                Ok(opened) => break Mutex::new(opened),
+                Err(fault) => fault.retry_if_lost()?,
+            }
+        };
+        let object = Arc::new(Object {
+            definition,
+            opened,
+            reopening: tokio::sync::Mutex::default(),
+        });
+        self.handles.add(&object);
+        Ok(QueueHandle {
+            connection: self.clone(),
+            object,
+        })
+    }
+}
+
+/// An open queue that stays open across reconnects. It is closed when its last clone is dropped.
+#[derive(Debug, Clone)]
+pub struct QueueHandle {
+    connection: Connection,
+    object: Arc<Object>,
+}
+
+impl QueueHandle {
+    /// The resolved name of the queue. `ResolvedQName`.
+    #[must_use]
+    pub fn name(&self) -> String {
+        lock(&self.object.opened).queue.clone()
+    }
+
+    /// As [`Connection::put`]. The destination in `put` is ignored.
+    ///
+    /// # Errors
+    /// As [`Connection::put`]; 2039 if the queue is not open for output.
+    pub async fn put(&self, put: impl Into<PutRequest>) -> Result<Receipt, ConnectionError> {
+        self.connection.put_one(Some(self), put.into()).await
+    }
+
+    /// As [`Connection::get`]. The queue in `get` is ignored.
+    ///
+    /// # Errors
+    /// As [`Connection::get`]; 2037 if the queue is not open for input.
+    pub async fn get(
+        &self,
+        get: impl Into<GetRequest>,
+    ) -> Result<Option<Message>, ConnectionError> {
+        self.connection.get_and_commit(Some(self), get.into()).await
+    }
+
+    /// As [`Connection::consume`]. The queue in `get` is ignored.
+    pub fn consume(&self, get: impl Into<GetRequest>, prefetch: u32) -> MessageConsumer {
+        let get = GetRequest {
+            queue: self.name(),
+            ..get.into()
+        };
+        MessageConsumer::new(self.connection.clone(), Some(self.clone()), get, prefetch)
+    }
+
+    /// Browses. After a reconnect the cursor is at the start of the queue again.
+    ///
+    /// # Errors
+    /// As [`Queue::browse_with`](crate::Queue::browse_with).
+    pub async fn browse(&self, browse: BrowseCall) -> Result<Option<Message>, ConnectionError> {
+        match self
+            .call(&|opened| {
+                Call::Browse(BrowseCall {
+                    handle: opened.queue_handle,
+                    ..browse.clone()
+                })
+            })
+            .await?
+        {
+            Response::Get(response) => Ok(message_of(response)),
+            _ => Err(ClientError::UnexpectedAnswer.into()),
+        }
+    }
+
+    /// Reads attributes, such as `CurrentQDepth`. `MQINQ`.
+    ///
+    /// # Errors
+    /// As [`Queue::inquire`](crate::Queue::inquire).
+    pub async fn inquire(&self, names: &[&str]) -> Result<InquireAnswer, ConnectionError> {
+        let names: Vec<String> = names.iter().map(|name| (*name).to_owned()).collect();
+        match self
+            .call(&|opened| {
+                Call::Inquire(InquireCall {
+                    handle: opened.queue_handle,
+                    names: names.clone(),
+                })
+            })
+            .await?
+        {
+            Response::Inquire(answer) => Ok(answer),
+            _ => Err(ClientError::UnexpectedAnswer.into()),
+        }
+    }
+
+    /// Closes the handle for all clones. The option can delete a dynamic queue.
+    ///
+    /// # Errors
+    /// As [`Queue::close_with`](crate::Queue::close_with).
+    pub async fn close(self, option: CloseOption) -> Result<(), ConnectionError> {
+        let is_queue = matches!(self.object.definition, Definition::Queue(_));
+        let close = |opened: &Opened| {
+            let handle = if is_queue {
+                opened.queue_handle
+            } else {
+                opened.subscription_handle
+            };
+            Call::Close(CloseCall {
+                handle,
+                option: option.into(),
+            })
+        };
+        self.call(&close).await?;
+        let mut opened = lock(&self.object.opened);
+        opened.closed = true;
+        opened.subscription_handle = 0;
+        if is_queue {
+            opened.queue_handle = 0;
+        }
+        Ok(())
+    }
+
+    /// Makes a call that can safely be repeated.
+    async fn call(
+        &self,
+        call: &(dyn Fn(&Opened) -> Call + Sync),
+    ) -> Result<Response, ConnectionError> {
+        loop {
+            let (link, opened) = self.current().await?;
+            match link.call(call(&opened)).await {
+                Ok(response) => return Ok(response),
+                Err(fault) if self.reopens_after(&fault) => {}
+                Err(fault) => fault.retry_if_lost()?,
+            }
+        }
+    }
+
+    pub(super) fn belongs_to(&self, connection: &Connection) -> bool {
+        Arc::ptr_eq(&self.connection.handles, &connection.handles)
+    }
+
+    pub(super) async fn current(&self) -> Result<(Arc<Link>, Opened), ConnectionError> {
+        loop {
+            let link = self.connection.link().await?;
+            match self.on(&link).await {
+                Ok(opened) => return Ok((link, opened)),
+                Err(fault) => fault.retry_if_lost()?,
+            }
+        }
+    }
+
+    pub(super) async fn on(&self, link: &Arc<Link>) -> Result<Opened, Fault> {
+        let mut takeover = Takeover::start();
+        loop {
+            match self.object.on(link).await {
+                Ok(opened) => return Ok(opened),
+                Err(fault) => takeover.retry(fault).await?,
+            }
+        }
+    }
+
+    /// Whether an adopted queue was deleted with its old session. If so, the next use creates it again.
+    pub(super) fn reopens_after(&self, fault: &Fault) -> bool {
+        let mut opened = lock(&self.object.opened);
+        let deleted = opened.adopted && fault.is(ReasonCode::Q_DELETED);
+        if deleted {
+            opened.link = Weak::new();
+        }
+        deleted
+    }
+}
+
+/// A subscription that is restored after a reconnect. A non-durable one misses the publications in between.
+#[derive(Debug)]
+pub struct SubscriptionHandle(QueueHandle);
+
+impl SubscriptionHandle {
+    /// The resolved topic string.
+    #[must_use]
+    pub fn topic(&self) -> String {
+        lock(&self.0.object.opened).topic.clone()
+    }
+
+    /// The queue from which to get or consume its publications.
+    #[must_use]
+    pub fn queue(&self) -> &QueueHandle {
+        &self.0
+    }
+
+    /// Removes the subscription. Dropping the handle keeps a durable one.
+    ///
+    /// # Errors
+    /// As [`Subscription::remove`](crate::Subscription::remove).
+    pub async fn remove(self) -> Result<(), ConnectionError> {
+        self.0.close(CloseOption::RemoveSubscription).await
+    }
+}

@@ -1,0 +1,162 @@
+//! One session with one queue manager.
+
+use std::sync::Arc;
+
+use futures::FutureExt as _;
+
+use ferrymq_proto::v1::PutRequest;
+use ferrymq_proto::v1::session_answer::Answer as Response;
+use ferrymq_proto::v1::session_call::Call;
+use ferrymq_types::ReasonCode;
+
+use super::in_doubt::Origin;
+use crate::connector::refusal;
+use crate::{
+    Answer, Candidate, Client, ClientError, ConnectionError, Connector, Reconnect, Session,
+};
+
+/// Why a call on a link has no result.
+#[derive(Debug)]
+pub(super) enum Fault {
+    /// The call did not take effect.
+    Refused(ClientError),
+    /// The link is lost. A call that was sent may have taken effect.
+    Lost,
+}
+
+impl Fault {
+    pub(super) const UNEXPECTED: Self = Self::Refused(ClientError::UnexpectedAnswer);
+
+    pub(super) fn is(&self, reason: ReasonCode) -> bool {
+        matches!(self, Self::Refused(error) if error.reason() == reason)
+    }
+
+    /// `Ok` if the caller should go on with the next link.
+    pub(super) fn retry_if_lost(self) -> Result<(), ConnectionError> {
+        match self {
+            Self::Refused(error) => Err(error.into()),
+            Self::Lost => Ok(()),
+        }
+    }
+}
+
+#[derive(Debug)]
+pub(super) struct Link {
+    client: Client,
+    session: Session,
+    origin: Arc<Origin>,
+}
+
+impl Link {
+    /// Tries each address of the route once.
+    pub(super) async fn establish(
+        connector: &Connector,
+        lost: Option<&Origin>,
+    ) -> Result<Arc<Self>, ConnectionError> {
+        let same = lost
+            .filter(|lost| connector.reconnect_mode(lost.candidate()) == Reconnect::QueueManager);
+        let open = |candidate| Self::open(connector, candidate, same).boxed();
+        connector.first(lost.map(Origin::candidate), &open).await
+    }
+
+    async fn open(
+        connector: &Connector,
+        candidate: Candidate,
+        same: Option<&Origin>,
+    ) -> Result<Arc<Self>, ClientError> {
+        let name = same.map_or(connector.required_name(), Origin::queue_manager);
+        let (client, identity) = connector
+            .handshake(&candidate, name, connector.heartbeat_timeout(&candidate))
+            .await?;
+        let origin = Arc::new(Origin::new(connector.clone(), candidate, identity));
+        if same.is_some_and(|same| !same.is_same_queue_manager(&origin)) {
+            let text = format!("this is not the same {name} as before: it has another identifier");
+            return Err(refusal(ReasonCode::RECONNECT_QMID_MISMATCH, text));
+        }
+        let limit = connector.options().connect_timeout;
+        let session = tokio::time::timeout(limit, client.session()).await;
+        let session = session.map_err(|_| ClientError::TimedOut(limit))??;
+        Ok(Arc::new(Self {
+            client,
+            session,
+            origin,
+        }))
+    }
+
+    pub(super) fn client(&self) -> &Client {
+        &self.client
+    }
+
+    pub(super) fn session(&self) -> &Session {
+        &self.session
+    }
+
+    pub(super) fn origin(&self) -> &Arc<Origin> {
+        &self.origin
+    }
+
+    pub(super) fn queue_manager(&self) -> &str {
+        self.origin.queue_manager()
+    }
+
+    pub(super) fn is_lost(&self) -> bool {
+        self.session.has_ended()
+    }
+
+    /// Queues a call. After an error it was not sent.
+    pub(super) fn send(&self, call: Call) -> Result<Answer<Response>, Fault> {
+        if let Call::Put(call) = &call
+            && let Some(put) = &call.put
+        {
+            self.check_length(put)?;
+        }
+        self.session.post(call).map_err(|error| self.lose(&error))
+    }
+
+    pub(super) async fn receive(&self, answer: Answer<Response>) -> Result<Response, Fault> {
+        match answer.outcome().await {
+            Ok(answered) => answered.map_err(|error| self.classify(error)),
+            Err(ended) => Err(self.lose(&ended)),
+        }
+    }
+
+    pub(super) async fn call(&self, call: Call) -> Result<Response, Fault> {
+        self.receive(self.send(call)?).await
+    }
+
+    /// A queue manager that stops may still answer, but such an answer does not tell whether the call took effect.
+    pub(super) fn classify(&self, error: ClientError) -> Fault {
+        match error.reason() {
+            ReasonCode::CONNECTION_BROKEN
+            | ReasonCode::Q_MGR_NOT_AVAILABLE
+            | ReasonCode::Q_MGR_STOPPING
+            | ReasonCode::STOPPING
+            | ReasonCode::IN_DOUBT => self.lose(&error),
+            _ => Fault::Refused(error),
+        }
+    }
+
+    fn lose(&self, cause: &ClientError) -> Fault {
+        self.session.abort(cause);
+        Fault::Lost
+    }
+
+    /// Enforces the limit of the CCDT entry. The queue manager enforces its own.
+    fn check_length(&self, put: &PutRequest) -> Result<(), Fault> {
+        let length = put.message.as_ref().map_or(0, |message| message.data.len());
+        match self
+            .origin
+            .candidate()
+            .entry()
+            .and_then(|entry| entry.max_message_length)
+        {
+            Some(limit) if length > limit as usize => {
+                let text = format!(
+                    "the message has {length} bytes, but maximumMessageLength of the CCDT entry is {limit}"
+                );
+                Err(Fault::Refused(refusal(ReasonCode::DATA_LENGTH_ERROR, text)))
+            }
+            _ => Ok(()),
+        }
+    }
+}

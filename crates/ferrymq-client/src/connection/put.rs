@@ -1,0 +1,195 @@
+//! Puts outside a transaction. Each has an id, by which it is settled if its answer is lost.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use tokio::time::Instant;
+
+use ferrymq_proto::v1::session_answer::Answer as Response;
+use ferrymq_proto::v1::session_call::Call;
+use ferrymq_proto::v1::{PutCall, PutRequest, PutResponse};
+use ferrymq_types::{CorrelationId, UnitOfWorkId};
+
+use super::link::{Fault, Link};
+use super::{Connection, InDoubt, Outcome, QueueHandle};
+use crate::{ClientError, ConnectionError};
+
+/// How often a put is sent, in case it is what breaks the connection.
+pub(super) const ATTEMPTS_MAX: usize = 10;
+
+/// A put that took effect.
+#[derive(Debug, Clone)]
+#[non_exhaustive]
+pub struct Receipt {
+    /// The queue manager that accepted it.
+    pub queue_manager: String,
+    /// Its answer. If that was lost and the put was settled by its id, only the message id and correlation id are set.
+    pub response: PutResponse,
+}
+
+type Report<'a> = dyn FnMut(usize, Result<Receipt, ConnectionError>) + Send + 'a;
+
+impl Connection {
+    /// Puts or publishes a message outside a transaction. The call returns when a persistent message is durable.
+    ///
+    /// # Errors
+    /// The queue manager's refusal, such as 2053 for a full queue; [`ConnectionError::InDoubt`]; the error that closed the
+    /// connection.
+    pub async fn put(&self, put: impl Into<PutRequest>) -> Result<Receipt, ConnectionError> {
+        self.put_one(None, put.into()).await
+    }
+
+    /// Sends several puts without waiting in between. Each succeeds or fails on its own, as with [`Connection::put`]. `report` is
+    /// called once for each, with its index, as soon as its result is known.
+    pub async fn put_each(
+        &self,
+        puts: Vec<PutRequest>,
+        mut report: impl FnMut(usize, Result<Receipt, ConnectionError>) + Send,
+    ) {
+        self.put_all(None, puts, &mut report).await;
+    }
+
+    pub(super) async fn put_one(
+        &self,
+        queue: Option<&QueueHandle>,
+        put: PutRequest,
+    ) -> Result<Receipt, ConnectionError> {
+        let mut only = None;
+        Box::pin(self.put_all(queue, vec![put], &mut |_, result| only = Some(result))).await;
+        only.expect("every put is reported")
+    }
+
+    async fn put_all(
+        &self,
+        queue: Option<&QueueHandle>,
+        puts: Vec<PutRequest>,
+        report: &mut Report<'_>,
+    ) {
+        let mut pending: Vec<_> = puts
+            .into_iter()
+            .map(with_correlation_id)
+            .enumerate()
+            .collect();
+        let mut attempts = 0;
+        let error = loop {
+            if pending.is_empty() {
+                return;
+            }
+            if attempts == ATTEMPTS_MAX {
+                break ClientError::Broken(format!(
+                    "it broke during each of {attempts} attempts; the message was not put"
+                ))
+                .into();
+            }
+            attempts += 1;
+            let target = match queue {
+                Some(queue) => queue
+                    .current()
+                    .await
+                    .map(|(link, opened)| (link, opened.queue_handle)),
+                None => self.link().await.map(|link| (link, 0)),
+            };
+            match target {
+                Ok((link, handle)) => {
+                    pending = self.put_on(&link, queue, handle, pending, report).await
+                }
+                Err(error) => break error,
+            }
+        };
+        for (index, _) in pending {
+            report(index, Err(error.clone()));
+        }
+    }
+
+    /// Returns the puts that certainly did not take effect and are to be sent again, in order.
+    async fn put_on(
+        &self,
+        link: &Arc<Link>,
+        queue: Option<&QueueHandle>,
+        handle: u64,
+        puts: Vec<(usize, PutRequest)>,
+        report: &mut Report<'_>,
+    ) -> Vec<(usize, PutRequest)> {
+        let receipt = |response| Receipt {
+            queue_manager: link.queue_manager().to_owned(),
+            response,
+        };
+        let (mut sent, mut lost, mut again) = (Vec::new(), Vec::new(), Vec::new());
+        for (index, mut put) in puts {
+            if put.unit_of_work_id.is_empty() {
+                put.unit_of_work_id =
+                    Bytes::copy_from_slice(&rand::random::<[u8; UnitOfWorkId::LENGTH]>());
+            }
+            let doubt = InDoubt::of_put(&put, link.origin());
+            match link.send(Call::Put(PutCall {
+                put: Some(put.clone()),
+                handle,
+                ..PutCall::default()
+            })) {
+                Ok(answer) => sent.push((index, put, doubt, answer)),
+                Err(Fault::Refused(error)) => report(index, Err(error.into())),
+                Err(Fault::Lost) => again.push((index, put)),
+            }
+        }
+        for (index, put, doubt, answer) in sent {
+            match link.receive(answer).await {
+                Ok(Response::Put(response)) => report(index, Ok(receipt(response))),
+                Err(fault) if queue.is_some_and(|queue| queue.reopens_after(&fault)) => {
+                    again.push((index, put))
+                }
+                Err(Fault::Refused(error)) => report(index, Err(error.into())),
+                Ok(_) | Err(Fault::Lost) => lost.push((index, put, doubt)),
+            }
+        }
+        let mut waiting_since = Instant::now();
+        for (index, put, doubt) in lost {
+            let timeout = link
+                .origin()
+                .in_doubt_timeout()
+                .saturating_sub(waiting_since.elapsed());
+            let outcome = self.resolve(&doubt, timeout).await;
+            if outcome.is_ok() {
+                waiting_since = Instant::now();
+            }
+            match outcome {
+                Ok(Outcome::Committed { message_id }) => {
+                    let descriptor = put.message.and_then(|message| message.descriptor);
+                    let correlation_id = descriptor.unwrap_or_default().correlation_id;
+                    report(
+                        index,
+                        Ok(receipt(PutResponse {
+                            message_id,
+                            correlation_id,
+                            ..PutResponse::default()
+                        })),
+                    );
+                }
+                // The old id is fenced now.
+                Ok(Outcome::BackedOut) => again.push((
+                    index,
+                    PutRequest {
+                        unit_of_work_id: Bytes::new(),
+                        ..put
+                    },
+                )),
+                Err(error) => report(index, Err(error)),
+            }
+        }
+        again.sort_by_key(|(index, _)| *index);
+        again
+    }
+}
+
+/// Generates a requested correlation id here: one from the queue manager would be lost with the answer.
+fn with_correlation_id(mut put: PutRequest) -> PutRequest {
+    if std::mem::take(&mut put.new_correlation_id) {
+        let descriptor = put
+            .message
+            .get_or_insert_default()
+            .descriptor
+            .get_or_insert_default();
+        descriptor.correlation_id =
+            Bytes::copy_from_slice(&rand::random::<[u8; CorrelationId::LENGTH]>());
+    }
+    put
+}

@@ -1,0 +1,384 @@
+//! Finding a queue manager: the addresses of a route are tried until one admits the client.
+
+mod error;
+mod options;
+
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use futures::future::BoxFuture;
+use futures::stream::FuturesUnordered;
+use futures::{FutureExt as _, StreamExt as _};
+use tokio::time::{Instant, sleep, timeout};
+
+use ferrymq_proto::v1::HandshakeResponse;
+use ferrymq_tls::{ClientTls, ServerRule};
+use ferrymq_transport::{ConnectError, Connection as Transport};
+use ferrymq_types::{ChannelName, ReasonCode};
+
+use crate::ccdt::{Entry, LoadedCcdt};
+use crate::connect::Introduction;
+use crate::{Client, ClientError, ServerUrl, lock};
+
+pub(crate) use error::refusal;
+pub use error::{Attempt, Attempts, ConnectionError};
+pub use options::{ConnectionOptions, Event, Reconnect, Route};
+
+/// The default heartbeat timeout when another queue manager could take over.
+const FAILOVER_HEARTBEAT_TIMEOUT: Duration = Duration::from_secs(2);
+
+const HEARTBEAT_TIMEOUT_MIN: Duration = Duration::from_millis(100);
+
+/// One address to try.
+#[derive(Debug, Clone)]
+pub struct Candidate {
+    /// Has one address, or none if the entry is unusable.
+    url: ServerUrl,
+    entry: Option<(usize, Entry)>,
+    /// Whether the route has other addresses.
+    has_alternatives: bool,
+}
+
+impl Candidate {
+    /// Its URL.
+    #[must_use]
+    pub fn address(&self) -> String {
+        match self.entry() {
+            Some(entry) if entry.unusable.is_some() => format!("channel {}", entry.channel),
+            _ => self.url.to_string(),
+        }
+    }
+
+    /// Its CCDT entry.
+    #[must_use]
+    pub fn entry(&self) -> Option<&Entry> {
+        self.entry.as_ref().map(|(_, entry)| entry)
+    }
+}
+
+type Candidates<'a> = Box<dyn Iterator<Item = Candidate> + Send + 'a>;
+
+/// A route with its table loaded.
+enum Addresses<'a> {
+    Url(&'a ServerUrl),
+    Ccdt(&'a crate::CcdtSource, LoadedCcdt),
+}
+
+impl Addresses<'_> {
+    fn candidates(&self, options: &ConnectionOptions) -> Result<Candidates<'_>, ConnectionError> {
+        let split = |url: &ServerUrl, entry: Option<(usize, &Entry)>, several_entries: bool| {
+            let has_alternatives = several_entries || url.targets().len() > 1;
+            let entry = entry.map(|(index, entry)| (index, entry.clone()));
+            url.split().into_iter().map(move |url| Candidate {
+                url,
+                entry: entry.clone(),
+                has_alternatives,
+            })
+        };
+        let (source, loaded) = match self {
+            Self::Url(url) => return Ok(Box::new(split(url, None, false))),
+            Self::Ccdt(source, loaded) => (source, loaded),
+        };
+        let mut order = loaded
+            .select(&options.queue_manager)
+            .map_err(|error| source.error(error))?;
+        let first: Vec<usize> = order.by_ref().take(2).collect();
+        let several_entries = first.len() > 1;
+        Ok(Box::new(first.into_iter().chain(order).flat_map(
+            move |index| {
+                let entry = &loaded.table().entries()[index];
+                let targets = if entry.unusable.is_some() {
+                    Vec::new()
+                } else {
+                    entry.addresses.clone()
+                };
+                split(
+                    &ServerUrl::of_targets(entry.cipher_spec.is_some(), targets),
+                    Some((index, entry)),
+                    several_entries,
+                )
+            },
+        )))
+    }
+
+    /// Demotes the entries that were tried before the one that served.
+    fn report_failures(&self, tried: &[usize], served: Option<usize>) {
+        if let Self::Ccdt(_, loaded) = self {
+            for index in tried.iter().take_while(|index| Some(**index) != served) {
+                loaded.report_failure(*index);
+            }
+        }
+    }
+}
+
+/// Opens connections that do not reconnect, for administration and diagnosis. Applications use
+/// [`Connection`](crate::Connection).
+#[derive(Debug, Clone)]
+pub struct Connector {
+    options: Arc<ConnectionOptions>,
+    /// The last CCDT warning, so that it is reported once.
+    warning: Arc<Mutex<Option<String>>>,
+}
+
+impl Connector {
+    /// Nothing is read or opened yet.
+    #[must_use]
+    pub fn new(options: ConnectionOptions) -> Self {
+        Self {
+            options: Arc::new(options),
+            warning: Arc::default(),
+        }
+    }
+
+    /// The addresses in the order in which one connection would try them.
+    ///
+    /// # Errors
+    /// [`ConnectionError::Ccdt`].
+    pub async fn candidates(&self) -> Result<Vec<Candidate>, ConnectionError> {
+        Ok(self.addresses().await?.candidates(&self.options)?.collect())
+    }
+
+    /// Connects to one candidate as an application would, and returns the queue manager's answer.
+    ///
+    /// # Errors
+    /// Why the candidate cannot be reached or does not admit the client.
+    pub async fn probe(&self, candidate: &Candidate) -> Result<HandshakeResponse, ClientError> {
+        Ok(self
+            .handshake(candidate, self.required_name(), None)
+            .await?
+            .1)
+    }
+
+    /// Connects for administration: to the node of the requested queue manager if possible, otherwise to any node that answers.
+    ///
+    /// # Errors
+    /// [`ConnectionError::Unavailable`], [`ConnectionError::Ccdt`] or [`ConnectionError::Configuration`].
+    pub async fn client(&self) -> Result<Client, ConnectionError> {
+        let name = self.required_name();
+        // A handshake over TLS needs a channel, which administrators need not have.
+        let can_choose = match &self.options.route {
+            Route::Ccdt(_) => true,
+            Route::Url(url) => {
+                url.targets().len() > 1
+                    && !name.is_empty()
+                    && (self.options.channel.is_some() || !url.is_secure())
+            }
+        };
+        if can_choose {
+            let admit = |candidate| {
+                async move { Ok(self.handshake(&candidate, name, None).await?.0) }.boxed()
+            };
+            match self.first(None, &admit).await {
+                Err(ConnectionError::Unavailable(attempts))
+                    if attempts
+                        .all()
+                        .iter()
+                        .any(|attempt| matches!(attempt.error, ClientError::Refused(_))) => {}
+                result => return result,
+            }
+        }
+        self.first(None, &|candidate| {
+            async move { self.dial(&candidate, name, None).await }.boxed()
+        })
+        .await
+    }
+
+    pub(crate) fn options(&self) -> &ConnectionOptions {
+        &self.options
+    }
+
+    pub(crate) fn required_name(&self) -> &str {
+        self.options
+            .queue_manager
+            .name()
+            .map_or("", |name| name.as_str())
+    }
+
+    pub(crate) fn reconnect_mode(&self, candidate: &Candidate) -> Reconnect {
+        match candidate
+            .entry()
+            .map_or(Reconnect::Yes, |entry| entry.default_reconnect)
+        {
+            Reconnect::Disabled => Reconnect::Disabled,
+            default => self.options.reconnect.unwrap_or(default),
+        }
+    }
+
+    /// Whether another queue manager may take over from this candidate.
+    pub(crate) fn can_fail_over(&self, candidate: &Candidate) -> bool {
+        candidate.has_alternatives
+            && self.required_name().is_empty()
+            && self.reconnect_mode(candidate) == Reconnect::Yes
+    }
+
+    pub(crate) fn heartbeat_timeout(&self, candidate: &Candidate) -> Option<Duration> {
+        let default = self
+            .can_fail_over(candidate)
+            .then_some(FAILOVER_HEARTBEAT_TIMEOUT);
+        self.options.heartbeat_timeout.or(default)
+    }
+
+    async fn addresses(&self) -> Result<Addresses<'_>, ConnectionError> {
+        let source = match &self.options.route {
+            Route::Url(url) => return Ok(Addresses::Url(url)),
+            Route::Ccdt(source) => source,
+        };
+        let loaded = source.load().await?;
+        let warning = loaded.warning();
+        let previous = std::mem::replace(&mut *lock(&self.warning), warning.clone());
+        if let Some(warning) = warning.filter(|warning| previous.as_ref() != Some(warning)) {
+            self.options
+                .report(&Event::CcdtWarning(format!("CCDT {source}: {warning}")));
+        }
+        Ok(Addresses::Ccdt(source, loaded))
+    }
+
+    /// Runs `attempt` on each candidate until one succeeds. A slow attempt continues while the next one starts.
+    /// The address that was just `lost` is tried last, since its node may be frozen.
+    pub(crate) async fn first<'a, T>(
+        &self,
+        lost: Option<&Candidate>,
+        attempt: &(impl Fn(Candidate) -> BoxFuture<'a, Result<T, ClientError>> + Sync),
+    ) -> Result<T, ConnectionError> {
+        if self
+            .options
+            .heartbeat_timeout
+            .is_some_and(|timeout| timeout < HEARTBEAT_TIMEOUT_MIN)
+        {
+            return Err(ConnectionError::Configuration(format!(
+                "the heartbeat timeout must be at least {HEARTBEAT_TIMEOUT_MIN:?}"
+            )));
+        }
+        if let Some(credentials) = &self.options.credentials {
+            credentials.authorization()?;
+        }
+        let addresses = self.addresses().await?;
+        let mut candidates = addresses.candidates(&self.options)?;
+        let mut running = FuturesUnordered::new();
+        let (mut tried, mut failures) = (Vec::new(), Vec::new());
+        let mut deferred = std::collections::VecDeque::new();
+        loop {
+            let next = candidates.next();
+            let index = |candidate: &Candidate| candidate.entry.as_ref().map(|(index, _)| *index);
+            tried.extend(next.as_ref().and_then(index));
+            if next
+                .as_ref()
+                .zip(lost)
+                .is_some_and(|(next, lost)| next.url == lost.url)
+            {
+                deferred.extend(next);
+                continue;
+            }
+            let next = next.or_else(|| deferred.pop_front());
+            let started = next.is_some();
+            if let Some(candidate) = next {
+                let (address, entry) = (candidate.address(), index(&candidate));
+                let result = attempt(candidate);
+                running.push(async move { (address, entry, result.await) });
+            }
+            let finished = tokio::select! {
+                biased;
+                finished = running.next() => finished,
+                () = sleep(self.options.fallback_delay), if started => continue,
+            };
+            match finished {
+                Some((_, entry, Ok(connected))) => {
+                    addresses.report_failures(&tried, entry);
+                    return Ok(connected);
+                }
+                Some((address, _, Err(error))) => failures.push(Attempt { address, error }),
+                None => return Err(ConnectionError::Unavailable(Attempts(failures))),
+            }
+        }
+    }
+
+    /// Connects, and asks the queue manager to admit the client. `name` is empty to accept any.
+    pub(crate) async fn handshake(
+        &self,
+        candidate: &Candidate,
+        name: &str,
+        heartbeat_timeout: Option<Duration>,
+    ) -> Result<(Client, HandshakeResponse), ClientError> {
+        let started = Instant::now();
+        let client = self.dial(candidate, name, heartbeat_timeout).await?;
+        let after = self.options.connect_timeout;
+        let answer = timeout(after.saturating_sub(started.elapsed()), client.handshake()).await;
+        let identity = answer.map_err(|_| ConnectError::Timeout {
+            target: client.address(),
+            after,
+        })??;
+        Ok((client.with_queue_manager(&identity.queue_manager), identity))
+    }
+
+    pub(crate) async fn dial(
+        &self,
+        candidate: &Candidate,
+        name: &str,
+        heartbeat_timeout: Option<Duration>,
+    ) -> Result<Client, ClientError> {
+        let options = &*self.options;
+        let entry = candidate.entry();
+        if let Some(problem) = entry.and_then(|entry| entry.unusable.as_ref()) {
+            return Err(refusal(ReasonCode::CLIENT_CONN_ERROR, problem));
+        }
+        let channel = options
+            .channel
+            .as_ref()
+            .or(entry.map(|entry| &entry.channel));
+        let transport = match candidate.url.socket_path() {
+            Some(path) => {
+                Transport::open_unix(path, options.connect_timeout, heartbeat_timeout)
+                    .boxed()
+                    .await?
+            }
+            None => {
+                let tls = candidate
+                    .url
+                    .is_secure()
+                    .then(|| self.tls(entry, channel, name))
+                    .transpose()?;
+                let target = &candidate.url.targets()[0];
+                Transport::open(
+                    target,
+                    tls.as_ref(),
+                    options.connect_timeout,
+                    heartbeat_timeout,
+                )
+                .boxed()
+                .await?
+            }
+        };
+        let introduction = Introduction::new(channel, options.application.as_deref());
+        let client = Client::over(transport, introduction, None).with_queue_manager(name);
+        match &options.credentials {
+            Some(credentials) => client
+                .with_credentials(credentials)
+                .map_err(|error| refusal(error.reason(), error)),
+            None => Ok(client),
+        }
+    }
+
+    fn tls(
+        &self,
+        entry: Option<&Entry>,
+        channel: Option<&ChannelName>,
+        name: &str,
+    ) -> Result<ClientTls, ClientError> {
+        let files = self
+            .options
+            .tls
+            .as_ref()
+            .ok_or(ClientError::NoAuthorities)?;
+        let peer_name = entry.and_then(|entry| entry.peer_name.clone());
+        let rule = peer_name.map_or(ServerRule::HostName, ServerRule::HostNameAndName);
+        let mut tls =
+            ClientTls::load_with_password(files, rule, self.options.key_password.as_ref())?;
+        if let Some(spec) = entry.and_then(|entry| entry.cipher_spec) {
+            tls = tls.with_cipher_spec(spec)?;
+        }
+        Ok(match channel {
+            Some(channel) => tls.for_channel(channel.as_str(), name),
+            None => tls,
+        })
+    }
+}
