@@ -4,6 +4,7 @@ mod auth;
 mod bench;
 mod cluster;
 mod config;
+mod connection;
 mod dlq;
 mod setup;
 mod topics;
@@ -12,15 +13,18 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{ArgAction, Args, Parser, Subcommand, ValueEnum};
+use ferrymq_client::QueueManagerSelector;
 use ferrymq_types::{ChannelName, CorrelationId, MessageId, Property, QueueManagerName, QueueName};
 
 use crate::parse;
 pub(crate) use auth::{AuthCommand, ExplainArgs};
 pub(crate) use bench::{
-    BenchArgs, BenchCommand, ChannelBenchArgs, ChannelRow, DeadBenchArgs, FloorArgs,
+    BenchArgs, BenchCommand, ChannelBenchArgs, ChannelRow, DeadBenchArgs, FailoverBenchArgs,
+    FloorArgs,
 };
 pub(crate) use cluster::{ClusterCommand, LeaderCommand, NodeArgs};
 pub(crate) use config::{ConfigCommand, Origin, PlanArgs};
+pub(crate) use connection::{CcdtCommand, ContextCommand, ReconnectChoice};
 pub(crate) use dlq::{
     AccountArgs, DlqCommand, EditArgs, ExpiryChoice, HandlerArgs, JobArgs, JobCommand,
     MessageFilter, MoveArgs, MoveOptions, PoisonCommand, PolicyCommand, PurgeArgs, RuleCommand,
@@ -47,25 +51,52 @@ pub(crate) struct Cli {
 #[derive(Debug, Clone, Default, Args)]
 #[command(next_help_heading = "Options of every command")]
 pub(crate) struct GlobalOptions {
-    /// Queue manager [env: FERRYMQ_QMGR; default: the context's, or the only one]
-    #[arg(short = 'm', long = "qmgr", global = true, value_name = "NAME", value_parser = parse::name::<QueueManagerName>)]
-    pub(crate) queue_manager: Option<QueueManagerName>,
+    /// Queue manager, or '*GROUP' of a CCDT [env: FERRYMQ_QMGR; default: the context's, or the only one]
+    #[arg(short = 'm', long = "qmgr", global = true, value_name = "NAME", value_parser = parse::name::<QueueManagerSelector>)]
+    pub(crate) queue_manager: Option<QueueManagerSelector>,
     /// Named connection [env: FERRYMQ_CONTEXT]
     #[arg(long, global = true, value_name = "NAME")]
     pub(crate) context: Option<String>,
-    /// http://127.0.0.1:1414 (plain text, this machine only) or https://host:port[,host:port...] [env: FERRYMQ_URL]
+    /// http://127.0.0.1:1414 (plain text, this machine only), https://host:port[,host:port...] or unix:PATH [env: FERRYMQ_URL]
     #[arg(long, global = true)]
     pub(crate) url: Option<String>,
+    /// Client channel definition table in JSON [env: MQCCDTURL, or MQCHLLIB and MQCHLTAB]
+    #[arg(long, global = true, value_name = "FILE|URL")]
+    pub(crate) ccdt: Option<String>,
     /// Certificate authorities to trust, PEM [env: FERRYMQ_CA]
     #[arg(long, global = true, value_name = "FILE")]
     pub(crate) ca: Option<PathBuf>,
     /// Own certificate, PEM [env: FERRYMQ_CERT]
     #[arg(long, global = true, value_name = "FILE")]
     pub(crate) cert: Option<PathBuf>,
-    /// Key of the own certificate, PEM, mode 0600 [env: FERRYMQ_KEY]
+    /// Key of the certificate, not world-readable [env: FERRYMQ_KEY]
     #[arg(long, global = true, value_name = "FILE")]
     pub(crate) key: Option<PathBuf>,
-    /// Server-connection channel
+    /// Password of an encrypted key or PKCS#12 file [env: FERRYMQ_KEY_PASSWORD_FILE]
+    #[arg(long, global = true, value_name = "FILE")]
+    pub(crate) key_password_file: Option<PathBuf>,
+    /// User to sign in as [env: FERRYMQ_USER]
+    #[arg(long = "user", global = true, value_name = "NAME")]
+    pub(crate) login_user: Option<String>,
+    /// The user's password [env: FERRYMQ_PASSWORD_FILE; default: prompt on a terminal]
+    #[arg(long, global = true, value_name = "FILE")]
+    pub(crate) password_file: Option<PathBuf>,
+    /// JSON Web Token to sign in with [env: FERRYMQ_TOKEN_FILE]
+    #[arg(long, global = true, value_name = "FILE")]
+    pub(crate) token_file: Option<PathBuf>,
+    /// Whether put, get, request, reply, pub and sub reconnect [default: as the CCDT says, otherwise yes]
+    #[arg(long, value_enum, global = true, value_name = "WHERE")]
+    pub(crate) reconnect: Option<ReconnectChoice>,
+    /// How long to try to reconnect [default: 30m]
+    #[arg(long, hide_short_help = true, global = true, value_name = "DURATION", value_parser = parse::duration)]
+    pub(crate) reconnect_timeout: Option<Duration>,
+    /// How long a put whose answer was lost waits for its queue manager to return [default: 20s]
+    #[arg(long, hide_short_help = true, global = true, value_name = "DURATION", value_parser = parse::duration)]
+    pub(crate) in_doubt_timeout: Option<Duration>,
+    /// How long a node may be silent before message commands leave it [default: 2s in a group, otherwise 20s]
+    #[arg(long, hide_short_help = true, global = true, value_name = "DURATION", value_parser = parse::duration)]
+    pub(crate) heartbeat_timeout: Option<Duration>,
+    /// Server-connection channel [env: FERRYMQ_CHANNEL; default: that of the CCDT entry]
     #[arg(long, global = true, value_name = "NAME", value_parser = parse::name::<ChannelName>)]
     pub(crate) channel: Option<ChannelName>,
     /// How to print the answer, and errors too
@@ -84,7 +115,7 @@ pub(crate) struct GlobalOptions {
     /// Say more on stderr; for mqsc: check the commands and run none
     #[arg(short, long, global = true)]
     pub(crate) verbose: bool,
-    /// Time for the whole command, 0 is no limit [default: 30s, beside the time that get waits; mqsc: 30s for each command; dump, log, store, backup: none]
+    /// Time for the whole command, 0 is no limit [default: 30s, beside the time that get waits; mqsc: 30s for each command; put --lines, dump, log, store, backup: none]
     #[arg(long, global = true, value_name = "DURATION", value_parser = parse::duration)]
     pub(crate) timeout: Option<Duration>,
     /// Confirm what would be asked
@@ -158,6 +189,12 @@ pub(crate) enum Command {
     /// Channels: sugar over MQSC
     #[command(subcommand)]
     Channel(ChannelCommand),
+    /// Export, check and test client channel definition tables
+    #[command(subcommand)]
+    Ccdt(CcdtCommand),
+    /// Save connection settings under a name
+    #[command(subcommand)]
+    Context(ContextCommand),
     /// Definitions as code
     #[command(subcommand)]
     Config(ConfigCommand),
@@ -328,6 +365,15 @@ pub(crate) struct DataArgs {
     /// Put each line as a message
     #[arg(long, conflicts_with = "count")]
     pub(crate) lines: bool,
+    /// Delivery delay: no get or browse sees the message until it has passed
+    #[arg(long, value_name = "DURATION", value_parser = parse::duration)]
+    delay: Option<Duration>,
+}
+
+impl DataArgs {
+    pub(crate) fn delay_ms(&self) -> u64 {
+        u64::try_from(self.delay.unwrap_or_default().as_millis()).unwrap_or(u64::MAX)
+    }
 }
 
 /// What a message that is put is like.

@@ -1,18 +1,25 @@
-//! Which queue manager is meant: flags, environment, context files, built-in, in this order.
+//! Contexts: named connection settings in the user's configuration directory.
 
-use std::fs::{self, OpenOptions};
-use std::io::Write as _;
+mod settings;
+
+use std::collections::BTreeMap;
+use std::fs::{self, File, OpenOptions};
+use std::io::{ErrorKind, Write as _};
 use std::path::{Path, PathBuf};
+use std::sync::OnceLock;
 
-use ferrymq_client::{ClientFiles, RevocationPolicy, ServerUrl};
-use ferrymq_types::{ChannelName, QueueManagerName};
+use ferrymq_client::{Credentials, KeyPassword, ServerUrl};
+use ferrymq_conversion::text_file::{self, Syntax};
 use serde::{Deserialize, Serialize};
 
-use crate::cli::GlobalOptions;
 use crate::failure::Failure;
+pub(crate) use settings::{Destination, KEYS, Settings, effective, resolve};
 
-/// Where a queue manager is if nothing says otherwise.
-const URL_DEFAULT: &str = "http://127.0.0.1:1414";
+/// The file, beside the contexts, that names the default one.
+const DEFAULT_FILE: &str = ".default";
+
+/// The largest context file, in bytes.
+const FILE_BYTES_MAX: u64 = 64 * 1024;
 
 /// The context that `ferrymq dev` writes, used when none is chosen.
 pub(crate) const DEV_CONTEXT: &str = "dev";
@@ -27,13 +34,16 @@ pub(crate) struct Context {
     /// As `--url`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) url: Option<String>,
+    /// As `--ccdt`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) ccdt: Option<String>,
     /// As `--qmgr`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) qmgr: Option<String>,
     /// As `--channel`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) channel: Option<String>,
-    /// As `--ca`; relative to the file's directory, as the next two.
+    /// As `--ca`; relative to the file's directory, as all paths.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) ca: Option<PathBuf>,
     /// As `--cert`.
@@ -42,9 +52,58 @@ pub(crate) struct Context {
     /// As `--key`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) key: Option<PathBuf>,
+    /// As `--key-password-file`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) key_password_file: Option<PathBuf>,
+    /// As `--user`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) user: Option<String>,
+    /// As `--password-file`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) password_file: Option<PathBuf>,
+    /// As `--token-file`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) token_file: Option<PathBuf>,
     /// What it is for; `prod` makes the MQSC shell ask before it destroys.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) label: Option<String>,
+}
+
+impl Context {
+    /// The values by key.
+    fn values(&self) -> Result<BTreeMap<String, String>, Failure> {
+        serde_json::to_value(self)
+            .and_then(serde_json::from_value)
+            .map_err(|error| Failure::Usage(error.to_string()))
+    }
+
+    /// Makes relative paths start at `directory`.
+    pub(crate) fn resolve_paths(&mut self, directory: &Path) {
+        let files = [
+            &mut self.ca,
+            &mut self.cert,
+            &mut self.key,
+            &mut self.key_password_file,
+            &mut self.password_file,
+            &mut self.token_file,
+        ];
+        for file in files.into_iter().flatten() {
+            *file = directory.join(&file);
+        }
+        if let Some(table) = self.ccdt.as_mut().filter(|table| !table.contains(":/")) {
+            *table = directory
+                .join(table.strip_prefix("file:").unwrap_or(table))
+                .display()
+                .to_string();
+        }
+        let url = self
+            .url
+            .as_ref()
+            .and_then(|url| url.parse::<ServerUrl>().ok());
+        if let Some(socket) = url.as_ref().and_then(ServerUrl::socket_path) {
+            self.url = Some(format!("unix:{}", directory.join(socket).display()));
+        }
+    }
 }
 
 /// The value of an environment variable.
@@ -53,6 +112,8 @@ type Lookup = dyn Fn(&str) -> Option<String> + Send + Sync;
 /// Environment variables, as values.
 pub(crate) struct Environment {
     lookup: Box<Lookup>,
+    /// The secrets, once they have been read.
+    secrets: OnceLock<(Option<Credentials>, Option<KeyPassword>)>,
 }
 
 impl core::fmt::Debug for Environment {
@@ -64,16 +125,14 @@ impl core::fmt::Debug for Environment {
 impl Environment {
     /// That of the process.
     pub(crate) fn of_process() -> Self {
-        Self {
-            lookup: Box::new(|name| std::env::var(name).ok()),
-        }
+        Self::of(|name| std::env::var(name).ok())
     }
 
-    /// Another one, for tests.
-    #[cfg(test)]
+    /// One with the given variables.
     pub(crate) fn of(lookup: impl Fn(&str) -> Option<String> + Send + Sync + 'static) -> Self {
         Self {
             lookup: Box::new(lookup),
+            secrets: OnceLock::new(),
         }
     }
 
@@ -116,10 +175,82 @@ impl Environment {
                 "`{name}` cannot be the name of a context"
             )));
         }
-        let directory = self
+        Ok(self.contexts_directory()?.join(format!("{name}.toml")))
+    }
+
+    fn contexts_directory(&self) -> Result<PathBuf, Failure> {
+        Ok(self
             .base_directory("XDG_CONFIG_HOME", ".config")?
-            .join("contexts");
-        Ok(directory.join(format!("{name}.toml")))
+            .join("contexts"))
+    }
+
+    pub(crate) fn find_context(&self, name: &str) -> Result<Option<Context>, Failure> {
+        read_context(&self.context_file(name)?)
+    }
+
+    pub(crate) fn context(&self, name: &str) -> Result<Context, Failure> {
+        self.find_context(name)?
+            .ok_or_else(|| unknown_context(name))
+    }
+
+    /// The names of all contexts, sorted.
+    pub(crate) fn context_names(&self) -> Result<Vec<String>, Failure> {
+        let directory = self.contexts_directory()?;
+        let entries = match fs::read_dir(&directory) {
+            Ok(entries) => entries.flatten(),
+            Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Vec::new()),
+            Err(error) => {
+                return Err(Failure::System(format!(
+                    "read {}: {error}",
+                    directory.display()
+                )));
+            }
+        };
+        let mut names: Vec<String> = entries
+            .filter_map(|entry| {
+                Some(
+                    entry
+                        .file_name()
+                        .to_str()?
+                        .strip_suffix(".toml")?
+                        .to_owned(),
+                )
+            })
+            .collect();
+        names.sort();
+        Ok(names)
+    }
+
+    /// The context chosen with `ferrymq context use`.
+    pub(crate) fn default_context(&self) -> Result<Option<String>, Failure> {
+        let Ok(directory) = self.contexts_directory() else {
+            return Ok(None);
+        };
+        let name = read_text(&directory.join(DEFAULT_FILE))?.map(|name| name.trim().to_owned());
+        // `dev` is the built-in default, and exists only while `ferrymq dev` runs.
+        Ok(name.filter(|name| name != DEV_CONTEXT))
+    }
+
+    pub(crate) fn set_default_context(&self, name: &str) -> Result<(), Failure> {
+        if name != DEV_CONTEXT {
+            self.context(name)?;
+        }
+        let path = self.contexts_directory()?.join(DEFAULT_FILE);
+        replace_private(&path, name.as_bytes())
+            .map_err(|e| Failure::System(format!("write {}: {e}", path.display())))
+    }
+
+    /// Deletes a context, even one that cannot be parsed.
+    pub(crate) fn delete_context(&self, name: &str) -> Result<(), Failure> {
+        let path = self.context_file(name)?;
+        fs::remove_file(&path).map_err(|error| match error.kind() {
+            ErrorKind::NotFound => unknown_context(name),
+            _ => Failure::System(format!("remove {}: {error}", path.display())),
+        })?;
+        if self.default_context()?.as_deref() == Some(name) {
+            self.set_default_context(DEV_CONTEXT)?;
+        }
+        Ok(())
     }
 
     /// Writes a context, mode 0600, in place of one that is there.
@@ -155,145 +286,41 @@ fn replace_private(path: &Path, bytes: &[u8]) -> std::io::Result<()> {
     fs::rename(&fresh, path)
 }
 
+fn unknown_context(name: &str) -> Failure {
+    Failure::Usage(format!(
+        "there is no context `{name}`; see `ferrymq context list`"
+    ))
+}
+
+fn read_text(path: &Path) -> Result<Option<String>, Failure> {
+    match File::open(path).and_then(|file| text_file::read(file, Syntax::Toml, FILE_BYTES_MAX)) {
+        Ok(text) => Ok(Some(text)),
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
+        Err(error) => Err(Failure::Usage(format!(
+            "read context {}: {error}",
+            path.display()
+        ))),
+    }
+}
+
 /// Reads a context file; `None` if there is none.
 fn read_context(path: &Path) -> Result<Option<Context>, Failure> {
-    let text = match fs::read_to_string(path) {
-        Ok(text) => text,
-        Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(None),
-        Err(error) => {
-            return Err(Failure::Usage(format!(
-                "read context {}: {error}",
-                path.display()
-            )));
-        }
+    let Some(text) = read_text(path)? else {
+        return Ok(None);
     };
-    let mut context: Context = toml::from_str(&text)
-        .map_err(|e| Failure::Usage(format!("context {}: {}", path.display(), e.message())))?;
-    if let Some(directory) = path.parent() {
-        for file in [&mut context.ca, &mut context.cert, &mut context.key]
-            .into_iter()
-            .flatten()
-        {
-            *file = directory.join(&file);
-        }
+    let invalid = |cause: &str| Failure::Usage(format!("context {}: {cause}", path.display()));
+    let mut context: Context = toml::from_str(&text).map_err(|e| invalid(e.message()))?;
+    if context.url.is_some() && context.ccdt.is_some() {
+        return Err(invalid("set either url or ccdt, not both"));
     }
+    context.resolve_paths(path.parent().unwrap_or(path));
     Ok(Some(context))
-}
-
-/// The queue manager that is meant, and the way to it.
-#[derive(Debug, Clone)]
-pub(crate) struct Destination {
-    pub(crate) server: ServerUrl,
-    pub(crate) queue_manager: Option<QueueManagerName>,
-    pub(crate) channel: Option<ChannelName>,
-    pub(crate) tls: Option<ClientFiles>,
-    pub(crate) label: Option<String>,
-    /// Whether nobody said where it is, so that a `ferrymq dev` that starts just now may still say so.
-    pub(crate) is_guess: bool,
-}
-
-/// Finds out which queue manager is meant.
-///
-/// A context that a flag names goes before the environment; one that the environment names goes after it.
-pub(crate) fn resolve(
-    options: &GlobalOptions,
-    environment: &Environment,
-) -> Result<Destination, Failure> {
-    let chosen = options
-        .context
-        .clone()
-        .or_else(|| environment.get("FERRYMQ_CONTEXT"));
-    let context = match &chosen {
-        Some(name) => Some(
-            read_context(&environment.context_file(name)?)?
-                .ok_or_else(|| Failure::Usage(format!("there is no context `{name}`")))?,
-        ),
-        None if options.url.is_none() && environment.get("FERRYMQ_URL").is_none() => {
-            // Without a home there are no contexts to look for.
-            match environment.context_file(DEV_CONTEXT) {
-                Ok(path) => read_context(&path)?,
-                Err(_) => None,
-            }
-        }
-        None => None,
-    };
-    let by_flag = options.context.is_some();
-    let context = context.unwrap_or_default();
-    let pick = |flag: Option<String>, variable: &str, from_context: Option<String>| {
-        let environment = || environment.get(variable);
-        flag.or_else(|| match (by_flag, from_context) {
-            (true, Some(value)) => Some(value),
-            (_, from_context) => environment().or(from_context),
-        })
-    };
-    let text = |path: &Option<PathBuf>| path.as_ref().map(|p| p.to_string_lossy().into_owned());
-    let url = pick(options.url.clone(), "FERRYMQ_URL", context.url);
-    let is_guess =
-        chosen.is_none() && options.url.is_none() && environment.get("FERRYMQ_URL").is_none();
-    let ca = pick(text(&options.ca), "FERRYMQ_CA", text(&context.ca));
-    let cert = pick(text(&options.cert), "FERRYMQ_CERT", text(&context.cert));
-    let key = pick(text(&options.key), "FERRYMQ_KEY", text(&context.key));
-    let queue_manager = pick(
-        options.queue_manager.as_ref().map(ToString::to_string),
-        "FERRYMQ_QMGR",
-        context.qmgr,
-    );
-    let channel = options
-        .channel
-        .as_ref()
-        .map(ToString::to_string)
-        .or(context.channel);
-    Ok(Destination {
-        server: url
-            .as_deref()
-            .unwrap_or(URL_DEFAULT)
-            .parse()
-            .map_err(usage)?,
-        queue_manager: queue_manager
-            .map(|name| QueueManagerName::new(&name))
-            .transpose()
-            .map_err(usage)?,
-        channel: channel
-            .map(|name| ChannelName::new(&name))
-            .transpose()
-            .map_err(usage)?,
-        tls: tls_files(ca, cert, key)?,
-        label: context.label,
-        is_guess,
-    })
-}
-
-fn usage(error: impl core::fmt::Display) -> Failure {
-    Failure::Usage(error.to_string())
-}
-
-fn tls_files(
-    ca: Option<String>,
-    cert: Option<String>,
-    key: Option<String>,
-) -> Result<Option<ClientFiles>, Failure> {
-    let certificate_and_key = match (cert, key) {
-        (Some(cert), Some(key)) => Some((cert.into(), key.into())),
-        (None, None) => None,
-        (Some(_), None) | (None, Some(_)) => {
-            return Err(usage(
-                "a certificate and its key go together: --cert and --key",
-            ));
-        }
-    };
-    Ok(ca.map(|ca| ClientFiles {
-        certificate_and_key,
-        authorities: ca.into(),
-        revocation_lists: Vec::new(),
-        revocation: RevocationPolicy::default(),
-    }))
 }
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeMap;
-
     use super::*;
+    use crate::cli::GlobalOptions;
 
     struct Home {
         directory: tempfile::TempDir,
@@ -315,9 +342,7 @@ mod tests {
                 "HOME".into(),
                 self.directory.path().to_str().unwrap().into(),
             );
-            Environment {
-                lookup: Box::new(move |name| all.get(name).cloned()),
-            }
+            Environment::of(move |name| all.get(name).cloned())
         }
 
         fn context(&self, name: &str, url: &str) {
@@ -331,7 +356,11 @@ mod tests {
     }
 
     fn url(options: &GlobalOptions, environment: &Environment) -> String {
-        resolve(options, environment).unwrap().server.to_string()
+        resolve(options, environment)
+            .unwrap()
+            .options
+            .route
+            .to_string()
     }
 
     #[test]
@@ -355,7 +384,7 @@ mod tests {
         );
         assert_eq!(
             url(&none, &home.environment(&[("FERRYMQ_URL", "")])),
-            URL_DEFAULT
+            "http://127.0.0.1:1414"
         );
         let named = GlobalOptions {
             context: Some("c".into()),
@@ -384,12 +413,12 @@ mod tests {
         home.context(DEV_CONTEXT, "http://127.0.0.1:3");
         let environment = home.environment(&[]);
         let found = resolve(&GlobalOptions::default(), &environment).unwrap();
-        assert_eq!(found.server.to_string(), "http://127.0.0.1:3");
-        assert_eq!(found.queue_manager.unwrap().as_str(), "QM1");
+        assert_eq!(found.options.route.to_string(), "http://127.0.0.1:3");
+        assert_eq!(found.options.queue_manager.to_string(), "QM1");
         assert!(found.is_guess);
         let said = home.environment(&[("FERRYMQ_URL", "http://127.0.0.1:2")]);
         let found = resolve(&GlobalOptions::default(), &said).unwrap();
-        assert!(!found.is_guess && found.queue_manager.is_none());
+        assert!(!found.is_guess && found.options.queue_manager.name().is_none());
     }
 
     #[test]

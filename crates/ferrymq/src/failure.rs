@@ -3,7 +3,7 @@
 use std::io;
 use std::time::Duration;
 
-use ferrymq_client::ClientError;
+use ferrymq_client::{ClientError, ConnectionError};
 use ferrymq_types::ReasonCode;
 use serde::Serialize;
 
@@ -65,6 +65,8 @@ pub(crate) enum Failure {
     Usage(String),
     /// The queue manager said no, or could not be asked.
     Call(ClientError),
+    /// No queue manager was found, or the loss of a connection affected the work.
+    Connection(Box<ConnectionError>),
     /// There was no message, or none that matched (2033).
     NoMessage,
     /// There is nothing of what was asked for: why, in words.
@@ -98,6 +100,16 @@ impl From<ClientError> for Failure {
     }
 }
 
+impl From<ConnectionError> for Failure {
+    fn from(error: ConnectionError) -> Self {
+        match error {
+            ConnectionError::Call(error) => Self::Call(error),
+            ConnectionError::Configuration(text) => Self::Usage(text),
+            other => Self::Connection(Box::new(other)),
+        }
+    }
+}
+
 /// An error as JSON.
 #[derive(Debug, Serialize)]
 struct ErrorDocument {
@@ -121,6 +133,12 @@ impl Failure {
         match self {
             Self::Usage(_) => Exit::Usage,
             Self::Call(error) => exit_of(error),
+            Self::Connection(error) => match (self.call(), error.reason()) {
+                (_, ReasonCode::CLIENT_CONN_ERROR) => Exit::Usage,
+                (Some(cause), _) => exit_of(cause),
+                (None, ReasonCode::Q_MGR_NAME_ERROR) => Exit::Refused,
+                (None, _) => Exit::Unreachable,
+            },
             Self::NoMessage | Self::NothingThere(_) => Exit::NoMessage,
             Self::Partly { .. } | Self::Output(_) => Exit::Partly,
             Self::TimedOut(_) => Exit::TimedOut,
@@ -139,6 +157,7 @@ impl Failure {
             Self::Differences | Self::SomeCommandsFailed => true,
             Self::Usage(_)
             | Self::Call(_)
+            | Self::Connection(_)
             | Self::NoMessage
             | Self::NothingThere(_)
             | Self::Partly { .. }
@@ -153,6 +172,7 @@ impl Failure {
     pub(crate) fn reason(&self) -> Option<ReasonCode> {
         match self {
             Self::Call(error) => Some(error.reason()),
+            Self::Connection(error) => Some(error.reason()),
             Self::NoMessage => Some(ReasonCode::NO_MSG_AVAILABLE),
             Self::Partly {
                 cause: Some(cause), ..
@@ -173,6 +193,10 @@ impl Failure {
     fn call(&self) -> Option<&ClientError> {
         match self {
             Self::Call(error) => Some(error),
+            Self::Connection(error) => match &**error {
+                ConnectionError::Unavailable(attempts) => attempts.main_cause(),
+                _ => None,
+            },
             Self::Partly {
                 cause: Some(cause), ..
             }
@@ -191,10 +215,11 @@ impl Failure {
     }
 
     /// One sentence, without the reason code.
-    fn sentence(&self) -> String {
+    pub(crate) fn sentence(&self) -> String {
         match self {
             Self::Usage(text) | Self::System(text) | Self::NothingThere(text) => text.clone(),
             Self::Call(error) => error.with_causes(),
+            Self::Connection(error) => error.to_string(),
             Self::NoMessage => ReasonCode::NO_MSG_AVAILABLE
                 .meaning()
                 .unwrap_or("no message")
@@ -219,12 +244,12 @@ impl Failure {
     fn hint(&self) -> Option<String> {
         let error = self.call();
         if matches!(error, Some(ClientError::NoAuthorities)) {
-            return Some("name the file with --ca, FERRYMQ_CA or in the context".to_owned());
+            return Some("give --ca, --cert and --key, or source app.env or admin.env from `ferrymq init`; `ferrymq context add` saves them".to_owned());
         }
-        if error.is_some_and(ClientError::is_connection_refused) {
-            return Some(
-                "is the queue manager running? `ferrymq dev` starts one to try".to_owned(),
-            );
+        if let Self::Connection(failure) = self
+            && let Some(hint) = connection_hint(failure)
+        {
+            return Some(hint.to_owned());
         }
         let reason = self
             .reason()
@@ -239,6 +264,7 @@ impl Failure {
         let reason = self
             .reason()
             .map_or_else(String::new, |reason| format!("{reason}: "));
+        let action = printable(action);
         let mut text = format!("ferrymq: {action}: {reason}{}", one_line(&self.sentence()));
         if let Some(hint) = self.hint() {
             text.push_str("\nferrymq: hint: ");
@@ -268,6 +294,31 @@ impl Failure {
             },
         };
         serde_json::to_string(&document).unwrap_or_else(|error| error.to_string())
+    }
+}
+
+fn connection_hint(error: &ConnectionError) -> Option<&'static str> {
+    match (error, error.reason()) {
+        (ConnectionError::Ccdt { .. }, ReasonCode::Q_MGR_NAME_ERROR) => {
+            Some("choose entries with -m NAME or -m '*GROUP'; `ferrymq ccdt show` lists them")
+        }
+        (ConnectionError::Unavailable(attempts), ReasonCode::HOST_NOT_AVAILABLE) => {
+            Some(match attempts.all() {
+                [only]
+                    if only.address.starts_with("http://")
+                        && only.error.is_connection_refused() =>
+                {
+                    "is the queue manager running? `ferrymq dev` starts one to try"
+                }
+                [only] if only.address.starts_with("http://") => {
+                    "a TLS node needs --url https://HOST:PORT, --ca, --cert and --key; `ferrymq context show` lists the settings in effect"
+                }
+                _ => {
+                    "check the nodes with `ferrymq status`, and the settings in effect with `ferrymq context show`"
+                }
+            })
+        }
+        _ => None,
     }
 }
 

@@ -2,21 +2,21 @@
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use ferrymq_client::{Client, ConnectOptions};
-use ferrymq_types::{QueueManagerName, Timestamp, UnitOfWorkId};
+use ferrymq_client::{Client, Connection, ConnectionError, ConnectionOptions, Connector, Route};
+use ferrymq_types::{Timestamp, UnitOfWorkId};
 use tokio::time::Instant;
 
 use crate::cli::GlobalOptions;
 use crate::commands::TIMEOUT_DEFAULT;
 use crate::context::{Destination, Environment, resolve};
 use crate::failure::Failure;
-use crate::output::Output;
+use crate::output::{Output, printable, to_stderr};
 
-/// `PutApplName` of what the command line puts.
-const APPLICATION: &str = "ferrymq";
+/// The pause before a closed port is tried again.
+const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
-/// How long an attempt to connect takes before it is looked up again where the queue manager is.
-const ATTEMPT: Duration = Duration::from_millis(500);
+/// Connecting ends this long before the command's deadline, so that the error can name the addresses.
+const DEADLINE_MARGIN: Duration = Duration::from_millis(500);
 
 /// Whether a closed port is tried again until the time is over.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -47,18 +47,11 @@ pub(crate) struct Connected {
 impl Connected {
     /// The name of the queue manager, if it was said; else empty, which is the only one of the node.
     pub(crate) fn queue_manager(&self) -> String {
-        self.destination
-            .queue_manager
-            .as_ref()
-            .map(ToString::to_string)
-            .unwrap_or_default()
+        self.queue_manager_if_said().unwrap_or_default().to_owned()
     }
 
     pub(crate) fn queue_manager_if_said(&self) -> Option<&str> {
-        self.destination
-            .queue_manager
-            .as_ref()
-            .map(QueueManagerName::as_str)
+        self.client.queue_manager()
     }
 }
 
@@ -95,51 +88,74 @@ impl Invocation {
         }
     }
 
-    /// Connects to the queue manager that is meant. Without a limit for the command, a closed port is tried for
-    /// `patience`.
+    /// The connection settings, with timeouts that fit into `patience` and the command's deadline.
+    pub(crate) fn destination(&self, patience: Duration) -> Result<Destination, Failure> {
+        let mut destination = resolve(&self.options, &self.environment)?;
+        let left = self.time_left().map_or(patience, |left| left.min(patience));
+        let options = &mut destination.options;
+        options.connect_timeout = options.connect_timeout.min(left / 4 * 3);
+        options.fallback_delay = options.fallback_delay.min(left / 10);
+        if !self.output.is_quiet() {
+            destination.options = destination.options.on_event(|event| {
+                to_stderr(&format!("ferrymq: {}", printable(&event.to_string())))
+            });
+        }
+        Ok(destination)
+    }
+
+    fn time_left(&self) -> Option<Duration> {
+        self.deadline
+            .map(|deadline| deadline.saturating_duration_since(Instant::now()))
+    }
+
+    /// Connects for administration, without reconnect. With [`Retry::Yes`] a closed port is tried for `patience`.
     pub(crate) async fn connect(
         &mut self,
         retry: Retry,
         patience: Duration,
     ) -> Result<Connected, Failure> {
-        let end = Instant::now() + patience;
-        let end = self.deadline.map_or(end, |deadline| deadline.min(end));
+        let connect = |options| async { Connector::new(options).client().await };
+        let (client, destination) = Box::pin(self.when_listening(retry, patience, connect)).await?;
+        Ok(Connected {
+            client: client.with_timeout(self.time_left()),
+            destination,
+        })
+    }
+
+    /// Opens a reconnecting connection for messaging.
+    pub(crate) async fn open(&mut self) -> Result<(Connection, Destination), Failure> {
+        Box::pin(self.when_listening(Retry::Yes, TIMEOUT_DEFAULT, Connection::connect)).await
+    }
+
+    /// Waits for a node that is starting at a URL, as in `ferrymq dev & ferrymq put`. A CCDT is tried once.
+    async fn when_listening<T, F: Future<Output = Result<T, ConnectionError>>>(
+        &mut self,
+        retry: Retry,
+        patience: Duration,
+        connect: impl Fn(ConnectionOptions) -> F,
+    ) -> Result<(T, Destination), Failure> {
+        let mut destination = self.destination(patience)?;
+        let patience = self.time_left().map_or(patience, |left| left.min(patience));
+        let started = Instant::now();
         let mut said = false;
         loop {
-            // Where nobody said where it is, `ferrymq dev` may say so meanwhile.
-            let destination = resolve(&self.options, &self.environment)?;
-            let left = end.saturating_duration_since(Instant::now());
-            let mut options = ConnectOptions::new(destination.server.clone());
-            options.tls.clone_from(&destination.tls);
-            options.channel.clone_from(&destination.channel);
-            options.application = Some(APPLICATION.to_owned());
-            options.timeout = Some(left);
-            options.retry_for = match (retry, destination.is_guess) {
-                (Retry::No, _) => Duration::ZERO,
-                (Retry::Yes, true) => left.min(ATTEMPT),
-                (Retry::Yes, false) => left,
+            let error = match connect(destination.options.clone()).await {
+                Ok(connected) => return Ok((connected, destination)),
+                Err(error) => error,
             };
-            match Client::connect(&options).await {
-                Ok(client) => {
-                    let rest = self
-                        .deadline
-                        .map(|d| d.saturating_duration_since(Instant::now()));
-                    return Ok(Connected {
-                        client: client.with_timeout(rest),
-                        destination,
-                    });
-                }
-                Err(error) => {
-                    let over = Instant::now() + ATTEMPT >= end;
-                    if retry == Retry::No || over || !error.is_connection_refused() {
-                        return Err(error.into());
-                    }
-                }
+            let route = &destination.options.route;
+            let starting = matches!((route, &error), (Route::Url(_), ConnectionError::Unavailable(attempts))
+                if attempts.all().iter().all(|attempt| attempt.error.is_connection_refused()));
+            if retry == Retry::No || !starting || started.elapsed() + DEADLINE_MARGIN >= patience {
+                return Err(error.into());
             }
-            if !said {
+            if !said && self.output.is_text() && started.elapsed() > DEADLINE_MARGIN {
                 said = true;
-                self.output
-                    .remark(&format!("waiting for {}", destination.server));
+                self.output.remark(&format!("waiting for {route}"));
+            }
+            tokio::time::sleep(RETRY_INTERVAL).await;
+            if destination.is_guess {
+                destination = self.destination(patience)?;
             }
         }
     }

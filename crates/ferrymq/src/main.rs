@@ -30,7 +30,7 @@ fn main() -> ExitCode {
         None => (Cli::try_parse(), None),
         Some(Ok((words, fine))) => (Cli::try_parse_from(words), fine),
         Some(Err(what)) => {
-            output::to_stderr(&what);
+            output::to_stderr(&output::printable_lines(&what));
             return ExitCode::from(Exit::Usage.code());
         }
     };
@@ -65,6 +65,13 @@ fn not_understood(error: &clap::Error) -> Exit {
         let first = text.lines().next().unwrap_or_default();
         let sentence = first.strip_prefix("error: ").unwrap_or(first).to_owned();
         output::to_stderr(&Failure::Usage(sentence).json());
+        return Exit::Usage;
+    }
+    // Clap repeats a wrong argument as it is.
+    if error.use_stderr()
+        && std::env::args_os().any(|word| word.to_string_lossy().contains(char::is_control))
+    {
+        output::to_stderr(&output::printable_lines(&error.to_string()));
         return Exit::Usage;
     }
     // Where nobody reads, nothing can be said about it either.

@@ -111,7 +111,7 @@ impl Output {
     /// A remark on stderr; none with `-q`.
     pub(crate) fn remark(&self, text: &str) {
         if !self.quiet {
-            to_stderr(&format!("ferrymq: {text}"));
+            to_stderr(&format!("ferrymq: {}", printable_lines(text)));
         }
     }
 
@@ -121,7 +121,7 @@ impl Output {
             return;
         }
         if self.format != Format::Text {
-            to_stderr(&failure.json());
+            to_stderr(&escaped(&failure.json()));
             return;
         }
         let text = failure.text(action);
@@ -148,6 +148,11 @@ pub(crate) fn to_stderr(text: &str) {
 pub(crate) fn printable(text: &str) -> String {
     let visible = |c: char| if c.is_control() { ' ' } else { c };
     text.chars().map(visible).collect()
+}
+
+/// As [`printable`], keeping line breaks.
+pub(crate) fn printable_lines(text: &str) -> String {
+    text.lines().map(printable).collect::<Vec<_>>().join("\n")
 }
 
 /// JSON that says the same without the control characters that JSON leaves as they are: they are in its strings alone.

@@ -22,6 +22,8 @@ pub(crate) enum BenchCommand {
     Channel(ChannelBenchArgs),
     /// What messages that fail cost, beside messages that do not: a node of its own on this machine
     Dead(DeadBenchArgs),
+    /// Measure client failover through a CCDT: starts four nodes on this machine, then freezes and kills two
+    Failover(FailoverBenchArgs),
     /// What wire and disk allow: a server that appends what comes to a file, syncs it, and answers; with --cert, --key and --ca over mutual TLS
     Floor(FloorArgs),
 }
@@ -99,6 +101,16 @@ pub(crate) struct DeadBenchArgs {
     #[arg(long, value_name = "N", default_value_t = 100_000, value_parser = clap::value_parser!(u64).range(1..))]
     pub(crate) messages: u64,
     /// Where the node keeps its data meanwhile, in a directory of its own: the disk is what is measured
+    #[arg(long, value_name = "DIR", default_value = ".")]
+    pub(crate) dir: PathBuf,
+}
+
+#[derive(Debug, Clone, Args)]
+pub(crate) struct FailoverBenchArgs {
+    /// Clients that lose their node together
+    #[arg(long, value_name = "N", default_value_t = 1000, value_parser = clap::value_parser!(u32).range(1..=1000))]
+    pub(crate) clients: u32,
+    /// Parent of the nodes' temporary directory
     #[arg(long, value_name = "DIR", default_value = ".")]
     pub(crate) dir: PathBuf,
 }

@@ -7,14 +7,13 @@ use std::path::Path;
 use std::time::Duration;
 
 use bytes::Bytes;
-use ferrymq_client::{Session, wire};
-use ferrymq_types::{CorrelationId, MessageId, UnitOfWorkId};
+use ferrymq_client::{Connection, QueueHandle, Transaction, wire};
+use ferrymq_types::{CorrelationId, MessageId, ReasonCode};
 
 use crate::cli::GetArgs;
-use crate::commands::TIMEOUT_DEFAULT;
 use crate::failure::Failure;
-use crate::invocation::{Connected, Invocation, Retry};
-use crate::message::{Decoding, MessageDocument, Place, message_id};
+use crate::invocation::Invocation;
+use crate::message::{Decoding, MessageDocument, Place, message_id, message_id_of};
 use crate::parse::Count;
 
 /// Messages of one unit of work: many share one sync, and few come again if it fails.
@@ -24,23 +23,22 @@ const BATCH: u64 = 64;
 const SAME_NAME_MAX: u32 = 10_000;
 
 pub(crate) async fn run(invocation: &mut Invocation, args: GetArgs) -> Result<(), Failure> {
-    let connected = invocation.connect(Retry::Yes, TIMEOUT_DEFAULT).await?;
-    let session = connected.client.session().await?;
-    get_all(invocation, &connected, &session, &args).await?;
-    Ok(session.close().await?)
+    let (connection, _) = invocation.open().await?;
+    let result = Box::pin(get_all(invocation, &connection, None, &args)).await;
+    connection.close().await;
+    result
 }
 
 /// Gets and writes out as many messages as are asked for, or as there are.
 pub(super) async fn get_all(
     invocation: &mut Invocation,
-    connected: &Connected,
-    session: &Session,
+    connection: &Connection,
+    queue: Option<&QueueHandle>,
     args: &GetArgs,
 ) -> Result<(), Failure> {
     let id =
         |bytes: Option<&[u8; 24]>| bytes.map_or_else(Bytes::new, |b| Bytes::copy_from_slice(b));
     let request = wire::GetRequest {
-        queue_manager: connected.queue_manager(),
         queue: args.queue.to_string(),
         wait_ms: 0,
         message_id: id(args.id.as_ref().map(MessageId::as_bytes)),
@@ -52,15 +50,32 @@ pub(super) async fn get_all(
         ..wire::GetRequest::default()
     };
     let getter = Getter {
-        session,
+        connection,
+        queue,
         request,
         args,
-        queue_manager: connected.queue_manager_if_said(),
     };
     let mut got: u64 = 0;
+    // A stream goes on after a reconnect, but its exit status tells that messages may have been written twice.
+    let mut repeated = None;
     let ended = loop {
         match getter.batch(invocation, got).await {
-            Ok(0) => break None,
+            Ok(0) => break repeated,
+            Err(failure)
+                if matches!(
+                    failure.reason(),
+                    Some(ReasonCode::BACKED_OUT | ReasonCode::IN_DOUBT)
+                ) =>
+            {
+                invocation.output.remark(&format!(
+                    "{}; the last messages written may be delivered again",
+                    failure.sentence()
+                ));
+                if !matches!(args.count, Count::All) {
+                    break Some(failure);
+                }
+                repeated = Some(failure);
+            }
             Ok(more) => {
                 got = got.saturating_add(more);
                 invocation.done = Some(messages_got(got));
@@ -94,69 +109,93 @@ fn messages_got(count: u64) -> String {
 }
 
 struct Getter<'a> {
-    session: &'a Session,
+    connection: &'a Connection,
+    queue: Option<&'a QueueHandle>,
     request: wire::GetRequest,
     args: &'a GetArgs,
-    queue_manager: Option<&'a str>,
 }
 
 impl Getter<'_> {
     /// Gets and writes out messages of one unit of work, and commits it. Returns how many; 0 if there are none.
     async fn batch(&self, invocation: &mut Invocation, before: u64) -> Result<u64, Failure> {
-        let unit_of_work = self.session.begin(None).await?;
+        let mut transaction = self.connection.transaction();
+        let got = match self.fill(invocation, &mut transaction, before).await {
+            Ok(got) => got,
+            Err(failure) => {
+                // The messages are not at fault, so their backout counts stay. The first failure is the one to report.
+                drop(transaction.release().await);
+                return Err(failure);
+            }
+        };
+        if self.args.rollback && got > 0 {
+            for result in transaction.back_out(&self.args.cause).await? {
+                invocation.output.remark(&format!(
+                    "{} backed out: {}",
+                    message_id_of(&result.message_id),
+                    result.text
+                ));
+            }
+        } else {
+            transaction.commit().await?;
+        }
+        Ok(got)
+    }
+
+    async fn fill(
+        &self,
+        invocation: &mut Invocation,
+        transaction: &mut Transaction,
+        before: u64,
+    ) -> Result<u64, Failure> {
         let mut got: u64 = 0;
-        // Only the first is waited for: others must not wait uncommitted.
-        // What fails is judged by itself.
+        // A message that is to fail has a unit of work of its own.
         let batch = if self.args.rollback { 1 } else { BATCH };
         while got < batch && !self.args.count.is_reached_by(before.saturating_add(got)) {
+            // Only the first is waited for: others must not wait uncommitted.
             let wait = if got == 0 {
                 self.args.wait
             } else {
                 Duration::ZERO
             };
-            let (message, examined) = self.get(unit_of_work, wait).await?;
-            let Some(message) = message else {
+            let wait_ms = u32::try_from(wait.as_millis()).unwrap_or(u32::MAX);
+            let response = match transaction
+                .get_with(
+                    self.queue,
+                    wire::GetRequest {
+                        wait_ms,
+                        ..self.request.clone()
+                    },
+                )
+                .await
+            {
+                // Commit the messages written so far. The commit or the next get reports the error.
+                Err(_) if got > 0 => break,
+                response => response?,
+            };
+            let Some(wire::get_response::Result::Message(message)) = response.result else {
                 if self.args.selector.is_some() {
-                    let remark = format!("no more of them match: {examined} messages judged");
-                    invocation.output.remark(&remark);
+                    invocation.output.remark(&format!(
+                        "no more of them match: {} messages judged",
+                        response.examined
+                    ));
                 }
                 break;
             };
-            self.write_out(invocation, message)?;
+            self.write_out(
+                invocation,
+                transaction.queue_manager().filter(|name| !name.is_empty()),
+                message,
+            )?;
             got = got.saturating_add(1);
         }
         invocation.output.flush()?;
-        if self.args.rollback && got > 0 {
-            let cause = &self.args.cause;
-            self.session
-                .back_because(unit_of_work, cause, false)
-                .await?;
-        } else {
-            self.session.commit(unit_of_work).await?;
-        }
         Ok(got)
-    }
-
-    async fn get(
-        &self,
-        unit_of_work: UnitOfWorkId,
-        wait: Duration,
-    ) -> Result<(Option<wire::Message>, u64), Failure> {
-        let wait_ms = u32::try_from(wait.as_millis()).unwrap_or(u32::MAX);
-        let request = wire::GetRequest {
-            wait_ms,
-            ..self.request.clone()
-        };
-        let got = self
-            .session
-            .get_counted(request, Some(unit_of_work))
-            .await?;
-        Ok((got.0.map(|got| got.message), got.1))
     }
 
     fn write_out(
         &self,
         invocation: &mut Invocation,
+        queue_manager: Option<&str>,
         message: wire::Message,
     ) -> Result<(), Failure> {
         let descriptor = message.descriptor.unwrap_or_default();
@@ -168,9 +207,12 @@ impl Getter<'_> {
         }
         let output = &mut invocation.output;
         if !output.is_text() {
+            let queue = self
+                .queue
+                .map_or_else(|| self.request.queue.clone(), QueueHandle::name);
             let place = Place {
-                queue: &self.request.queue,
-                queue_manager: self.queue_manager,
+                queue: &queue,
+                queue_manager,
                 ..Place::default()
             };
             let document =

@@ -5,10 +5,12 @@ mod auth;
 mod backup;
 pub(crate) mod bench;
 mod browse;
+mod ccdt;
 mod cert;
 mod channel;
 mod cluster;
 mod config;
+mod context;
 mod dev;
 mod dlq;
 mod dump;
@@ -160,6 +162,8 @@ async fn perform(invocation: &mut Invocation, command: Command) -> Result<(), Fa
         Command::Auth(command) => auth::run(invocation, command).await,
         Command::Cluster(command) => Box::pin(cluster::run(invocation, command)).await,
         Command::Cert(command) => cert::run(invocation, command),
+        Command::Ccdt(command) => Box::pin(ccdt::run(invocation, command)).await,
+        Command::Context(command) => context::run(invocation, command),
         Command::Rc(args) => rc::run(invocation, &args),
         Command::Dump(_) => dump::run(invocation).await,
         Command::Dlq(command) => Box::pin(dlq::run(invocation, command)).await,
@@ -226,6 +230,8 @@ fn action(command: &Command) -> String {
         Command::Auth(AuthCommand::Explain(_)) => "auth explain".to_owned(),
         Command::Cluster(command) => format!("cluster {}", command.name()),
         Command::Cert(_) => "cert".to_owned(),
+        Command::Ccdt(_) => "ccdt".to_owned(),
+        Command::Context(_) => "context".to_owned(),
         Command::Rc(_) => "rc".to_owned(),
         Command::Dump(_) => "dump".to_owned(),
         Command::Dlq(command) => format!(
@@ -308,6 +314,8 @@ fn limit(cli: &Cli) -> Option<Duration> {
             | Command::Reply(_)
             | Command::Sub(_),
         ) => None,
+        // Waiting for input does not count: each batch has its own limit.
+        (None, Command::Put(_) | Command::Pub(_)) => None,
         // Until nothing has come for so long.
         (None, Command::Browse(args)) if !args.wait.is_zero() => None,
         (None, Command::Request(args)) => Some(TIMEOUT_DEFAULT.saturating_add(args.wait)),
@@ -325,8 +333,8 @@ fn limit(cli: &Cli) -> Option<Duration> {
         }
         (
             None,
-            Command::Put(_)
-            | Command::Pub(_)
+            Command::Ccdt(_)
+            | Command::Context(_)
             | Command::Browse(_)
             | Command::Auth(_)
             | Command::Channel(_)

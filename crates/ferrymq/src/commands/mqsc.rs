@@ -94,7 +94,7 @@ impl Lines {
 
 pub(crate) async fn run(invocation: &mut Invocation, args: MqscArgs) -> Result<(), Failure> {
     if let Some(name) = args.queue_manager {
-        invocation.options.queue_manager = Some(name);
+        invocation.options.queue_manager = Some(name.into());
     }
     let is_script = args.execute.is_empty();
     let is_shell = args.file.is_none() && args.execute.is_empty() && input::is_terminal();

@@ -1,44 +1,26 @@
 //! `ferrymq put`.
 
-use std::collections::VecDeque;
+mod producer;
+
 use std::fs::File;
 use std::io::BufReader;
 
 use bytes::Bytes;
-use ferrymq_client::{Answer, Client, Session, properties_to_wire, wire};
-use ferrymq_types::{CorrelationId, MessageDescriptor, MessageId, Properties, ReasonCode};
-use serde::Serialize;
+use ferrymq_client::{properties_to_wire, wire};
+use ferrymq_types::{CorrelationId, MessageDescriptor, MessageId, Properties};
 use tokio::sync::mpsc;
 
 use crate::cli::{DataArgs, MessageOptions, PutArgs};
-use crate::commands::TIMEOUT_DEFAULT;
 use crate::failure::Failure;
 use crate::input;
-use crate::invocation::{Invocation, Retry, fresh_unit_of_work_id};
+use crate::invocation::Invocation;
+pub(super) use producer::put_all;
 
 /// Lines of stdin that are read ahead.
-const LINES_AHEAD: usize = 64;
-
-/// Puts whose answers are awaited at once.
-const WINDOW: usize = 128;
-
-/// What `put` prints with `-o json`.
-#[derive(Debug, Serialize)]
-struct PutDocument<'a> {
-    message_id: String,
-    correl_id: String,
-    queue: &'a str,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    topic: Option<&'a str>,
-    qmgr: Option<&'a str>,
-    resolved_queue: &'a str,
-    resolved_qmgr: &'a str,
-    mqcc: u8,
-    mqrc: u32,
-}
+const LINES_AHEAD: usize = 128;
 
 /// Where the data comes from.
-pub(super) enum Source {
+pub(crate) enum Source {
     /// The same message so many times.
     Repeated { data: Bytes, count: u64 },
     /// A message per line, up to a blank one if a person types.
@@ -64,37 +46,10 @@ pub(crate) async fn run(invocation: &mut Invocation, args: PutArgs) -> Result<()
             descriptor: Some(descriptor(&args, format)?),
             data: Bytes::new(),
         }),
+        delivery_delay_ms: args.data.delay_ms(),
         ..wire::PutRequest::default()
     };
     put_all(invocation, template, source).await
-}
-
-/// Puts all messages of a source, each as the template says but for its data.
-pub(super) async fn put_all(
-    invocation: &mut Invocation,
-    template: wire::PutRequest,
-    source: Source,
-) -> Result<(), Failure> {
-    let connected = invocation.connect(Retry::Yes, TIMEOUT_DEFAULT).await?;
-    let template = wire::PutRequest {
-        queue_manager: connected.queue_manager(),
-        ..template
-    };
-    let said = connected.queue_manager_if_said();
-    match source {
-        Source::Repeated { data, count: 1 } => {
-            let id = fresh_unit_of_work_id()?;
-            let put = wire::PutRequest {
-                unit_of_work_id: Bytes::copy_from_slice(id.as_bytes()),
-                ..with_data(&template, data)
-            };
-            let put = connected.client.put(put).await?;
-            print(invocation, &template, said, &put)
-        }
-        source @ (Source::Repeated { .. } | Source::Typed { .. } | Source::File(_)) => {
-            many(invocation, &connected.client, said, &template, source).await
-        }
-    }
 }
 
 /// What is to be put, and the format that such data has.
@@ -179,14 +134,6 @@ pub(super) fn descriptor_of(
     Ok(descriptor)
 }
 
-fn with_data(template: &wire::PutRequest, data: Bytes) -> wire::PutRequest {
-    let mut put = template.clone();
-    if let Some(message) = &mut put.message {
-        message.data = data;
-    }
-    put
-}
-
 impl Source {
     /// The data of the next message; `None` after the last.
     async fn next(&mut self) -> Result<Option<Bytes>, Failure> {
@@ -203,124 +150,4 @@ impl Source {
             Self::File(file) => Ok(input::next_line(file)?.map(Bytes::from)),
         }
     }
-
-    /// Whether a person types and wants to see each answer at once.
-    fn is_typed(&self) -> bool {
-        matches!(
-            self,
-            Self::Typed {
-                until_blank: true,
-                ..
-            }
-        )
-    }
-}
-
-/// Puts many messages, in order, many under way at once. After the first refusal no more are sent.
-async fn many(
-    invocation: &mut Invocation,
-    client: &Client,
-    queue_manager: Option<&str>,
-    template: &wire::PutRequest,
-    mut source: Source,
-) -> Result<(), Failure> {
-    let session = client.session().await?;
-    let window = if source.is_typed() { 1 } else { WINDOW };
-    let mut under_way: VecDeque<Answer<wire::PutResponse>> = VecDeque::new();
-    let mut put: u64 = 0;
-    let mut stopped: Option<Failure> = None;
-    let mut at_end = false;
-    loop {
-        if stopped.is_none() && !at_end && under_way.len() < window {
-            match send_next(&session, template, &mut source).await {
-                Ok(Some(answer)) => under_way.push_back(answer),
-                Ok(None) => at_end = true,
-                Err(failure) => stopped = Some(failure),
-            }
-            continue;
-        }
-        let Some(answer) = under_way.pop_front() else {
-            break;
-        };
-        match answer.wait().await {
-            Ok(response) => {
-                put = put.saturating_add(1);
-                invocation.done = Some(messages_put(put));
-                print(invocation, template, queue_manager, &response)?;
-                if window == 1 {
-                    invocation.output.flush()?;
-                }
-            }
-            Err(error) => {
-                stopped.get_or_insert(error.into());
-            }
-        }
-    }
-    match stopped {
-        None => Ok(session.close().await?),
-        Some(failure) if put == 0 => Err(failure),
-        Some(failure) => Err(Failure::Partly {
-            done: messages_put(put),
-            cause: Some(Box::new(failure)),
-        }),
-    }
-}
-
-async fn send_next(
-    session: &Session,
-    template: &wire::PutRequest,
-    source: &mut Source,
-) -> Result<Option<Answer<wire::PutResponse>>, Failure> {
-    match source.next().await? {
-        Some(data) => Ok(Some(
-            session.send_put(with_data(template, data), None).await?,
-        )),
-        None => Ok(None),
-    }
-}
-
-fn messages_put(count: u64) -> String {
-    match count {
-        1 => "1 message put".to_owned(),
-        n => format!("{n} messages put"),
-    }
-}
-
-fn print(
-    invocation: &mut Invocation,
-    template: &wire::PutRequest,
-    queue_manager: Option<&str>,
-    put: &wire::PutResponse,
-) -> Result<(), Failure> {
-    let topics = [&template.topic_object, &template.topic_string];
-    let topic = topics.map(String::as_str).join(" ");
-    let topic = Some(topic.trim()).filter(|topic| !topic.is_empty());
-    let queue = template.queue.as_str();
-    let message_id = MessageId::from_slice(&put.message_id)
-        .unwrap_or_default()
-        .to_string();
-    if put.reason != ReasonCode::NONE.get() {
-        let reason = ReasonCode::new(put.reason);
-        let meaning = reason.meaning().unwrap_or_default();
-        invocation.output.remark(&format!(
-            "put {}: warning: {reason}: {meaning}",
-            topic.unwrap_or(queue)
-        ));
-    }
-    if invocation.output.is_text() {
-        return invocation.output.line(&message_id);
-    }
-    invocation.output.record(&PutDocument {
-        message_id,
-        correl_id: CorrelationId::from_slice(&put.correlation_id)
-            .unwrap_or_default()
-            .to_string(),
-        queue,
-        topic,
-        qmgr: queue_manager,
-        resolved_queue: &put.resolved_queue,
-        resolved_qmgr: &put.resolved_queue_manager,
-        mqcc: u8::from(put.reason != 0),
-        mqrc: put.reason,
-    })
 }

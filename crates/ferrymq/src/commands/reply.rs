@@ -6,13 +6,12 @@ use std::thread;
 use std::time::Duration;
 
 use bytes::Bytes;
-use ferrymq_client::{Queue, Session, reply_to, wire};
-use ferrymq_types::{MESSAGE_LENGTH_MAX, MessageDescriptor, ReasonCode, UnitOfWorkId};
+use ferrymq_client::{ConnectionError, Get, Transaction, reply_to, wire};
+use ferrymq_types::{MESSAGE_LENGTH_MAX, MessageDescriptor, ReasonCode};
 
 use crate::cli::{ReplyArgs, ReplyWith};
-use crate::commands::TIMEOUT_DEFAULT;
 use crate::failure::Failure;
-use crate::invocation::{Invocation, Retry};
+use crate::invocation::Invocation;
 use crate::message::message_id;
 
 /// How long to wait after a request that had to be backed out: it comes again at once, until the queue's BOTHRESH takes it away.
@@ -23,11 +22,14 @@ const PAUSE_AFTER_BACKOUT: Duration = Duration::from_secs(1);
 struct Tally {
     replied: u64,
     backed_out: u64,
+    in_doubt: u64,
 }
 
 impl Tally {
     fn total(&self) -> u64 {
-        self.replied.saturating_add(self.backed_out)
+        self.replied
+            .saturating_add(self.backed_out)
+            .saturating_add(self.in_doubt)
     }
 
     fn words(&self) -> String {
@@ -43,27 +45,41 @@ impl Tally {
 }
 
 pub(crate) async fn run(invocation: &mut Invocation, args: ReplyArgs) -> Result<(), Failure> {
-    let connected = invocation.connect(Retry::Yes, TIMEOUT_DEFAULT).await?;
-    let session = connected.client.session().await?;
+    let (connection, _) = invocation.open().await?;
     let open = wire::OpenCall {
         queue: args.queue.to_string(),
         input: wire::InputUse::Shared.into(),
         selector: args.selector.clone().unwrap_or_default(),
         ..wire::OpenCall::default()
     };
-    let queue = session.open(open).await?;
+    let queue = connection.open(open).await?;
+    let get = wire::GetRequest {
+        // A command reads text in UTF-8; an echo gives back what came.
+        convert: args.with.exec.as_ref().map(|_| wire::Conversion::default()),
+        ..Get::default()
+            .wait(args.wait.unwrap_or(Duration::MAX))
+            .into()
+    };
     let mut tally = Tally::default();
     let mut last_failure = None;
     while !args.count.is_reached_by(tally.total()) {
-        let unit_of_work = session.begin(None).await?;
-        let Some(request) = get(&queue, unit_of_work, &args).await? else {
-            session.back(unit_of_work).await?;
+        let mut transaction = connection.transaction();
+        let Some(request) = transaction.get_from(&queue, get.clone()).await? else {
             break;
         };
         let id = message_id(&request.descriptor.clone().unwrap_or_default());
-        match answer(&session, unit_of_work, request, &args.with).await {
+        let (result, backouts) = match answer(&mut transaction, request, &args.with).await {
+            Ok(()) => (
+                transaction.commit().await.map_err(Failure::from),
+                Vec::new(),
+            ),
+            Err(failure) => {
+                let backouts = transaction.back_out(&failure.sentence()).await?;
+                (Err(failure), backouts)
+            }
+        };
+        match result {
             Ok(()) => {
-                session.commit(unit_of_work).await?;
                 tally.replied = tally.replied.saturating_add(1);
                 if invocation.output.is_text() {
                     invocation.output.line(&id)?;
@@ -74,13 +90,31 @@ pub(crate) async fn run(invocation: &mut Invocation, args: ReplyArgs) -> Result<
                 }
                 invocation.output.flush()?;
             }
+            Err(Failure::Connection(error))
+                if matches!(*error, ConnectionError::BackedOut { .. }) =>
+            {
+                invocation
+                    .output
+                    .remark(&format!("request {id} will be delivered again: {error}"));
+            }
+            Err(failure) if failure.reason() == Some(ReasonCode::IN_DOUBT) => {
+                tally.in_doubt = tally.in_doubt.saturating_add(1);
+                invocation
+                    .output
+                    .remark(&format!("request {id}: {}", failure.sentence()));
+                last_failure = Some(failure);
+            }
             Err(failure) => {
-                session.back(unit_of_work).await?;
                 tally.backed_out = tally.backed_out.saturating_add(1);
                 invocation.output.remark(&format!(
                     "request {id} backed out: {}",
                     failure.text("reply")
                 ));
+                for backout in backouts {
+                    invocation
+                        .output
+                        .remark(&format!("request {id}: {}", backout.text));
+                }
                 last_failure = Some(failure);
                 if !args.count.is_reached_by(tally.total()) {
                     tokio::time::sleep(PAUSE_AFTER_BACKOUT).await;
@@ -89,6 +123,7 @@ pub(crate) async fn run(invocation: &mut Invocation, args: ReplyArgs) -> Result<
         }
         invocation.done = Some(tally.words());
     }
+    connection.close().await;
     match last_failure {
         Some(failure) if tally.replied == 0 => Err(failure),
         Some(failure) => Err(Failure::Partly {
@@ -96,36 +131,13 @@ pub(crate) async fn run(invocation: &mut Invocation, args: ReplyArgs) -> Result<
             cause: Some(Box::new(failure)),
         }),
         None if tally.replied == 0 => Err(Failure::NoMessage),
-        None => Ok(session.close().await?),
+        None => Ok(()),
     }
-}
-
-async fn get(
-    queue: &Queue<'_>,
-    unit_of_work: UnitOfWorkId,
-    args: &ReplyArgs,
-) -> Result<Option<wire::Message>, Failure> {
-    let wait_ms = args.wait.map_or(0, |wait| {
-        u32::try_from(wait.as_millis()).unwrap_or(u32::MAX)
-    });
-    let get = wire::GetCall {
-        get: Some(wire::GetRequest {
-            wait_ms,
-            // A command reads text in UTF-8; an echo gives back what came.
-            convert: args.with.exec.as_ref().map(|_| wire::Conversion::default()),
-            ..wire::GetRequest::default()
-        }),
-        wait_unlimited: args.wait.is_none(),
-        syncpoint: Bytes::copy_from_slice(unit_of_work.as_bytes()),
-        ..wire::GetCall::default()
-    };
-    Ok(queue.get(get).await?.map(|got| got.message))
 }
 
 /// Makes the reply to a request and puts it in the unit of work.
 async fn answer(
-    session: &Session,
-    unit_of_work: UnitOfWorkId,
+    transaction: &mut Transaction,
     request: wire::Message,
     with: &ReplyWith,
 ) -> Result<(), Failure> {
@@ -147,7 +159,7 @@ async fn answer(
         let meaning = reason.meaning().unwrap_or_default();
         return Err(Failure::System(format!("{reason}: {meaning}")));
     };
-    session.put(put, Some(unit_of_work)).await?;
+    transaction.put(put).await?;
     Ok(())
 }
 

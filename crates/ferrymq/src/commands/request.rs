@@ -8,10 +8,9 @@ use ferrymq_types::{MessageDescriptor, ReportOptions};
 
 use super::put::descriptor_of;
 use crate::cli::RequestArgs;
-use crate::commands::TIMEOUT_DEFAULT;
 use crate::failure::Failure;
 use crate::input;
-use crate::invocation::{Invocation, Retry};
+use crate::invocation::Invocation;
 use crate::message::{Decoding, MessageDocument, Place, message_id_of};
 
 pub(crate) async fn run(invocation: &mut Invocation, args: RequestArgs) -> Result<(), Failure> {
@@ -23,9 +22,8 @@ pub(crate) async fn run(invocation: &mut Invocation, args: RequestArgs) -> Resul
         report: report.bits(),
         ..descriptor_of(&args.message, format)?
     };
-    let connected = invocation.connect(Retry::Yes, TIMEOUT_DEFAULT).await?;
+    let (connection, _) = invocation.open().await?;
     let put = wire::PutRequest {
-        queue_manager: connected.queue_manager(),
         queue: args.queue.queue.to_string(),
         object_queue_manager: args
             .queue
@@ -39,7 +37,6 @@ pub(crate) async fn run(invocation: &mut Invocation, args: RequestArgs) -> Resul
         }),
         ..wire::PutRequest::default()
     };
-    let session = connected.client.session().await?;
     let reply_queue = match args.reply_queue {
         Some(queue) => ReplyQueue::Named(queue.to_string()),
         None => ReplyQueue::Model {
@@ -47,7 +44,7 @@ pub(crate) async fn run(invocation: &mut Invocation, args: RequestArgs) -> Resul
             name: String::new(),
         },
     };
-    let mut requester = session.requester(reply_queue).await?;
+    let mut requester = connection.requester(reply_queue).await?;
     // UTF-8 by default.
     requester.convert = (!args.no_convert).then(wire::Conversion::default);
     let started = Instant::now();
@@ -73,9 +70,10 @@ pub(crate) async fn run(invocation: &mut Invocation, args: RequestArgs) -> Resul
             output.bytes(b"\n")?;
         }
     } else {
+        let (queue, queue_manager) = (requester.reply_queue(), connection.queue_manager());
         let place = Place {
-            queue: requester.reply_queue(),
-            queue_manager: connected.queue_manager_if_said(),
+            queue: &queue,
+            queue_manager: queue_manager.as_deref().filter(|name| !name.is_empty()),
             ..Place::default()
         };
         let document = MessageDocument::new(place, &descriptor, &message.data, Decoding::Readable);
@@ -83,7 +81,8 @@ pub(crate) async fn run(invocation: &mut Invocation, args: RequestArgs) -> Resul
     }
     output.flush()?;
     requester.close().await?;
-    Ok(session.close().await?)
+    connection.close().await;
+    Ok(())
 }
 
 /// What is asked, and the format that such data has.

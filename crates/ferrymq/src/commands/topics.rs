@@ -8,15 +8,15 @@ use ferrymq_types::QueueName;
 
 use super::{get, put};
 use crate::cli::{GetArgs, PublishArgs, SubscribeArgs};
-use crate::commands::TIMEOUT_DEFAULT;
 use crate::failure::Failure;
-use crate::invocation::{Invocation, Retry};
+use crate::invocation::Invocation;
 
 pub(crate) async fn publish(invocation: &mut Invocation, args: PublishArgs) -> Result<(), Failure> {
     let (source, format) = put::source(&args.data).await?;
     let template = wire::PutRequest {
         topic_object: args.object.unwrap_or_default(),
         topic_string: args.topic,
+        delivery_delay_ms: args.data.delay_ms(),
         retain: args.retain,
         warn_if_no_subscriptions: true,
         message: Some(wire::Message {
@@ -33,8 +33,7 @@ pub(crate) async fn subscribe(
     invocation: &mut Invocation,
     args: SubscribeArgs,
 ) -> Result<(), Failure> {
-    let connected = invocation.connect(Retry::Yes, TIMEOUT_DEFAULT).await?;
-    let session = connected.client.session().await?;
+    let (connection, _) = invocation.open().await?;
     let wanted = wire::SubscribeCall {
         topic_object: args.object.unwrap_or_default(),
         topic_string: args.topic,
@@ -46,11 +45,11 @@ pub(crate) async fn subscribe(
         new_publications_only: args.new_only,
         ..wire::SubscribeCall::default()
     };
-    let subscription = session.subscribe(wanted).await?;
+    let subscription = connection.subscribe(wanted).await?;
     invocation
         .output
-        .remark(&format!("subscribed to {}", subscription.topic));
-    let queue = QueueName::new(&subscription.queue)
+        .remark(&format!("subscribed to {}", subscription.topic()));
+    let queue = QueueName::new(&subscription.queue().name())
         .map_err(|error| Failure::System(format!("the queue of the subscription: {error}")))?;
     let from = GetArgs {
         queue,
@@ -64,10 +63,16 @@ pub(crate) async fn subscribe(
         rollback: false,
         cause: String::new(),
     };
-    let got = get::get_all(invocation, &connected, &session, &from).await;
+    let got = Box::pin(get::get_all(
+        invocation,
+        &connection,
+        Some(subscription.queue()),
+        &from,
+    ))
+    .await;
     if args.remove {
         subscription.remove().await?;
     }
-    got?;
-    Ok(session.close().await?)
+    connection.close().await;
+    got
 }

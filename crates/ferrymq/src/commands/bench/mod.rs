@@ -3,6 +3,7 @@
 mod body;
 mod channel;
 mod dead;
+mod failover;
 mod floor;
 mod load;
 mod nodes;
@@ -53,6 +54,7 @@ pub(crate) async fn run(invocation: &mut Invocation, command: BenchCommand) -> R
             return channel::run(invocation, args).await;
         }
         BenchCommand::Dead(args) => return dead::run(invocation, &args).await,
+        BenchCommand::Failover(args) => return Box::pin(failover::run(invocation, &args)).await,
         BenchCommand::Floor(args) => return floor::run(invocation, args).await,
     };
     if workload == Workload::Get && args.duration.is_some() {

@@ -7,6 +7,8 @@ use std::process::{Child, Command, Output, Stdio};
 use std::time::{Duration, Instant};
 
 use ferrymq_types::ChannelName;
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
 
 use super::cpu_seconds;
 use crate::cli::GlobalOptions;
@@ -22,12 +24,12 @@ pub(super) const NEAR_QUEUE: &str = "HERE";
 pub(super) const PUT_QUEUE: &str = "HERE.PUT";
 
 /// By which the load comes in.
-const CONNECTIONS: &str = "BENCH.SVRCONN";
+pub(super) const CONNECTIONS: &str = "BENCH.SVRCONN";
 
 /// What is TLS for the channels.
 const SECURE: &str = "SSLCIPH(ANY_TLS12_OR_HIGHER)";
 
-fn system(what: &str, error: &dyn std::fmt::Display) -> Failure {
+pub(super) fn system(what: &str, error: &dyn std::fmt::Display) -> Failure {
     Failure::System(format!("{what}: {error}"))
 }
 
@@ -90,9 +92,10 @@ fn ferrymq() -> Result<Command, Failure> {
     let program = std::env::current_exe().map_err(|e| system("find this program", &e))?;
     let mut command = Command::new(program);
     // What the user has set is for other queue managers.
-    for variable in ["URL", "QMGR", "CONTEXT", "CA", "CERT", "KEY"] {
-        command.env_remove(format!("FERRYMQ_{variable}"));
+    for (_, variable) in crate::context::KEYS {
+        command.env_remove(variable);
     }
+    command.env_remove("FERRYMQ_CONTEXT");
     command.stdin(Stdio::null());
     Ok(command)
 }
@@ -120,7 +123,7 @@ fn certificates(directory: &Directory) -> Result<(), Failure> {
         succeeded("issue a certificate", command.output())
     };
     issue(&["ca", "CN=Bench authority,O=FerryMQ"], None)?;
-    for name in ["QM1", "QM2"] {
+    for name in ["QM1", "QM2", "QM3", "QM4"] {
         let subject = format!("CN={name},O=FerryMQ");
         issue(&["server", &subject, "--san", "127.0.0.1"], Some(name))?;
     }
@@ -215,6 +218,11 @@ impl Node {
         succeeded("define the objects", child.wait_with_output())
     }
 
+    pub(super) fn signal(&self, signal: Signal) -> Result<(), Failure> {
+        kill(Pid::from_raw(self.process.0.id().cast_signed()), signal)
+            .map_err(|e| system("signal a node", &e))
+    }
+
     /// User and system time so far.
     pub(super) fn cpu_seconds(&self) -> f64 {
         cpu_seconds(&self.process.0.id().to_string())
@@ -262,6 +270,31 @@ impl Cpu {
 pub(super) struct Alone {
     pub(super) node: Node,
     _directory: Directory,
+}
+
+/// Up to four independent nodes with the same definitions.
+#[derive(Debug)]
+pub(super) struct Group {
+    pub(super) nodes: Vec<Node>,
+    directory: Directory,
+}
+
+impl Group {
+    pub(super) fn start(parent: &Path, count: usize, script: &str) -> Result<Self, Failure> {
+        let directory = Directory::create(parent)?;
+        certificates(&directory)?;
+        let mut nodes = Vec::new();
+        for number in 1..=count {
+            let node = Node::start(&directory, &format!("QM{number}"))?;
+            node.mqsc(&(applications() + script))?;
+            nodes.push(node);
+        }
+        Ok(Self { nodes, directory })
+    }
+
+    pub(super) fn file(&self, name: &str) -> PathBuf {
+        self.directory.file(name)
+    }
 }
 
 /// What applications need.

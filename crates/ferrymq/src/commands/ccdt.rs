@@ -1,0 +1,293 @@
+//! `ferrymq ccdt`: export, check and try client channel definition tables.
+
+use std::fs::{self, Permissions};
+use std::io::{self, Write as _};
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::Path;
+
+use ferrymq_client::ccdt::{Affinity, Ccdt, Entry};
+use ferrymq_client::{Candidate, CcdtSource, ClientError, Connector, Reconnect, Route};
+use futures::StreamExt as _;
+use serde::Serialize;
+use serde_json::json;
+
+use crate::cli::CcdtCommand;
+use crate::commands::TIMEOUT_DEFAULT;
+use crate::context::effective;
+use crate::failure::Failure;
+use crate::invocation::{Invocation, Retry};
+use crate::output::Output;
+
+/// Addresses that `test` connects to at once.
+const PROBES_MAX: usize = 32;
+
+const HEADING: [&str; 9] = [
+    "QMGR",
+    "CHANNEL",
+    "ADDRESS",
+    "WEIGHT",
+    "AFFINITY",
+    "RECONNECT",
+    "TLS",
+    "PEER",
+    "STATUS",
+];
+
+pub(crate) async fn run(invocation: &mut Invocation, command: CcdtCommand) -> Result<(), Failure> {
+    match command {
+        CcdtCommand::Export { out } => export(invocation, out.as_deref()).await,
+        CcdtCommand::Validate { table } => {
+            validate(&source(invocation, table)?, &mut invocation.output).await
+        }
+        CcdtCommand::Show { table } => show(&source(invocation, table)?, invocation).await,
+        CcdtCommand::Test { table, dry_run } => {
+            source(invocation, table)?;
+            test(invocation, dry_run).await
+        }
+    }
+}
+
+/// The table of this command. An argument counts as `--ccdt`.
+fn source(invocation: &mut Invocation, argument: Option<String>) -> Result<CcdtSource, Failure> {
+    let Invocation {
+        options,
+        environment,
+        ..
+    } = invocation;
+    options.ccdt = argument.or(options.ccdt.take());
+    match effective(options, environment)?
+        .settings
+        .without_secrets(environment)?
+        .route
+    {
+        Route::Ccdt(source) => Ok(source),
+        other => Err(Failure::Usage(format!(
+            "no CCDT is in use (commands connect to {other}); give its file or URL"
+        ))),
+    }
+}
+
+async fn export(invocation: &mut Invocation, out: Option<&Path>) -> Result<(), Failure> {
+    let client = invocation.connect(Retry::No, TIMEOUT_DEFAULT).await?.client;
+    // Any node serves the table, whichever queue manager was named.
+    let text = match client.channel_table().await {
+        Err(error) if error.reason() == ferrymq_types::ReasonCode::Q_MGR_NAME_ERROR => {
+            client.with_queue_manager("").channel_table().await?
+        }
+        text => text?,
+    };
+    let table = Ccdt::parse(text.as_bytes())
+        .map_err(|error| Failure::System(format!("the exported table is invalid: {error}")))?;
+    if table.entries().is_empty() {
+        let hint = "the cluster has no client-connection channels; add them with DEFINE CHANNEL(NAME) CHLTYPE(CLNTCONN) CONNAME('host(port)') QMNAME(QMGR)";
+        return Err(Failure::NothingThere(hint.to_owned()));
+    }
+    let output = &mut invocation.output;
+    warn(&table, output);
+    let Some(path) = out else {
+        return output.exact(text.trim_end());
+    };
+    replace(path, text.trim_end())
+        .map_err(|error| Failure::System(format!("write {}: {error}", path.display())))?;
+    if output.is_text() {
+        output.line(&format!("Wrote {} to {}.", entries(&table), path.display()))
+    } else {
+        output.document(&json!({"file": path.to_string_lossy(), "entries": table.entries().len()}))
+    }
+}
+
+/// Running clients read the file, so they must never see a part of it.
+fn replace(path: &Path, text: &str) -> io::Result<()> {
+    let permissions = match fs::metadata(path) {
+        Ok(present) if !present.is_file() => return fs::write(path, text),
+        Ok(present) => present.permissions(),
+        Err(_) => Permissions::from_mode(0o644),
+    };
+    let path = path.canonicalize().or_else(|_| std::path::absolute(path))?;
+    let mut file = tempfile::NamedTempFile::new_in(path.parent().unwrap_or(&path))?;
+    writeln!(file, "{text}")?;
+    file.as_file().set_permissions(permissions)?;
+    file.as_file().sync_all()?;
+    file.persist(path)?;
+    Ok(())
+}
+
+fn entries(table: &Ccdt) -> String {
+    match table.entries().len() {
+        1 => "1 entry".to_owned(),
+        count => format!("{count} entries"),
+    }
+}
+
+fn warn(table: &Ccdt, output: &Output) {
+    for warning in table.warnings() {
+        output.remark(&format!("warning: {warning}"));
+    }
+}
+
+async fn validate(source: &CcdtSource, output: &mut Output) -> Result<(), Failure> {
+    let loaded = source.load().await?;
+    if let Some(error) = loaded.stale() {
+        return Err(source.error(error.clone()).into());
+    }
+    let table = loaded.table();
+    if output.is_text() {
+        warn(table, output);
+    }
+    if let Some(problem) = table
+        .entries()
+        .iter()
+        .find_map(|entry| entry.unusable.clone())
+    {
+        return Err(source.error(problem.into()).into());
+    }
+    if output.is_text() {
+        return output.line(&format!("{source} is valid: {}.", entries(table)));
+    }
+    let warnings: Vec<_> = table
+        .warnings()
+        .iter()
+        .map(|warning| json!({"path": warning.path, "message": warning.text}))
+        .collect();
+    output.document(&json!({"ccdt": source.to_string(), "entries": table.entries().len(), "warnings": warnings}))
+}
+
+/// An entry for `show`, or one of its addresses for `test`.
+#[derive(Debug, Serialize)]
+struct Row {
+    qmgr: String,
+    channel: String,
+    addresses: Vec<String>,
+    weight: u32,
+    affinity: &'static str,
+    reconnect: &'static str,
+    cipher_spec: Option<String>,
+    peer_name: Option<String>,
+    connected_to: Option<String>,
+    mqrc: Option<u32>,
+    status: Option<String>,
+}
+
+impl Row {
+    fn of(entry: &Entry) -> Self {
+        Self {
+            qmgr: entry.queue_manager.clone(),
+            channel: entry.channel.to_string(),
+            addresses: entry.addresses.iter().map(ToString::to_string).collect(),
+            weight: entry.weight,
+            affinity: if entry.affinity == Affinity::None {
+                "none"
+            } else {
+                "preferred"
+            },
+            reconnect: match entry.default_reconnect {
+                Reconnect::Yes => "yes",
+                Reconnect::QueueManager => "qmgr",
+                Reconnect::Disabled => "disabled",
+                _ => "no",
+            },
+            cipher_spec: entry.cipher_spec.map(|spec| spec.to_string()),
+            peer_name: entry.peer_name.as_ref().map(ToString::to_string),
+            connected_to: None,
+            mqrc: None,
+            status: entry
+                .unusable
+                .as_ref()
+                .map(|problem| format!("unusable: {}", problem.text)),
+        }
+    }
+
+    fn cells(self) -> Vec<String> {
+        let optional = [self.cipher_spec, self.peer_name, self.status]
+            .map(|cell| cell.unwrap_or_else(|| "-".to_owned()));
+        let cells = [
+            self.qmgr,
+            self.channel,
+            self.addresses.join(","),
+            self.weight.to_string(),
+            self.affinity.to_owned(),
+            self.reconnect.to_owned(),
+        ];
+        cells.into_iter().chain(optional).collect()
+    }
+}
+
+fn print(rows: Vec<Row>, output: &mut Output) -> Result<(), Failure> {
+    if output.is_text() {
+        output.table(
+            &HEADING,
+            &rows.into_iter().map(Row::cells).collect::<Vec<_>>(),
+        )
+    } else {
+        output.document(&rows)
+    }
+}
+
+async fn show(source: &CcdtSource, invocation: &mut Invocation) -> Result<(), Failure> {
+    let loaded = source.load().await?;
+    if let Some(warning) = loaded.warning() {
+        invocation
+            .output
+            .remark(&format!("CCDT {source}: {warning}"));
+    }
+    warn(loaded.table(), &invocation.output);
+    let wanted = invocation.options.queue_manager.as_ref();
+    if let Some(error) = wanted.and_then(|wanted| loaded.select(wanted).err()) {
+        return Err(source.error(error).into());
+    }
+    let matches =
+        |entry: &&Entry| wanted.is_none_or(|wanted| wanted.entry_name() == entry.queue_manager);
+    print(
+        loaded
+            .table()
+            .entries()
+            .iter()
+            .filter(matches)
+            .map(Row::of)
+            .collect(),
+        &mut invocation.output,
+    )
+}
+
+async fn test(invocation: &mut Invocation, dry_run: bool) -> Result<(), Failure> {
+    let connector = Connector::new(invocation.destination(TIMEOUT_DEFAULT)?.options);
+    let candidates = connector.candidates().await?;
+    let row = |candidate: &Candidate| {
+        Some(Row {
+            addresses: vec![candidate.address()],
+            ..Row::of(candidate.entry()?)
+        })
+    };
+    let mut rows: Vec<Row> = candidates.iter().filter_map(row).collect();
+    if dry_run {
+        return print(rows, &mut invocation.output);
+    }
+    let probes = futures::stream::iter(&candidates).map(|candidate| connector.probe(candidate));
+    let results: Vec<_> = probes.buffered(PROBES_MAX).collect().await;
+    let mut failures: Vec<ClientError> = Vec::new();
+    for (row, result) in rows.iter_mut().zip(results) {
+        match result {
+            Ok(answer) => {
+                row.status = Some(format!(
+                    "connected to {} as {}",
+                    answer.queue_manager, answer.user
+                ));
+                (row.mqrc, row.connected_to) = (Some(0), Some(answer.queue_manager));
+            }
+            Err(error) => {
+                row.status = Some(format!("{}: {}", error.reason(), error.with_causes()));
+                row.mqrc = Some(error.reason().get());
+                failures.push(error);
+            }
+        }
+    }
+    print(rows, &mut invocation.output)?;
+    match (candidates.len() - failures.len(), failures.pop()) {
+        (_, None) => Ok(()),
+        (0, Some(error)) => Err(error.into()),
+        (working, Some(_)) => Err(Failure::Partly {
+            done: format!("{working} of {} addresses work", candidates.len()),
+            cause: None,
+        }),
+    }
+}

@@ -1,0 +1,204 @@
+//! Finding queue managers through a table, and the errors when that fails.
+
+use std::io::{BufRead as _, BufReader, Write as _};
+use std::net::TcpListener;
+use std::time::Duration;
+
+use ferrymq_client::{Connection, ConnectionOptions, Route};
+use ferrymq_tests::command_line::{Home, check, json};
+
+use crate::support::{Site, assert_has, entry, path, run};
+
+#[tokio::test]
+async fn regression_only_the_named_queue_manager_serves() {
+    let mut site = Site::start(2).await;
+    let (first, second) = (site.target(1), site.target(2));
+    let list = format!("--url https://{first},{second} --channel APP.SVRCONN");
+    site.run("put ORDERS one -m QM1", 0);
+    site.run(&format!("put ORDERS two --count 2 -m QM2 {list}"), 0);
+    assert_has(
+        &site.run(&format!("browse ORDERS -m QM2 {list}"), 0).0,
+        "two",
+    );
+    assert_eq!(site.run(&format!("get ORDERS -m QM2 {list}"), 0).0, "two");
+    let server = format!("APP.SVRCONN/TCP/{}", site.nodes.connection_name(2));
+    let got = site
+        .command("get ORDERS -o json")
+        .env("MQSERVER", server)
+        .output()
+        .unwrap();
+    assert_eq!(json(&check(&got, 0).0)["qmgr"], "QM2");
+
+    site.nodes.kill(2);
+    let error = site.run(&format!("get ORDERS -m QM2 {list}"), 6).1;
+    assert_has(&error, &format!("{first}: "));
+    assert_has(&error, &format!("{second}: Connection refused"));
+    assert!(!error.contains("ferrymq dev"), "{error}");
+    let tested = json(&site.run("ccdt test -m *ANY -o json", 3).0);
+    assert_eq!(tested[0]["connected_to"], "QM1");
+    assert_eq!(tested[1]["mqrc"], 2538);
+    assert_eq!(
+        site.run("ccdt test -m *ANY --dry-run", 0).0.lines().count(),
+        2
+    );
+    assert_has(
+        &site.run("get ORDERS -m QM9", 1).1,
+        r#"the table has "ANY", "QM1", "QM2""#,
+    );
+
+    site.write_table(&[entry("QM2", &first)]);
+    assert_has(&site.run("get ORDERS -m QM2", 1).1, "(2058)");
+    assert_eq!(site.run("get ORDERS -m *QM2", 0).0, "one");
+}
+
+#[tokio::test]
+async fn the_settings_of_an_entry_are_enforced() {
+    let site = Site::start(1).await;
+    for (key, value, status, said) in [
+        ("certificatePeerName", "CN=QM1,O=FerryMQ", 0, ""),
+        ("certificatePeerName", "CN=QM2", 6, "(2398)"),
+        ("cipherSpecification", "ANY_TLS12", 0, ""),
+        // The node has an ECDSA certificate.
+        (
+            "cipherSpecification",
+            "ECDHE_RSA_AES_128_GCM_SHA256",
+            6,
+            "(2393)",
+        ),
+        (
+            "cipherSpecification",
+            "ANY_TSL13",
+            2,
+            "$.channel[0].transmissionSecurity.cipherSpecification",
+        ),
+        ("cipherSpecification", "", 6, "this port speaks TLS"),
+    ] {
+        let mut entry = entry("", &site.target(1));
+        entry["transmissionSecurity"][key] = value.into();
+        site.write_table(&[entry]);
+        assert_has(&site.run("put ORDERS x", status).1, said);
+    }
+    let mut entry = entry("", &site.target(1));
+    entry["general"]["maximumMessageLength"] = 3.into();
+    site.write_table(&[entry]);
+    site.run("put ORDERS 123", 0);
+    assert_has(&site.run("put ORDERS 1234", 1).1, "(2010)");
+    let plain = format!("cluster members --url http://{}", site.target(1));
+    assert_has(&site.run(&plain, 6).1, "this port speaks TLS");
+}
+
+#[tokio::test]
+async fn an_exported_table_leads_to_its_queue_manager() {
+    let site = Site::start(1).await;
+    assert_has(&site.run("ccdt export -m QM1", 4).1, "CHLTYPE(CLNTCONN)");
+    let address = site.nodes.connection_name(1);
+    let define = format!(
+        "DEFINE CHANNEL(APP.SVRCONN) CHLTYPE(CLNTCONN) CONNAME('{address}') QMNAME(PAY) SSLCIPH(ANY_TLS13) CLNTWGHT(7)"
+    );
+    site.nodes.define(1, &define).await;
+    site.run("ccdt export -m QM1 --out exported.json", 0);
+    assert_eq!(
+        site.run("ccdt validate exported.json", 0),
+        (
+            "exported.json is valid: 1 entry.\n".to_owned(),
+            String::new()
+        )
+    );
+    assert_eq!(
+        json(&site.run("ccdt show exported.json -o json", 0).0)[0]["weight"],
+        7
+    );
+    let mut put = site.command("put ORDERS x -m *PAY -o json");
+    put.env_remove("MQCCDTURL")
+        .env("MQCHLLIB", path(&site.home, ""))
+        .env("MQCHLTAB", "exported.json");
+    assert_eq!(json(&check(&put.output().unwrap(), 0).0)["qmgr"], "QM1");
+}
+
+#[test]
+fn bad_files_are_refused_with_their_cause() {
+    let home = Home::new();
+    assert_has(
+        &run(&home, "put Q x --ccdt table", 2).1,
+        "CCDT table: No such file",
+    );
+    for (content, said) in [
+        (b"AMQR\0\0\0\0".to_vec(), "ferrymq ccdt export"),
+        (vec![b' '; 16 * 1024 * 1024 + 1], "16 MiB"),
+        (
+            br#"{"channel": [{"nmae": 1}]}"#.to_vec(),
+            r#"$.channel[0].nmae: unknown key; did you mean "name"?"#,
+        ),
+        (
+            b"{\"channel\": [{\n\"name\": <X>}]}".to_vec(),
+            "$.channel[0].name: expected value at line 2 column 9",
+        ),
+    ] {
+        std::fs::write(path(&home, "table"), content).unwrap();
+        assert_has(&run(&home, "ccdt validate table", 2).1, said);
+    }
+}
+
+#[test]
+fn a_url_falls_back_to_its_last_good_copy() {
+    let home = Home::new();
+    let server = TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = server.local_addr().unwrap();
+    let serving = std::thread::spawn(move || {
+        let table = serde_json::json!({"channel": [entry("CACHED", &address.into())]}).to_string();
+        for (status, body) in [
+            (404, ""),
+            (200, table.as_str()),
+            (200, "<html>"),
+            (503, ""),
+            (503, ""),
+        ] {
+            let (mut socket, _) = server.accept().unwrap();
+            BufReader::new(&socket)
+                .lines()
+                .map(Result::unwrap)
+                .find(String::is_empty)
+                .unwrap();
+            let answer = format!(
+                "HTTP/1.1 {status} X\r\nContent-Length: {}\r\n\r\n{body}",
+                body.len()
+            );
+            socket.write_all(answer.as_bytes()).unwrap();
+        }
+        server
+    });
+    let show = format!("ccdt show http://{address}/ccdt.json");
+    assert_has(&run(&home, &show, 6).1, "(2600)");
+    for stale in [false, true, true] {
+        let (rows, remarks) = run(&home, &show, 0);
+        assert_has(&rows, "CACHED");
+        assert_eq!(
+            remarks.contains("using the last good copy"),
+            stale,
+            "{remarks}"
+        );
+    }
+    assert_has(&run(&home, &show.replace("show", "validate"), 6).1, "503");
+    let _silent = serving.join().unwrap();
+    assert_has(&run(&Home::new(), &show, 6).1, "no answer within 5s");
+}
+
+#[tokio::test]
+async fn servers_that_accept_and_never_answer_are_each_named() {
+    let servers = [(); 2].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
+    let addresses = servers
+        .each_ref()
+        .map(|server| server.local_addr().unwrap().to_string());
+    let mut options = ConnectionOptions::new(Route::Url(
+        format!("http://{}", addresses.join(",")).parse().unwrap(),
+    ));
+    options.connect_timeout = Duration::from_millis(100);
+    let error = Connection::connect(options).await.unwrap_err();
+    assert_eq!(error.reason().get(), 2538);
+    for address in addresses {
+        assert_has(
+            &error.to_string(),
+            &format!("{address}: no answer within 100ms"),
+        );
+    }
+}

@@ -1,0 +1,48 @@
+//! Runs the examples of the client crate.
+
+#[path = "../../../crates/ferrymq-client/examples/consume.rs"]
+mod consume;
+#[path = "../../../crates/ferrymq-client/examples/put.rs"]
+mod put;
+#[path = "../../../crates/ferrymq-client/examples/request_reply.rs"]
+mod request_reply;
+
+use std::process::Command;
+
+use ferrymq_tests::command_line::check;
+
+use crate::support::{Site, assert_has};
+
+/// The examples read the environment, so the test runs them in a copy of itself that has this variable.
+const CHILD: &str = "FERRYMQ_TEST_EXAMPLES";
+
+#[test]
+fn the_examples_work() {
+    if std::env::var_os(CHILD).is_some() {
+        put::main().unwrap();
+        request_reply::main().unwrap();
+        consume::main().unwrap();
+        return;
+    }
+    let site = tokio::runtime::Runtime::new()
+        .unwrap()
+        .block_on(Site::start(1));
+    let mut child = Command::new(std::env::current_exe().unwrap());
+    child
+        .args(["--exact", "examples::the_examples_work", "--nocapture"])
+        .env_clear();
+    child.envs(
+        site.command("version")
+            .get_envs()
+            .map(|(name, value)| (name, value.unwrap())),
+    );
+    let output = child
+        .env(CHILD, "1")
+        .env("FERRYMQ_QMGR", "QM1")
+        .output()
+        .unwrap();
+    assert_has(
+        &check(&output, 0).0,
+        "put at QM1\norder 1001 is shipped\nprocessed order 1001\n",
+    );
+}

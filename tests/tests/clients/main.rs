@@ -1,0 +1,9 @@
+//! The Rust client and the command line against real nodes: CCDT, contexts, reconnect and failover.
+#![cfg(test)]
+
+mod ccdt;
+mod commands;
+mod examples;
+mod reconnect;
+mod relay;
+mod support;
