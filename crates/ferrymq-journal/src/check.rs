@@ -39,6 +39,8 @@ pub fn check_on<D: Disk>(disk: &D) -> Result<Examination, StoreError> {
         .lock()
         .map_err(|e| StoreError::io("lock", &directory, e))?
         .ok_or(StoreError::InUse { directory })?;
+    disk.drop_cache()
+        .map_err(|e| StoreError::io("sync", disk.path(""), e))?;
     let found = Meta::read(disk).and_then(|meta| inspect::inspect(disk, &meta));
     match found {
         Ok(inspection) => Ok(Examination {

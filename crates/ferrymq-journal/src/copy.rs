@@ -103,6 +103,8 @@ impl<D: Disk> JournalCopy<D> {
         for source in &sources {
             self.segment(&to, source, pace)?;
         }
+        // If the journal was closed meanwhile, its next owner may have reused the segments.
+        lock(&self.shared.state).check()?;
         let block = Block {
             generation: 1,
             guard: ferrymq_store::Guard {

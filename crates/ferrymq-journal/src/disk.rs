@@ -63,6 +63,20 @@ pub trait Disk: Clone + Debug + Send + Sync + 'static {
 
     /// What a file is called in messages to an operator.
     fn path(&self, name: &str) -> String;
+
+    /// Free bytes of the file system, if it reports them.
+    fn free_bytes(&self) -> Option<u64> {
+        None
+    }
+
+    /// Makes the next reads of all files come from the device. After a failed write-back Linux keeps the pages and marks them
+    /// clean: recovery would read records that are not on the disk, and no sync would write them (rule U10).
+    ///
+    /// # Errors
+    /// What the operating system says.
+    fn drop_cache(&self) -> io::Result<()> {
+        Ok(())
+    }
 }
 
 /// A file.
@@ -92,6 +106,21 @@ pub trait DiskFile: Debug + Send + Sync + 'static {
     fn sync(&self) -> io::Result<()>;
 }
 
+/// Creates a directory and its missing parents, and syncs each directory that gained an entry.
+///
+/// # Errors
+/// What the operating system says.
+pub fn create_directory(directory: &Path) -> io::Result<()> {
+    let directory = std::path::absolute(directory)?;
+    let missing = directory.ancestors().take_while(|d| !d.exists()).count();
+    fs::create_dir_all(&directory)?;
+    // At least one: an earlier run may have ended between the creation and the sync.
+    for parent in directory.ancestors().skip(1).take(missing.max(1)) {
+        File::open(parent)?.sync_all()?;
+    }
+    Ok(())
+}
+
 /// A directory of the operating system.
 #[derive(Debug, Clone)]
 pub struct OsDisk {
@@ -104,11 +133,7 @@ impl OsDisk {
     /// # Errors
     /// What the operating system says.
     pub fn create(directory: &Path) -> io::Result<Self> {
-        fs::create_dir_all(directory)?;
-        // The directory's own name has to survive too.
-        if let Some(parent) = directory.parent().filter(|p| !p.as_os_str().is_empty()) {
-            File::open(parent)?.sync_all()?;
-        }
+        create_directory(directory)?;
         Ok(Self::existing(directory))
     }
 
@@ -189,6 +214,27 @@ impl Disk for OsDisk {
 
     fn path(&self, name: &str) -> String {
         self.at(name).display().to_string()
+    }
+
+    fn free_bytes(&self) -> Option<u64> {
+        let found = nix::sys::statvfs::statvfs(&self.directory).ok()?;
+        let bytes = u128::from(found.blocks_available()) * u128::from(found.fragment_size());
+        u64::try_from(bytes).ok().filter(|_| found.blocks() > 0)
+    }
+
+    #[cfg(target_os = "linux")]
+    fn drop_cache(&self) -> io::Result<()> {
+        use nix::fcntl::{PosixFadviseAdvice, posix_fadvise};
+
+        for path in self.list()?.iter().map(|name| self.at(name)) {
+            if path.is_file() {
+                let file = File::open(path)?;
+                // Only clean pages are dropped.
+                file.sync_data()?;
+                posix_fadvise(&file, 0, 0, PosixFadviseAdvice::POSIX_FADV_DONTNEED)?;
+            }
+        }
+        Ok(())
     }
 }
 

@@ -23,7 +23,11 @@ use crate::{
     shared::{JournalRead, JournalSync, Readable, Serial, Shared, State, lock},
 };
 
-const RESERVE: &str = "reserve.bin";
+/// The file in a journal's directory that may be removed to make room on a full disk.
+pub const RESERVE_FILE: &str = "reserve.bin";
+
+/// Free bytes that must remain after the reserve is taken: it must not cause the shortage that it is for.
+const FREE_BESIDE_RESERVE: u64 = 64 * 1024 * 1024;
 
 /// Bytes of the blocks of one part, at most. Default segments hold sixteen.
 const PART_BLOCKS_BYTES: u64 = 4 * 1024 * 1024;
@@ -93,6 +97,7 @@ pub struct Journal<D: Disk = OsDisk> {
     options: JournalOptions,
     recovered: Recovered,
     started: bool,
+    may_grow: bool,
     active: Option<Active<D::File>>,
     free: VecDeque<Segment<D::File>>,
     spare: Option<JoinHandle<Result<Segment<D::File>, StoreError>>>,
@@ -130,6 +135,8 @@ impl<D: Disk> Journal<D> {
             .lock()
             .map_err(|e| StoreError::io("lock", &directory, e))?
             .ok_or(StoreError::InUse { directory })?;
+        disk.drop_cache()
+            .map_err(|e| StoreError::io("sync", disk.path(""), e))?;
         let meta = Self::meta(&disk, options)?;
         let found = inspect::inspect(&disk, &meta)?;
         if let Some(refusal) = found.refusal() {
@@ -212,6 +219,7 @@ impl<D: Disk> Journal<D> {
             _lock: lock,
             options,
             started: false,
+            may_grow: true,
             active,
             free,
             spare: None,
@@ -390,6 +398,15 @@ impl<D: Disk> Journal<D> {
             .unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// Segment files that may still be created.
+    fn segments_to_create(&self) -> u32 {
+        if self.may_grow {
+            self.options.segments_max.saturating_sub(self.files)
+        } else {
+            0
+        }
+    }
+
     fn take_free(&mut self) -> Result<Segment<D::File>, StoreError> {
         if let Some(free) = self.free.pop_front() {
             return Ok(free);
@@ -403,7 +420,7 @@ impl<D: Disk> Journal<D> {
             }
             return made;
         }
-        if self.files >= self.options.segments_max {
+        if self.segments_to_create() == 0 {
             // A copy may have kept what a checkpoint has given up.
             let checkpoint = self.state().checkpoint;
             self.recycle(checkpoint)?;
@@ -422,7 +439,7 @@ impl<D: Disk> Journal<D> {
 
     /// Lets the next segment be written while this one is filled.
     fn prepare(&mut self) {
-        let room = self.files < self.options.segments_max;
+        let room = self.segments_to_create() > 0;
         if !self.options.prepare_in_background
             || !room
             || !self.free.is_empty()
@@ -448,7 +465,7 @@ impl<D: Disk> Journal<D> {
 
     fn create_reserve(&self) -> Result<(), StoreError> {
         let bytes = self.options.reserve_bytes;
-        segment::create_file(&self.shared.disk, RESERVE, bytes, |_| Ok(()))?;
+        segment::create_file(&self.shared.disk, RESERVE_FILE, bytes, |_| Ok(()))?;
         Ok(())
     }
 
@@ -457,12 +474,19 @@ impl<D: Disk> Journal<D> {
         let names = disk
             .list()
             .map_err(|e| StoreError::io("list", disk.path(""), e))?;
-        Ok(names.iter().any(|n| n == RESERVE))
+        Ok(names.iter().any(|n| n == RESERVE_FILE))
     }
 }
 
 impl<D: Disk> Drop for Journal<D> {
     fn drop(&mut self) {
+        // Handles outlive the lock of the directory: none may write the guard of the journal's next owner.
+        {
+            let _serial = lock(&self.shared.serial);
+            self.state()
+                .failed
+                .get_or_insert_with(|| "the journal is closed".to_owned());
+        }
         // The directory is not unlocked while a thread still writes in it.
         if let Some(Err(_)) = self.spare.take().map(JoinHandle::join) {
             tracing::debug!("the thread that prepares a segment panicked");
@@ -563,7 +587,15 @@ impl<D: Disk> RecordLog for Journal<D> {
             state.epoch
         };
         self.started = true;
-        self.write(Kind::Epoch, 0, &[])?;
+        let segment_bytes = self.shared.segment_bytes;
+        let is_full = self
+            .active
+            .as_ref()
+            .is_some_and(|a| a.offset >= segment_bytes);
+        // A full journal has no tail to cut, and the guard records the epoch. It must start, or nothing could drain it.
+        if !(is_full && self.free.is_empty()) {
+            self.write(Kind::Epoch, 0, &[])?;
+        }
         {
             let mut serial = lock(&self.shared.serial);
             self.shared.sync(&mut serial)?;
@@ -606,7 +638,7 @@ impl<D: Disk> RecordLog for Journal<D> {
         let here = self.active.as_ref().map_or(0, |a| {
             self.shared.segment_bytes.saturating_sub(a.offset) / bytes
         });
-        let more = self.options.segments_max.saturating_sub(self.files);
+        let more = self.segments_to_create();
         let segments = (self.free.len() as u64)
             .saturating_add(u64::from(more))
             .saturating_add(u64::from(self.spare.is_some()));
@@ -683,20 +715,36 @@ impl<D: Disk> RecordLog for Journal<D> {
         }
     }
 
+    fn allow_growth(&mut self, allowed: bool) {
+        self.may_grow = allowed;
+    }
+
     fn release_reserve(&mut self) -> Result<(), StoreError> {
         if !self.has_reserve()? {
             return Ok(());
         }
         self.shared
             .disk
-            .remove(RESERVE)
+            .remove(RESERVE_FILE)
             .and_then(|()| self.shared.disk.sync_directory())
-            .map_err(|e| StoreError::io("remove", self.shared.disk.path(RESERVE), e))
+            .map_err(|e| StoreError::io("remove", self.shared.disk.path(RESERVE_FILE), e))
     }
 
     fn restore_reserve(&mut self) -> Result<bool, StoreError> {
         if self.options.reserve_bytes == 0 || self.has_reserve()? {
             return Ok(true);
+        }
+        let needed = self
+            .options
+            .reserve_bytes
+            .saturating_add(FREE_BESIDE_RESERVE);
+        if self
+            .shared
+            .disk
+            .free_bytes()
+            .is_some_and(|free| free < needed)
+        {
+            return Ok(false);
         }
         match self.create_reserve() {
             Ok(()) => Ok(true),

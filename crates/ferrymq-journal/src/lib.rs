@@ -30,9 +30,9 @@ pub mod sim;
 
 pub use check::{Examination, check, check_on};
 pub use copy::JournalCopy;
-pub use disk::{Disk, DiskFile, OsDisk, OsFile};
+pub use disk::{Disk, DiskFile, OsDisk, OsFile, create_directory};
 pub use guard::SEGMENTS_MAX;
-pub use journal::{Journal, JournalOptions};
+pub use journal::{Journal, JournalOptions, RESERVE_FILE};
 pub use record::HEADER_BYTES;
 pub use segment::BLOCK_BYTES;
 pub use shared::{JournalRead, JournalSync};

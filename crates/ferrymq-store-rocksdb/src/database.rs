@@ -1,6 +1,7 @@
 //! A RocksDB directory: options, opening, closing and opening again, errors.
 
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, PoisonError, RwLock};
 use std::time::Duration;
 
@@ -43,16 +44,41 @@ impl Default for RocksOptions {
     }
 }
 
+/// Target size of the input of one compaction, in bytes.
+const COMPACTION_BYTES: u64 = 64 * 1024 * 1024;
+
+/// Uncompacted files of a table at which writes stop.
+const LEVEL_ZERO_FILES_MAX: i32 = 100_000;
+
 /// How long closing waits for reads that are under way.
 const CLOSE_TRIES: u32 = 400;
 const CLOSE_WAIT: Duration = Duration::from_millis(5);
+
+/// How a database is open.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Mode {
+    Normal,
+    /// Without automatic compactions, which fail all writes when they meet a damaged block or fill the disk.
+    ManualCompaction,
+    /// Opening for writing needs disk space; this does not.
+    ReadOnly,
+}
+
+enum Slot {
+    Open(Arc<DB>, Mode),
+    /// Opening failed and may be tried again.
+    Empty,
+    /// Closed for good.
+    Closed,
+}
 
 pub(crate) struct Database {
     directory: PathBuf,
     families: Vec<String>,
     options: RocksOptions,
-    /// Writes go without RocksDB's log.
-    db: RwLock<Option<Arc<DB>>>,
+    db: RwLock<Slot>,
+    /// A checksum has failed.
+    is_damaged: AtomicBool,
 }
 
 impl core::fmt::Debug for Database {
@@ -64,7 +90,7 @@ impl core::fmt::Debug for Database {
 }
 
 impl Database {
-    /// Opens for writing; creates what is not there.
+    /// Opens for writing; creates what is not there. On a full disk it opens for reading, and writes fail until it is reopened.
     pub(crate) fn open(
         directory: &Path,
         families: &[&str],
@@ -74,10 +100,19 @@ impl Database {
             directory: directory.to_owned(),
             families: families.iter().map(|f| (*f).to_owned()).collect(),
             options,
-            db: RwLock::new(None),
+            db: RwLock::new(Slot::Empty),
+            is_damaged: AtomicBool::new(false),
         };
-        database.reopen()?;
-        Ok(database)
+        let slot = match database.open_as(Mode::Normal, true) {
+            Err(error) if error.is_no_space() => {
+                database.open_as(Mode::ReadOnly, false).map_err(|_| error)?
+            }
+            opened => opened?,
+        };
+        Ok(Self {
+            db: RwLock::new(slot),
+            ..database
+        })
     }
 
     /// Opens an existing directory for reading, which changes nothing in it. Of `families` those that `may_miss` says need not be
@@ -94,7 +129,7 @@ impl Database {
         let there = DB::list_cf(&general, directory).unwrap_or_default();
         let is_there = |family: &&str| !may_miss(family) || there.iter().any(|t| t == family);
         let families: Vec<&str> = families.iter().copied().filter(is_there).collect();
-        let families_with_options = descriptors(families.iter().copied(), options);
+        let families_with_options = descriptors(families.iter().copied(), options, Mode::ReadOnly);
         let db =
             DB::open_cf_descriptors_read_only(&general, directory, families_with_options, false)
                 .map_err(|e| error("open", directory, &e))?;
@@ -102,7 +137,8 @@ impl Database {
             directory: directory.to_owned(),
             families: families.iter().map(|f| (*f).to_owned()).collect(),
             options,
-            db: RwLock::new(Some(Arc::new(db))),
+            db: RwLock::new(Slot::Open(Arc::new(db), Mode::ReadOnly)),
+            is_damaged: AtomicBool::new(false),
         })
     }
 
@@ -120,56 +156,109 @@ impl Database {
         self.directory.display().to_string()
     }
 
-    fn open_again(&self) -> Result<Arc<DB>, StoreError> {
-        let mut general = general(self.options);
-        general.create_if_missing(true);
-        general.create_missing_column_families(true);
-        std::fs::create_dir_all(&self.directory)
-            .map_err(|e| StoreError::io("create", self.directory.display(), e))?;
-        let names = self.families.iter().map(String::as_str);
-        let families = descriptors(names, self.options);
-        DB::open_cf_descriptors(&general, &self.directory, families)
-            .map(Arc::new)
-            .map_err(|e| self.error("open", &e))
+    pub(crate) fn directory(&self) -> &Path {
+        &self.directory
     }
 
-    /// Closes, and opens again. RocksDB gives its lock back only when the last read has ended; new ones wait meanwhile.
+    pub(crate) fn options(&self) -> RocksOptions {
+        self.options
+    }
+
+    pub(crate) fn is_damaged(&self) -> bool {
+        self.is_damaged.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn set_damaged(&self, is_damaged: bool) {
+        self.is_damaged.store(is_damaged, Ordering::Relaxed);
+    }
+
+    fn open_as(&self, mode: Mode, create: bool) -> Result<Slot, StoreError> {
+        // Preallocation takes tens of megabytes for a log of a few kilobytes.
+        let general = general(self.options).get_options_from_string("allow_fallocate=false");
+        let mut general = general.map_err(|e| self.error("open", &e))?;
+        let families = descriptors(self.families.iter().map(String::as_str), self.options, mode);
+        let opened = if mode == Mode::ReadOnly {
+            DB::open_cf_descriptors_read_only(&general, &self.directory, families, false)
+        } else {
+            general.create_if_missing(create);
+            general.create_missing_column_families(true);
+            std::fs::create_dir_all(&self.directory)
+                .map_err(|e| StoreError::io("create", self.directory.display(), e))?;
+            DB::open_cf_descriptors(&general, &self.directory, families)
+        };
+        let db = opened.map_err(|e| self.error("open", &e))?;
+        Ok(Slot::Open(Arc::new(db), mode))
+    }
+
+    /// Closes, and opens again.
     pub(crate) fn reopen(&self) -> Result<(), StoreError> {
+        self.reopen_as(Mode::Normal, || Ok(()))
+    }
+
+    /// Closes, calls `while_closed`, and opens again; new reads wait meanwhile. Without disk space it fails, and reads go on.
+    pub(crate) fn reopen_as(
+        &self,
+        mode: Mode,
+        while_closed: impl FnOnce() -> Result<(), StoreError>,
+    ) -> Result<(), StoreError> {
         let mut slot = self.db.write().unwrap_or_else(PoisonError::into_inner);
-        if let Some(mut shared) = slot.take() {
-            let mut tries = 0;
-            loop {
-                match Arc::try_unwrap(shared) {
-                    Ok(db) => {
-                        drop(db);
-                        break;
-                    }
-                    Err(still) if tries < CLOSE_TRIES => {
-                        shared = still;
-                        tries += 1;
-                        std::thread::sleep(CLOSE_WAIT);
-                    }
-                    Err(still) => {
-                        // A long read, or one that waits for another. It may be tried again, as may what led here.
-                        *slot = Some(still);
-                        return Err(StoreError::NoSpace {
-                            operation: "wait for the readers of",
-                            file: self.name(),
-                        });
-                    }
+        match &*slot {
+            Slot::Closed => return Err(self.failure("open", "it is closed")),
+            Slot::Open(db, _) if !wait_for_readers(db) => {
+                return Err(self.unavailable("wait for the readers of"));
+            }
+            Slot::Open(..) | Slot::Empty => *slot = Slot::Empty,
+        }
+        while_closed()?;
+        match self.open_as(mode, false) {
+            Ok(opened) => *slot = opened,
+            Err(error) => {
+                if error.is_no_space() {
+                    *slot = self.open_as(Mode::ReadOnly, false).unwrap_or(Slot::Empty);
                 }
+                return Err(error);
             }
         }
-        *slot = Some(self.open_again()?);
         Ok(())
     }
 
+    /// Closes for good and cancels compactions. The directory is unlocked when the last read has ended.
+    pub(crate) fn close(&self) {
+        let mut slot = self.db.write().unwrap_or_else(PoisonError::into_inner);
+        if let Slot::Open(db, _) = std::mem::replace(&mut *slot, Slot::Closed) {
+            db.cancel_all_background_work(false);
+        }
+    }
+
+    /// `None` if it is not open.
+    pub(crate) fn mode(&self) -> Option<Mode> {
+        match &*self.db.read().unwrap_or_else(PoisonError::into_inner) {
+            Slot::Open(_, mode) => Some(*mode),
+            Slot::Empty | Slot::Closed => None,
+        }
+    }
+
     pub(crate) fn db(&self) -> Result<Arc<DB>, StoreError> {
-        self.db
-            .read()
-            .unwrap_or_else(PoisonError::into_inner)
-            .clone()
-            .ok_or_else(|| self.failure("use", "it is closed after an error"))
+        match &*self.db.read().unwrap_or_else(PoisonError::into_inner) {
+            Slot::Open(db, _) => Ok(Arc::clone(db)),
+            Slot::Empty => Err(self.unavailable("reopen")),
+            Slot::Closed => Err(self.failure("use", "it is closed")),
+        }
+    }
+
+    fn writable(&self) -> Result<Arc<DB>, StoreError> {
+        if self.mode() == Some(Mode::ReadOnly) {
+            return Err(self.unavailable("write"));
+        }
+        self.db()
+    }
+
+    /// The error of an operation that may succeed after a reopen.
+    fn unavailable(&self, operation: &'static str) -> StoreError {
+        StoreError::NoSpace {
+            operation,
+            file: self.name(),
+        }
     }
 
     pub(crate) fn family<'a>(
@@ -196,6 +285,7 @@ impl Database {
     }
 
     pub(crate) fn damaged(&self, family: &str, key: &[u8]) -> StoreError {
+        self.set_damaged(true);
         let key: String = key.iter().map(|b| format!("{b:02x}")).collect();
         StoreError::corrupt(
             format!("{} (table {family})", self.name()),
@@ -209,14 +299,14 @@ impl Database {
         batch: WriteBatch,
         options: &WriteOptions,
     ) -> Result<(), StoreError> {
-        self.db()?
+        self.writable()?
             .write_opt(batch, options)
             .map_err(|e| self.error("write", &e))
     }
 
     /// Flushes all tables in one step.
     pub(crate) fn flush(&self) -> Result<(), StoreError> {
-        let db = self.db()?;
+        let db = self.writable()?;
         let families = self
             .families
             .iter()
@@ -255,6 +345,9 @@ impl Database {
     }
 
     pub(crate) fn error(&self, operation: &'static str, e: &Error) -> StoreError {
+        if e.kind() == ErrorKind::Corruption {
+            self.set_damaged(true);
+        }
         error(operation, &self.directory, e)
     }
 
@@ -265,6 +358,17 @@ impl Database {
             message: message.to_owned(),
         }
     }
+}
+
+/// Whether all reads ended in time. RocksDB gives its lock back only then.
+fn wait_for_readers(db: &Arc<DB>) -> bool {
+    for _ in 0..CLOSE_TRIES {
+        if Arc::strong_count(db) == 1 {
+            return true;
+        }
+        std::thread::sleep(CLOSE_WAIT);
+    }
+    false
 }
 
 /// Bounds of a scan, and no room in the cache for what is read once.
@@ -286,7 +390,7 @@ fn error(operation: &'static str, directory: &Path, e: &Error) -> StoreError {
     if message.contains("No space left on device") || message.contains("Disk quota exceeded") {
         return StoreError::NoSpace { operation, file };
     }
-    if message.contains("lock") && message.contains("LOCK") {
+    if message.contains("lock") && message.contains("LOCK") && !message.contains("open files") {
         return StoreError::InUse { directory: file };
     }
     // What is named and not there was there once.
@@ -317,6 +421,7 @@ fn general(options: RocksOptions) -> Options {
 fn descriptors<'a>(
     names: impl Iterator<Item = &'a str>,
     options: RocksOptions,
+    mode: Mode,
 ) -> Vec<ColumnFamilyDescriptor> {
     let cache = Cache::new_lru_cache(options.cache_bytes);
     names
@@ -330,6 +435,14 @@ fn descriptors<'a>(
             family.set_compression_type(DBCompressionType::Lz4);
             family.set_write_buffer_size(options.write_buffer_bytes / 2);
             family.set_max_write_buffer_number(4);
+            family.set_disable_auto_compactions(mode != Mode::Normal);
+            // Small compactions fit on a nearly full disk.
+            family.set_target_file_size_base(COMPACTION_BYTES / 4);
+            family.set_max_bytes_for_level_base(COMPACTION_BYTES);
+            family.set_max_compaction_bytes(COMPACTION_BYTES);
+            // A flush must not wait for a compaction that has no disk space.
+            family.set_level_zero_slowdown_writes_trigger(LEVEL_ZERO_FILES_MAX);
+            family.set_level_zero_stop_writes_trigger(LEVEL_ZERO_FILES_MAX);
             ColumnFamilyDescriptor::new(name, family)
         })
         .collect()

@@ -9,10 +9,13 @@
 mod codec;
 mod database;
 mod kv;
+mod maintenance;
+mod rebuild;
 mod rows;
 
 pub use database::{RocksOptions, Visit};
 pub use kv::{Durability, Kv, KvBatch};
+pub use maintenance::RowUsage;
 pub use rows::RocksRows;
 
 #[cfg(test)]

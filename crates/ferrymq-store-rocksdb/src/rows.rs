@@ -15,7 +15,8 @@ use ferrymq_types::Position;
 
 use crate::{
     codec,
-    database::{Database, RocksOptions, scan_options},
+    database::{Database, Mode, RocksOptions, scan_options},
+    rebuild,
 };
 
 /// The newest format of rows that this release knows.
@@ -24,7 +25,7 @@ const FORMAT: u32 = 1;
 const STATE_FAMILY: &str = "state";
 const STATE_KEY: &[u8] = b"state";
 
-fn families() -> Vec<&'static str> {
+pub(crate) fn families() -> Vec<&'static str> {
     Table::ALL
         .iter()
         .map(|t| t.name())
@@ -41,7 +42,7 @@ fn came_later(name: &str) -> bool {
 /// A row store in a RocksDB directory.
 #[derive(Debug)]
 pub struct RocksRows {
-    database: Database,
+    pub(crate) database: Database,
 }
 
 impl RocksRows {
@@ -59,6 +60,7 @@ impl RocksRows {
         options: RocksOptions,
     ) -> Result<Self, StoreError> {
         let checkpoint = recovered.guard.checkpoint;
+        rebuild::finish_interrupted(directory)?;
         if Database::exists(directory)? {
             match Self::open_read_only(directory, options).and_then(|rows| rows.state()) {
                 Ok(state) => {
@@ -67,6 +69,7 @@ impl RocksRows {
                 // Before the first checkpoint the journal has everything, and the crash may have come while this was created.
                 Err(StoreError::Corrupt { what, .. }) if checkpoint == Position::ZERO => {
                     tracing::warn!(directory = %directory.display(), what, "create the row store again");
+                    rebuild::set_aside(directory)?;
                 }
                 Err(error) => return Err(error),
             }
@@ -139,17 +142,19 @@ impl RocksRows {
         if !Database::exists(directory)? {
             return Ok(findings);
         }
+        // Before the first checkpoint the journal has everything, and the row store is created again.
+        let is_needed = recovered.is_none_or(|r| r.guard.checkpoint > Position::ZERO);
         let rows = match Self::open_read_only(directory, options) {
             Ok(rows) => rows,
             Err(error) => {
-                find(Err(error), true)?;
+                find(Err(error), is_needed)?;
                 return Ok(findings);
             }
         };
         let state = match rows.state() {
             Ok(state) => state,
             Err(error) => {
-                find(Err(error), true)?;
+                find(Err(error), is_needed)?;
                 return Ok(findings);
             }
         };
@@ -247,7 +252,13 @@ impl RowStore for RocksRows {
         keys.iter()
             .zip(found)
             .map(|(key, found)| {
-                let found = found.map_err(|e| self.database.error("read", &e))?;
+                let found = match found.map_err(|e| self.database.error("read", &e)) {
+                    // A damaged body can still be deleted.
+                    Err(StoreError::Corrupt { .. }) if table == Table::Bodies && bytes == 0 => {
+                        return Ok(Some(Bytes::new()));
+                    }
+                    found => found?,
+                };
                 let Some(stored) = found else {
                     return Ok(None);
                 };
@@ -302,7 +313,7 @@ impl RowStore for RocksRows {
     }
 
     fn reopen(&self) -> Result<(), StoreError> {
-        self.database.reopen()
+        self.database.reopen_as(Mode::ManualCompaction, || Ok(()))
     }
 }
 
@@ -358,9 +369,22 @@ impl RowView for View<'_> {
             }
             None => None,
         };
-        iterator
+        match iterator
             .status()
-            .map_err(|e| self.database.error("read", &e))?;
-        Ok(key)
+            .map_err(|e| self.database.error("read", &e))
+        {
+            // The last body is damaged; the manifest has an upper bound for the keys.
+            Err(StoreError::Corrupt { .. }) if table == Table::Bodies => {
+                let files = self
+                    .db
+                    .live_files()
+                    .map_err(|e| self.database.error("read", &e))?;
+                let files = files
+                    .into_iter()
+                    .filter(|f| f.column_family_name == table.name());
+                Ok(files.filter_map(|f| RowKey::new(&f.end_key?)).max())
+            }
+            status => status.map(|()| key),
+        }
     }
 }

@@ -245,6 +245,15 @@ pub(crate) fn rows(id: BodyId, body: &Bytes, checksum: u64) -> Vec<(RowKey, Byte
         .collect()
 }
 
+/// Bytes of all rows of a stored body together, from its first row.
+#[must_use]
+pub fn stored_body_bytes(first_row: &[u8]) -> usize {
+    let length = first_row
+        .first_chunk()
+        .map_or(0, |n| u32::from_le_bytes(*n));
+    HEADER_BYTES.saturating_add(length as usize)
+}
+
 struct Head {
     length: usize,
     checksum: u64,
@@ -276,7 +285,15 @@ fn chunks(length: usize) -> u32 {
 /// For each of some bodies how many rows it has in the row store; 0 if it is not there.
 pub(crate) fn row_counts<R: RowStore>(rows: &R, ids: &[BodyId]) -> Result<Vec<u32>, StoreError> {
     let keys: Vec<RowKey> = ids.iter().map(|id| RowKey::body(*id, 0)).collect();
-    let heads = rows.peek(Table::Bodies, &keys, HEADER_BYTES)?;
+    let heads = match rows.peek(Table::Bodies, &keys, HEADER_BYTES) {
+        // The length of a damaged body is unknown. Its first row is there; a rebuild of the row store drops any others.
+        Err(StoreError::Corrupt { .. }) if ids.len() == 1 => return Ok(vec![1]),
+        Err(StoreError::Corrupt { .. }) => {
+            let each = ids.chunks(1).map(|id| row_counts(rows, id));
+            return Ok(each.collect::<Result<Vec<_>, _>>()?.concat());
+        }
+        heads => heads?,
+    };
     ids.iter()
         .zip(heads)
         .map(|(id, row)| row.map_or(Ok(0), |row| Ok(chunks(head(rows, *id, &row)?.length))))

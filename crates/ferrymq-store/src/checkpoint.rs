@@ -32,6 +32,8 @@ pub struct CheckpointJob<S, L, R> {
 pub struct CheckpointDone {
     pub(crate) position: Position,
     pub(crate) result: Result<(), StoreError>,
+    /// It repeated a failed attempt.
+    pub(crate) again: bool,
 }
 
 impl CheckpointDone {
@@ -54,6 +56,7 @@ impl<S: LogSync, L: LogRead, R: RowStore> CheckpointJob<S, L, R> {
         CheckpointDone {
             position: self.frozen.position,
             result: self.write(pace),
+            again: self.again,
         }
     }
 
@@ -106,17 +109,22 @@ impl<S: LogSync, L: LogRead, R: RowStore> CheckpointJob<S, L, R> {
     }
 
     fn bodies(&self, pieces: &mut Pieces<'_, R>) -> Result<(), StoreError> {
-        let bodies: Vec<_> = self.frozen.overlay.bodies.iter().collect();
-        for some in bodies.chunks(LOOKED_UP) {
-            let deleted = some.iter().filter(|(_, young)| young.is_none());
-            let mut deleted = pieces
-                .bodies_below(deleted.map(|(id, _)| **id))?
-                .into_iter();
-            for (id, young) in some {
-                match young {
-                    Some(place) => pieces.put_body(**id, place, &self.log)?,
-                    None => pieces.delete_body(**id, deleted.next().unwrap_or(0))?,
-                }
+        let bodies = &self.frozen.overlay.bodies;
+        let deleted = bodies.iter().filter(|(_, young)| young.is_none());
+        let deleted: Vec<BodyId> = deleted.map(|(id, _)| *id).collect();
+        for some in deleted.chunks(LOOKED_UP) {
+            for (id, rows) in some.iter().zip(pieces.bodies_below(some.iter().copied())?) {
+                pieces.delete_body(*id, rows)?;
+            }
+        }
+        if pieces.counts != pieces.state.counts_now && deleted.len() < bodies.len() {
+            // One file with the oldest and the newest keys would overlap all others, and its compaction would rewrite them.
+            pieces.write_part()?;
+            pieces.rows.flush()?;
+        }
+        for (id, young) in bodies {
+            if let Some(place) = young {
+                pieces.put_body(*id, place, &self.log)?;
             }
         }
         Ok(())
@@ -241,9 +249,7 @@ impl<R: RowStore> Pieces<'_, R> {
             .places
             .read(log)?
             .ok_or_else(|| damaged("was recycled before its checkpoint"))?;
-        if body::checksum(&bytes) != young.checksum {
-            return Err(damaged("does not pass its checksum"));
-        }
+        // A damaged body moves with its original checksum: the get that reaches it reports it (rule U9).
         let rows = body::rows(id, &bytes, young.checksum);
         if !self.below.may_contain(Table::Bodies, &RowKey::body(id, 0)) {
             for (key, value) in rows {
@@ -273,6 +279,10 @@ impl<R: RowStore> Pieces<'_, R> {
         if self.batch.bytes() < self.piece_bytes {
             return Ok(());
         }
+        self.write_part()
+    }
+
+    fn write_part(&mut self) -> Result<(), StoreError> {
         let state = RowState {
             counts_now: self.counts.clone(),
             ..self.state.clone()

@@ -148,10 +148,16 @@ impl StoreError {
         }
     }
 
-    /// Whether nothing was changed and the same may succeed later, once there is room.
+    /// Whether nothing was changed and the same may succeed later, once there is disk space or a free file descriptor.
     #[must_use]
     pub fn is_no_space(&self) -> bool {
-        matches!(self, Self::NoSpace { .. } | Self::LogFull { .. })
+        const ENFILE: i32 = 23;
+        const EMFILE: i32 = 24;
+        match self {
+            Self::Io { source, .. } => matches!(source.raw_os_error(), Some(ENFILE | EMFILE)),
+            Self::Rows { message, .. } => message.contains("Too many open files"),
+            _ => matches!(self, Self::NoSpace { .. } | Self::LogFull { .. }),
+        }
     }
 }
 

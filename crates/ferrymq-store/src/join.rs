@@ -11,8 +11,8 @@ use ferrymq_proto::storage_v1 as pb;
 use ferrymq_types::{BodyId, Change, ChannelName, Epoch, Position, Standing, WriteSet};
 
 use crate::{
-    CheckpointDone, CheckpointJob, LogSync, LogUsage, Reader, RecordLog, Recovered, RecoveredRow,
-    RowCounts, RowKey, RowStore, StoreError, Table, body,
+    CheckpointBacklog, CheckpointDone, CheckpointJob, LogSync, LogUsage, Reader, RecordLog,
+    Recovered, RecoveredRow, RowCounts, RowKey, RowStore, StoreError, Table, body,
     body::Places,
     compare_with_guard, crash_point,
     overlay::{BodyPlace, Ceilings, Frozen, Layers, RowChange},
@@ -88,8 +88,8 @@ impl Pressure {
 enum Attempt {
     /// A job is out.
     Running,
-    /// There was no room; the next job starts over.
-    NoSpace,
+    /// It failed in the row store; the next job reopens that and starts over.
+    Again,
 }
 
 /// The store of a queue manager: a log for the young rows, a row store for the old ones, and an overlay in memory that says what
@@ -441,6 +441,24 @@ impl<L: RecordLog, R: RowStore> QueueManagerStore<L, R> {
         &self.shared.rows
     }
 
+    /// The log, to manage its disk space. Only the store appends to it.
+    pub fn log_mut(&mut self) -> &mut L {
+        &mut self.log
+    }
+
+    /// The changes that checkpoints have yet to write.
+    #[must_use]
+    pub fn backlog(&self) -> CheckpointBacklog {
+        let layers = self.shared.layers.read();
+        layers.map(|layers| layers.backlog()).unwrap_or_default()
+    }
+
+    /// Whether a checkpoint failed for good, so that the store must be opened anew.
+    #[must_use]
+    pub fn has_failed(&self) -> bool {
+        self.failed.is_some()
+    }
+
     /// Sets the bytes that open units of work will need when they commit (rule U18).
     pub fn set_reserved(&mut self, bytes: u64) {
         self.reserved = bytes;
@@ -462,7 +480,7 @@ impl<L: RecordLog, R: RowStore> QueueManagerStore<L, R> {
     pub fn wants_checkpoint(&self) -> bool {
         match self.attempt {
             Some(Attempt::Running) => false,
-            Some(Attempt::NoSpace) => true,
+            Some(Attempt::Again) => true,
             None => {
                 let LogUsage { used, limit } = self.log.usage();
                 let percent = u64::from(self.options.checkpoint_percent);
@@ -489,11 +507,10 @@ impl<L: RecordLog, R: RowStore> QueueManagerStore<L, R> {
         let mut layers = self.shared.layers.write().map_err(poisoned)?;
         let frozen: Arc<Frozen> = match (self.attempt, &layers.frozen) {
             (Some(Attempt::Running), _) => return Ok(None),
-            (_, Some(frozen)) => Arc::clone(frozen),
             (_, None) if layers.position == self.checkpoint => return Ok(None),
-            (_, None) => layers.freeze(&self.row_ceilings),
+            _ => layers.freeze(&self.row_ceilings),
         };
-        let again = self.attempt == Some(Attempt::NoSpace);
+        let again = self.attempt == Some(Attempt::Again);
         self.attempt = Some(Attempt::Running);
         Ok(Some(CheckpointJob {
             frozen,
@@ -509,14 +526,19 @@ impl<L: RecordLog, R: RowStore> QueueManagerStore<L, R> {
     ///
     /// # Errors
     /// The error that ended the job. [`StoreError::NoSpace`]: the reserve has been given back, the next
-    /// [`begin_checkpoint`](Self::begin_checkpoint) tries again, and the store goes on until the journal is full. Any other is
-    /// final, as a failed sync is.
+    /// [`begin_checkpoint`](Self::begin_checkpoint) tries again, and the store goes on until the journal is full.
+    /// [`StoreError::Corrupt`] is tried once more, since it may come from a compaction of other rows. Any other is final, as a
+    /// failed sync is.
     pub fn finish_checkpoint(&mut self, done: CheckpointDone) -> Result<(), StoreError> {
         if let Err(error) = done.result {
             if error.is_no_space() && self.failed.is_none() {
-                self.attempt = Some(Attempt::NoSpace);
+                self.attempt = Some(Attempt::Again);
                 self.reserve_released = true;
                 self.log.release_reserve()?;
+                return Err(error);
+            }
+            if matches!(error, StoreError::Corrupt { .. }) && !done.again {
+                self.attempt = Some(Attempt::Again);
                 return Err(error);
             }
             return Err(self.fail(error));

@@ -19,6 +19,7 @@ mod reader;
 mod recovery;
 mod rows;
 
+pub use body::stored_body_bytes;
 pub use checkpoint::{CheckpointDone, CheckpointJob};
 pub use crash_point::{
     CRASH_POINTS, FAULT_POINTS, crash_point, crash_points, fault_point, register_crash_points,
@@ -26,6 +27,7 @@ pub use crash_point::{
 pub use error::{Finding, StoreError};
 pub use join::{Job, Opened, Pressure, QueueManagerStore, StoreOptions};
 pub use log::{Appended, Guard, LogRead, LogSync, LogUsage, Place, Record, RecordLog, Recovered};
+pub use overlay::CheckpointBacklog;
 pub use reader::Reader;
 pub use recovery::{RecoveredRow, compare_with_guard};
 pub use rows::{RowBatch, RowCounts, RowKey, RowState, RowStore, RowView, Table, VisitRow};

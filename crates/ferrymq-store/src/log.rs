@@ -154,6 +154,9 @@ pub trait RecordLog: Send + 'static {
     /// How full it is.
     fn usage(&self) -> LogUsage;
 
+    /// Sets whether the log may take more disk space. While it may not, it is full once its existing segments are in use.
+    fn allow_growth(&mut self, _allowed: bool) {}
+
     /// Gives the reserve back to the file system, so that a checkpoint finds room on a full disk (rule U18).
     ///
     /// # Errors

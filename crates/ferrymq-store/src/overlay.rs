@@ -97,7 +97,21 @@ pub(crate) struct Overlay {
     pub(crate) bodies: BTreeMap<BodyId, Option<BodyPlace>>,
     /// Of the rows that were put here.
     pub(crate) ceilings: Ceilings,
+    pub(crate) backlog: CheckpointBacklog,
 }
+
+/// The changes that checkpoints have yet to write to the row store.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+#[non_exhaustive]
+pub struct CheckpointBacklog {
+    /// Estimate of the disk space that they need, in bytes, before compression.
+    pub bytes: u64,
+    /// Deletions of bodies among them.
+    pub deleted_bodies: u64,
+}
+
+/// Disk space for the key, checksum and index entry of a row, or for a deletion, in bytes.
+const ROW_OVERHEAD: u64 = 40;
 
 impl Overlay {
     pub(crate) fn table(&self, table: Table) -> &TableOverlay {
@@ -108,32 +122,65 @@ impl Overlay {
         match change {
             RowChange::Put(table, key, value) => {
                 self.ceilings.raise(table, &key);
-                self.tables[table.index()].insert(key, Some(value));
+                self.set_row(table, key, Some(Some(value)));
             }
             RowChange::Delete(table, key) => {
-                if below.may_contain(table, &key) {
-                    self.tables[table.index()].insert(key, None);
-                } else {
-                    self.tables[table.index()].remove(&key);
-                }
+                self.set_row(table, key, below.may_contain(table, &key).then_some(None));
             }
             RowChange::PutBody(id, place) => {
                 self.ceilings.raise(Table::Bodies, &RowKey::body(id, 0));
-                self.bodies.insert(id, Some(place));
+                self.set_body(id, Some(Some(place)));
             }
             RowChange::DeleteBody(id) => {
-                if below.may_contain(Table::Bodies, &RowKey::body(id, 0)) {
-                    self.bodies.insert(id, None);
-                } else {
-                    self.bodies.remove(&id);
-                }
+                let is_below = below.may_contain(Table::Bodies, &RowKey::body(id, 0));
+                self.set_body(id, is_below.then_some(None));
             }
+        }
+    }
+
+    /// Sets the entry of a row; `None` removes the entry.
+    fn set_row(&mut self, table: Table, key: RowKey, entry: Option<Option<Bytes>>) {
+        let bytes = |row: &Option<Bytes>| ROW_OVERHEAD + row.as_ref().map_or(0, |r| r.len() as u64);
+        self.backlog.bytes += entry.as_ref().map_or(0, bytes);
+        let rows = &mut self.tables[table.index()];
+        let old = match entry {
+            Some(entry) => rows.insert(key, entry),
+            None => rows.remove(&key),
+        };
+        self.backlog.bytes -= old.as_ref().map_or(0, bytes);
+    }
+
+    /// Sets the entry of a body; `None` removes the entry.
+    fn set_body(&mut self, id: BodyId, entry: Option<Option<BodyPlace>>) {
+        let bytes = |body: &Option<BodyPlace>| {
+            ROW_OVERHEAD + body.as_ref().map_or(0, |b| b.places.length())
+        };
+        self.backlog.bytes += entry.as_ref().map_or(0, bytes);
+        self.backlog.deleted_bodies += u64::from(matches!(entry, Some(None)));
+        let old = match entry {
+            Some(entry) => self.bodies.insert(id, entry),
+            None => self.bodies.remove(&id),
+        };
+        self.backlog.bytes -= old.as_ref().map_or(0, bytes);
+        self.backlog.deleted_bodies -= u64::from(matches!(old, Some(None)));
+    }
+
+    /// Applies a later overlay. Its deletions stay: a failed checkpoint may have written the rows.
+    fn absorb(&mut self, later: Self) {
+        self.ceilings.merge(&later.ceilings);
+        for (table, rows) in Table::ALL.into_iter().zip(later.tables) {
+            for (key, row) in rows {
+                self.set_row(table, key, Some(row));
+            }
+        }
+        for (id, body) in later.bodies {
+            self.set_body(id, Some(body));
         }
     }
 }
 
 /// An overlay whose checkpoint is under way.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) struct Frozen {
     pub(crate) overlay: Overlay,
     /// Who survives is judged as of here (rule U1).
@@ -205,10 +252,21 @@ impl Layers {
         all
     }
 
-    /// Begins a checkpoint of everything that is here. There is none under way.
+    pub(crate) fn backlog(&self) -> CheckpointBacklog {
+        CheckpointBacklog {
+            bytes: self.overlays().map(|o| o.backlog.bytes).sum(),
+            deleted_bodies: self.overlays().map(|o| o.backlog.deleted_bodies).sum(),
+        }
+    }
+
+    /// Begins a checkpoint of everything that is here. It replaces a failed one, so messages consumed since then need no disk space.
     pub(crate) fn freeze(&mut self, rows: &Ceilings) -> Arc<Frozen> {
-        let overlay = core::mem::take(&mut self.active);
+        let mut overlay = core::mem::take(&mut self.active);
         self.below.merge(&overlay.ceilings);
+        if let Some(failed) = self.frozen.take() {
+            let later = core::mem::replace(&mut overlay, Arc::unwrap_or_clone(failed).overlay);
+            overlay.absorb(later);
+        }
         let frozen = Arc::new(Frozen {
             overlay,
             position: self.position,

@@ -158,3 +158,27 @@ fn u12_the_guard_follows_under_load() {
     let guard = open(&disk).unwrap().recovered().guard.clone();
     assert_eq!(guard.acknowledged, Position::new(1));
 }
+
+#[test]
+fn u19_a_journal_that_is_full_to_its_last_block_starts() {
+    let disk = SimDisk::new();
+    let mut journal = started(&disk);
+    while append_blocks(&mut journal, 1).is_ok() {}
+    let last = journal.syncer().sync().unwrap();
+    for epoch in 2..=3 {
+        disk.crash(epoch);
+        journal = open(&disk).unwrap();
+        assert_eq!(journal.start().unwrap().get(), epoch);
+    }
+    checkpoint(&mut journal, last);
+    append(&mut journal, "next");
+    journal.syncer().sync().unwrap();
+    disk.crash(1);
+    assert_eq!(open(&disk).unwrap().recovered().last, last.next());
+}
+
+#[test]
+fn a_handle_of_a_closed_journal_cannot_write_the_guard() {
+    let sync = started(&SimDisk::new()).syncer();
+    assert!(matches!(sync.sync_guard(), Err(StoreError::Failed { .. })));
+}

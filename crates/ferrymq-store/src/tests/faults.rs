@@ -251,3 +251,31 @@ fn crash_points_of_other_crates_join_the_list() {
     assert_eq!(known("channel.before_confirm"), 1);
     assert_eq!(known("journal.before_sync"), 1);
 }
+
+#[test]
+fn u18_a_repeated_checkpoint_needs_no_space_for_messages_consumed_meanwhile() {
+    let (disk, mut harness) = harness();
+    harness.append(message(1, 1, vec![1; 50_000]));
+    harness.sync();
+    disk.set_full(true);
+    let job = harness.store.begin_checkpoint().unwrap().unwrap();
+    assert!(
+        harness
+            .store
+            .finish_checkpoint(job.run(&mut |_| {}))
+            .is_err()
+    );
+    assert!(harness.store.backlog().bytes > 50_000);
+    harness.append(vec![
+        Change::DeleteMessage {
+            queue: ObjectId::new(1),
+            sequence: Sequence::new(1),
+        },
+        Change::DeleteBody { id: BodyId::new(1) },
+    ]);
+    disk.set_full(false);
+    harness.checkpoint();
+    assert_eq!(harness.count(Table::Bodies), 0);
+    assert_eq!(harness.store.backlog().bytes, 0);
+    harness.crash(1);
+}
