@@ -33,6 +33,7 @@ use crate::network::{Network, is_lost};
 use crate::peers::Peers;
 use crate::propose::Committed;
 use crate::service::{self, PeerServer};
+use crate::shortage::Shortage;
 use crate::state::{AppliedDefinitions, SnapshotDirectory, StateMachine};
 use crate::status::{self, ClusterStatus};
 use crate::store::StateStore;
@@ -77,6 +78,7 @@ pub(crate) struct Inner {
     /// What they said, if it is newer than what this node has.
     pub(crate) told_members: std::sync::Mutex<Option<StoredMembership>>,
     pub(crate) tokens: Tokens,
+    shortage: Arc<Shortage>,
     log: Mutex<LogThread>,
     closed: Mutex<Option<oneshot::Receiver<Infallible>>>,
     /// What runs beside Raft until the shutdown.
@@ -152,13 +154,16 @@ impl Inner {
     }
 }
 
-fn raft_config(config: &MetadataConfig) -> Result<Config, OpenError> {
+pub(crate) fn raft_config(config: &MetadataConfig) -> Result<Config, OpenError> {
     let millis = |d: Duration| u64::try_from(d.as_millis()).unwrap_or(u64::MAX);
     let election = millis(config.election_timeout);
     Config {
         cluster_name: config.cluster.clone(),
-        election_timeout_min: election,
-        election_timeout_max: election.saturating_mul(2),
+        // A follower waits out the leader's lease, which is the maximum, and then a time between these two.
+        election_timeout_min: election - election / 3,
+        election_timeout_max: election,
+        // A leader without a majority pauses its heartbeats, so that the followers that it reaches can vote for another.
+        quorum_loss_probe_interval: Some(election.saturating_mul(2)),
         heartbeat_interval: millis(config.heartbeat),
         install_snapshot_timeout: millis(SNAPSHOT_TIMEOUT),
         max_payload_entries: REPLICATED_ENTRIES_MAX,
@@ -238,6 +243,7 @@ impl Metadata {
                 members_asked: Mutex::default(),
                 told_members: std::sync::Mutex::default(),
                 tokens: Tokens::default(),
+                shortage: storage.shortage,
                 log: Mutex::new(thread),
                 closed: Mutex::new(closed),
                 tasks: Mutex::default(),
@@ -255,6 +261,7 @@ impl Metadata {
         let inner = &self.inner;
         let mut tasks = inner.tasks.lock().await;
         tasks.spawn(relieve_when_crowded(inner.raft.clone(), crowding));
+        tasks.spawn(yield_during_shortage(Arc::clone(inner)));
         tasks.spawn(Arc::clone(inner).promote());
         tasks.spawn(Arc::clone(inner).raise_version());
         tasks.spawn(Arc::clone(inner).rest_when_removed());
@@ -449,13 +456,26 @@ impl Metadata {
         let asked = self.inner.raft.trigger().snapshot().await;
         asked.map_err(|e| MembershipError::Refused(e.to_string()))?;
         let has_it = |s: &ClusterStatus| s.snapshot_index >= Some(applied) || s.stopped.is_some();
-        match self.wait_status(SNAPSHOT_PATIENCE, has_it).await {
+        let mut waiting = self.inner.shortage.watch();
+        let status = tokio::select! {
+            status = self.wait_status(SNAPSHOT_PATIENCE, has_it) => status,
+            Ok(causes) = waiting.wait_for(|causes| !causes.is_empty()) => {
+                return Err(MembershipError::Refused(format!("the snapshot is postponed: {}", causes.join("; "))));
+            }
+        };
+        match status {
             Ok(ClusterStatus {
                 stopped: Some(why), ..
             }) => Err(MembershipError::Refused(why)),
             Ok(status) => Ok(status.snapshot_index.unwrap_or(applied)),
             Err(_) => Err(MembershipError::InDoubt("the snapshot takes long".into())),
         }
+    }
+
+    /// Why this node cannot write changes at present: a full disk, or no file descriptors. It goes on by itself afterwards.
+    #[must_use]
+    pub fn shortage(&self) -> Option<String> {
+        self.inner.shortage.watch().borrow().first().cloned()
     }
 
     /// Waits until Raft has stopped on this node and says why: after a failed write nothing else helps than to restart the node.
@@ -475,6 +495,7 @@ impl Metadata {
     /// Stops Raft on this node, and ends the thread of its log. Afterwards log and rows may be opened anew.
     pub async fn shutdown(&self) {
         self.inner.stopping.cancel();
+        self.inner.shortage.stop();
         if let Err(error) = self.inner.raft.shutdown().await {
             tracing::error!(%error, "Raft did not stop as it should");
         }
@@ -485,6 +506,30 @@ impl Metadata {
         {
             tracing::error!("the rows of definitions are still in use after the stop of Raft");
         }
+    }
+}
+
+/// Lets another node lead while this one cannot write, so that the cluster can still change definitions.
+async fn yield_during_shortage(inner: Arc<Inner>) {
+    let mut waiting = inner.shortage.watch();
+    while waiting.wait_for(|causes| !causes.is_empty()).await.is_ok() {
+        let status = status::known(&inner, &inner.metrics());
+        let others = status
+            .members
+            .iter()
+            .filter(|m| m.voter && m.reachable && !m.leader);
+        if status.leader == Some(status.node)
+            && let Some(next) = others.max_by_key(|m| m.matched_index)
+            && inner
+                .raft
+                .trigger()
+                .transfer_leader(next.member.id)
+                .await
+                .is_err()
+        {
+            return;
+        }
+        tokio::time::sleep(inner.config.election_timeout.saturating_mul(3)).await;
     }
 }
 
@@ -512,12 +557,14 @@ pub(crate) struct OpenedStorage {
     pub(crate) log: crate::log::LogStorage,
     pub(crate) thread: LogThread,
     pub(crate) machine: StateMachine,
+    shortage: Arc<Shortage>,
     pub(crate) snapshots: Arc<SnapshotDirectory>,
 }
 
 /// Log and state machine, read and not started.
 struct ReadStorage<L> {
     log: ReadLog<L>,
+    shortage: Arc<Shortage>,
     machine: StateMachine,
     snapshots: Arc<SnapshotDirectory>,
 }
@@ -533,9 +580,11 @@ impl<L: RecordLog> ReadStorage<L> {
         let snapshots = SnapshotDirectory::open(directory, cluster)
             .map_err(|e| io_error("read", directory, e))?;
         let snapshots = Arc::new(snapshots);
+        let shortage = Arc::<Shortage>::default();
         Ok(Self {
             log: ReadLog::read(log)?,
-            machine: StateMachine::open(state, Arc::clone(&snapshots))?,
+            machine: StateMachine::open(state, Arc::clone(&snapshots), Arc::clone(&shortage))?,
+            shortage,
             snapshots,
         })
     }
@@ -545,11 +594,12 @@ impl<L: RecordLog> ReadStorage<L> {
     }
 
     fn start(self) -> Result<OpenedStorage, OpenError> {
-        let (log, thread) = self.log.start()?;
+        let (log, thread) = self.log.start(Arc::clone(&self.shortage))?;
         Ok(OpenedStorage {
             log,
             thread,
             machine: self.machine,
+            shortage: self.shortage,
             snapshots: self.snapshots,
         })
     }

@@ -19,6 +19,7 @@ mod network;
 mod peers;
 mod propose;
 mod service;
+mod shortage;
 mod state;
 mod status;
 mod store;

@@ -433,11 +433,40 @@ impl Inner {
             .map(|(id, _)| *id)
     }
 
-    /// Makes learners that have caught up voters, for as long as Raft runs.
+    /// Whether this node leads and a change is unfinished. A change of voters is two log entries, and the leader that
+    /// wrote the first may have failed before the second.
+    fn has_unfinished_change(&self, metrics: &Raft) -> bool {
+        let sets = metrics.membership_config.membership().get_joint_config();
+        sets.len() > 1 && metrics.current_leader == Some(self.config.node)
+    }
+
+    async fn finish_change(&self) {
+        let _one_at_a_time = self.changes.lock().await;
+        if !self.has_unfinished_change(&self.metrics()) {
+            return;
+        }
+        // No change of its own, so it is harmless if the metrics lag.
+        let finishing = self
+            .raft
+            .change_membership(ChangeMembers::AddVoterIds(BTreeSet::new()), false);
+        if let Ok(Ok(_)) = timeout(self.config.propose_timeout, finishing).await {
+            tracing::info!(
+                id = "FMQ9510I",
+                "finished an interrupted change of the cluster's voters"
+            );
+        }
+    }
+
+    /// Finishes interrupted changes and makes learners that have caught up voters, for as long as Raft runs.
     pub(crate) async fn promote(self: Arc<Self>) {
         let mut metrics = self.raft.metrics();
         loop {
             let now = metrics.borrow_watched().clone();
+            if self.has_unfinished_change(&now) {
+                self.finish_change().await;
+                sleep(PAUSE).await;
+                continue;
+            }
             if let Some(id) = self.next_voter(&now) {
                 let one_at_a_time = self.changes.lock().await;
                 let change = ChangeMembers::AddVoterIds([id].into());
@@ -467,7 +496,7 @@ impl Inner {
         tracing::error!(
             id = "FMQ9072E",
             node = self.config.node,
-            "this node was taken out of the cluster: its queue managers go on with the definitions that they have, which cannot change; to come back it has to join with an empty data directory"
+            "this node was taken out of the cluster: its queue managers refuse new messages and can be drained; to come back it has to join with an empty data directory"
         );
     }
 }

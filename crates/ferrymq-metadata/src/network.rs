@@ -41,6 +41,10 @@ type RpcError = RPCError<TypeConfig>;
 /// How long a snapshot waits for a connection.
 const CONNECT_PATIENCE: Duration = Duration::from_secs(10);
 
+/// How long an append may take: up to 4 MiB on a slow link, and a sync. openraft suggests the heartbeat interval, which it
+/// enforces itself for heartbeats.
+const APPEND_PATIENCE: Duration = Duration::from_secs(10);
+
 /// Makes connections to nodes.
 #[derive(Debug, Clone)]
 pub(crate) struct Network {
@@ -294,7 +298,7 @@ impl NetStreamAppend<TypeConfig> for Connection {
     {
         let this = &*self;
         async move {
-            let patience = option.soft_ttl();
+            let patience = APPEND_PATIENCE.max(option.soft_ttl());
             let sent = Arc::new(AtomicU64::new(0));
             let counted = Arc::clone(&sent);
             let requests = input.map(move |request| {
@@ -348,7 +352,7 @@ impl NetVote<TypeConfig> for Connection {
     ) -> Result<VoteResponse<TypeConfig>, RpcError> {
         let mut client = self.client(option.soft_ttl()).await?;
         let call = client.vote(vote_request(&rpc));
-        let response = self.answer(RPCTypes::Vote, option.soft_ttl(), call).await?;
+        let response = self.answer(RPCTypes::Vote, option.hard_ttl(), call).await?;
         self.vote_response(response)
     }
 
@@ -361,7 +365,7 @@ impl NetVote<TypeConfig> for Connection {
         let call = client.pre_vote(wire::PreVoteRequest {
             request: Some(vote_request(&rpc)),
         });
-        let response = self.answer(RPCTypes::Vote, option.soft_ttl(), call).await?;
+        let response = self.answer(RPCTypes::Vote, option.hard_ttl(), call).await?;
         self.vote_response(response.response.ok_or_else(|| self.missing("response"))?)
     }
 }

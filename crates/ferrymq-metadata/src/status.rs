@@ -136,6 +136,8 @@ fn member_status(
     let is_this_node = id == inner.config.node;
     let replicated = metrics.replication.as_ref().and_then(|r| r.get(&id));
     let contact = inner.peers.contact(id);
+    let sets = metrics.membership_config.membership().get_joint_config();
+    let is_changing = voter && sets.iter().any(|voters| !voters.contains(&id));
     MemberStatus {
         voter,
         leader: metrics.current_leader == Some(id),
@@ -149,7 +151,9 @@ fn member_status(
             .filter(|_| is_this_node)
             .map(|applied| applied.index),
         reachable: is_this_node || (contact.answered && contact.problem.is_none()),
-        problem: contact.problem,
+        problem: contact.problem.or_else(|| {
+            is_changing.then(|| "the change of its membership is not finished".to_owned())
+        }),
         member,
     }
 }
@@ -171,7 +175,6 @@ pub(crate) async fn asked(inner: &Inner) -> ClusterStatus {
         match answer {
             Ok(answer) => {
                 found.applied_index = answer.applied.map(|a| a.index);
-                found.problem = inner.peers.contact(member.id).problem;
             }
             Err(problem) => found.problem = Some(problem),
         }

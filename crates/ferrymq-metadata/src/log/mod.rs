@@ -21,6 +21,7 @@ use ferrymq_proto::storage_v1 as pb;
 use ferrymq_store::{RecordLog, StoreError};
 
 use crate::config::{LOG_QUEUE_MAX, PEER_MESSAGE_BYTES_MAX, REPLICATED_ENTRIES_MAX};
+use crate::shortage::Shortage;
 use crate::types::{Entry, LogId, TypeConfig, Vote};
 
 pub(crate) use writer::LogThread;
@@ -65,7 +66,10 @@ enum Job {
         done: IOFlushed<TypeConfig>,
     },
     /// Takes back entries from this index on.
-    Truncate(u64),
+    Truncate {
+        from: u64,
+        done: oneshot::Sender<io::Result<()>>,
+    },
     Purge(LogId),
     Vote {
         vote: Vote,
@@ -118,13 +122,16 @@ impl<L: RecordLog> ReadLog<L> {
     ///
     /// # Errors
     /// [`StoreError`] if the log cannot start its epoch, or the system has no thread to give.
-    pub(crate) fn start(self) -> Result<(LogStorage, LogThread), StoreError> {
+    pub(crate) fn start(
+        self,
+        shortage: Arc<Shortage>,
+    ) -> Result<(LogStorage, LogThread), StoreError> {
         let Self { mut log, read } = self;
         log.start()?;
         let contents = Arc::new(Mutex::new(read.contents.clone()));
         let (jobs, queue) = mpsc::channel(LOG_QUEUE_MAX);
         let (crowded, crowding) = watch::channel(0);
-        let thread = writer::Writer::new(log, read, crowded).spawn(queue)?;
+        let thread = writer::Writer::new(log, read, crowded, shortage).spawn(queue)?;
         let storage = LogStorage {
             contents,
             jobs: jobs.clone(),
@@ -199,7 +206,10 @@ impl RaftLogStorage<TypeConfig> for LogStorage {
     async fn truncate_after(&mut self, last: Option<LogId>) -> Result<(), io::Error> {
         let from = last.map_or(0, |id| id.index.saturating_add(1));
         lock(&self.contents).truncate_from(from);
-        self.ask(Job::Truncate(from)).await
+        // Raft applies the entries that replace these as soon as this returns: after a crash the log must not be older than the rows.
+        let (done, synced) = oneshot::channel();
+        self.ask(Job::Truncate { from, done }).await?;
+        synced.await.map_err(|_| stopped())?
     }
 
     async fn purge(&mut self, upto: LogId) -> Result<(), io::Error> {

@@ -6,6 +6,7 @@
 
 use std::collections::BTreeMap;
 use std::io;
+use std::sync::Arc;
 use std::thread;
 
 use openraft::EntryPayload;
@@ -19,6 +20,7 @@ use ferrymq_types::Position;
 
 use super::replay::Replayed;
 use super::{Contents, Job, record};
+use crate::shortage::Shortage;
 use crate::types::{
     Entry, LogId, TypeConfig, Vote, entry_to_proto, log_id_to_proto, vote_to_proto, with_cause,
 };
@@ -46,14 +48,14 @@ pub(super) fn entry_bytes(entry: &Entry) -> usize {
 /// Whom to tell once a gathered write is durable.
 enum Waiter {
     Append(IOFlushed<TypeConfig>),
-    Vote(oneshot::Sender<io::Result<()>>),
+    Caller(oneshot::Sender<io::Result<()>>),
 }
 
 impl Waiter {
     fn tell(self, result: io::Result<()>) {
         match self {
             Self::Append(done) => done.io_completed(result),
-            Self::Vote(done) => {
+            Self::Caller(done) => {
                 // Raft was shut down meanwhile: nobody waits.
                 drop(done.send(result));
             }
@@ -75,11 +77,17 @@ pub(super) struct Writer<L: RecordLog> {
     /// Bytes appended since what is needed was last moved to the head.
     since_moved: u64,
     crowded: watch::Sender<u64>,
+    shortage: Arc<Shortage>,
     failed: Option<String>,
 }
 
 impl<L: RecordLog> Writer<L> {
-    pub(super) fn new(log: L, read: Replayed, crowded: watch::Sender<u64>) -> Self {
+    pub(super) fn new(
+        log: L,
+        read: Replayed,
+        crowded: watch::Sender<u64>,
+        shortage: Arc<Shortage>,
+    ) -> Self {
         Self {
             sync: log.syncer(),
             since_moved: log.usage().used,
@@ -90,6 +98,7 @@ impl<L: RecordLog> Writer<L> {
             purged_at: read.purged,
             committed_at: read.committed,
             crowded,
+            shortage,
             failed: None,
         }
     }
@@ -136,15 +145,17 @@ impl<L: RecordLog> Writer<L> {
                 (Job::Append { entries, done }, Ok(())) => {
                     (Some(Waiter::Append(done)), self.append(&entries))
                 }
-                (Job::Vote { vote, done }, Ok(())) => (Some(Waiter::Vote(done)), self.vote(vote)),
-                (Job::Truncate(from), Ok(())) => (None, self.truncate(from)),
+                (Job::Vote { vote, done }, Ok(())) => (Some(Waiter::Caller(done)), self.vote(vote)),
+                (Job::Truncate { from, done }, Ok(())) => {
+                    (Some(Waiter::Caller(done)), self.truncate(from))
+                }
                 (Job::Purge(upto), Ok(())) => (None, self.purge(upto)),
                 (Job::Committed(committed), Ok(())) => (None, self.committed(committed)),
                 (Job::Append { done, .. }, Err(e)) => (Some(Waiter::Append(done)), Err(e)),
-                (Job::Vote { done, .. }, Err(e)) => (Some(Waiter::Vote(done)), Err(e)),
-                (Job::Truncate(_) | Job::Purge(_) | Job::Committed(_), Err(_)) | (Job::Stop, _) => {
-                    (None, Ok(()))
+                (Job::Vote { done, .. } | Job::Truncate { done, .. }, Err(e)) => {
+                    (Some(Waiter::Caller(done)), Err(e))
                 }
+                (Job::Purge(_) | Job::Committed(_), Err(_)) | (Job::Stop, _) => (None, Ok(())),
             };
             waiting.extend(waiter);
             if let Err(error) = result {
@@ -195,7 +206,15 @@ impl<L: RecordLog> Writer<L> {
         const BLOCK: u64 = 4096;
         let bytes = record.encode_to_vec();
         crash_point("raft.before_append");
-        let appended = self.log.append(1, &[&bytes])?;
+        let appended = self
+            .shortage
+            .wait_out(|| match self.log.append(1, &[&bytes]) {
+                Err(StoreError::NoSpace { .. }) => {
+                    self.log.release_reserve()?;
+                    self.log.append(1, &[&bytes])
+                }
+                appended => appended,
+            })?;
         crash_point("raft.after_append");
         let blocks = (bytes.len() as u64).div_ceil(BLOCK).saturating_add(1);
         self.since_moved = self
@@ -294,6 +313,9 @@ impl<L: RecordLog> Writer<L> {
 
     /// Gives segments back after a purge, and moves what is needed to the head when the log is half full.
     fn make_room(&mut self, purged: bool) -> Result<(), StoreError> {
+        if let Err(error) = self.log.restore_reserve() {
+            tracing::debug!(%error, "restore the reserve of the Raft log");
+        }
         let usage = self.log.usage();
         let crowded = usage.used > usage.limit / 2 && self.since_moved > usage.limit / 8;
         if crowded {

@@ -24,6 +24,7 @@ use ferrymq_store::{StoreError, crash_point};
 
 use crate::codec::{self, Proposed};
 use crate::config::APPLIED_AT_ONCE_MAX;
+use crate::shortage::Shortage;
 use crate::store::{StateBatch, StateStore};
 use crate::types::{LogId, Reply, StoredMembership, TypeConfig, malformed, with_cause};
 use crate::users::Users;
@@ -47,7 +48,15 @@ pub struct AppliedDefinitions {
 struct Held {
     // Dropped in this order.
     store: Arc<dyn StateStore>,
+    shortage: Arc<Shortage>,
     _closed: oneshot::Sender<Infallible>,
+}
+
+impl Held {
+    fn write(&self, batch: &StateBatch) -> io::Result<()> {
+        let written = self.shortage.wait_out(|| self.store.write(batch.clone()));
+        written.map_err(|e| store_error(&e))
+    }
 }
 
 /// The state machine.
@@ -80,6 +89,7 @@ impl StateMachine {
     pub(crate) fn open(
         store: Arc<dyn StateStore>,
         snapshots: Arc<SnapshotDirectory>,
+        shortage: Arc<Shortage>,
     ) -> Result<Self, StoreError> {
         let mut loader = Loader::default();
         store.scan(&mut |key, value| loader.take(key, value))?;
@@ -89,6 +99,7 @@ impl StateMachine {
         let machine = Self {
             held: Arc::new(Held {
                 store,
+                shortage,
                 _closed: close,
             }),
             closed: Some(closed),
@@ -134,7 +145,7 @@ impl StateMachine {
     async fn write(&self, batch: StateBatch) -> io::Result<()> {
         let held = Arc::clone(&self.held);
         crash_point("raft.before_apply");
-        blocking(move || held.store.write(batch).map_err(|e| store_error(&e))).await?;
+        blocking(move || held.write(&batch)).await?;
         crash_point("raft.after_apply");
         Ok(())
     }
@@ -210,6 +221,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         SnapshotBuilder {
             contents: Arc::clone(&self.contents),
             snapshots: Arc::clone(&self.snapshots),
+            shortage: Arc::clone(&self.held.shortage),
         }
     }
 
@@ -238,7 +250,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
             contents.note_state(&mut changes);
             batch.puts = changes.into_batch().puts;
             batch.puts.extend(contents.rows());
-            store.write(batch).map_err(|e| store_error(&e))?;
+            held.write(&batch)?;
             Ok(contents)
         })
         .await?;
@@ -252,8 +264,9 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         &mut self,
     ) -> Result<Option<SnapshotOf<TypeConfig, SnapshotFile>>, io::Error> {
         let snapshots = Arc::clone(&self.snapshots);
+        let shortage = Arc::clone(&self.held.shortage);
         blocking(move || {
-            let Some(file) = snapshots.current()? else {
+            let Some(file) = shortage.wait_out_snapshot(|| snapshots.current())? else {
                 return Ok(None);
             };
             let contents = snapshots.read_current(&file)?;
@@ -278,6 +291,7 @@ fn described(contents: &Applicable, file: SnapshotFile) -> SnapshotOf<TypeConfig
 pub(crate) struct SnapshotBuilder {
     contents: Arc<Applicable>,
     snapshots: Arc<SnapshotDirectory>,
+    shortage: Arc<Shortage>,
 }
 
 impl RaftSnapshotBuilder<TypeConfig> for SnapshotBuilder {
@@ -286,8 +300,9 @@ impl RaftSnapshotBuilder<TypeConfig> for SnapshotBuilder {
     async fn build_snapshot(&mut self) -> Result<SnapshotOf<TypeConfig, SnapshotFile>, io::Error> {
         let contents = Arc::clone(&self.contents);
         let snapshots = Arc::clone(&self.snapshots);
+        let shortage = Arc::clone(&self.shortage);
         blocking(move || {
-            let file = snapshots.write(&contents)?;
+            let file = shortage.wait_out_snapshot(|| snapshots.write(&contents))?;
             Ok(described(&contents, file))
         })
         .await

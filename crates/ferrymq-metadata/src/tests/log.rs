@@ -14,8 +14,11 @@ use crate::log::{LogStorage, LogThread, ReadLog};
 
 use super::MemoryState;
 
-fn open(disk: &MemoryDisk, options: MemoryOptions) -> Result<(LogStorage, LogThread), StoreError> {
-    ReadLog::read(disk.open_log(options))?.start()
+pub(super) fn open(
+    disk: &MemoryDisk,
+    options: MemoryOptions,
+) -> Result<(LogStorage, LogThread), StoreError> {
+    ReadLog::read(disk.open_log(options))?.start(std::sync::Arc::default())
 }
 
 fn vote(term: u64) -> crate::types::Vote {
@@ -113,7 +116,10 @@ async fn u20_a_quiet_group_pins_nothing() {
 
     let reopened = disk.open_log(options);
     assert!(reopened.usage().used < options.log_bytes_max / 2);
-    let (mut log, _thread) = ReadLog::read(reopened).unwrap().start().unwrap();
+    let (mut log, _thread) = ReadLog::read(reopened)
+        .unwrap()
+        .start(std::sync::Arc::default())
+        .unwrap();
     assert_eq!(indices(&mut log).await, [2, 3, 4]);
     assert_eq!(
         log.get_log_state().await.unwrap().last_purged_log_id,
@@ -183,4 +189,19 @@ async fn readers_get_what_fits_in_a_message_and_at_least_one() {
     );
     let backwards = reader.try_get_log_entries(std::ops::Range { start: 9, end: 3 });
     assert!(backwards.await.unwrap().is_empty());
+}
+
+#[tokio::test]
+async fn inv_r6_a_truncation_returns_the_result_of_its_sync() {
+    let disk = MemoryDisk::new();
+    let (mut log, _thread) = open(&disk, MemoryOptions::default()).unwrap();
+    log.blocking_append((0..10).map(|i| blank(1, i)))
+        .await
+        .unwrap();
+    log.truncate_after(Some(log_id(1, 2))).await.unwrap();
+    disk.crash(1);
+    let (mut log, _thread) = open(&disk, MemoryOptions::default()).unwrap();
+    assert_eq!(indices(&mut log).await, [0, 1, 2]);
+    disk.fail_next_sync();
+    log.truncate_after(Some(log_id(1, 0))).await.unwrap_err();
 }

@@ -207,3 +207,67 @@ async fn members_that_make_no_sense_are_refused() {
     let error = InitializeError::ClusterExists { peer: 2 };
     assert!(error.to_string().contains("add this node there"));
 }
+
+/// A node whose log ends with the first entry of a change from `voters` to node 1 alone.
+async fn after_half_a_change(node: &Node, voters: &[u64]) -> Metadata {
+    use openraft::storage::{RaftLogStorage as _, RaftLogStorageExt as _};
+    use std::collections::BTreeSet;
+
+    let metadata = node.open().await;
+    upgraded(&metadata).await;
+    metadata.shutdown().await;
+    let (mut log, mut thread) = super::log::open(&node.disk, MemoryOptions::default()).unwrap();
+    let mut entry = super::blank(0, 0);
+    entry.log_id = log.get_log_state().await.unwrap().last_log_id.unwrap();
+    entry.log_id.index += 1;
+    let sets = vec![voters.iter().copied().collect(), BTreeSet::from([1])];
+    entry.payload =
+        openraft::EntryPayload::Membership(openraft::Membership::new_with_defaults(sets, []));
+    log.blocking_append([entry]).await.unwrap();
+    thread.stop().await;
+    node.open().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_new_leader_finishes_a_joint_membership() {
+    let node = Node::new();
+    let metadata = after_half_a_change(&node, &[1]).await;
+    let sets = || {
+        metadata
+            .inner
+            .metrics()
+            .membership_config
+            .membership()
+            .get_joint_config()
+            .len()
+    };
+    metadata
+        .wait_status(LONG, |s| s.role == Role::Leader && sets() == 1)
+        .await
+        .unwrap();
+    metadata.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_status_shows_an_unfinished_change_of_members() {
+    let node = Node::new();
+    let metadata = after_half_a_change(&node, &[2]).await;
+    let is_shown = |s: &crate::ClusterStatus| {
+        s.members[0]
+            .problem
+            .as_ref()
+            .is_some_and(|p| p.contains("not finished"))
+    };
+    metadata.wait_status(LONG, is_shown).await.unwrap();
+    metadata.shutdown().await;
+}
+
+#[test]
+fn an_election_begins_between_one_and_two_election_timeouts() {
+    let raft = crate::handle::raft_config(&config(Path::new(""))).unwrap();
+    let lease = raft.election_timeout_max;
+    for wait in [raft.election_timeout_min, raft.election_timeout_max] {
+        assert!((1000..=2000).contains(&(lease + wait)));
+    }
+    assert!(raft.quorum_loss_probe_interval.is_some());
+}

@@ -30,7 +30,11 @@ impl Machine {
 
     fn open(&self) -> Result<StateMachine, StoreError> {
         let snapshots = SnapshotDirectory::open(self.directory.path(), "test").unwrap();
-        StateMachine::open(Arc::new(self.rows.clone()), Arc::new(snapshots))
+        StateMachine::open(
+            Arc::new(self.rows.clone()),
+            Arc::new(snapshots),
+            Arc::default(),
+        )
     }
 
     fn snapshot(&self) -> std::path::PathBuf {
@@ -358,7 +362,12 @@ async fn inv_r6_a_snapshot_whose_rows_were_not_written_is_there_at_the_next_star
 
 impl Machine {
     fn open_with(&self, snapshots: SnapshotDirectory) -> StateMachine {
-        StateMachine::open(Arc::new(self.rows.clone()), Arc::new(snapshots)).unwrap()
+        StateMachine::open(
+            Arc::new(self.rows.clone()),
+            Arc::new(snapshots),
+            Arc::default(),
+        )
+        .unwrap()
     }
 }
 

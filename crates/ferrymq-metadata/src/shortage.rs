@@ -1,0 +1,84 @@
+//! Writes that wait for disk space or file descriptors. openraft takes every storage error for fatal, so these errors must not
+//! reach it (rule U18).
+
+use std::io;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use tokio::sync::watch;
+
+use ferrymq_store::StoreError;
+
+use crate::types::with_cause;
+
+const RETRY_PAUSE: Duration = Duration::from_millis(500);
+
+/// Shared by all writers of one node's metadata.
+#[derive(Debug, Default)]
+pub(crate) struct Shortage {
+    /// The cause of each write that waits.
+    waiting: watch::Sender<Vec<String>>,
+    is_stopping: AtomicBool,
+}
+
+impl Shortage {
+    /// Repeats `write`, on this thread, for as long as it lacks resources.
+    pub(crate) fn wait_out<T>(
+        &self,
+        mut write: impl FnMut() -> Result<T, StoreError>,
+    ) -> Result<T, StoreError> {
+        // A full log is relieved by the thread that would wait here.
+        let passes = |error: &StoreError| {
+            error.is_no_space()
+                && !matches!(error, StoreError::LogFull { .. })
+                && !self.is_stopping.load(Ordering::Relaxed)
+        };
+        let cause = match write() {
+            Err(error) if passes(&error) => with_cause(&error),
+            result => return result,
+        };
+        tracing::error!(
+            id = "FMQ9508E",
+            "changes of definitions wait for resources; messaging goes on: {cause}"
+        );
+        self.waiting.send_modify(|all| all.push(cause.clone()));
+        let result = loop {
+            std::thread::sleep(RETRY_PAUSE);
+            match write() {
+                Err(error) if passes(&error) => {}
+                result => break result,
+            }
+        };
+        self.waiting.send_modify(|all| {
+            if let Some(own) = all.iter().position(|other| *other == cause) {
+                all.remove(own);
+            }
+        });
+        result.inspect(|_| {
+            tracing::info!(id = "FMQ9509I", "changes of definitions are written again")
+        })
+    }
+
+    /// As [`Shortage::wait_out`], for the snapshot file.
+    pub(crate) fn wait_out_snapshot<T>(
+        &self,
+        mut access: impl FnMut() -> io::Result<T>,
+    ) -> io::Result<T> {
+        let result = self.wait_out(|| {
+            access().map_err(|e| StoreError::io("access", "the snapshot of the definitions", e))
+        });
+        result.map_err(|error| match error {
+            StoreError::Io { source, .. } => source,
+            other => io::Error::other(other),
+        })
+    }
+
+    pub(crate) fn watch(&self) -> watch::Receiver<Vec<String>> {
+        self.waiting.subscribe()
+    }
+
+    /// Lets waiting writes fail, so that the node can stop.
+    pub(crate) fn stop(&self) {
+        self.is_stopping.store(true, Ordering::Relaxed);
+    }
+}
