@@ -224,7 +224,7 @@ async fn inv_s3_a_record_that_was_torn_in_itself_is_cut_off() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn inv_s2_a_failed_sync_stops_the_queue_manager_at_once_and_is_not_tried_again() {
+async fn inv_s2_a_failed_sync_is_not_tried_again_and_the_queue_manager_recovers() {
     let Some(binary) = crash_points_binary() else {
         return;
     };
@@ -237,10 +237,25 @@ async fn inv_s2_a_failed_sync_stops_the_queue_manager_at_once_and_is_not_tried_a
         let before = std::fs::read_to_string(nodes.log(1)).expect("the log");
         let (acknowledged, reason) = put_until_the_end(&nodes).await;
         // The put that waited for the sync is in doubt, or its connection ended first.
-        let in_doubt = [ReasonCode::IN_DOUBT, ReasonCode::CONNECTION_BROKEN];
+        let in_doubt = [
+            ReasonCode::IN_DOUBT,
+            ReasonCode::CONNECTION_BROKEN,
+            ReasonCode::STOPPING,
+        ];
         assert!(in_doubt.contains(&reason), "{fault}: {reason}");
-        let status = tokio::task::block_in_place(|| nodes.wait_ended(1));
-        assert_eq!(status.code(), Some(1), "{fault}");
+        let begun = Instant::now();
+        while !std::fs::read_to_string(nodes.log(1))
+            .expect("the log")
+            .contains("FMQ9505E")
+        {
+            assert!(begun.elapsed() < PATIENCE, "{fault}: it is not restarted");
+            tokio::time::sleep(LOOK).await;
+        }
+        while client(&nodes).await.session().await.is_err() {
+            assert!(begun.elapsed() < PATIENCE, "{fault}: it does not come back");
+            tokio::time::sleep(LOOK).await;
+        }
+        nodes.wait_up(1).await;
         let log = std::fs::read_to_string(nodes.log(1)).expect("the log");
         let log = log.get(before.len()..).unwrap_or_default();
         let stops: Vec<&str> = log.lines().filter(|l| l.contains("FMQ9010S")).collect();
@@ -251,7 +266,6 @@ async fn inv_s2_a_failed_sync_stops_the_queue_manager_at_once_and_is_not_tried_a
         assert!(stop.contains("os error 5"), "{fault}: {stop}");
         eprintln!("{stop}");
         // What was acknowledged is there; the last put may be.
-        start(&mut nodes).await;
         let mut found = drain(&nodes).await;
         if found.len() > acknowledged.len() {
             let in_doubt = u32::try_from(acknowledged.len()).expect("few");

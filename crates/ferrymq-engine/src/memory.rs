@@ -1,8 +1,10 @@
 //! The messages whose bytes are in memory, by their places: those that are nowhere else, and a cache of the others.
 
+mod clock_step;
+
 use std::sync::Arc;
 
-use ferrymq_types::{Message, Persistence, Sequence};
+use ferrymq_types::{Message, Persistence, Sequence, Timestamp};
 
 use crate::ordered::Ordered;
 
@@ -123,6 +125,16 @@ impl Memory {
             && let Some(message) = self.only_here.remove(sequence)
         {
             self.cache(sequence, message, bytes_max);
+        }
+    }
+
+    /// Changes the expiry time of a message, if it is here.
+    pub(crate) fn set_expiry(&mut self, sequence: Sequence, at: Timestamp) {
+        for messages in [&mut self.only_here, &mut self.cache, &mut self.ahead] {
+            if let Some(mut message) = messages.get(sequence).cloned() {
+                Arc::make_mut(&mut message).descriptor.expires_at = Some(at);
+                messages.insert(sequence, message);
+            }
         }
     }
 

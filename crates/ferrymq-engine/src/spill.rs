@@ -6,14 +6,17 @@
 //! ahead as a persistent one; it is known by being in memory nowhere that counts.
 
 use std::collections::BTreeMap;
+use std::ops::Bound::Unbounded;
 use std::sync::Arc;
 
-use ferrymq_types::{Message, Persistence, ReasonCode, Sequence, Timestamp};
+use ferrymq_objects::{DefinitionType, NonPersistentClass};
+use ferrymq_types::{Message, ObjectId, Persistence, ReasonCode, Sequence, Timestamp};
 
 use crate::engine::Step;
 use crate::limits::SPILL_RETRY_INTERVAL;
 use crate::memory::memory_bytes;
-use crate::{Effect, Engine};
+use crate::queue::State;
+use crate::{DumpItem, Effect, Engine};
 
 /// What is on its way to the disk, and what is to leave it.
 #[derive(Debug, Default)]
@@ -148,6 +151,29 @@ impl Engine {
     pub(crate) fn retry_spill(&mut self, step: &Step<'_>) {
         if self.spill_retry().is_some_and(|at| at <= step.now) {
             self.spill.refused = None;
+        }
+    }
+
+    /// The non-persistent messages that a clean stop keeps: those of `NPMCLASS(HIGH)` queues, unless a channel may have sent them.
+    pub fn kept_over_restart(&self) -> impl Iterator<Item = DumpItem> {
+        let queues = self.queues.values().filter(|q| {
+            q.definition.as_ref().is_some_and(|d| {
+                d.non_persistent_class == NonPersistentClass::High
+                    && d.definition_type != DefinitionType::TemporaryDynamic
+            })
+        });
+        queues.flat_map(move |q| {
+            q.entries(Unbounded)
+                .filter(|(_, entry)| !entry.is_persistent() && entry.state != State::Channel)
+                .filter_map(move |(sequence, entry)| self.dump_item(q, sequence, &entry))
+        })
+    }
+
+    /// Takes the data of a non-persistent message that [`crate::EngineBuilder::message`] was given, before the first step. Without
+    /// this call the message is expected in a spill file.
+    pub fn restore_data(&mut self, queue: ObjectId, sequence: Sequence, message: Message) {
+        if self.entry(queue, sequence).is_some() {
+            self.memory.keep(sequence, Arc::new(message));
         }
     }
 

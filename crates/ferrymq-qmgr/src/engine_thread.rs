@@ -4,38 +4,45 @@
 //! position that it depends on is durable (rule U7). When nothing else waits the sync is done in place; under load a second
 //! thread syncs while the engine gathers the next batch.
 
+mod condition;
+mod disk_space;
+mod engine_clock;
+mod reads;
+mod reserve;
+mod storage;
+mod upkeep;
+
 use std::collections::{HashMap, VecDeque};
+use std::path::PathBuf;
 use std::pin::Pin;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use bytes::Bytes;
-use ferrymq_engine::{Effect, Engine, Event, Failure, FetchId, Fetched, Input, Reply, RequestId};
+use ferrymq_engine::{Effect, Engine, Event, Failure, Input, Reply, Request, RequestId};
+use ferrymq_journal::{Journal, JournalSync, OsDisk};
 use ferrymq_objects::QueueManager;
-use ferrymq_store::{
-    CheckpointDone, LogRead, LogSync, QueueManagerStore, Reader, RecordLog, RowStore, StoreError,
-};
-use ferrymq_types::{
-    Message, MessageRow, ObjectId, Position, QueueManagerName, ReasonCode, Sequence, WriteSet,
-};
+use ferrymq_store::{LogSync as _, QueueManagerStore, StoreError};
+use ferrymq_store_rocksdb::RocksRows;
+use ferrymq_types::{Position, QueueManagerName, ReasonCode, WriteSet};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{Instant, Sleep, sleep_until};
-use tracing::{debug, error, info, warn};
+use tracing::{debug, error};
 
 use crate::answers::Answers;
 use crate::channels::with_causes;
-use crate::clock::Clock;
 use crate::flusher::Flusher;
-use crate::handle::{AnswerTo, Asking, CopyStore, Job, QueueManagerHandle, ReadMessage};
-use crate::queue_manager::SPILL_WINDOW;
+use crate::handle::{AnswerTo, Asking, CopyStore, Job, QueueManagerHandle, ReadMessage, stopping};
+use crate::queue_manager::{SPILL_WINDOW, saved_messages};
 use crate::spill::{self, Order, Spill};
+
+pub(crate) use condition::Condition;
+pub(crate) use engine_clock::EngineClock;
+use reads::{MessageReader, Read};
+use storage::Storage;
 
 /// Inputs that one batch gathers at most, so that the first answer of a batch does not wait for ever.
 const BATCH_INPUTS_MAX: usize = 1024;
-
-/// Above this fraction of the journal puts are slowed, the more the fuller it is (rule U19).
-const PUTS_SLOWED_ABOVE: f64 = 0.75;
 
 /// The longest that one put is slowed, in milliseconds: just before puts are refused.
 const PUT_DELAY_MAX_MS: f64 = 50.0;
@@ -43,34 +50,26 @@ const PUT_DELAY_MAX_MS: f64 = 50.0;
 /// How long nothing comes before the guard is written (rule U12); under load the journal writes it by itself.
 const GUARD_IDLE: Duration = Duration::from_millis(500);
 
-/// How often an append, or a checkpoint, that found no room is tried again.
-const ROOM_RETRY: Duration = Duration::from_millis(200);
+/// How often an idle queue manager looks at its disk.
+const REVIEW_INTERVAL: Duration = Duration::from_millis(250);
 
-/// Above this fraction of the journal puts are refused; gets and commits keep the rest (rule U19).
-const PUTS_REFUSED_ABOVE: f64 = 0.90;
-
-/// Above this fraction of the journal a checkpoint goes as fast as it can: before puts have to wait for it.
-const CHECKPOINT_HURRIES_ABOVE: f64 = 0.60;
-
-/// Bytes a second that a checkpoint writes at most while it need not hurry: it shares the disk with the journal (rule U19).
-const CHECKPOINT_BYTES_PER_SECOND: f64 = 256.0 * 1024.0 * 1024.0;
-
-/// What a checkpoint's thread brings back.
-pub(crate) type CheckpointOutcome = CheckpointDone;
+/// The store of a queue manager.
+pub(crate) type Store = QueueManagerStore<Journal<OsDisk>, RocksRows>;
 
 /// Events and where they go.
 pub(crate) type Events = mpsc::UnboundedSender<Event>;
 
 /// What the thread is made of.
 #[derive(Debug)]
-pub(crate) struct Parts<L: RecordLog, R: RowStore> {
+pub(crate) struct Parts {
     pub(crate) name: QueueManagerName,
     pub(crate) engine: Engine,
-    pub(crate) store: QueueManagerStore<L, R>,
+    pub(crate) directory: PathBuf,
+    pub(crate) condition: Arc<Condition>,
     pub(crate) objects: Arc<QueueManager>,
     /// Effects of recovery, to be performed first.
     pub(crate) effects: Vec<Effect>,
-    pub(crate) clock: Clock,
+    pub(crate) clock: EngineClock,
     pub(crate) events: Events,
     /// Copies the store.
     pub(crate) copy: CopyStore,
@@ -82,64 +81,68 @@ pub(crate) struct Parts<L: RecordLog, R: RowStore> {
 ///
 /// # Errors
 /// The operating system gives no thread.
-pub(crate) fn start<L: RecordLog, R: RowStore>(
-    parts: Parts<L, R>,
+pub(crate) fn start(
+    parts: Parts,
+    store: Store,
     runtime: tokio::runtime::Handle,
 ) -> std::io::Result<(QueueManagerHandle, oneshot::Receiver<Result<(), String>>)> {
     let (jobs, jobs_receiver) = mpsc::unbounded_channel();
     let (objects, objects_receiver) = watch::channel(parts.objects.clone());
     let (ended, end) = oneshot::channel();
-    let (reader, spill) = (parts.store.reader(), parts.spill.clone());
-    let read = move |queue, sequence| match stored(&reader, &spill, queue, sequence) {
-        Ok(None) => Ok(None),
-        Ok(Some((row, body))) => Ok(Some(Message {
-            descriptor: row.descriptor,
-            header: row.header,
-            body,
-        })),
-        Err(error) => Err(error.to_string()),
+    let reader = MessageReader::new(&store, parts.spill.clone(), parts.clock.shifts().clone());
+    let for_dumps = reader.clone();
+    let read = move |queue, sequence| {
+        for_dumps
+            .message(queue, sequence)
+            .map_err(|e| e.to_string())
     };
     let handle = QueueManagerHandle::new(
         parts.name.clone(),
         jobs.clone(),
         objects_receiver,
-        parts.clock,
+        parts.clock.node_clock(),
         ReadMessage(Arc::new(read)),
         parts.copy.clone(),
     );
-    let syncer = parts.store.syncer();
+    let syncer = store.syncer();
     let orders = spill::start(
         parts.spill.clone(),
         parts.name.to_string(),
         jobs.downgrade(),
     )?;
-    let thread = EngineThread {
-        parts,
+    let background = Background {
         runtime,
-        internal: jobs.downgrade(),
+        jobs: jobs.downgrade(),
+    };
+    let thread = EngineThread {
+        storage: Storage::new(
+            parts.name.clone(),
+            store,
+            &parts.directory,
+            background.clone(),
+        ),
+        parts,
+        background,
+        reader,
         objects,
         answers: HashMap::new(),
         held: VecDeque::new(),
         to_wake: Vec::new(),
         effects: Vec::new(),
         write_sets: Vec::new(),
-        fetches: Vec::new(),
-        row_reads: Vec::new(),
-        read_aheads: Vec::new(),
+        reads: Vec::new(),
         orders,
         put_delays: (0, 0),
         durable: syncer.durable(),
         flusher: None,
         syncer,
-        flushing: false,
-        checkpoint_running: false,
-        checkpoint_hurries: Arc::default(),
+        flushing: None,
+        is_draining: false,
         puts_allowed: true,
         guard_behind: false,
-        retry_at: None,
+        review_at: Instant::now(),
         released_at: Instant::now(),
         timer: None,
-        without_room: false,
         put_delay_ms: handle.put_delay_ms(),
         jobs: jobs_receiver,
     };
@@ -155,16 +158,20 @@ pub(crate) fn start<L: RecordLog, R: RowStore>(
     Ok((handle, end))
 }
 
-/// A message in the store, or one that was written aside.
-fn stored<L: LogRead, R: RowStore>(
-    reader: &Reader<L, R>,
-    spill: &Spill,
-    queue: ObjectId,
-    sequence: Sequence,
-) -> Result<Option<(MessageRow, Bytes)>, StoreError> {
-    match reader.fetch(queue, sequence)? {
-        Some(message) => Ok(Some(message)),
-        None => spill.read(sequence),
+/// Runs work that waits for the disk beside the engine's thread.
+#[derive(Debug, Clone)]
+struct Background {
+    runtime: tokio::runtime::Handle,
+    jobs: mpsc::WeakUnboundedSender<Job>,
+}
+
+impl Background {
+    /// Sends the engine's thread the job that `work` returns.
+    fn spawn(&self, work: impl FnOnce() -> Job + Send + 'static) {
+        if let Some(jobs) = self.jobs.upgrade() {
+            // A failure means that the engine has stopped.
+            self.runtime.spawn_blocking(move || drop(jobs.send(work())));
+        }
     }
 }
 
@@ -182,10 +189,11 @@ enum Held {
     Event(Event),
 }
 
-struct EngineThread<L: RecordLog, R: RowStore> {
-    parts: Parts<L, R>,
-    runtime: tokio::runtime::Handle,
-    internal: mpsc::WeakUnboundedSender<Job>,
+struct EngineThread {
+    parts: Parts,
+    storage: Storage,
+    background: Background,
+    reader: MessageReader,
     objects: watch::Sender<Arc<QueueManager>>,
     answers: HashMap<RequestId, AnswerTo>,
     /// What waits for a position, in order of positions.
@@ -196,28 +204,22 @@ struct EngineThread<L: RecordLog, R: RowStore> {
     effects: Vec<Effect>,
     write_sets: Vec<WriteSet>,
     /// What is to be read once the write sets are appended.
-    fetches: Vec<(FetchId, ObjectId, Sequence)>,
-    /// Rows that were asked for.
-    row_reads: Vec<(FetchId, ObjectId, Vec<Sequence>)>,
-    read_aheads: Vec<(ObjectId, Vec<Sequence>)>,
+    reads: Vec<Read>,
     /// To the thread that writes non-persistent messages aside.
     orders: std::sync::mpsc::Sender<Order>,
     /// Milliseconds that a put is slowed: by the journal, and by what is being written aside.
     put_delays: (u64, u64),
     durable: Position,
-    syncer: L::Sync,
+    syncer: JournalSync<OsDisk>,
     flusher: Option<Flusher>,
-    flushing: bool,
-    checkpoint_running: bool,
-    /// What the checkpoint that is running looks at.
-    checkpoint_hurries: Arc<AtomicBool>,
+    /// Since when the flusher syncs.
+    flushing: Option<Instant>,
+    /// The node has left its cluster: messages may only leave.
+    is_draining: bool,
     puts_allowed: bool,
     /// The guard does not name what is durable yet (rule U12).
     guard_behind: bool,
-    /// An append or a checkpoint found no room: both are tried again (rule U18).
-    without_room: bool,
-    /// When the append or checkpoint is tried again.
-    retry_at: Option<Instant>,
+    review_at: Instant,
     /// When something became durable last.
     released_at: Instant,
     timer: Option<Pin<Box<Sleep>>>,
@@ -230,17 +232,19 @@ struct EngineThread<L: RecordLog, R: RowStore> {
 enum Woken {
     Job(Job),
     Tick,
+    Review,
     /// Nothing came for a while, and the guard says less than is durable.
     Idle,
     Synced(Result<Position, StoreError>),
     Closed,
 }
 
-impl<L: RecordLog, R: RowStore> EngineThread<L, R> {
+impl EngineThread {
     fn run(mut self) -> Result<(), String> {
         let mut effects = std::mem::take(&mut self.parts.effects);
         self.perform(&mut effects);
-        let result = self.serve();
+        let mut batch = VecDeque::new();
+        let result = self.serve(&mut batch);
         if let Err(cause) = &result {
             error!(id = "FMQ9010S", qmgr = %self.parts.name, "the queue manager stops: {cause}");
         }
@@ -258,12 +262,19 @@ impl<L: RecordLog, R: RowStore> EngineThread<L, R> {
         for answer in std::mem::take(&mut self.answers).into_values() {
             self.answer(answer, Err(in_doubt()));
         }
+        // The engine never saw these.
+        while let Some(woken) = batch.pop_front().or_else(|| self.poll()) {
+            if let Woken::Job(Job::Ask { requests, .. }) = woken {
+                for asking in requests {
+                    self.answer(asking.answer, Err(stopping()));
+                }
+            }
+        }
         self.wake_sessions();
         result
     }
 
-    fn serve(&mut self) -> Result<(), String> {
-        let mut batch = VecDeque::new();
+    fn serve(&mut self, batch: &mut VecDeque<Woken>) -> Result<(), String> {
         loop {
             self.flush()?;
             batch.push_back(self.wait());
@@ -277,12 +288,13 @@ impl<L: RecordLog, R: RowStore> EngineThread<L, R> {
                     Woken::Job(Job::Stop) | Woken::Closed => return self.stop(),
                     Woken::Job(job) => self.job(job)?,
                     Woken::Tick => self.step(Input::Ticked),
+                    Woken::Review => {}
                     Woken::Idle => {
                         self.guard_behind = false;
                         self.syncer.sync_guard().map_err(|e| with_causes(&e))?;
                     }
                     Woken::Synced(result) => {
-                        self.flushing = false;
+                        self.flushing = None;
                         self.release(result.map_err(|e| with_causes(&e))?);
                     }
                 }
@@ -303,21 +315,24 @@ impl<L: RecordLog, R: RowStore> EngineThread<L, R> {
             // Behind them: what is due at once is due now.
             let now = Instant::now();
             if tick.is_some_and(|at| at <= now) {
-                self.retry_at = None;
                 return Woken::Tick;
             }
             if idle.is_some_and(|at| at <= now) {
                 return Woken::Idle;
             }
-            let due = tick.into_iter().chain(idle).min();
+            if self.review_at <= now {
+                return Woken::Review;
+            }
+            let due = tick
+                .into_iter()
+                .chain(idle)
+                .fold(self.review_at, Instant::min);
             let (jobs, flusher, timer) = (&mut self.jobs, &mut self.flusher, &mut self.timer);
-            let woken = self.runtime.block_on(async {
-                if let Some(due) = due {
-                    match timer.as_mut() {
-                        Some(timer) if timer.deadline() <= due => {}
-                        Some(timer) => timer.as_mut().reset(due),
-                        None => *timer = Some(Box::pin(sleep_until(due))),
-                    }
+            let woken = self.background.runtime.block_on(async {
+                match timer.as_mut() {
+                    Some(timer) if timer.deadline() <= due => {}
+                    Some(timer) => timer.as_mut().reset(due),
+                    None => *timer = Some(Box::pin(sleep_until(due))),
                 }
                 tokio::select! {
                     biased;
@@ -333,20 +348,15 @@ impl<L: RecordLog, R: RowStore> EngineThread<L, R> {
         }
     }
 
-    /// When the engine, or an append that found no room, wants to be woken, and when the guard is to be written.
+    /// When the engine wants to be woken, and when the guard is to be written.
     fn due(&mut self) -> (Option<Instant>, Option<Instant>) {
         let tick = self
             .parts
             .engine
             .next_tick()
-            .map(|at| self.parts.clock.instant(at));
-        let retry = self.without_room.then(|| {
-            *self
-                .retry_at
-                .get_or_insert_with(|| Instant::now() + ROOM_RETRY)
-        });
+            .map(|at| crate::clock::timer(self.parts.clock.now(), at));
         let idle = self.guard_behind.then(|| self.released_at + GUARD_IDLE);
-        (tick.into_iter().chain(retry).min(), idle)
+        (tick, idle)
     }
 
     /// What has arrived already.
@@ -372,10 +382,22 @@ impl<L: RecordLog, R: RowStore> EngineThread<L, R> {
                 let mut asked = Vec::with_capacity(requests.len());
                 for Asking {
                     id,
-                    request,
+                    mut request,
                     answer,
                 } in requests
                 {
+                    if self.is_draining && matches!(request, Request::Put(_)) {
+                        let object = Some(self.parts.name.to_string());
+                        self.answer(
+                            answer,
+                            Err(Failure {
+                                reason: ReasonCode::PUT_INHIBITED,
+                                object,
+                            }),
+                        );
+                        continue;
+                    }
+                    self.parts.clock.correct(&mut request);
                     self.answers.insert(id, answer);
                     asked.push((id, request));
                 }
@@ -407,11 +429,10 @@ impl<L: RecordLog, R: RowStore> EngineThread<L, R> {
                     debug!("nobody waits for the definitions any more");
                 }
             }
-            Job::CheckpointDone(done) => self.checkpoint_done(done)?,
-            Job::Copied => {
-                self.parts.store.copied().map_err(|e| with_causes(&e))?;
-                self.check_space();
-            }
+            Job::UpkeepDone => self.storage.upkeep_done().map_err(|e| with_causes(&e))?,
+            Job::Copied => self.storage.copied().map_err(|e| with_causes(&e))?,
+            Job::ClockStepped => self.parts.clock.follow(&mut self.parts.engine),
+            Job::Drain => self.is_draining = true,
             Job::Stop => {}
         }
         Ok(())
@@ -436,18 +457,25 @@ impl<L: RecordLog, R: RowStore> EngineThread<L, R> {
                         self.hold(after, Held::Answer(answer, reply));
                     }
                 }
-                Effect::Report { after, event } => self.hold(after, Held::Event(event)),
+                Effect::Report { after, event } => {
+                    if let Event::Damaged { sequence, .. } = &event {
+                        self.parts.condition.note_damaged(*sequence);
+                    }
+                    self.hold(after, Held::Event(event));
+                }
                 Effect::Fetch {
                     fetch,
                     queue,
                     sequence,
-                } => self.fetches.push((fetch, queue, sequence)),
+                } => self.reads.push(Read::Message(fetch, queue, sequence)),
                 Effect::ReadRows {
                     fetch,
                     queue,
                     sequences,
-                } => self.row_reads.push((fetch, queue, sequences)),
-                Effect::ReadAhead { queue, sequences } => self.read_aheads.push((queue, sequences)),
+                } => self.reads.push(Read::Rows(fetch, queue, sequences)),
+                Effect::ReadAhead { queue, sequences } => {
+                    self.reads.push(Read::Ahead(queue, sequences))
+                }
                 // A failure means that its thread has ended, as it does after this one.
                 Effect::Spill { messages } => drop(self.orders.send(Order::Write(messages))),
                 Effect::Forget { sequences } => drop(self.orders.send(Order::Forget(sequences))),
@@ -456,76 +484,14 @@ impl<L: RecordLog, R: RowStore> EngineThread<L, R> {
     }
 
     /// Reads what the engine asked for, behind the write sets that may have made it.
-    fn fetch(&mut self) {
+    fn read(&mut self) {
         if !self.write_sets.is_empty() {
             return;
         }
-        for (fetch, queue, sequence) in std::mem::take(&mut self.fetches) {
-            let Some(jobs) = self.internal.upgrade() else {
-                return;
-            };
-            let (reader, spill) = (self.parts.store.reader(), self.parts.spill.clone());
-            self.runtime.spawn_blocking(move || {
-                let result = match stored(&reader, &spill, queue, sequence) {
-                    Ok(Some((row, body))) => Fetched::Message(Box::new(row), body),
-                    Ok(None) => Fetched::Damaged(format!(
-                        "message {sequence} of queue {queue} is not in the store"
-                    )),
-                    Err(error) => Fetched::Damaged(error.to_string()),
-                };
-                // A failure means that the engine has stopped.
-                drop(jobs.send(Job::Input(Input::Fetched { fetch, result })));
-            });
-        }
-    }
-
-    /// Reads rows that selectors are to judge. What cannot be read is left out: it is fetched by itself, and reported.
-    fn read_rows(&mut self) {
-        if !self.write_sets.is_empty() {
-            return;
-        }
-        for (fetch, queue, sequences) in std::mem::take(&mut self.row_reads) {
-            let Some(jobs) = self.internal.upgrade() else {
-                return;
-            };
-            let (reader, spill) = (self.parts.store.reader(), self.parts.spill.clone());
-            self.runtime.spawn_blocking(move || {
-                let row = |sequence| match reader.fetch_row(queue, sequence)? {
-                    Some(row) => Ok(Some(row)),
-                    None => Ok(spill.read(sequence)?.map(|(row, _)| row)),
-                };
-                let read = sequences.into_iter().filter_map(|sequence| {
-                    let row: Result<_, StoreError> = row(sequence);
-                    Some((sequence, Box::new(row.ok()??)))
-                });
-                let rows = read.collect();
-                // A failure means that the engine has stopped.
-                drop(jobs.send(Job::Input(Input::RowsRead { fetch, rows })));
-            });
-        }
-    }
-
-    /// Reads what will be wanted soon. What cannot be read is left out: a get that comes to it fetches it, and reports it.
-    fn read_ahead(&mut self) {
-        if !self.write_sets.is_empty() {
-            return;
-        }
-        for (queue, sequences) in std::mem::take(&mut self.read_aheads) {
-            let Some(jobs) = self.internal.upgrade() else {
-                return;
-            };
-            let (reader, spill) = (self.parts.store.reader(), self.parts.spill.clone());
-            self.runtime.spawn_blocking(move || {
-                let messages = sequences
-                    .into_iter()
-                    .filter_map(|sequence| match stored(&reader, &spill, queue, sequence) {
-                        Ok(Some((row, body))) => Some((sequence, Box::new(row), body)),
-                        Ok(None) | Err(_) => None,
-                    })
-                    .collect();
-                // A failure means that the engine has stopped.
-                drop(jobs.send(Job::Input(Input::ReadAhead { queue, messages })));
-            });
+        for read in self.reads.drain(..) {
+            let reader = self.reader.clone();
+            self.background
+                .spawn(move || Job::Input(reader.perform(read)));
         }
     }
 
@@ -590,16 +556,10 @@ impl<L: RecordLog, R: RowStore> EngineThread<L, R> {
     fn flush(&mut self) -> Result<(), String> {
         // What waits for nothing does not wait for the sync of others.
         self.wake_sessions();
-        if !self.write_sets.is_empty() || self.without_room {
-            self.append()?;
-            self.check_space();
-            self.begin_checkpoint()?;
-        }
+        self.append().map_err(|e| with_causes(&e))?;
         self.check_spill();
-        self.fetch();
-        self.read_rows();
-        self.read_ahead();
-        if self.flushing || self.parts.store.position() <= self.durable {
+        self.read();
+        if self.flushing.is_some() || self.storage.store().position() <= self.durable {
             return Ok(());
         }
         if self.jobs.is_empty() {
@@ -618,57 +578,37 @@ impl<L: RecordLog, R: RowStore> EngineThread<L, R> {
             ),
         };
         flusher.begin()?;
-        self.flushing = true;
+        self.flushing = Some(Instant::now());
         Ok(())
     }
 
-    /// Appends the write sets; where there is no room for them they stay, and so do their answers, until a checkpoint or an
-    /// operator has made some (rule U18).
-    fn append(&mut self) -> Result<(), String> {
-        match self.parts.store.append(&self.write_sets) {
-            Ok(_) => {
-                self.write_sets.clear();
-                if std::mem::take(&mut self.without_room) {
-                    info!(id = "FMQ9013I", qmgr = %self.parts.name, "there is room again");
-                }
-            }
-            Err(error) if error.is_no_space() => {
-                let appended = self.parts.store.position();
-                self.write_sets.retain(|set| set.position > appended);
-                self.no_room(&error);
-            }
-            Err(error) => return Err(with_causes(&error)),
-        }
-        Ok(())
-    }
-
-    fn no_room(&mut self, error: &StoreError) {
-        if !std::mem::replace(&mut self.without_room, true) {
-            error!(id = "FMQ9014E", qmgr = %self.parts.name, "no room to store more; puts are refused with 2192, the rest waits: {error}");
-        }
-    }
-
-    fn check_space(&mut self) {
-        let uncommitted = self.parts.engine.unit_of_work_bytes();
-        self.parts.store.set_reserved(uncommitted);
-        let fraction = self.parts.store.pressure().fraction();
-        self.checkpoint_hurries
-            .store(fraction > CHECKPOINT_HURRIES_ABOVE, Ordering::Relaxed);
-        let above = (fraction - PUTS_SLOWED_ABOVE) / (PUTS_REFUSED_ABOVE - PUTS_SLOWED_ABOVE);
+    /// Appends the write sets, and tells the engine and the readiness checks how much room is left.
+    fn append(&mut self) -> Result<(), StoreError> {
+        self.parts.condition.note_removals(&self.write_sets);
+        self.storage.append(&mut self.write_sets)?;
+        let above = self
+            .storage
+            .review(self.parts.engine.unit_of_work_bytes())?;
         self.put_delays.0 = delay_ms(above);
         self.slow_puts();
-        let allowed = fraction < PUTS_REFUSED_ABOVE && !self.without_room;
-        if allowed != self.puts_allowed {
-            self.puts_allowed = allowed;
-            if allowed {
-                info!(id = "FMQ9011I", qmgr = %self.parts.name, "the journal has room: puts are taken again");
-            } else {
-                warn!(id = "FMQ9012W", qmgr = %self.parts.name, "the journal is nearly full: puts are refused with 2192 until a checkpoint makes room");
-            }
-            self.step(Input::SpaceChanged {
-                puts_allowed: allowed,
-            });
+        let puts_allowed = self.storage.takes_puts();
+        let changed = std::mem::replace(&mut self.puts_allowed, puts_allowed) != puts_allowed;
+        let now = Instant::now();
+        if changed || self.review_at <= now {
+            self.review_at = now + REVIEW_INTERVAL;
+            let is_damaged = self.storage.store().rows().is_damaged();
+            let progress = self.flushing.unwrap_or(now).into_std();
+            self.parts
+                .condition
+                .update(self.storage.problem(), is_damaged, progress);
+            self.parts.clock.shifts().save();
         }
+        if changed {
+            self.step(Input::SpaceChanged { puts_allowed });
+            self.wake_sessions();
+            self.storage.append(&mut self.write_sets)?;
+        }
+        Ok(())
     }
 
     fn slow_puts(&self) {
@@ -691,61 +631,29 @@ impl<L: RecordLog, R: RowStore> EngineThread<L, R> {
         }
     }
 
-    fn begin_checkpoint(&mut self) -> Result<(), String> {
-        let wanted = self.parts.store.wants_checkpoint() || self.without_room;
-        if self.checkpoint_running || !wanted {
-            return Ok(());
-        }
-        let begun = self
-            .parts
-            .store
-            .begin_checkpoint()
-            .map_err(|e| with_causes(&e))?;
-        let (Some(job), Some(jobs)) = (begun, self.internal.upgrade()) else {
-            return Ok(());
-        };
-        self.checkpoint_running = true;
-        let hurries = self.checkpoint_hurries.clone();
-        self.runtime.spawn_blocking(move || {
-            let done = job.run(&mut |bytes| {
-                if hurries.load(Ordering::Relaxed) {
-                    return;
-                }
-                #[allow(clippy::cast_precision_loss, reason = "a pace, not a sum")]
-                let seconds = bytes as f64 / CHECKPOINT_BYTES_PER_SECOND;
-                std::thread::sleep(Duration::from_secs_f64(seconds));
-            });
-            // A failure means that the engine has stopped: its next start finds the checkpoint or not.
-            drop(jobs.send(Job::CheckpointDone(done)));
-        });
-        Ok(())
-    }
-
-    fn checkpoint_done(&mut self, done: CheckpointDone) -> Result<(), String> {
-        self.checkpoint_running = false;
-        match self.parts.store.finish_checkpoint(done) {
-            Ok(()) => {}
-            // The reserve has been given back: the next try has that much room.
-            Err(error) if error.is_no_space() => self.no_room(&error),
-            Err(error) => return Err(with_causes(&error)),
-        }
-        self.check_space();
-        Ok(())
-    }
-
     /// A stop in good order: everything that was answered or will be is durable first.
     fn stop(&mut self) -> Result<(), String> {
         self.step(Input::Stopping);
         if !self.write_sets.is_empty() {
-            self.parts
-                .store
-                .append(&self.write_sets)
+            self.storage
+                .append_now(&self.write_sets)
                 .map_err(|e| with_causes(&e))?;
             self.write_sets.clear();
         }
         let durable = self.syncer.sync().map_err(|e| with_causes(&e))?;
         self.release(durable);
-        self.syncer.sync_guard().map_err(|e| with_causes(&e))
+        self.syncer.sync_guard().map_err(|e| with_causes(&e))?;
+        let Parts {
+            name,
+            directory,
+            engine,
+            ..
+        } = &self.parts;
+        let read = |queue, sequence| self.reader.message(queue, sequence);
+        if let Err(error) = saved_messages::save(directory, engine, &read) {
+            error!(id = "FMQ9503E", qmgr = %name, "the non-persistent messages of NPMCLASS(HIGH) queues are lost: {}", with_causes(&error));
+        }
+        Ok(())
     }
 }
 

@@ -41,8 +41,12 @@ pub(crate) enum Job {
         objects: Arc<QueueManager>,
         answer: oneshot::Sender<()>,
     },
-    /// A checkpoint has run.
-    CheckpointDone(crate::engine_thread::CheckpointOutcome),
+    /// A checkpoint, or maintenance of the row store, has ended.
+    UpkeepDone,
+    /// The node's clock has followed a step of the wall clock.
+    ClockStepped,
+    /// The node has left its cluster: applications may put nothing more.
+    Drain,
     /// The store has been copied: what was kept for that can be given back.
     Copied,
     /// Stop in good order: a last sync, then the end.
@@ -266,6 +270,18 @@ impl QueueManagerHandle {
         let input = Input::ChannelChanged { channel, health };
         // A failure means that it has stopped already.
         drop(self.shared.jobs.send(Job::Input(input)));
+    }
+
+    /// Tells the engine that the clock may have stepped.
+    pub(crate) fn clock_stepped(&self) {
+        // A failure means that it has stopped.
+        drop(self.shared.jobs.send(Job::ClockStepped));
+    }
+
+    /// Refuses puts from now on (2051).
+    pub(crate) fn drain(&self) {
+        // A failure means that it has stopped.
+        drop(self.shared.jobs.send(Job::Drain));
     }
 
     pub(crate) fn stop(&self) {

@@ -4,11 +4,11 @@
 //! removes its line.
 
 use std::collections::BTreeSet;
-use std::fs::File;
-use std::io::Write as _;
 use std::path::{Path, PathBuf};
 
 use ferrymq_store::{Finding, StoreError};
+
+use crate::queue_manager::{has_store, small_file};
 
 /// The file, in the data directory.
 const NAME: &str = "known-stores";
@@ -27,11 +27,8 @@ impl KnownStores {
     /// What the disk says.
     pub(crate) fn read(data_dir: &Path) -> Result<Self, StoreError> {
         let file = data_dir.join(NAME);
-        let text = match std::fs::read_to_string(&file) {
-            Ok(text) => text,
-            Err(e) if e.kind() == std::io::ErrorKind::NotFound => String::new(),
-            Err(e) => return Err(StoreError::io("read", file.display(), e)),
-        };
+        let text = small_file::read(&file)?.unwrap_or_default();
+        let text = text.trim_start_matches('\u{feff}');
         let names = text.lines().map(str::trim).filter(|line| !line.is_empty());
         Ok(Self {
             names: names.map(str::to_owned).collect(),
@@ -42,9 +39,7 @@ impl KnownStores {
     /// What is wrong with a store that was there, if nothing of it is.
     pub(crate) fn missing(&self, directory: &Path) -> Option<Finding> {
         let known = self.names.contains(&name(directory));
-        let has_files =
-            std::fs::read_dir(directory).is_ok_and(|mut entries| entries.next().is_some());
-        (known && !has_files).then(|| Finding {
+        (known && !has_store(directory)).then(|| Finding {
             file: directory.display().to_string(),
             offset: None,
             what: format!(
@@ -71,20 +66,8 @@ impl KnownStores {
         if !self.names.insert(name(directory)) {
             return Ok(());
         }
-        let unfinished = self.file.with_extension("unfinished");
-        let write = || -> std::io::Result<()> {
-            let mut file = File::create(&unfinished)?;
-            for name in &self.names {
-                writeln!(file, "{name}")?;
-            }
-            file.sync_all()?;
-            std::fs::rename(&unfinished, &self.file)?;
-            match self.file.parent() {
-                Some(data_dir) => File::open(data_dir)?.sync_all(),
-                None => Ok(()),
-            }
-        };
-        write().map_err(|e| StoreError::io("write", self.file.display(), e))
+        let lines: Vec<&str> = self.names.iter().map(String::as_str).collect();
+        small_file::write(&self.file, &format!("{}\n", lines.join("\n")))
     }
 }
 
@@ -108,6 +91,11 @@ mod tests {
         let missing = known().missing(&qm1).unwrap();
         assert!(missing.what.contains(NAME) && missing.refuses_open);
         std::fs::create_dir_all(qm1.join("journal")).unwrap();
+        assert!(
+            known().missing(&qm1).is_some(),
+            "empty directories are no store"
+        );
+        std::fs::write(qm1.join("journal/journal.meta"), "").unwrap();
         assert!(known().missing(&qm1).is_none());
         std::fs::remove_dir_all(&qm1).unwrap();
         std::fs::write(data_dir.path().join(NAME), "QM2\n").unwrap();

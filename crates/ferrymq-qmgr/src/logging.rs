@@ -1,6 +1,8 @@
 //! Log lines: one event, one line, in text for people or JSON for machines. Control characters in any value are escaped, so
 //! that nobody can write a line of their own.
 
+mod buffer;
+
 use std::fmt::{self, Write as _};
 use std::io::IsTerminal as _;
 
@@ -15,6 +17,8 @@ use tracing_subscriber::registry::LookupSpan;
 
 use crate::config::{LogConfig, LogFormat};
 
+pub(crate) use buffer::{FlushOnDrop, dropped_lines, problem};
+
 /// Starts logging to standard error. A second call changes nothing and says so with `false`.
 pub fn init(config: &LogConfig, node: &str) -> bool {
     let format = config.format.unwrap_or(if std::io::stderr().is_terminal() {
@@ -28,7 +32,8 @@ pub fn init(config: &LogConfig, node: &str) -> bool {
         .unwrap_or_else(|_| EnvFilter::new(format!("warn,ferrymq={level}")))
         .add_directive(tracing_subscriber::filter::LevelFilter::ERROR.into());
     tracing_subscriber::fmt()
-        .with_writer(std::io::stderr)
+        .with_writer(|| buffer::LogWriter)
+        .log_internal_errors(false)
         .with_env_filter(filter)
         .event_format(Line {
             format,
@@ -104,7 +109,7 @@ where
     ) -> fmt::Result {
         let mut fields = Fields::default();
         event.record(&mut fields);
-        let now = crate::clock::Clock::start().now();
+        let now = crate::clock::wall();
         let line = match self.format {
             LogFormat::Json => json(now, event.metadata(), &self.node, fields),
             LogFormat::Text => text(now, *event.metadata().level(), &fields),

@@ -24,7 +24,11 @@ const TABLE: &str = "definitions";
 
 /// The state machine's rows.
 #[derive(Debug)]
-pub(crate) struct RocksState(Kv);
+pub(crate) struct RocksState {
+    rows: Kv,
+    /// The reserve file of the log.
+    reserve: PathBuf,
+}
 
 /// Opens both under `directory`.
 pub(crate) fn open(directory: &Path) -> Result<(Journal<OsDisk>, RocksState), StoreError> {
@@ -36,7 +40,14 @@ pub(crate) fn open(directory: &Path) -> Result<(Journal<OsDisk>, RocksState), St
     };
     let log = open_journal(&directory.join("log"), &directory.join("state"), options)?;
     let state = Kv::open(&directory.join("state"), &[TABLE], RocksOptions::default())?;
-    Ok((log, RocksState(state)))
+    let reserve = directory.join("log").join(ferrymq_journal::RESERVE_FILE);
+    Ok((
+        log,
+        RocksState {
+            rows: state,
+            reserve,
+        },
+    ))
 }
 
 /// Examines the state machine's rows and changes nothing.
@@ -67,7 +78,7 @@ impl CopyDefinitions {
         std::fs::create_dir_all(to).map_err(|e| StoreError::io("create", to.display(), e))?;
         let log = self.log.begin_copy()?;
         log.write(&to.join("log"), pace)?;
-        self.state.0.checkpoint(&to.join("state"))?;
+        self.state.rows.checkpoint(&to.join("state"))?;
         let list = |e| StoreError::io("list", self.directory.display(), e);
         for entry in std::fs::read_dir(&self.directory).map_err(list)? {
             let from = entry.map_err(list)?.path();
@@ -87,7 +98,7 @@ impl CopyDefinitions {
 
 impl StateStore for RocksState {
     fn scan(&self, visit: &mut VisitRow<'_>) -> Result<(), StoreError> {
-        self.0.scan(TABLE, &[], None, visit)
+        self.rows.scan(TABLE, &[], None, visit)
     }
 
     fn write(&self, batch: StateBatch) -> Result<(), StoreError> {
@@ -98,6 +109,15 @@ impl StateStore for RocksState {
         for (key, value) in &batch.puts {
             out.put(TABLE, key, value);
         }
-        self.0.write(&out, Durability::Synced)
+        match self.rows.write(&out, Durability::Synced) {
+            // RocksDB refuses writes until it is reopened. A batch holds absolute values, so it can be written twice (rule U18).
+            Err(error) if error.is_no_space() => {
+                // A failure means that the reserve is used up already.
+                drop(std::fs::remove_file(&self.reserve));
+                self.rows.reopen()?;
+                self.rows.write(&out, Durability::Synced)
+            }
+            written => written,
+        }
     }
 }

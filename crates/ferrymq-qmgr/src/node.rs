@@ -1,5 +1,11 @@
 //! A node: its metadata, its queue managers, its listeners.
 
+pub(crate) mod data_directory;
+pub(crate) mod descriptors;
+pub(crate) mod health;
+mod monitor;
+mod supervisor;
+
 use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -7,7 +13,6 @@ use std::sync::{Arc, OnceLock, RwLock};
 use std::time::Duration;
 
 use ferrymq_authority::PeerPattern;
-use ferrymq_engine::Request;
 use ferrymq_metadata::{AppliedDefinitions, Metadata, ProposeError, ReadError};
 use ferrymq_objects::{Action, Command, CommandError, QueueManager};
 use ferrymq_proto::status::CallError;
@@ -19,15 +24,18 @@ use tokio_util::task::TaskTracker;
 use tracing::{error, info, warn};
 
 use crate::autoconfig::{Reports, ScriptReport};
-use crate::channels::{ChannelInitiator, Dialer};
+use crate::channels::ChannelInitiator;
 use crate::clock::Clock;
 use crate::config::NodeConfig;
 use crate::connections::Connections;
+use crate::engine_thread::Condition;
 use crate::handle::QueueManagerHandle;
+use crate::ids;
 use crate::metadata_store::CopyDefinitions;
-use crate::queue_manager::Started;
 use crate::run::RunError;
-use crate::{events, ids, queue_manager, statistics};
+
+use descriptors::ListenerLimits;
+use monitor::Observations;
 
 /// How long a definition may take from the leader to the queue manager that it concerns.
 pub(crate) const APPLY_TIMEOUT: Duration = Duration::from_secs(10);
@@ -37,6 +45,7 @@ pub(crate) const APPLY_TIMEOUT: Duration = Duration::from_secs(10);
 pub(crate) struct LocalQueueManager {
     pub(crate) handle: QueueManagerHandle,
     pub(crate) channels: Arc<ChannelInitiator>,
+    condition: Arc<Condition>,
 }
 
 /// A running node.
@@ -57,8 +66,14 @@ pub(crate) struct Node {
     tasks: TaskTracker,
     /// Cancelled when the node is to end.
     shutdown: CancellationToken,
-    /// Why it ends, if nobody asked.
-    failure: OnceLock<String>,
+    /// The queue managers that are down, and why. Changes with every start and failure.
+    failed: watch::Sender<BTreeMap<QueueManagerName, String>>,
+    /// Held while a queue manager is restarted.
+    restarting: tokio::sync::Mutex<()>,
+    /// It had been removed from its cluster before this start.
+    was_removed: bool,
+    listener_limits: ListenerLimits,
+    observations: Observations,
     /// What became of the scripts that are run at the start.
     autoconfig: OnceLock<Reports>,
 }
@@ -82,6 +97,9 @@ impl Node {
         shutdown: CancellationToken,
     ) -> Arc<Self> {
         Arc::new(Self {
+            was_removed: crate::run::metadata_directory(&config)
+                .join(monitor::REMOVED)
+                .exists(),
             config,
             clock,
             metadata,
@@ -95,7 +113,10 @@ impl Node {
             served: watch::Sender::new(0),
             tasks: TaskTracker::new(),
             shutdown,
-            failure: OnceLock::new(),
+            failed: watch::Sender::default(),
+            restarting: tokio::sync::Mutex::default(),
+            listener_limits: ListenerLimits::default(),
+            observations: Observations::default(),
             autoconfig: OnceLock::new(),
         })
     }
@@ -170,9 +191,22 @@ impl Node {
         self.shutdown.cancelled().await;
     }
 
-    /// Why the node ends, if nobody asked.
+    /// Why a queue manager is down, if one is.
     pub(crate) fn failure(&self) -> Option<String> {
-        self.failure.get().cloned()
+        self.failed.borrow().values().next().cloned()
+    }
+
+    /// Whether the node was removed from its cluster: its messages may leave, and none may arrive.
+    pub(crate) fn is_removed(&self) -> bool {
+        self.was_removed || self.metadata.status().removed
+    }
+
+    pub(crate) fn listener_limits(&self) -> &ListenerLimits {
+        &self.listener_limits
+    }
+
+    pub(crate) fn observations(&self) -> &Observations {
+        &self.observations
     }
 
     /// The queue managers that run here.
@@ -196,18 +230,20 @@ impl Node {
     /// The queue manager that a caller means: by name, or the only one.
     pub(crate) fn queue_manager(&self, name: &str) -> Result<QueueManagerHandle, CallError> {
         let unknown = || CallError::new(ReasonCode::Q_MGR_NAME_ERROR, None, None);
-        if name.is_empty() {
-            let mut all = self.all_local().into_iter();
-            return match (all.next(), all.next()) {
-                (Some(only), None) => Ok(only.handle),
-                (None, _) => Err(CallError::new(ReasonCode::Q_MGR_NOT_AVAILABLE, None, None)),
-                (Some(_), Some(_)) => Err(unknown()),
-            };
+        let configured = self.config.node.qmgrs.as_slice();
+        let name = match configured {
+            [only] if name.is_empty() => only.as_str(),
+            _ => name,
+        };
+        match self.local(&QueueManagerName::new(name).map_err(|_| unknown())?) {
+            Some(local) => Ok(local.handle),
+            None if configured.iter().any(|own| own == name) => Err(CallError::new(
+                ReasonCode::Q_MGR_NOT_AVAILABLE,
+                None,
+                Some(name.to_owned()),
+            )),
+            None => Err(unknown()),
         }
-        let name = QueueManagerName::new(name).map_err(|_| unknown())?;
-        self.local(&name)
-            .map(|local| local.handle)
-            .ok_or_else(unknown)
     }
 
     /// Queue managers that a sender may mean.
@@ -215,6 +251,9 @@ impl Node {
         &self,
         partner: Option<&QueueManagerName>,
     ) -> Vec<Arc<ChannelInitiator>> {
+        if self.shutdown.is_cancelled() || self.is_removed() {
+            return Vec::new();
+        }
         self.all_local()
             .into_iter()
             .filter(|local| partner.is_none_or(|p| p == local.handle.name()))
@@ -222,27 +261,46 @@ impl Node {
             .collect()
     }
 
-    /// Makes the queue managers of the configuration that do not exist yet, and starts those of this node.
+    /// Makes the queue managers of the configuration that do not exist yet, and starts those of this node. It fails only if none
+    /// starts; the others are tried again.
     pub(crate) async fn start_queue_managers(self: &Arc<Self>) -> Result<(), RunError> {
         let names = self.config.queue_managers().map_err(RunError::Config)?;
+        let mut started = Vec::new();
         for name in names {
-            let definitions = self.metadata.definitions();
-            if !definitions.queue_managers.contains_key(&name) {
-                self.create(&name).await?;
+            if !self.is_removed() {
+                self.host(&name).await?;
             }
-            let mut objects = self.wait_for_queue_manager(&name, |_| true).await?;
-            if objects.node != self.config.node_id() {
-                objects = self.take_over(&name, objects.node).await?;
-            }
-            // With what the others of its clusters have there.
-            let objects = self
-                .metadata
-                .definitions()
-                .known_by(&name)
-                .unwrap_or(objects);
-            self.start_one(objects).await?;
+            let result = supervisor::start(self, &name).await;
+            started.push((name, result));
         }
+        if started.iter().all(|(_, result)| result.is_err()) {
+            return started
+                .into_iter()
+                .try_for_each(|(_, result)| result.map(drop));
+        }
+        for (name, result) in started {
+            self.tasks
+                .spawn(supervisor::supervise(self.clone(), name, result));
+        }
+        self.tasks.spawn(monitor::run(self.clone()));
         self.follow_definitions();
+        Ok(())
+    }
+
+    /// Makes this node the host of a queue manager in the definitions.
+    async fn host(&self, name: &QueueManagerName) -> Result<(), RunError> {
+        if !self
+            .metadata
+            .definitions()
+            .queue_managers
+            .contains_key(name)
+        {
+            self.create(name).await?;
+        }
+        let objects = self.wait_for_queue_manager(name, |_| true).await?;
+        if objects.node != self.config.node_id() {
+            self.take_over(name, objects.node).await?;
+        }
         Ok(())
     }
 
@@ -257,11 +315,7 @@ impl Node {
     }
 
     /// Takes a queue manager over from a node that is no longer part of the cluster.
-    async fn take_over(
-        &self,
-        name: &QueueManagerName,
-        from: u64,
-    ) -> Result<Arc<QueueManager>, RunError> {
+    async fn take_over(&self, name: &QueueManagerName, from: u64) -> Result<(), RunError> {
         // Who is part of the cluster is known once this node has everything that was changed before.
         while let Err(error) = self.metadata.current().await {
             if matches!(error, ReadError::Stopped(_)) {
@@ -291,7 +345,7 @@ impl Node {
             id = "FMQ9052W", qmgr = %name, from,
             "the queue manager goes on here, with what is in its directory: the node that hosted it is no longer part of the cluster"
         );
-        Ok(objects)
+        Ok(())
     }
 
     async fn pause(&self) -> Result<(), RunError> {
@@ -347,86 +401,20 @@ impl Node {
         }
     }
 
-    async fn start_one(self: &Arc<Self>, objects: Arc<QueueManager>) -> Result<(), RunError> {
-        let (events, received) = queue_manager::events();
-        let (config, clock) = (self.config.clone(), self.clock);
-        let runtime = tokio::runtime::Handle::current();
-        let name = objects.attributes.name.clone();
-        // Opening reads the whole journal: not on a thread of the runtime.
-        let started = tokio::task::spawn_blocking(move || {
-            queue_manager::start(objects, &config, clock, events, runtime)
-        })
-        .await
-        .map_err(|error| RunError::Metadata(error.to_string()))?
-        .map_err(RunError::QueueManager)?;
-        let Started {
-            handle,
-            end,
-            closed,
-        } = started;
-        for queue in closed {
-            // Its deletion was begun and its definition is still there: it was refused, or is not decided. If it is deleted
-            // after all, what it holds by then is kept and reported.
-            let reopen = Request::ReopenQueue {
-                queue: queue.clone(),
-            };
-            match handle.connect().ask(reopen).await {
-                Ok(_) => {
-                    info!(id = "FMQ9045I", qmgr = %name, queue = %queue, "a deletion that was interrupted left the queue in service")
-                }
-                Err(failure) => {
-                    warn!(id = "FMQ9046W", qmgr = %name, queue = %queue, "the queue stays closed: {}", failure.reason)
-                }
-            }
-        }
-        let (triggers, triggered) = tokio::sync::mpsc::unbounded_channel();
-        self.tasks
-            .spawn(events::run(name.clone(), received, triggers));
-        let dialer = Dialer {
-            connections: self.connections.clone(),
-            handle: handle.clone(),
-        };
-        let channels = ChannelInitiator::start(handle.clone(), dialer, self.tasks.clone())
-            .await
-            .map_err(|failure| RunError::Metadata(failure.reason.to_string()))?;
-        self.tasks.spawn(channels.clone().follow(triggered));
-        let shutdown = self.shutdown.clone();
-        self.tasks
-            .spawn(statistics::run(channels.clone(), shutdown));
-        let node = self.clone();
-        self.tasks.spawn(async move {
-            // No result means that the thread panicked: the process aborts then, unless it was built to unwind.
-            if let Err(cause) = end
-                .await
-                .unwrap_or_else(|_| Err("its thread has ended".into()))
-            {
-                // The failure of one queue manager ends the node: recovery at the next start decides what is in doubt.
-                if node.failure.set(cause).is_err() {
-                    warn!("another queue manager failed before");
-                }
-                node.shutdown.cancel();
-            }
-        });
-        let mut local = self
-            .local
-            .write()
-            .unwrap_or_else(std::sync::PoisonError::into_inner);
-        local.insert(name, LocalQueueManager { handle, channels });
-        Ok(())
-    }
-
     /// Gives every local queue manager the definitions as they are applied.
     fn follow_definitions(self: &Arc<Self>) {
         let node = self.clone();
         let mut definitions = self.metadata.watch();
         self.tasks.spawn(async move {
             let mut served = BTreeMap::new();
+            let mut restarts = node.failed.subscribe();
             loop {
                 let current = definitions.borrow_and_update().clone();
                 node.serve_definitions(&current, &mut served).await;
                 tokio::select! {
                     () = node.shutdown.cancelled() => return,
                     changed = definitions.changed() => if changed.is_err() { return },
+                    _ = restarts.changed() => served.clear(),
                 }
             }
         });
@@ -457,7 +445,7 @@ impl Node {
                     id = "FMQ9041E", qmgr = %local.handle.name(),
                     "new definitions did not reach the queue manager: {}", failure.reason
                 );
-                return;
+                continue;
             }
             local.channels.definitions_changed(&objects);
         }
@@ -488,13 +476,12 @@ impl Node {
         }
     }
 
-    /// Stops channels, then queue managers, then Raft, each in good order.
-    pub(crate) async fn stop(&self) {
+    /// Ends all channels in good order. Receivers need their listener for that.
+    pub(crate) async fn stop_channels(&self) {
         let locals = self.all_local();
         for local in &locals {
             local.channels.quiesce();
         }
-        self.tasks.close();
         // Channels finish their batch; whoever does not answer in time is backed out by recovery or at the next bind.
         let quiesced = tokio::time::timeout(Duration::from_secs(5), self.wait_channels(&locals));
         if quiesced.await.is_err() {
@@ -508,6 +495,15 @@ impl Node {
             // They say what is lost with them.
             drop(tokio::time::timeout(Duration::from_secs(1), self.wait_channels(&locals)).await);
         }
+    }
+
+    /// Stops channels, then queue managers, then Raft, each in good order.
+    pub(crate) async fn stop(&self) {
+        self.shutdown.cancel();
+        let _no_restart = self.restarting.lock().await;
+        self.tasks.close();
+        self.stop_channels().await;
+        let locals = self.all_local();
         for local in &locals {
             local.handle.stop();
         }

@@ -1,5 +1,10 @@
 //! Opens the store of a queue manager, rebuilds its engine from it, and starts its thread.
 
+mod expiry_shifts;
+mod identity;
+pub(crate) mod saved_messages;
+pub(crate) mod small_file;
+
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -10,17 +15,21 @@ use ferrymq_store::{
     Finding, QueueManagerStore, RecordLog as _, RecoveredRow, StoreError, StoreOptions,
 };
 use ferrymq_store_rocksdb::{RocksOptions, RocksRows};
-use ferrymq_types::{Epoch, Position, QueueManagerName, QueueName};
+use ferrymq_types::{Epoch, ObjectId, Position, QueueManagerName, QueueName};
 use tokio::sync::{mpsc, oneshot};
 use tracing::info;
 
 use crate::channels::with_causes;
 use crate::clock::Clock;
 use crate::config::{NodeConfig, StorageConfig};
-use crate::engine_thread::{self, Events, Parts};
+use crate::engine_thread::{self, Condition, EngineClock, Events, Parts, Store};
 use crate::handle::{CopyStore, QueueManagerHandle};
 use crate::known_stores::KnownStores;
+use crate::node::{data_directory, descriptors};
 use crate::spill::Spill;
+
+pub(crate) use expiry_shifts::ExpiryShifts;
+use identity::Identity;
 
 /// Why a queue manager does not start.
 #[derive(Debug, thiserror::Error)]
@@ -97,9 +106,6 @@ pub(crate) fn open_journal(
 
 /// What is wrong with a store that has rows and no journal.
 pub(crate) fn journal_missing(journal: &Path, rows: &Path) -> Option<Finding> {
-    let has_files = |directory: &Path| {
-        std::fs::read_dir(directory).is_ok_and(|mut entries| entries.next().is_some())
-    };
     (has_files(rows) && !has_files(journal)).then(|| Finding {
         file: journal.display().to_string(),
         offset: None,
@@ -108,10 +114,27 @@ pub(crate) fn journal_missing(journal: &Path, rows: &Path) -> Option<Finding> {
     })
 }
 
+/// Whether a directory of a store holds any data.
+pub(crate) fn has_files(directory: &Path) -> bool {
+    let mut entries = std::fs::read_dir(directory).into_iter().flatten().flatten();
+    entries.any(|entry| {
+        !matches!(
+            entry.file_name().to_str(),
+            Some("LOCK" | ferrymq_journal::RESERVE_FILE | "lost+found")
+        )
+    })
+}
+
+/// Whether the directory of a queue manager holds a store, or the remains of one.
+pub(crate) fn has_store(directory: &Path) -> bool {
+    has_files(&directory.join("journal")) || has_files(&directory.join("rows"))
+}
+
 /// A queue manager that was started.
 #[derive(Debug)]
 pub(crate) struct Started {
     pub(crate) handle: QueueManagerHandle,
+    pub(crate) condition: Arc<Condition>,
     /// Resolves when its thread has ended.
     pub(crate) end: oneshot::Receiver<Result<(), String>>,
     /// Queues whose deletion was begun and not finished before the last stop (rule U15).
@@ -121,6 +144,7 @@ pub(crate) struct Started {
 /// Rebuilds and starts a queue manager.
 pub(crate) fn start(
     objects: Arc<QueueManager>,
+    next_object_id: ObjectId,
     config: &NodeConfig,
     clock: Clock,
     events: Events,
@@ -138,7 +162,14 @@ pub(crate) fn start(
         let refusal = StoreError::corrupt(finding.file, None, finding.what);
         return Err(store_error(refusal));
     }
-    std::fs::create_dir_all(&path).map_err(|source| StartError::Directory {
+    let is_new = !has_store(&path);
+    if is_new {
+        data_directory::check_may_create(config, &path).map_err(store_error)?;
+    }
+    let mut identity = Identity::read(&path, &objects, next_object_id).map_err(store_error)?;
+    let shifts = Arc::new(ExpiryShifts::read(&path).map_err(store_error)?);
+    let clock = EngineClock::new(clock, shifts.clone());
+    ferrymq_journal::create_directory(&path).map_err(|source| StartError::Directory {
         path: path.clone(),
         source,
     })?;
@@ -150,24 +181,23 @@ pub(crate) fn start(
     .map_err(store_error)?;
     let spill = Spill::open(&path.join("spill"), storage.spill.0).map_err(store_error)?;
     let mut builder = EngineBuilder::new(objects.clone(), Epoch::ZERO, Position::ZERO, clock.now());
-    let idle = config.sessions.unit_of_work_idle.0;
-    builder.limits(Limits {
-        unit_of_work_idle_max: (!idle.is_zero()).then_some(idle),
-        // It fits in the journal beside what a checkpoint has not taken away yet.
-        write_set_bytes_max: journal.usage().limit / WRITE_SETS_IN_JOURNAL,
-        non_persistent_bytes_max: storage.non_persistent_memory.0,
-        spill_window_bytes: if storage.spill.0 > 0 { SPILL_WINDOW } else { 0 },
-        ..Limits::default()
-    });
+    builder.limits(limits(config, journal.usage().limit));
+    let rocks = RocksOptions {
+        open_files_max: descriptors::row_store_files(config),
+        ..RocksOptions::DEFAULTS
+    };
     let mut messages: u64 = 0;
     let mut closed = Vec::new();
     let (store, opened) = QueueManagerStore::open(
         journal,
-        |recovered| RocksRows::open(&path.join("rows"), recovered, RocksOptions::default()),
+        |recovered| RocksRows::open(&path.join("rows"), recovered, rocks),
         store_options(storage),
-        &mut |row| {
-            messages =
-                messages.saturating_add(u64::from(matches!(row, RecoveredRow::Message { .. })));
+        &mut |mut row| {
+            identity.check(&row)?;
+            if let RecoveredRow::Message { sequence, row, .. } = &mut row {
+                messages = messages.saturating_add(1);
+                shifts.apply(*sequence, row);
+            }
             if let RecoveredRow::Queue { row, .. } = &row
                 && row.closed
             {
@@ -179,21 +209,33 @@ pub(crate) fn start(
     )
     .map_err(store_error)?;
     known.add(&path).map_err(store_error)?;
+    identity.record().map_err(store_error)?;
+    shifts.prune();
+    let saved = saved_messages::restore(&path, opened.position, &mut builder, &spill)
+        .map_err(store_error)?;
+    if is_new {
+        info!(id = "FMQ9504I", qmgr = %name, directory = %path.display(), "created a new, empty message store");
+    }
     if let Some(cut) = &opened.cut {
         info!(id = "FMQ9030I", qmgr = %name, "what was never acknowledged was cut off: {cut}");
     }
     builder.resume(opened.epoch, opened.position);
     let mut effects = Vec::new();
-    let engine = builder.finish(&mut effects);
+    let mut engine = builder.finish(&mut effects);
+    for (queue, sequence, message) in saved {
+        engine.restore_data(queue, sequence, message);
+    }
     info!(
         id = "AMQ8003I", qmgr = %name, messages, position = %opened.position, epoch = %opened.epoch,
         "queue manager started"
     );
-    let copy = copy_store(&store);
+    let copy = copy_store(&store, path.clone());
+    let condition = Arc::<Condition>::default();
     let parts = Parts {
         name: name.clone(),
         engine,
-        store,
+        directory: path,
+        condition: condition.clone(),
         objects,
         effects,
         clock,
@@ -201,24 +243,43 @@ pub(crate) fn start(
         copy,
         spill: Arc::new(spill),
     };
-    let (handle, end) = engine_thread::start(parts, runtime)
+    let (handle, end) = engine_thread::start(parts, store, runtime)
         .map_err(|source| StartError::Thread { name, source })?;
     Ok(Started {
         handle,
+        condition,
         end,
         closed,
     })
 }
 
+fn limits(config: &NodeConfig, journal_bytes: u64) -> Limits {
+    let (idle, storage) = (config.sessions.unit_of_work_idle.0, &config.storage);
+    Limits {
+        unit_of_work_idle_max: (!idle.is_zero()).then_some(idle),
+        // It fits in the journal beside what a checkpoint has not taken away yet.
+        write_set_bytes_max: journal_bytes / WRITE_SETS_IN_JOURNAL,
+        non_persistent_bytes_max: storage.non_persistent_memory.0,
+        spill_window_bytes: if storage.spill.0 > 0 { SPILL_WINDOW } else { 0 },
+        ..Limits::default()
+    }
+}
+
 /// How the store is copied: first the rows, then the journal, which then reaches at least as far as they do.
-fn copy_store(store: &QueueManagerStore<Journal<OsDisk>, RocksRows>) -> CopyStore {
+fn copy_store(store: &Store, source: PathBuf) -> CopyStore {
     let (journal, rows) = (store.syncer(), store.reader());
     CopyStore(Arc::new(move |directory, pace| {
         let copy = journal.begin_copy()?;
         std::fs::create_dir_all(directory)
             .map_err(|e| StoreError::io("create", directory.display(), e))?;
         rows.rows().copy(&directory.join("rows"))?;
-        copy.write(&directory.join("journal"), pace)
+        let position = copy.write(&directory.join("journal"), pace)?;
+        for name in [identity::FILE, expiry_shifts::FILE] {
+            if let Some(text) = small_file::read(&source.join(name))? {
+                small_file::write(&directory.join(name), &text)?;
+            }
+        }
+        Ok(position)
     }))
 }
 

@@ -3,9 +3,10 @@
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::Duration;
 
 use ferrymq_authority::PeerPattern;
-use ferrymq_metadata::{Joined, Member, Metadata, MetadataConfig};
+use ferrymq_metadata::{InitializeError, Joined, Member, Metadata, MetadataConfig};
 use ferrymq_proto::{admin_v1, channel_v1};
 use ferrymq_store::RecordLog as _;
 use ferrymq_transport::{
@@ -22,7 +23,7 @@ use crate::config::NodeConfig;
 use crate::connections::{self, Connections, certificates};
 use crate::metadata_store::CopyDefinitions;
 use crate::network::Network;
-use crate::node::Node;
+use crate::node::{Node, data_directory, descriptors, health};
 use crate::queue_manager::StartError;
 use crate::services::admin::{AdminService, Callers};
 use crate::services::channel::ChannelService;
@@ -110,10 +111,7 @@ pub fn check_with_warnings(config: &NodeConfig) -> Result<Vec<String>, RunError>
     let joined =
         Joined::read(&metadata_directory(config)).map_err(|error| RunError::metadata(&error))?;
     let warnings = certificates::check(config, joined.as_ref())?;
-    std::fs::create_dir_all(&config.node.data_dir).map_err(|source| RunError::DataDirectory {
-        path: config.node.data_dir.clone(),
-        source,
-    })?;
+    create_data_directory(config)?;
     let peer = (!config.cluster.peers.is_empty()).then_some(("listen.peer", config.listen.peer));
     for (key, address) in [("listen.mq", config.listen.mq)].into_iter().chain(peer) {
         // Bound and let go of again; plain or not was checked with the configuration.
@@ -144,12 +142,10 @@ pub(crate) async fn run_with(
     shutdown: CancellationToken,
     on_ready: impl FnOnce(Ready) + Send,
 ) -> Result<(), RunError> {
-    let data_dir = config.node.data_dir.clone();
-    std::fs::create_dir_all(&data_dir).map_err(|source| RunError::DataDirectory {
-        path: data_dir.clone(),
-        source,
-    })?;
-    data_permissions::restrict(&data_dir);
+    let _log = crate::logging::FlushOnDrop;
+    data_directory::check(&config)?;
+    create_data_directory(&config)?;
+    data_permissions::restrict(&config.node.data_dir);
     let joined = joined(&mut config)?;
     let identity = certificates::load(&config, joined.as_ref())?;
     let has_peers = identity.is_some() && (joined.is_some() || !config.cluster.peers.is_empty());
@@ -159,9 +155,13 @@ pub(crate) async fn run_with(
     let network = Network::new(&config.cluster, connections.clone()).map_err(RunError::Config)?;
     let network = Arc::new(network);
     // Addresses first: a port that is in use is told before anything is opened or changed.
+    let budget = descriptors::Budget::of(&config);
     let listen = |key, address, security| {
-        bind(key, address, security, connections.server_limits())
-            .map(|listener| connections.manage(key, listener))
+        let limits = ServerLimits {
+            connections_max: budget.connections_max(key),
+            ..connections.server_limits()
+        };
+        bind(key, address, security, limits).map(|listener| connections.manage(key, listener))
     };
     let mq = listen("listen.mq", config.listen.mq, connections.security())?;
     // Where the configuration says port 0, it is one that was free.
@@ -194,6 +194,8 @@ pub(crate) async fn run_with(
         shutdown.child_token(),
     );
     connections::supervise(&node);
+    node.listener_limits()
+        .watch("listen.mq", mq.stats(), budget);
     let owner = node.clone();
     let mq = mq.with_channel_lookup(move |hint, options| {
         channel_tls::adapt_handshake(&owner, hint, options)
@@ -213,13 +215,22 @@ pub(crate) async fn run_with(
         metrics: metrics.as_ref().map(ListenerHandle::local_addr),
     };
     let on_ready = || on_ready(addresses);
-    let result = serve(&node, mq, peer, first_objects, &shutdown, on_ready).await;
+    let result = serve(&node, mq, peer, first_objects, on_ready).await;
     node.stop().await;
     drop(metrics);
     match node.failure() {
         Some(cause) => Err(RunError::Failed(cause)),
         None => result,
     }
+}
+
+fn create_data_directory(config: &NodeConfig) -> Result<(), RunError> {
+    let path = config.node.data_dir.clone();
+    if path.is_dir() {
+        return Ok(());
+    }
+    ferrymq_journal::create_directory(&path)
+        .map_err(|source| RunError::DataDirectory { path, source })
 }
 
 /// Where a node keeps its definitions.
@@ -311,6 +322,13 @@ fn metadata_config(config: &NodeConfig, joined: Option<Joined>) -> MetadataConfi
     MetadataConfig {
         bootstrap,
         election_timeout: config.cluster.election_timeout.0,
+        // Long enough for an election and its repetition.
+        propose_timeout: config
+            .cluster
+            .election_timeout
+            .0
+            .max(Duration::from_secs(1))
+            .saturating_mul(5),
         heartbeat: config.cluster.heartbeat.0,
         snapshot_every: config.cluster.snapshot_every,
         ..MetadataConfig::new(
@@ -327,44 +345,46 @@ async fn serve(
     mq: Listener,
     peer: Option<Listener>,
     first_objects: Option<&'static str>,
-    shutdown: &CancellationToken,
     on_ready: impl FnOnce() + Send,
 ) -> Result<(), RunError> {
     let peer = peer.map(|listener| listener.start(router(node, peer_routes(node))));
     if peer.is_some() {
-        node.metadata()
-            .bootstrap()
-            .await
-            .map_err(|error| RunError::metadata(&error))?;
+        match node.metadata().bootstrap().await {
+            // A removed node starts, so that it can be drained.
+            Ok(_) | Err(InitializeError::Removed { .. }) => {}
+            Err(error) => return Err(RunError::metadata(&error)),
+        }
     }
     node.start_queue_managers().await?;
     if let Some(script) = first_objects {
         commands::run_once(node, script).await?;
     }
-    node.configured(autoconfig::run(node).await?);
-    let (health, routes) = mq_routes(node).await?;
+    if !node.is_removed() {
+        node.configured(autoconfig::run(node).await?);
+    }
+    let (mut reporter, routes) = mq_routes(node).await?;
     let mq = mq.start(router(node, routes));
     info!(id = "FMQ9043I", mq = %mq.local_addr(), "the node serves");
     node.set_serving(true);
     on_ready();
-    tokio::select! {
-        () = shutdown.cancelled() => {}
-        () = node.cancelled() => {}
-    }
+    health::report_until_shutdown(node, &mut reporter).await;
     info!(id = "FMQ9044I", "the node ends");
     node.set_serving(false);
-    health
-        .set_service_status("", tonic_health::ServingStatus::NotServing)
-        .await;
     // Who asked for it hears of the end (2161); the others go on for the grace period of the listener.
     node.quiesce();
-    // Channels end with their queue managers; what clients have open ends with the listener.
-    for listener in [Some(mq), peer].into_iter().flatten() {
-        if let Err(error) = listener.stop().await {
-            warn!("a listener did not end as it should: {error}");
-        }
-    }
+    node.stop_channels().await;
+    stop_listener(Some(mq)).await;
+    // The streams of the other nodes end with Raft.
+    tokio::join!(stop_listener(peer), node.metadata().shutdown());
     Ok(())
+}
+
+async fn stop_listener(listener: Option<ListenerHandle>) {
+    if let Some(listener) = listener
+        && let Err(error) = listener.stop().await
+    {
+        warn!("a listener did not end as it should: {error}");
+    }
 }
 
 fn router(node: &Node, routes: Routes) -> tonic::transport::server::Router {

@@ -150,7 +150,11 @@ impl Spill {
         Ok(())
     }
 
-    fn write_one(&self, sequence: Sequence, message: &Message) -> Result<(), StoreError> {
+    pub(crate) fn write_one(
+        &self,
+        sequence: Sequence,
+        message: &Message,
+    ) -> Result<(), StoreError> {
         let row = MessageRow {
             descriptor: message.descriptor.clone(),
             header: message.header.clone(),

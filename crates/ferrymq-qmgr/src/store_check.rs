@@ -85,7 +85,8 @@ pub fn check_stores(directory: &Path) -> Result<Vec<StoreReport>, CheckError> {
     }
     let mut reports = Vec::new();
     let metadata = directory.join("metadata");
-    if metadata.is_dir() {
+    // A node that has joined a cluster has neither before its first start.
+    if metadata.join("log").is_dir() || metadata.join("state").is_dir() {
         reports.push(definitions(&metadata)?);
     }
     let queue_managers = directory.join("qmgrs");
@@ -100,6 +101,18 @@ pub fn check_stores(directory: &Path) -> Result<Vec<StoreReport>, CheckError> {
         reports.retain(|report| report.directory != path);
         let name = path.file_name().unwrap_or_default().to_string_lossy();
         reports.push(report_of(&path, &name, nothing_known(vec![finding])));
+    }
+    if let Some(finding) = crate::node::data_directory::incomplete(directory) {
+        match reports
+            .iter_mut()
+            .find(|report| report.directory == metadata)
+        {
+            Some(report) => report.findings.push(finding),
+            None => reports.insert(
+                0,
+                report_of(&metadata, "definitions", nothing_known(vec![finding])),
+            ),
+        }
     }
     if reports.is_empty() {
         return Err(CheckError::NoStore(directory.to_owned()));
@@ -230,7 +243,11 @@ fn queues(journal: &Path, rows: &Path) -> Result<Vec<StoredQueue>, StoreError> {
         count(&mut queues, row);
         Ok(())
     };
-    match RocksRows::for_reading(rows, RocksOptions::default())? {
+    let rows = match RocksRows::for_reading(rows, RocksOptions::default()) {
+        Err(StoreError::Corrupt { .. }) if log.recovered().guard.checkpoint.get() == 0 => None,
+        opened => opened?,
+    };
+    match rows {
         Some(rows) => QueueManagerStore::read(&log, &rows, &mut visit)?,
         // There was no checkpoint yet: everything is in the journal.
         None => {

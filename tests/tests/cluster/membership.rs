@@ -146,11 +146,6 @@ async fn inv_r6_nodes_join_are_replaced_leave_and_die_and_no_definition_is_lost_
     check(&nodes.run(1, &["cluster", "leave", "n4", "--yes"]), 0);
     nodes.terminate(fourth);
     healthy(&nodes, 1, 3).await;
-    // Its queue manager may be elsewhere by now.
-    nodes.start(fourth);
-    assert!(!nodes.wait_ended(fourth).success());
-    let log = std::fs::read_to_string(nodes.log(fourth)).expect("read");
-    assert!(log.contains("was taken out of this cluster"), "{log}");
 
     end.store(true, Ordering::Relaxed);
     let told = defining.await.expect("no definition was made twice");

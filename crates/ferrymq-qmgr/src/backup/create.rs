@@ -1,5 +1,7 @@
 //! Making a backup, of a node that runs.
 
+use std::io::Read as _;
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -34,6 +36,12 @@ fn write(node: &Arc<Node>, directory: &Path) -> Result<Manifest, BackupError> {
             "the node needs an absolute path: it writes the backup on its own machine",
         ));
     }
+    let locals = node.all_local();
+    if locals.len() < node.config().node.qmgrs.len() {
+        return Err(refused(
+            "a queue manager of the node is down, so the backup would be incomplete; see /readyz",
+        ));
+    }
     match std::fs::create_dir(directory) {
         Ok(()) => {}
         Err(e) if e.kind() == std::io::ErrorKind::AlreadyExists => {
@@ -43,9 +51,10 @@ fn write(node: &Arc<Node>, directory: &Path) -> Result<Manifest, BackupError> {
         }
         Err(e) => return Err(StoreError::io("create", directory.display(), e).into()),
     }
+    crate::data_permissions::restrict(directory);
     let begun_ms = node.clock().now().as_millis();
     let mut stores = Vec::new();
-    for local in node.all_local() {
+    for local in locals {
         let name = local.handle.name();
         let to = queue_manager::directory(directory, name);
         let position = local.handle.copy_store(&to, &mut pace)?;
@@ -59,6 +68,9 @@ fn write(node: &Arc<Node>, directory: &Path) -> Result<Manifest, BackupError> {
     }
     node.copy_definitions()
         .copy(&directory.join("metadata"), &mut pace)?;
+    for path in manifest::list(directory)? {
+        replace_link(&directory.join(path))?;
+    }
     let files = manifest::list(directory)?
         .iter()
         .map(|path| {
@@ -82,11 +94,35 @@ fn write(node: &Arc<Node>, directory: &Path) -> Result<Manifest, BackupError> {
     };
     sync_directories(directory)?;
     manifest.write(directory)?;
+    // Makes the name of the backup itself durable.
+    ferrymq_journal::create_directory(directory)
+        .map_err(|e| StoreError::io("sync", directory.display(), e))?;
     info!(
         id = "FMQ9062I", directory = %directory.display(), bytes = manifest.bytes(), files = manifest.files.len(),
         "the backup is complete"
     );
     Ok(manifest)
+}
+
+/// Replaces a hard link that RocksDB made with a copy: damage to the live file must not reach the backup. `fs::copy` would not do,
+/// since it shares blocks where the file system can.
+fn replace_link(path: &Path) -> Result<(), StoreError> {
+    let error = |e| StoreError::io("read", path.display(), e);
+    let mut linked = std::fs::File::open(path).map_err(error)?;
+    if linked.metadata().map_err(error)?.nlink() == 1 {
+        return Ok(());
+    }
+    queue_manager::small_file::write_with(path, |copy| {
+        let mut piece = vec![0; 1024 * 1024];
+        loop {
+            let length = linked.read(&mut piece)?;
+            if length == 0 {
+                return Ok(());
+            }
+            copy.write_all(&piece[..length])?;
+            pace(length);
+        }
+    })
 }
 
 /// Makes the names durable; files are by now.

@@ -8,6 +8,8 @@ use std::path::Path;
 use ferrymq_store::StoreError;
 
 use super::{BackupError, Manifest, create::sync_directories, manifest};
+use crate::node::data_directory::RESTORING;
+use crate::queue_manager::small_file;
 use crate::store_check::{StoreReport, check_stores};
 
 /// What a backup holds, as far as looking at it says.
@@ -79,36 +81,46 @@ fn compare(backup: &Path, manifest: &Manifest) -> Result<Vec<String>, StoreError
     Ok(wrong)
 }
 
-/// Verifies a backup and copies it into a directory that is empty or does not exist, where a node can be started with it.
+/// Verifies a backup and copies it into a data directory.
+///
+/// The backup of a node that is alone, or any with `definitions_too`, is restored whole, into a directory that is empty or does not
+/// exist. Otherwise only the queue managers are restored, before or after the node joins its cluster.
 ///
 /// # Errors
-/// [`BackupError::Target`] if the directory is not empty; [`BackupError::OneOfSeveral`] without `definitions_too` where the node
-/// is not alone; what [`verify_backup`] says.
+/// [`BackupError::Target`] if a directory to be restored is not empty; what [`verify_backup`] says.
 pub fn restore_backup(
     backup: &Path,
     data_dir: &Path,
     definitions_too: bool,
 ) -> Result<BackupReport, BackupError> {
     let manifest = Manifest::read(backup)?;
-    if manifest.members > 1 && !definitions_too {
-        return Err(BackupError::OneOfSeveral {
-            members: manifest.members,
-        });
+    let is_whole = definitions_too || manifest.members <= 1;
+    let mut parts: Vec<&str> = manifest
+        .stores
+        .iter()
+        .map(|s| s.directory.as_str())
+        .collect();
+    if is_whole {
+        check_empty(data_dir)?;
+        parts.push("metadata");
     }
-    match std::fs::read_dir(data_dir) {
-        Ok(mut entries) => {
-            if entries.next().is_some() {
-                return Err(BackupError::Target {
-                    path: data_dir.to_owned(),
-                    what: "it is not empty; a backup is restored into an empty directory, so that nothing is mixed with it: move what is there away",
-                });
-            }
-        }
-        Err(e) if e.kind() == std::io::ErrorKind::NotFound => {}
-        Err(e) => return Err(StoreError::io("list", data_dir.display(), e).into()),
+    for part in &parts {
+        check_empty(&data_dir.join(part))?;
     }
     let report = verify_backup(backup)?;
-    for expected in &report.manifest.files {
+    ferrymq_journal::create_directory(data_dir)
+        .map_err(|e| StoreError::io("create", data_dir.display(), e))?;
+    crate::data_permissions::restrict(data_dir);
+    let marker = data_dir.join(RESTORING);
+    small_file::write(&marker, &format!("{}\n", parts.join("\n")))?;
+    let is_wanted =
+        |path: &str| is_whole || parts.iter().any(|part| Path::new(path).starts_with(part));
+    for expected in report
+        .manifest
+        .files
+        .iter()
+        .filter(|file| is_wanted(&file.path))
+    {
         let to = data_dir.join(&expected.path);
         let error = |e| StoreError::io("write", to.display(), e);
         let parent = to.parent().unwrap_or(data_dir);
@@ -122,6 +134,31 @@ pub fn restore_backup(
             return Err(BackupError::Damaged(vec![what]));
         }
     }
-    sync_directories(data_dir)?;
+    for part in parts.iter().map(|part| data_dir.join(part)) {
+        sync_directories(&part)?;
+        ferrymq_journal::create_directory(&part)
+            .map_err(|e| StoreError::io("sync", part.display(), e))?;
+    }
+    small_file::remove(&marker)?;
     Ok(report)
+}
+
+fn check_empty(directory: &Path) -> Result<(), BackupError> {
+    match std::fs::read_dir(directory) {
+        Ok(entries) => {
+            // A new volume has this one.
+            if entries
+                .flatten()
+                .all(|entry| entry.file_name() == "lost+found")
+            {
+                return Ok(());
+            }
+            Err(BackupError::Target {
+                path: directory.to_owned(),
+                what: "it is not empty; a backup is restored into an empty directory, so that nothing is mixed with it: move what is there away",
+            })
+        }
+        Err(e) if e.kind() == std::io::ErrorKind::NotFound => Ok(()),
+        Err(e) => Err(StoreError::io("list", directory.display(), e).into()),
+    }
 }

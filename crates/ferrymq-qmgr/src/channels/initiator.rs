@@ -726,6 +726,33 @@ impl ChannelInitiator {
         state.stop_receivers(mode, status);
     }
 
+    /// Ends the receiving channels; senders go on.
+    pub(crate) fn stop_receiving(&self) {
+        let mut state = self.state();
+        state.requesters.clear();
+        state.stop_receivers(StopMode::Force, StopStatus::Inactive);
+    }
+
+    /// Ends the retry wait of the chosen channels.
+    pub(crate) fn retry_now(&self, is_chosen: impl Fn(&ChannelName) -> bool) {
+        let state = self.state();
+        let is_due = |name: &ChannelName, status: &Arc<dyn Status>| {
+            status.state() == ChannelState::Retrying
+                && !state.stopped.contains(name)
+                && is_chosen(name)
+        };
+        for (_, sender) in state.senders.iter().filter(|(n, s)| is_due(n, &s.status)) {
+            drop(sender.inputs.send(SenderInput::StartRequested));
+        }
+        for (_, requester) in state
+            .requesters
+            .iter()
+            .filter(|(n, r)| is_due(n, &r.status))
+        {
+            drop(requester.inputs.send(RequesterInput::StartRequested));
+        }
+    }
+
     /// How it connects.
     pub(crate) fn dialer(&self) -> &Dialer {
         &self.dialer

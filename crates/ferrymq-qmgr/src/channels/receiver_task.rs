@@ -103,7 +103,7 @@ type Answering = BoxFuture<'static, (AskId, Answer)>;
 
 struct Running {
     conversation: Conversation,
-    timers: BTreeMap<ReceiverTimer, Timestamp>,
+    timers: BTreeMap<ReceiverTimer, tokio::time::Instant>,
     answers: FuturesUnordered<Answering>,
     asked: BTreeMap<AskId, Asked>,
     connected: bool,
@@ -162,7 +162,7 @@ impl Running {
                 .iter()
                 .min_by_key(|(_, at)| **at)
                 .map(|(t, at)| (*t, *at));
-            let at = timer.map(|(_, at)| clock.instant(at));
+            let at = timer.map(|(_, at)| at);
             let wakeup = async {
                 match at {
                     Some(at) => tokio::time::sleep_until(at).await,
@@ -294,7 +294,8 @@ impl Running {
                 }
             }
             ReceiverEffect::SetTimer { timer, at } => {
-                self.timers.insert(timer, at);
+                let clock = self.conversation.connection.queue_manager().clock();
+                self.timers.insert(timer, clock.instant(at));
             }
             ReceiverEffect::CancelTimer { timer } => {
                 self.timers.remove(&timer);

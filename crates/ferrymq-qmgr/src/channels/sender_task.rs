@@ -212,7 +212,7 @@ type Answering = BoxFuture<'static, (AskId, Answer)>;
 /// What the machine waits for.
 struct Running {
     task: SenderTask,
-    timers: BTreeMap<SenderTimer, Timestamp>,
+    timers: BTreeMap<SenderTimer, Instant>,
     answers: FuturesUnordered<Answering>,
     asked: BTreeMap<AskId, Asked>,
     dialing: Option<BoxFuture<'static, Result<Link, DialError>>>,
@@ -273,13 +273,12 @@ impl Running {
             if self.released && self.at_rest() && is_idle {
                 return None;
             }
-            let clock = self.task.connection.queue_manager().clock();
             let timer = self
                 .timers
                 .iter()
                 .min_by_key(|(_, at)| **at)
                 .map(|(t, at)| (*t, *at));
-            let at = timer.map(|(_, at)| clock.instant(at));
+            let at = timer.map(|(_, at)| at);
             let waits = !self.unsent.is_empty();
             let (send, incoming) = self.link.as_mut().map(Link::halves).unzip();
             tokio::select! {
@@ -419,7 +418,7 @@ impl Running {
             // Dropping it cancels; an answer that is under way still comes.
             SenderEffect::Cancel { ask } => drop(self.asked.remove(&ask)),
             SenderEffect::SetTimer { timer, at } => {
-                self.timers.insert(timer, at);
+                self.timers.insert(timer, crate::clock::timer(now, at));
             }
             SenderEffect::CancelTimer { timer } => {
                 self.timers.remove(&timer);

@@ -176,6 +176,8 @@ pub struct StorageConfig {
     /// Size of a queue manager's journal. A message, or the messages of a unit of work, take at most a quarter of it. Default
     /// `512MiB`.
     pub journal: ByteSize,
+    /// Refuse to create definitions or a message store, as on a volume that is not mounted. Set it after the first start. Default false.
+    pub require_existing: bool,
 }
 
 impl Default for StorageConfig {
@@ -186,6 +188,7 @@ impl Default for StorageConfig {
             spill: ByteSize(8 << 30),
             segment: ByteSize(64 << 20),
             journal: ByteSize(512 << 20),
+            require_existing: false,
         }
     }
 }

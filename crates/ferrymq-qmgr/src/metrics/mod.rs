@@ -1,6 +1,7 @@
 //! What monitoring reads: metrics, and whether the node lives and serves. `listen.metrics`.
 
 mod connections;
+mod health;
 mod measures;
 mod reading;
 
@@ -35,6 +36,9 @@ struct Wanted {
 struct Check {
     check: &'static str,
     ok: bool,
+    /// There is a problem, which does not fail the probe.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    degraded: bool,
     #[serde(skip_serializing_if = "String::is_empty")]
     why: String,
 }
@@ -72,6 +76,7 @@ async fn metrics(
     let read = measures::read(&node, &wanted).await;
     let text = read.and_then(|mut reading| {
         connections::read(node.connections(), &mut reading);
+        health::read(&node, &mut reading);
         reading.into_text(node.config())
     });
     match text {
@@ -80,9 +85,10 @@ async fn metrics(
     }
 }
 
-/// It answers: it lives.
-async fn live() -> Response {
-    answer(vec![check("process", Ok(()))])
+/// Fails when only a restart helps: Raft has stopped after a failed write.
+async fn live(State(node): State<Arc<Node>>) -> Response {
+    let stopped = node.metadata().status().stopped.filter(|_| node.serves());
+    answer(vec![check("process", stopped.map_or(Ok(()), Err))])
 }
 
 async fn started(State(node): State<Arc<Node>>) -> Response {
@@ -90,13 +96,24 @@ async fn started(State(node): State<Arc<Node>>) -> Response {
 }
 
 /// Whether clients can be sent here. Who leads the cluster does not matter, and a node alone goes on with its messages.
-async fn ready(State(node): State<Arc<Node>>) -> Response {
-    let status = node.metadata().status();
-    let definitions = status.stopped.map_or(Ok(()), Err);
-    let mut checks = vec![serves(&node), check("definitions", definitions)];
-    let tls = node.connections().tls_watcher();
-    checks.extend(tls.map(|tls| check("tls", tls.status().outage.map_or(Ok(()), Err))));
-    answer(checks)
+/// Checks named by `exclude` parameters are shown, and do not count.
+async fn ready(
+    State(node): State<Arc<Node>>,
+    Query(query): Query<Vec<(String, String)>>,
+) -> Response {
+    let checks = crate::node::health::checks(&node).into_iter().map(|found| {
+        let is_excluded = query
+            .iter()
+            .any(|(key, name)| key == "exclude" && name == found.name);
+        let degraded = found.problem.is_some() && (is_excluded || !found.is_vital);
+        Check {
+            check: found.name,
+            ok: found.problem.is_none() || degraded,
+            degraded,
+            why: found.problem.unwrap_or_default(),
+        }
+    });
+    answer(checks.collect())
 }
 
 fn serves(node: &Node) -> Check {
@@ -111,6 +128,7 @@ fn check(check: &'static str, found: Result<(), String>) -> Check {
     Check {
         check,
         ok: found.is_ok(),
+        degraded: false,
         why: found.err().unwrap_or_default(),
     }
 }

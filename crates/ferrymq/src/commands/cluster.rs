@@ -275,6 +275,49 @@ fn say_who(
     })
 }
 
+/// The messages on a node, one line for each of its queue managers.
+async fn holdings(client: &ferrymq_client::Client, node: &str) -> Result<Vec<String>, Failure> {
+    /// A node that is to be removed is often down.
+    const PATIENCE: Duration = Duration::from_secs(3);
+    let admin = client.admin();
+    let members = admin.members().await?.members;
+    let named = members
+        .iter()
+        .find(|m| m.name == node)
+        .or_else(|| members.iter().find(|m| m.id.to_string() == node));
+    let mut lines = Vec::new();
+    for qmgr in named.iter().flat_map(|member| &member.queue_managers) {
+        let asked = admin.run_mqsc(qmgr, "DISPLAY QLOCAL(*) CURDEPTH");
+        let answer = tokio::time::timeout(PATIENCE, asked)
+            .await
+            .ok()
+            .and_then(Result::ok);
+        let Some(answer) = answer.filter(|answer| answer.completion_code == 0) else {
+            lines.push(format!(
+                "{qmgr} does not answer; any messages stay in its data directory"
+            ));
+            continue;
+        };
+        let depths = answer.objects.iter().filter_map(|queue| {
+            let value = |keyword: &str| {
+                queue
+                    .attributes
+                    .iter()
+                    .find(|a| a.keyword == keyword)?
+                    .value
+                    .as_deref()
+            };
+            let depth = value("CURDEPTH").filter(|depth| *depth != "0")?;
+            Some(format!("{depth} on {}", value("QUEUE")?))
+        });
+        lines.push(match depths.collect::<Vec<_>>().join(", ").as_str() {
+            "" => format!("{qmgr} holds no messages"),
+            depths => format!("{qmgr} holds messages: {depths}"),
+        });
+    }
+    Ok(lines)
+}
+
 async fn leave(invocation: &mut Invocation, node: &str) -> Result<(), Failure> {
     if !invocation.options.yes {
         let text = format!(
@@ -283,10 +326,13 @@ async fn leave(invocation: &mut Invocation, node: &str) -> Result<(), Failure> {
         return Err(Failure::Usage(text));
     }
     let connected = invocation.connect(Retry::No, TIMEOUT_DEFAULT).await?;
+    for line in holdings(&connected.client, node).await? {
+        invocation.output.remark(&line);
+    }
     let left = connected.client.cluster().remove(node).await?;
     if !left.queue_managers.is_empty() {
         invocation.output.remark(&format!(
-            "{} goes on there with the definitions that it has; another node takes it over once it names it in node.qmgrs",
+            "{} refuses new messages there and can still be drained; another node takes it over once it names it in node.qmgrs",
             left.queue_managers.join(", ")
         ));
     }

@@ -1,0 +1,82 @@
+//! The state of a queue manager for readiness checks, which must not wait for its thread.
+
+use std::collections::BTreeSet;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+
+use ferrymq_types::{Change, Sequence, WriteSet};
+
+/// A queue manager that makes no progress for this long is not ready.
+const STALLED_AFTER: Duration = Duration::from_secs(15);
+
+#[derive(Debug, Default)]
+struct State {
+    refusal: Option<String>,
+    progress: Option<Instant>,
+    is_store_damaged: bool,
+    damaged: BTreeSet<Sequence>,
+}
+
+/// Written by the engine's thread.
+#[derive(Debug, Default)]
+pub(crate) struct Condition(Mutex<State>);
+
+impl Condition {
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// `progress` is now, or the start of the sync that is under way.
+    pub(super) fn update(
+        &self,
+        refusal: Option<String>,
+        is_store_damaged: bool,
+        progress: Instant,
+    ) {
+        let mut state = self.state();
+        state.refusal = refusal;
+        state.is_store_damaged = is_store_damaged;
+        state.progress = Some(progress);
+    }
+
+    pub(super) fn note_damaged(&self, message: Sequence) {
+        self.state().damaged.insert(message);
+    }
+
+    /// Forgets the damaged messages that these write sets remove.
+    pub(super) fn note_removals(&self, sets: &[WriteSet]) {
+        let damaged = &mut self.state().damaged;
+        if damaged.is_empty() {
+            return;
+        }
+        for change in sets.iter().flat_map(|set| &set.changes) {
+            if let Change::DeleteMessage { sequence, .. } = change {
+                damaged.remove(sequence);
+            }
+        }
+    }
+
+    /// Why it takes no persistent puts.
+    pub(crate) fn storage_problem(&self) -> Option<String> {
+        let state = self.state();
+        let stalled = state
+            .progress
+            .map(|at| at.elapsed())
+            .filter(|t| *t > STALLED_AFTER);
+        let stalled = stalled.map(|t| format!("no progress for {} s; check its disk", t.as_secs()));
+        stalled.or_else(|| state.refusal.clone())
+    }
+
+    /// The damage that it has met.
+    pub(crate) fn damage(&self) -> Option<String> {
+        let state = self.state();
+        match state.damaged.len() {
+            0 => state
+                .is_store_damaged
+                .then(|| "the row store has a damaged block and is not rebuilt yet".to_owned()),
+            count => Some(format!(
+                "unreadable messages: {count}; see AMQ8149E in the log"
+            )),
+        }
+    }
+}

@@ -1,0 +1,79 @@
+//! The node's clock as one engine sees it. The engine takes each step in order with its requests, whose deadlines were computed
+//! before or after the step.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use ferrymq_engine::{Engine, Request};
+use ferrymq_types::Timestamp;
+
+use crate::clock::{Clock, shifted};
+use crate::queue_manager::ExpiryShifts;
+
+/// For this long after a step, a request may still carry a time from before it.
+const IN_FLIGHT_MAX: Duration = Duration::from_secs(10);
+
+#[derive(Debug)]
+pub(crate) struct EngineClock {
+    clock: Clock,
+    offset: i64,
+    last_step: Option<(i64, Instant)>,
+    shifts: Arc<ExpiryShifts>,
+}
+
+impl EngineClock {
+    pub(crate) fn new(clock: Clock, shifts: Arc<ExpiryShifts>) -> Self {
+        Self {
+            clock,
+            offset: Clock::offset(),
+            last_step: None,
+            shifts,
+        }
+    }
+
+    pub(super) fn node_clock(&self) -> Clock {
+        self.clock
+    }
+
+    pub(super) fn shifts(&self) -> &Arc<ExpiryShifts> {
+        &self.shifts
+    }
+
+    pub(crate) fn now(&self) -> Timestamp {
+        self.clock.now_with(self.offset)
+    }
+
+    /// Takes the steps of the node's clock since the last call.
+    pub(super) fn follow(&mut self, engine: &mut Engine) {
+        let step = Clock::offset() - self.offset;
+        if step == 0 {
+            return;
+        }
+        self.offset += step;
+        self.last_step = Some((step, Instant::now()));
+        if let Some(highest) = engine.clock_stepped(self.now(), step) {
+            self.shifts.add(highest, step);
+        }
+    }
+
+    /// Keeps a message that a forward step overtook on its way here from arriving expired.
+    pub(super) fn correct(&self, request: &mut Request) {
+        let recent = self
+            .last_step
+            .filter(|(step, at)| *step > 0 && at.elapsed() < IN_FLIGHT_MAX);
+        let Some((step, _)) = recent else { return };
+        let puts = match request {
+            Request::Put(put) => std::slice::from_mut(&mut **put),
+            Request::PutReceived { puts, .. } => puts.as_mut_slice(),
+            _ => return,
+        };
+        for at in puts
+            .iter_mut()
+            .filter_map(|put| put.descriptor.expires_at.as_mut())
+        {
+            if *at <= self.now() {
+                *at = shifted(*at, step);
+            }
+        }
+    }
+}

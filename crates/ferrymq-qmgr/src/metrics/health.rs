@@ -1,0 +1,57 @@
+//! Metrics of the node's health, its machine and its view of the cluster.
+
+use ferrymq_journal::{Disk as _, OsDisk};
+
+use super::reading::{Kind, Metric, Reading};
+use crate::logging;
+use crate::node::{Node, health};
+
+const DEGRADED: Metric = Metric {
+    name: "degraded",
+    kind: Kind::Gauge,
+    help: "1 if this check of /readyz reports a problem",
+};
+const QMGR_UP: Metric = Metric {
+    name: "qmgr_up",
+    kind: Kind::Gauge,
+    help: "1 if the queue manager runs",
+};
+const MEMBER_UP: Metric = Metric {
+    name: "cluster_member_up",
+    kind: Kind::Gauge,
+    help: "1 if the cluster member answers this node",
+};
+const DISK_FREE: Metric = Metric {
+    name: "disk_free_bytes",
+    kind: Kind::Gauge,
+    help: "Free space on the file system of the data directory",
+};
+const LOG_DROPPED: Metric = Metric {
+    name: "log_dropped_lines",
+    kind: Kind::Counter,
+    help: "Log lines dropped because standard error was not writable",
+};
+
+pub(super) fn read(node: &Node, reading: &mut Reading) {
+    for check in health::checks(node) {
+        reading.add(
+            DEGRADED,
+            vec![("check", check.name.to_owned())],
+            check.problem.is_some().into(),
+        );
+    }
+    for name in node.config().queue_managers().unwrap_or_default() {
+        reading.add(
+            QMGR_UP,
+            vec![("qmgr", name.to_string())],
+            node.local(&name).is_some().into(),
+        );
+    }
+    for (member, is_up) in node.observations().members() {
+        reading.add(MEMBER_UP, vec![("member", member)], is_up.into());
+    }
+    if let Some(bytes) = OsDisk::existing(&node.config().node.data_dir).free_bytes() {
+        reading.add(DISK_FREE, Vec::new(), bytes as f64);
+    }
+    reading.add(LOG_DROPPED, Vec::new(), logging::dropped_lines() as f64);
+}

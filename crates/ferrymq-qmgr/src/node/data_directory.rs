@@ -1,0 +1,64 @@
+//! Checks of a data directory as a whole: missing or partial state is not taken for a new node.
+
+use std::path::Path;
+
+use ferrymq_store::{Finding, StoreError};
+
+use crate::config::NodeConfig;
+use crate::queue_manager::{has_files, has_store};
+use crate::run::{RunError, metadata_directory};
+
+/// Exists while a backup is being restored.
+pub(crate) const RESTORING: &str = "restore-in-progress";
+
+/// Why a node must not start with this data directory.
+pub(crate) fn incomplete(data_dir: &Path) -> Option<Finding> {
+    let mut stores = std::fs::read_dir(data_dir.join("qmgrs"))
+        .into_iter()
+        .flatten()
+        .flatten();
+    let (file, what) = if data_dir.join(RESTORING).exists() {
+        (
+            RESTORING,
+            "a restore was interrupted: remove this file and the directories that it lists, and restore again",
+        )
+    } else if !has_files(&data_dir.join("metadata")) && stores.any(|s| has_store(&s.path())) {
+        (
+            "metadata",
+            "the definitions are missing, but message stores exist: join the cluster with `ferrymq cluster join`, restore the directory, or see \"Lost definitions\" in docs/backup.md",
+        )
+    } else {
+        return None;
+    };
+    Some(Finding {
+        file: data_dir.join(file).display().to_string(),
+        offset: None,
+        what: what.to_owned(),
+        refuses_open: true,
+    })
+}
+
+/// Refuses a start with missing or partial state, before anything is created.
+pub(crate) fn check(config: &NodeConfig) -> Result<(), RunError> {
+    if let Some(Finding { file, what, .. }) = incomplete(&config.node.data_dir) {
+        return Err(RunError::Metadata(format!("{file}: {what}")));
+    }
+    let metadata = metadata_directory(config);
+    if has_files(&metadata) {
+        return Ok(());
+    }
+    check_may_create(config, &metadata).map_err(|error| RunError::metadata(&error))
+}
+
+/// Refuses to create a store in `directory` under `storage.require_existing`.
+pub(crate) fn check_may_create(config: &NodeConfig, directory: &Path) -> Result<(), StoreError> {
+    if !config.storage.require_existing {
+        return Ok(());
+    }
+    let why = "it holds no data, and storage.require_existing is set: mount the volume, or unset the key to start empty";
+    Err(StoreError::io(
+        "open",
+        directory.display(),
+        std::io::Error::new(std::io::ErrorKind::NotFound, why),
+    ))
+}

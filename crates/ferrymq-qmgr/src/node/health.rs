@@ -1,0 +1,114 @@
+//! The health of a node, as readiness, metrics and the gRPC health service report it.
+
+use std::time::Duration;
+
+use tonic_health::ServingStatus;
+use tonic_health::server::HealthReporter;
+
+use super::Node;
+use crate::engine_thread::Condition;
+use crate::logging;
+
+/// How often the gRPC health service is brought up to date.
+const REPORT_INTERVAL: Duration = Duration::from_millis(250);
+
+/// One aspect of a node's health.
+#[derive(Debug)]
+pub(crate) struct HealthCheck {
+    pub(crate) name: &'static str,
+    pub(crate) problem: Option<String>,
+    /// Whether a problem makes the node unready. Otherwise it serves all clients in spite of it.
+    pub(crate) is_vital: bool,
+}
+
+/// All checks. None waits for a queue manager or the disk.
+pub(crate) fn checks(node: &Node) -> Vec<HealthCheck> {
+    let joined = |problems: Vec<String>| (!problems.is_empty()).then(|| problems.join("; "));
+    let of_stores = |problem: fn(&Condition) -> Option<String>| {
+        let all = node.all_local().into_iter();
+        joined(
+            all.filter_map(|l| Some(format!("{}: {}", l.handle.name(), problem(&l.condition)?)))
+                .collect(),
+        )
+    };
+    let down = if node.serves() {
+        joined(
+            node.failed
+                .borrow()
+                .iter()
+                .map(|(name, why)| format!("{name} is down: {why}"))
+                .collect(),
+        )
+    } else {
+        Some("they start, or end".to_owned())
+    };
+    let removed =
+        "this node was removed from the cluster and refuses new messages; drain it, then stop it";
+    let vital = |name, problem| HealthCheck {
+        name,
+        problem,
+        is_vital: true,
+    };
+    let advisory = |name, problem| HealthCheck {
+        name,
+        problem,
+        is_vital: false,
+    };
+    let mut checks = vec![
+        vital("queue managers", down),
+        vital("definitions", node.metadata.status().stopped),
+        vital("membership", node.is_removed().then(|| removed.to_owned())),
+        vital("storage", of_stores(Condition::storage_problem)),
+        vital("connections", node.listener_limits.problem()),
+        advisory("definition changes", node.metadata.shortage()),
+        advisory("integrity", of_stores(Condition::damage)),
+        advisory("log", logging::problem()),
+        advisory("clock", node.observations.clock_step()),
+    ];
+    checks.extend(
+        node.connections
+            .tls_watcher()
+            .map(|tls| vital("tls", tls.status().outage)),
+    );
+    checks
+}
+
+/// Keeps the gRPC health service current until the node is to end. Then every name becomes `NOT_SERVING`, and watchers' streams end.
+pub(crate) async fn report_until_shutdown(node: &Node, reporter: &mut HealthReporter) {
+    let qmgrs = node.config.queue_managers().unwrap_or_default();
+    let of_qmgrs = qmgrs
+        .iter()
+        .map(|name| (format!("qmgr/{name}"), Some(name)));
+    let general = ["", "ferrymq.v1.Messaging"].map(|service| (service.to_owned(), None));
+    let mut services: Vec<_> = of_qmgrs
+        .chain(general)
+        .map(|(service, qmgr)| (service, qmgr, ServingStatus::Serving))
+        .collect();
+    while !node.shutdown.is_cancelled() {
+        for (service, qmgr, reported) in &mut services {
+            let runs = qmgr.map_or_else(
+                || !node.all_local().is_empty(),
+                |name| node.local(name).is_some(),
+            );
+            let status = if runs && !node.is_removed() {
+                ServingStatus::Serving
+            } else {
+                ServingStatus::NotServing
+            };
+            if std::mem::replace(reported, status) != status {
+                reporter.set_service_status(service.as_str(), status).await;
+            }
+        }
+        drop(tokio::time::timeout(REPORT_INTERVAL, node.cancelled()).await);
+    }
+    for (service, ..) in &services {
+        reporter
+            .set_service_status(service, ServingStatus::NotServing)
+            .await;
+        // Dropping the status ends its streams after the last value, which would otherwise hold up the listener's stop.
+        reporter.clear_service_status(service).await;
+        reporter
+            .set_service_status(service, ServingStatus::NotServing)
+            .await;
+    }
+}

@@ -1,0 +1,143 @@
+//! Watches what changes around a node without notice: the wall clock, the log, and the other members of the cluster.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+
+use tracing::warn;
+
+use super::Node;
+use crate::clock::Clock;
+use crate::logging;
+use crate::queue_manager::small_file;
+
+const MACHINE_INTERVAL: Duration = Duration::from_millis(500);
+const MEMBER_INTERVAL: Duration = Duration::from_secs(1);
+
+/// How long readiness mentions a clock step.
+const STEP_SHOWN: Duration = Duration::from_secs(60);
+
+/// Channels to a member that is back are retried after 1, 2, 4, ... up to this many probes: its recovery may take a while.
+const RETRY_PROBES_MAX: u64 = 256;
+
+/// Exists in the metadata directory of a node that was removed from its cluster.
+pub(super) const REMOVED: &str = "removed";
+
+#[derive(Debug, Default)]
+struct State {
+    clock_step: Option<(i64, Instant)>,
+    members: Vec<(String, bool)>,
+}
+
+/// The latest observations.
+#[derive(Debug, Default)]
+pub(crate) struct Observations(Mutex<State>);
+
+impl Observations {
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// A recent step of the wall clock.
+    pub(crate) fn clock_step(&self) -> Option<String> {
+        let (millis, _) = self
+            .state()
+            .clock_step
+            .filter(|(_, at)| at.elapsed() < STEP_SHOWN)?;
+        Some(format!("the system clock stepped by {:+} s", millis / 1000))
+    }
+
+    /// The name of each member, and whether it answers.
+    pub(crate) fn members(&self) -> Vec<(String, bool)> {
+        self.state().members.clone()
+    }
+}
+
+/// Watches until the node ends.
+pub(super) async fn run(node: Arc<Node>) {
+    tokio::select! {
+        () = node.cancelled() => {}
+        () = watch_machine(&node) => {}
+        () = watch_members(&node) => {}
+    }
+}
+
+async fn watch_machine(node: &Node) {
+    let (mut offset, mut reported) = (Clock::offset(), 0);
+    loop {
+        node.clock.follow_wall();
+        let step_ms = Clock::offset() - offset;
+        if step_ms != 0 {
+            offset += step_ms;
+            for local in node.all_local() {
+                local.handle.clock_stepped();
+            }
+            node.observations.state().clock_step = Some((step_ms, Instant::now()));
+            warn!(
+                id = "FMQ9506W",
+                step_ms,
+                "the system clock stepped: timestamps follow it, and messages keep their remaining lifetime"
+            );
+        }
+        let lines = logging::dropped_lines() - reported;
+        if lines > 0 && logging::problem().is_none() {
+            reported += lines;
+            warn!(
+                id = "FMQ9507W",
+                lines, "log lines were dropped while standard error was not writable"
+            );
+        }
+        tokio::time::sleep(MACHINE_INTERVAL).await;
+    }
+}
+
+async fn watch_members(node: &Node) {
+    // For members that were missing: the probes that they have answered since.
+    let mut answered: BTreeMap<u64, u64> = BTreeMap::new();
+    while !node.is_removed() {
+        let members = node.metadata.members().await.members;
+        for status in &members {
+            if !status.reachable {
+                answered.insert(status.member.id, 0);
+            } else if let Some(probes) = answered.get_mut(&status.member.id) {
+                *probes += 1;
+                if probes.is_power_of_two() && *probes <= RETRY_PROBES_MAX {
+                    retry_channels(node, status.member.id);
+                }
+            }
+        }
+        node.observations.state().members = members
+            .into_iter()
+            .map(|m| (m.member.name, m.reachable))
+            .collect();
+        if !node.is_removed() {
+            tokio::time::sleep(MEMBER_INTERVAL).await;
+        }
+    }
+    node.observations.state().members.clear();
+    for local in node.all_local() {
+        local.channels.stop_receiving();
+        local.handle.drain();
+    }
+    let marker = crate::run::metadata_directory(&node.config).join(REMOVED);
+    while !marker.exists() && small_file::write(&marker, "").is_err() {
+        tokio::time::sleep(MEMBER_INTERVAL).await;
+    }
+    std::future::pending().await
+}
+
+/// Retries the channels to a member at once. Both ends of a channel have the same name.
+fn retry_channels(node: &Node, member: u64) {
+    let definitions = node.metadata.definitions();
+    let hosted = || {
+        definitions
+            .queue_managers
+            .values()
+            .filter(|q| q.node == member)
+    };
+    for local in node.all_local() {
+        local
+            .channels
+            .retry_now(|channel| hosted().any(|q| q.has_channel(channel)));
+    }
+}

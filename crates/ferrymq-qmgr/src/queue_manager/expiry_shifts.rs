@@ -1,0 +1,116 @@
+//! Clock steps that stored messages have lived through. Their rows keep the expiry time from before the step, and are corrected
+//! when read, also after a restart. The file has one line per step: the highest sequence that it applies to, and milliseconds.
+
+use std::path::{Path, PathBuf};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use ferrymq_store::StoreError;
+use ferrymq_types::{MessageRow, Sequence};
+
+use super::small_file;
+use crate::clock::shifted;
+
+pub(super) const FILE: &str = "clock-steps";
+
+#[derive(Debug)]
+struct Step {
+    up_to: u64,
+    millis: i64,
+    /// The highest sequence that it was applied to in this run.
+    applied_to: Option<u64>,
+}
+
+#[derive(Debug)]
+struct State {
+    steps: Vec<Step>,
+    is_saved: bool,
+}
+
+#[derive(Debug)]
+pub(crate) struct ExpiryShifts {
+    file: PathBuf,
+    state: Mutex<State>,
+}
+
+impl ExpiryShifts {
+    pub(super) fn read(directory: &Path) -> Result<Self, StoreError> {
+        let file = directory.join(FILE);
+        let step = |line: &str| {
+            let (up_to, millis) = line.split_once(' ')?;
+            Some(Step {
+                up_to: up_to.parse().ok()?,
+                millis: millis.parse().ok()?,
+                applied_to: None,
+            })
+        };
+        let text = small_file::read(&file)?.unwrap_or_default();
+        let Some(steps) = text.lines().map(step).collect::<Option<Vec<Step>>>() else {
+            let what = "a line is not two numbers; without the file, messages put before a clock step may expire early";
+            return Err(StoreError::corrupt(file.display(), None, what));
+        };
+        Ok(Self {
+            file,
+            state: Mutex::new(State {
+                steps,
+                is_saved: true,
+            }),
+        })
+    }
+
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Corrects the expiry time of a stored row. It never moves back: the row may have been written again after a step.
+    pub(crate) fn apply(&self, sequence: Sequence, row: &mut MessageRow) {
+        let Some(at) = &mut row.descriptor.expires_at else {
+            return;
+        };
+        let mut sum = 0_i64;
+        for step in self
+            .state()
+            .steps
+            .iter_mut()
+            .filter(|s| sequence.get() <= s.up_to)
+        {
+            step.applied_to = step.applied_to.max(Some(sequence.get()));
+            sum = sum.saturating_add(step.millis);
+        }
+        *at = shifted(*at, sum.max(0));
+    }
+
+    /// After recovery has read all rows: drops the steps that none needs.
+    pub(super) fn prune(&self) {
+        let mut state = self.state();
+        state.is_saved = state.steps.iter().all(|s| s.applied_to == Some(s.up_to));
+        state.steps.retain_mut(|step| {
+            step.up_to = step.applied_to.unwrap_or(0);
+            step.applied_to.is_some()
+        });
+    }
+
+    pub(crate) fn add(&self, up_to: Sequence, millis: i64) {
+        let mut state = self.state();
+        state.steps.push(Step {
+            up_to: up_to.get(),
+            millis,
+            applied_to: None,
+        });
+        state.is_saved = false;
+        drop(state);
+        self.save();
+    }
+
+    /// Writes the file if it is out of date. Called regularly, so that a failure is tried again.
+    pub(crate) fn save(&self) {
+        let mut state = self.state();
+        if !state.is_saved {
+            let lines: Vec<String> = state
+                .steps
+                .iter()
+                .map(|s| format!("{} {}", s.up_to, s.millis))
+                .collect();
+            state.is_saved = small_file::write(&self.file, &lines.join("\n")).is_ok();
+        }
+    }
+}
