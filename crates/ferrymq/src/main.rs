@@ -1,6 +1,7 @@
 //! The FerryMQ binary: server, shell, command line.
 
 mod aliases;
+mod allocator;
 mod cli;
 mod commands;
 mod context;
@@ -18,12 +19,8 @@ use std::process::ExitCode;
 
 use clap::Parser as _;
 
-use crate::cli::{Cli, Format};
+use crate::cli::{Cli, Command, Format};
 use crate::failure::{Exit, Failure};
-
-/// Messages are many small allocations that one thread makes and another frees.
-#[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
     let (parsed, fine) = match aliases::native(std::env::args_os()) {
@@ -35,7 +32,12 @@ fn main() -> ExitCode {
         }
     };
     let exit = match parsed {
-        Ok(cli) => commands::run(cli),
+        Ok(cli) => {
+            if matches!(cli.command, Command::Serve(_) | Command::Dev(_)) {
+                allocator::trim_regularly();
+            }
+            commands::run(cli)
+        }
         Err(error) => not_understood(&error),
     };
     let exit = if fine == Some(exit) { Exit::Done } else { exit };

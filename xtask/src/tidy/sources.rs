@@ -14,6 +14,8 @@ const LONG_FILES: &[&str] = &[];
 
 /// Files that call the operating system, with a reason beside each call.
 const UNSAFE_FILES: &[&str] = &[
+    // Returns freed memory to the operating system.
+    "crates/ferrymq/src/allocator.rs",
     // An allocator that counts.
     "crates/ferrymq-engine/examples/engine_cost.rs",
     "tests/src/power.rs",
