@@ -9,7 +9,7 @@ use ferrymq_channel::{
 use ferrymq_objects::ReceiverChannel;
 use ferrymq_proto::channel_v1 as pb;
 use ferrymq_proto::channel_v1::channel_client::ChannelClient;
-use ferrymq_types::{QueueManagerName, Timestamp};
+use ferrymq_types::QueueManagerName;
 use futures::future::BoxFuture;
 use futures::{FutureExt as _, StreamExt as _};
 use tokio::sync::mpsc;
@@ -56,7 +56,7 @@ struct Calling {
 impl RequesterTask {
     /// Runs until its inputs end.
     pub(crate) async fn run(mut self) {
-        let mut timer: Option<Timestamp> = None;
+        let mut timer: Option<tokio::time::Instant> = None;
         let mut calling: Option<BoxFuture<'static, Answered>> = None;
         loop {
             let Some(initiator) = self.initiator.upgrade() else {
@@ -64,7 +64,7 @@ impl RequesterTask {
             };
             let clock = initiator.handle().clock();
             drop(initiator);
-            let at = timer.map(|at| clock.instant(at));
+            let at = timer;
             let wakeup = async {
                 match at {
                     Some(at) => tokio::time::sleep_until(at).await,
@@ -105,7 +105,7 @@ impl RequesterTask {
                 match effect {
                     RequesterEffect::Call { address } => calling = self.call(address),
                     RequesterEffect::HangUp => calling = None,
-                    RequesterEffect::SetTimer { at } => timer = Some(at),
+                    RequesterEffect::SetTimer { at } => timer = Some(clock.instant(at)),
                     RequesterEffect::CancelTimer => timer = None,
                     RequesterEffect::StateChanged(state) => self.machine.show(state),
                     RequesterEffect::Report(event) => {

@@ -7,7 +7,7 @@ use ferrymq_deadletter::{Alert, fits};
 use ferrymq_engine::{QueueStatistics, RaisedAlert, Reply, Request};
 use ferrymq_metadata::Role;
 use ferrymq_objects::Usage;
-use ferrymq_types::{JobState, Timestamp};
+use ferrymq_types::{JobState, ReasonCode, Timestamp};
 
 use super::Wanted;
 use super::reading::{Kind, Labels, Metric, Reading};
@@ -15,6 +15,9 @@ use crate::commands::channel_state;
 use crate::config::MetricsSection;
 use crate::node::{LocalQueueManager, Node};
 use crate::services::messaging::unexpected;
+
+/// How long a scrape waits for one queue manager: half of Prometheus' default timeout.
+const ANSWER_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(5);
 
 /// The label of all objects beyond `metrics.max_objects` together.
 const OTHERS: &str = "_other";
@@ -190,8 +193,13 @@ pub(super) async fn read(node: &Node, wanted: &Wanted) -> Result<Reading, String
     let mut reading = Reading::of(wanted.family.clone());
     of_node(node, &mut reading);
     for local in node.all_local() {
-        let read = of_queue_manager(node, &local, wanted, &mut reading).await;
-        read.map_err(|failure| format!("{}: {}", local.handle.name(), failure.reason))?;
+        // One that is stalled or has just failed is left out: `degraded` and `qmgr_up` say so.
+        let read = of_queue_manager(node, &local, wanted, &mut reading);
+        if let Ok(Err(failure)) = tokio::time::timeout(ANSWER_TIMEOUT, read).await
+            && ![ReasonCode::STOPPING, ReasonCode::IN_DOUBT].contains(&failure.reason)
+        {
+            return Err(format!("{}: {}", local.handle.name(), failure.reason));
+        }
     }
     Ok(reading)
 }
