@@ -1,0 +1,172 @@
+//! Full and failing disks.
+
+use std::fs;
+use std::path::PathBuf;
+use std::process::Command;
+
+use ferrymq_client::Client;
+use ferrymq_tests::skip::skipped;
+use ferrymq_tests::small_disk::SmallDisk;
+use ferrymq_tests::traffic::{get_from, put_to};
+use ferrymq_types::ReasonCode;
+
+use crate::support::{Node, body, drain, eventually, http, put_all};
+
+fn on_small_disk(mebibytes: u32) -> Option<(Node, SmallDisk)> {
+    let mut node = Node::new();
+    let disk = SmallDisk::mount(node.path("data"), mebibytes)?;
+    node.start();
+    node.mqsc("DEFINE QLOCAL(Q) MAXDEPTH(100000)");
+    Some((node, disk))
+}
+
+/// Puts until the node says that its disk is full; returns the count.
+async fn fill(node: &Node, client: &Client) -> u32 {
+    let mut count = 0;
+    loop {
+        match client.put(put_to("Q", body(count, 50_000))).await {
+            Ok(_) => count += 1,
+            Err(error) => {
+                assert_eq!(error.reason(), ReasonCode::STORAGE_MEDIUM_FULL);
+                let (status, why) = http(&node.monitoring, "/readyz");
+                if status == 503 && why.contains("MiB free") {
+                    return count;
+                }
+            }
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn u18_a_backlog_that_fills_the_disk_is_drained_and_its_space_returns() {
+    let Some((mut node, _disk)) = on_small_disk(120) else {
+        return;
+    };
+    let count = fill(&node, &node.client().await).await;
+    assert!(count > 800, "{count}");
+    assert_eq!(http(&node.monitoring, "/readyz?exclude=storage").0, 200);
+    node.kill();
+    node.start();
+    let client = node.client().await;
+    for _ in 0..count / 2 {
+        client.get(get_from("Q")).await.unwrap().unwrap();
+    }
+    node.wait_problem("storage", None).await;
+    assert_eq!(drain(&client, "Q").await, Vec::from_iter(count / 2..count));
+    eventually("the table files shrink", async || {
+        let sizes = node.tables().into_iter().flat_map(fs::metadata);
+        sizes.map(|m| m.len()).sum::<u64>() < 2_000_000
+    })
+    .await;
+    put_all(&client, "Q", 0..10, 50_000).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn u18_a_node_starts_and_drains_on_a_disk_that_another_program_filled() {
+    let Some((mut node, disk)) = on_small_disk(120) else {
+        return;
+    };
+    // The gets need more journal than there is.
+    put_all(&node.client().await, "Q", 0..2200, 3000).await;
+    node.kill();
+    let filler = disk.fill();
+    node.start();
+    let client = node.client().await;
+    let refused = client.put(put_to("Q", "more")).await.unwrap_err();
+    assert_eq!(refused.reason(), ReasonCode::STORAGE_MEDIUM_FULL);
+    assert_eq!(node.problem("storage"), Some(503));
+    assert_eq!(drain(&client, "Q").await, Vec::from_iter(0..2200));
+    assert_eq!(node.log().matches("FMQ9014E").count(), 1);
+    fs::remove_file(filler).unwrap();
+    node.wait_problem("storage", None).await;
+    node.mqsc("DEFINE QLOCAL(R)");
+    put_all(&client, "R", 0..1, 10).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn u18_definitions_wait_out_a_full_disk() {
+    let Some((node, disk)) = on_small_disk(100) else {
+        return;
+    };
+    let filler = disk.fill();
+    assert!(!node.output(&["cluster", "snapshot"]).status.success());
+    assert!(node.problem("definition changes").is_some());
+    fs::remove_file(filler).unwrap();
+    node.wait_problem("definition changes", None).await;
+    node.mqsc("DEFINE QLOCAL(R)");
+    node.run(&["cluster", "snapshot"], 0);
+    assert_eq!(node.problem("definitions"), None);
+}
+
+/// Runs a script in the node's directory.
+fn shell(node: &Node, script: &str) -> Result<(), String> {
+    let output = Command::new("sh")
+        .args(["-ec", script])
+        .current_dir(node.path(""))
+        .output()
+        .expect("run sh");
+    output
+        .status
+        .success()
+        .then_some(())
+        .ok_or_else(|| String::from_utf8_lossy(&output.stderr).into_owned())
+}
+
+struct Unmount(PathBuf);
+
+impl Drop for Unmount {
+    fn drop(&mut self) {
+        // It may never have been mounted.
+        drop(Command::new("umount").arg("-l").arg(&self.0).output());
+    }
+}
+
+/// ext4 on a thin volume: write-back fails where the image has a hole and its pool is full.
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn u10_recovery_after_a_failed_write_back_reads_the_disk_and_not_the_cache() {
+    let mut node = Node::new();
+    let Some(pool) = SmallDisk::mount(node.path("pool"), 160) else {
+        return;
+    };
+    let _mounted = Unmount(node.path("data"));
+    let mount = "mount -o loop pool/image data";
+    let create =
+        "mkdir data; fallocate -l 150M pool/image; mkfs.ext4 -q -b 4096 -E nodiscard pool/image";
+    if let Err(why) = shell(
+        &node,
+        &format!("{create}; {mount}; fallocate -l 150M pool/image"),
+    ) {
+        return skipped(&format!("cannot mount ext4 on a loop device: {why}"));
+    }
+    node.start();
+    node.mqsc("DEFINE QLOCAL(Q)");
+    let client = node.client().await;
+    client
+        .put(put_to("Q", "\0\0\0\0THE-LAST-RECORD"))
+        .await
+        .unwrap();
+    let punch = "at=$(grep -abom1 THE-LAST-RECORD pool/image | cut -d: -f1); \
+                 fallocate -p -o $((at / 4096 * 4096 + 4096)) -l 65536 pool/image";
+    shell(&node, punch).unwrap();
+    let filler = pool.fill();
+    let session = client.session().await.unwrap();
+    let failed = client.put(put_to("Q", body(999, 9000))).await.unwrap_err();
+    assert_eq!(failed.reason(), ReasonCode::IN_DOUBT);
+    node.wait_problem("queue managers", Some(503)).await;
+    let ended = tokio::time::timeout(
+        ferrymq_tests::cluster::PATIENCE / 2,
+        session.get(get_from("Q"), None),
+    );
+    assert!(ended.await.expect("the session ends").is_err());
+    fs::remove_file(filler).unwrap();
+    node.wait_problem("queue managers", None).await;
+    put_all(&client, "Q", 1..20, 10).await;
+    drop(session);
+    node.stop();
+    shell(&node, &format!("umount data; {mount}")).unwrap();
+    node.start();
+    assert_eq!(
+        drain(&node.client().await, "Q").await,
+        Vec::from_iter(0..20)
+    );
+}

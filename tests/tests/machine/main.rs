@@ -1,0 +1,8 @@
+//! A node on a machine in trouble, and the recovery procedures of docs/backup.md and docs/cluster.md.
+
+mod cluster;
+mod damage;
+mod disk;
+mod identity;
+mod process;
+mod support;

@@ -1,0 +1,263 @@
+//! One node on loopback, with a monitoring listener.
+
+use std::fs::{self, File};
+use std::io::{BufRead as _, BufReader, Read as _, Write as _};
+use std::net::TcpStream;
+use std::path::PathBuf;
+use std::process::{Child, Command, Stdio};
+use std::time::{Duration, Instant};
+
+use ferrymq_client::{Client, ConnectOptions};
+use ferrymq_tests::cluster::{PATIENCE, binary};
+use ferrymq_tests::command_line::{Home, check, json};
+use ferrymq_tests::traffic::{get_from, put_to};
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
+
+/// Waits for a state.
+pub(crate) async fn eventually(what: &str, mut is_so: impl AsyncFnMut() -> bool) {
+    let start = Instant::now();
+    while !is_so().await {
+        assert!(start.elapsed() < PATIENCE, "timed out: {what}");
+        tokio::time::sleep(Duration::from_millis(20)).await;
+    }
+}
+
+/// Status and body of an HTTP GET.
+pub(crate) fn http(address: &str, path: &str) -> (u16, String) {
+    let mut stream = TcpStream::connect(address).expect("connect");
+    stream
+        .set_read_timeout(Some(PATIENCE))
+        .expect("set a timeout");
+    let request = format!("GET {path} HTTP/1.1\r\nHost: n1\r\nConnection: close\r\n\r\n");
+    stream.write_all(request.as_bytes()).expect("send");
+    let mut answer = String::new();
+    stream.read_to_string(&mut answer).expect("receive");
+    let (head, body) = answer.split_once("\r\n\r\n").expect("a head");
+    (head[9..12].parse().expect("a status"), body.to_owned())
+}
+
+/// The body of message `number`, which does not compress.
+pub(crate) fn body(number: u32, length: usize) -> Vec<u8> {
+    let mut state = u64::from(number).wrapping_mul(0x9e37_79b9_7f4a_7c15) | 1;
+    let mut data = number.to_be_bytes().to_vec();
+    while data.len() < length {
+        state ^= state << 13;
+        state ^= state >> 7;
+        state ^= state << 17;
+        data.extend_from_slice(&state.to_le_bytes());
+    }
+    data
+}
+
+pub(crate) async fn put_all(
+    client: &Client,
+    queue: &str,
+    numbers: std::ops::Range<u32>,
+    length: usize,
+) {
+    for number in numbers {
+        client
+            .put(put_to(queue, body(number, length)))
+            .await
+            .expect("put");
+    }
+}
+
+/// Gets all messages one by one, and returns their numbers.
+pub(crate) async fn drain(client: &Client, queue: &str) -> Vec<u32> {
+    let mut numbers = Vec::new();
+    while let Some(message) = client.get(get_from(queue)).await.expect("get") {
+        numbers.push(u32::from_be_bytes(
+            *message.data.first_chunk().expect("a number"),
+        ));
+    }
+    numbers
+}
+
+pub(crate) struct Node {
+    home: Home,
+    child: Option<Child>,
+    pub(crate) address: String,
+    pub(crate) monitoring: String,
+}
+
+impl Node {
+    /// `QM1` with a journal of 8 MiB; not started.
+    pub(crate) fn new() -> Self {
+        let node = Self {
+            home: Home::new(),
+            child: None,
+            address: String::new(),
+            monitoring: String::new(),
+        };
+        let config = "[node]\nname = 'n1'\ndata_dir = 'data'\nqmgrs = ['QM1']\n\
+                      [listen]\nmq = '127.0.0.1:0'\nmetrics = '127.0.0.1:0'\n\
+                      [storage]\nmax_message = '1MiB'\nsegment = '1MiB'\njournal = '8MiB'\n";
+        fs::write(node.path("node.toml"), config).expect("write");
+        node
+    }
+
+    /// Started, with queue `Q`.
+    pub(crate) fn started() -> Self {
+        let mut node = Self::new();
+        node.start();
+        node.mqsc("DEFINE QLOCAL(Q)");
+        node
+    }
+
+    pub(crate) fn path(&self, name: &str) -> PathBuf {
+        self.home.directory.path().join(name)
+    }
+
+    /// Replaces text in the configuration.
+    pub(crate) fn configure(&self, old: &str, new: &str) {
+        let config = fs::read_to_string(self.path("node.toml")).expect("read");
+        fs::write(self.path("node.toml"), config.replace(old, new)).expect("write");
+    }
+
+    pub(crate) fn log_file(&self) -> Stdio {
+        File::create(self.path("log"))
+            .expect("create the log")
+            .into()
+    }
+
+    /// The log of the last start.
+    pub(crate) fn log(&self) -> String {
+        fs::read_to_string(self.path("log")).unwrap_or_default()
+    }
+
+    /// Starts after a shell command; false if the node refuses.
+    pub(crate) fn start_after(&mut self, shell: &str, log: Stdio) -> bool {
+        let mut command = Command::new("sh");
+        command
+            .args([
+                "-c",
+                &format!("{shell} && exec \"$0\" serve --config node.toml -o ndjson"),
+            ])
+            .arg(binary())
+            .current_dir(self.path(""))
+            .env("FERRYMQ_CLOCK_SHIFT_FILE", self.path("clock"))
+            .stdout(Stdio::piped())
+            .stderr(log);
+        let child = self.child.insert(command.spawn().expect("start"));
+        let mut line = String::new();
+        BufReader::new(child.stdout.as_mut().expect("piped"))
+            .read_line(&mut line)
+            .expect("read");
+        if line.is_empty() {
+            assert_eq!(child.wait().expect("wait").code(), Some(1));
+            return false;
+        }
+        let address = |key| json(&line)[key].as_str().expect("an address").to_owned();
+        (self.address, self.monitoring) = (address("address"), address("metrics_address"));
+        true
+    }
+
+    pub(crate) fn start(&mut self) {
+        assert!(
+            self.start_after("true", self.log_file()),
+            "it does not start"
+        );
+    }
+
+    #[track_caller]
+    pub(crate) fn refuses_to_start(&mut self, why: &str) {
+        assert!(!self.start_after("true", self.log_file()), "it started");
+        assert!(self.log().contains(why), "{why}");
+    }
+
+    pub(crate) fn pid(&self) -> u32 {
+        self.child.as_ref().expect("it runs").id()
+    }
+
+    pub(crate) fn stop(&mut self) {
+        kill(Pid::from_raw(self.pid().cast_signed()), Signal::SIGTERM).expect("signal");
+        assert!(
+            self.child
+                .take()
+                .expect("it runs")
+                .wait()
+                .expect("wait")
+                .success()
+        );
+    }
+
+    pub(crate) fn kill(&mut self) {
+        if let Some(mut child) = self.child.take() {
+            // It may have ended by itself.
+            drop(child.kill());
+            drop(child.wait());
+        }
+    }
+
+    /// Runs a command that must exit with `code`; returns stdout and stderr.
+    #[track_caller]
+    pub(crate) fn run(&self, arguments: &[&str], code: i32) -> String {
+        let (out, err) = check(&self.output(arguments), code);
+        out + &err
+    }
+
+    pub(crate) fn output(&self, arguments: &[&str]) -> std::process::Output {
+        let mut command = self.home.command(arguments);
+        command
+            .current_dir(self.path(""))
+            .env("FERRYMQ_URL", format!("http://{}", self.address));
+        command.output().expect("run")
+    }
+
+    #[track_caller]
+    pub(crate) fn mqsc(&self, command: &str) -> String {
+        self.run(&["mqsc", "-e", command], 0)
+    }
+
+    pub(crate) async fn client(&self) -> Client {
+        let server = format!("http://{}", self.address)
+            .parse()
+            .expect("an address");
+        let options = ConnectOptions {
+            timeout: Some(PATIENCE),
+            ..ConnectOptions::new(server)
+        };
+        Client::connect(&options).await.expect("connect")
+    }
+
+    /// The status of `/readyz`, if this check reports a problem.
+    pub(crate) fn problem(&self, name: &str) -> Option<u16> {
+        let (status, body) = http(&self.monitoring, "/readyz");
+        let checks = json(&body);
+        let mut checks = checks.as_array().expect("a list").iter();
+        checks
+            .any(|c| c["check"] == name && c["why"].is_string())
+            .then_some(status)
+    }
+
+    pub(crate) async fn wait_problem(&self, name: &str, expected: Option<u16>) {
+        eventually(&format!("{name} is {expected:?}"), async || {
+            self.problem(name) == expected
+        })
+        .await;
+    }
+
+    /// The table files of `QM1`.
+    pub(crate) fn tables(&self) -> Vec<PathBuf> {
+        let entries = fs::read_dir(self.path("data/qmgrs/QM1/rows"))
+            .expect("list")
+            .flatten();
+        entries
+            .map(|e| e.path())
+            .filter(|p| p.extension().is_some_and(|e| e == "sst"))
+            .collect()
+    }
+}
+
+impl Drop for Node {
+    fn drop(&mut self) {
+        self.kill();
+        if std::thread::panicking() {
+            let log = self.log();
+            let lines: Vec<&str> = log.lines().collect();
+            eprintln!("{}", lines[lines.len().saturating_sub(15)..].join("\n"));
+        }
+    }
+}
