@@ -3,6 +3,7 @@
 mod bench;
 mod demo;
 mod fuzz;
+mod rocksdb;
 mod run;
 mod setup;
 mod suites;
@@ -101,14 +102,16 @@ fn parse(command: &str, arguments: &[String]) -> Result<Options, String> {
 }
 
 fn execute(command: &str, options: &Options) -> Result<ExitCode, Outcome> {
+    let builds = command != "tidy" && COMMANDS.iter().any(|(name, _)| *name == command);
     // First, since what it installs decides how everything is built.
-    if matches!(
-        command,
-        "setup" | "demo" | "test" | "ci" | "sim" | "chaos" | "fuzz" | "bench"
-    ) {
+    if builds {
         setup::ensure()?;
     }
-    let workspace = Workspace::find();
+    let mut workspace = Workspace::find();
+    if builds && command != "fuzz" {
+        let release = options.release || command == "bench";
+        workspace.set(rocksdb::environment(&workspace, release)?);
+    }
     match command {
         "setup" => {}
         "demo" => {

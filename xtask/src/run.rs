@@ -59,6 +59,11 @@ impl Workspace {
         }
     }
 
+    /// Adds variables to the environment of every child.
+    pub(crate) fn set(&mut self, variables: Vec<(&'static str, OsString)>) {
+        self.environment.extend(variables);
+    }
+
     /// A command in the workspace's root with the environment that all share.
     pub(crate) fn command(&self, program: impl AsRef<OsStr>) -> Command {
         let mut command = Command::new(program);

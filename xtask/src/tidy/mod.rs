@@ -3,7 +3,7 @@
 pub(crate) mod documents;
 mod layers;
 mod members;
-mod metadata;
+pub(crate) mod metadata;
 mod sources;
 
 use std::fmt;
