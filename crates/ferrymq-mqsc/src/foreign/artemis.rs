@@ -9,7 +9,8 @@ use ferrymq_objects::RedeliveryPattern;
 use super::classic::NOT_ABOUT_FAILURES;
 use super::xml::{Element, Given};
 use super::{
-    Field, NotReadable, Piece, Reading, Weight, Wrong, failures, multiplier, name_part, percent,
+    Field, NotReadable, Piece, Reading, Weight, Wrong, failures, multiplier, name_part,
+    not_a_broker, percent,
 };
 use crate::Verdict;
 use crate::statement_text::quote;
@@ -48,6 +49,12 @@ pub(super) fn read(root: Element<'_>) -> Result<Reading, NotReadable> {
         );
         return Err(NotReadable(why));
     }
+    let is_known = |element: Element<'_>| {
+        ["core", "address-settings", "address-setting", "include"].contains(&element.name())
+    };
+    if !(is_known(root) || root.name() == "configuration" && root.children().any(is_known)) {
+        return Err(not_a_broker(root, "core or address-settings"));
+    }
     let mut reading = Reading::default();
     let mut settings = Vec::new();
     let mut open = vec![root];
@@ -58,13 +65,14 @@ pub(super) fn read(root: Element<'_>) -> Result<Reading, NotReadable> {
             }
             "address-setting" => settings.extend(setting(&mut reading, element)),
             "wildcard-addresses" => words(&mut reading, element),
-            name => {
-                reading.leave(Verdict::Ignored, element.line(), name, NOT_ABOUT_FAILURES);
-            }
+            _ => reading.pass_over(element),
         }
     }
     for setting in &settings {
-        match setting.fields(&settings) {
+        let inherited = settings
+            .iter()
+            .filter(|other| setting.pattern.inherits_from(&other.pattern));
+        match setting.fields(&inherited.collect::<Vec<_>>()) {
             Ok((fields, _)) if fields.is_empty() => {
                 let (line, part) = (setting.line, setting.pattern.as_str());
                 reading.leave(Verdict::Ignored, line, part, NOT_ABOUT_FAILURES);
@@ -102,6 +110,18 @@ fn words(reading: &mut Reading, element: Element<'_>) {
 fn setting<'a>(reading: &mut Reading, element: Element<'a>) -> Option<Setting<'a>> {
     let line = element.line();
     let pattern = element.attribute("match").unwrap_or_default();
+    if ["activemq.management", "activemq.notifications", "$"]
+        .iter()
+        .any(|own| pattern.starts_with(own))
+    {
+        reading.leave(
+            Verdict::Ignored,
+            line,
+            pattern,
+            "it is for the broker's own addresses",
+        );
+        return None;
+    }
     let pattern = match RedeliveryPattern::new(pattern) {
         Ok(pattern) => pattern,
         Err(why) => {
@@ -112,13 +132,24 @@ fn setting<'a>(reading: &mut Reading, element: Element<'a>) -> Option<Setting<'a
     };
     let mut given = BTreeMap::new();
     let mut vain = Vec::new();
-    for setting in element.children().map(Element::setting) {
+    for child in element.children() {
+        let setting = child.setting();
         let (name, line) = (setting.name, setting.line);
         let near = || {
             let mut settings = SETTINGS.iter();
             settings.find(|s| strsim::damerau_levenshtein(name, s) <= 2)
         };
         match name {
+            "include" => reading.pass_over(child),
+            name if child.has_split_text() => {
+                reading.leave(
+                    Verdict::Wrong,
+                    line,
+                    name,
+                    "a comment splits its value: move the comment",
+                );
+                return None;
+            }
             name if SETTINGS.contains(&name) => {
                 given.insert(name, setting);
             }
@@ -182,28 +213,28 @@ const EXPIRED: Apart = Apart {
 
 impl<'a> Setting<'a> {
     /// What it says, or the most specific one that it inherits from.
-    fn resolved(&self, all: &[Self], name: &str) -> Option<Given<'a>> {
-        let inherited = all
-            .iter()
-            .filter(|s| self.pattern.inherits_from(&s.pattern));
+    fn resolved(inherited: &[&Self], name: &str) -> Option<Given<'a>> {
         inherited
+            .iter()
             .filter_map(|s| Some((&s.pattern, *s.given.get(name)?)))
             .max_by(|(a, _), (b, _)| a.definition_order(b))
             .map(|(_, given)| given)
     }
 
-    fn fields(&self, all: &[Self]) -> Result<(Vec<Field>, Vec<String>), Wrong> {
+    fn fields(&self, inherited: &[&Self]) -> Result<(Vec<Field>, Vec<String>), Wrong> {
         let mut fields = Vec::new();
         let mut remarks = self.remarks.clone();
         if let Some(given) = self.given.get("max-delivery-attempts") {
-            fields.push(("MAXFAIL", failures(given.number()?)));
+            // Artemis has a limit only above 0.
+            let limit = Some(given.number()?).filter(|limit| *limit > 0);
+            fields.push(("MAXFAIL", failures(limit.unwrap_or(-1))));
         }
         if let Some(given) = self.given.get("redelivery-delay") {
             let delay = given.number()?;
             let text = delay.to_string();
             fields.extend([("INITDELAY", text.clone()), ("REDELAY", text)]);
             // The cap is ten times the delay where none is given.
-            if self.resolved(all, "max-redelivery-delay").is_none() {
+            if Self::resolved(inherited, "max-redelivery-delay").is_none() {
                 fields.push(("MAXDELAY", delay.saturating_mul(10).to_string()));
             }
         }
@@ -219,24 +250,24 @@ impl<'a> Setting<'a> {
             fields.push(("JITTER", share));
         }
         for apart in [FAILED, EXPIRED] {
-            fields.extend(self.apart(all, &apart)?);
+            fields.extend(self.apart(inherited, &apart)?);
         }
         Ok((fields, remarks))
     }
 
     /// Where failed or expired messages go. An address and whether it gets queues of its own may come from different settings, and are one
     /// field here: all is said again by whoever says a part of it.
-    fn apart(&self, all: &[Self], apart: &Apart) -> Result<Vec<Field>, Wrong> {
+    fn apart(&self, inherited: &[&Self], apart: &Apart) -> Result<Vec<Field>, Wrong> {
         let (prefix, prefix_field, prefix_usual) = apart.prefix;
         let (suffix, suffix_field) = apart.suffix;
         let parts = [apart.address, apart.create, prefix, suffix];
         if !parts.iter().any(|part| self.given.contains_key(part)) {
             return Ok(Vec::new());
         }
-        let value = |name| self.resolved(all, name).map(|given| given.value);
+        let value = |name| Self::resolved(inherited, name).map(|given| given.value);
         // An empty one takes back what is inherited.
         let address = value(apart.address).filter(|address| !address.is_empty());
-        let creates = self.resolved(all, apart.create);
+        let creates = Self::resolved(inherited, apart.create);
         let creates = creates.map_or(Ok(false), |given| given.yes_no())?;
         let (field, [individual, shared, none]) = apart.mode;
         Ok(match address {

@@ -5,6 +5,7 @@
 use super::xml::{Element, Given};
 use super::{
     ALL, Field, NotReadable, Piece, Reading, Weight, Wrong, failures, multiplier, name_part,
+    not_a_broker,
 };
 use crate::Verdict;
 use crate::statement_text::quote;
@@ -29,10 +30,23 @@ const NO_CAP: i64 = 86_400_000;
 /// The queue for the dead letters of all queues without another.
 const SHARED_QUEUE: &str = "ActiveMQ.DLQ";
 
+/// Policies match the queue of a managed subscription by this prefix and its topic.
+const TOPICS: &str = "SYSTEM.TOPIC.";
+
+/// Whether this reader looks into elements of this name.
+pub(super) fn is_known(name: &str) -> bool {
+    AROUND.contains(&name) || matches!(name, "policyEntry" | "redeliveryPolicy")
+}
+
 pub(super) fn read(root: Element<'_>) -> Result<Reading, NotReadable> {
     if ["configuration", "core", "address-settings"].contains(&root.name()) {
         let why = format!("{} is of ActiveMQ Artemis: use --from artemis", root.name());
         return Err(NotReadable(why));
+    }
+    let has_broker =
+        root.name() != "beans" || root.children().any(|child| is_known(&child.bean_name()));
+    if !is_known(root.name()) || !has_broker {
+        return Err(not_a_broker(root, "broker or destinationPolicy"));
     }
     let mut reading = Reading::default();
     let mut open = vec![(root, Weight::Entry)];
@@ -58,7 +72,7 @@ pub(super) fn read(root: Element<'_>) -> Result<Reading, NotReadable> {
                 }
             }
             _ => {
-                reading.leave(Verdict::Ignored, line, name, NOT_ABOUT_FAILURES);
+                reading.pass_over(element);
                 Ok(())
             }
         };
@@ -78,19 +92,32 @@ const DISCARDS: &str =
     "it drops messages that failed: here they go to the dead-letter queue of the queue manager";
 
 /// The patterns of queues that an entry is for; `None` if it is for something else.
-fn queues<'a>(element: Element<'a>, weight: Weight) -> Result<Option<&'a str>, Wrong> {
+fn queues(element: Element<'_>, weight: Weight) -> Result<Option<String>, Wrong> {
     if let Some(queues) = element.attribute("queue") {
-        return Ok(Some(queues));
+        return Ok(Some(queues.to_owned()));
+    }
+    let is_about_failures =
+        element.name() == "redeliveryPolicy" || element.children().any(is_strategy);
+    if let Some(topics) = element.attribute("topic").filter(|_| is_about_failures) {
+        let patterns: Vec<_> = topics
+            .split(',')
+            .map(|topic| format!("{TOPICS}{}", topic.trim()))
+            .collect();
+        return Ok(Some(patterns.join(",")));
     }
     let others = ["topic", "tempQueue", "tempTopic"];
     if element.attributes().any(|a| others.contains(&a.name)) {
         return Ok(None);
     }
     if weight == Weight::Fallback {
-        return Ok(Some(ALL));
+        return Ok(Some(ALL.to_owned()));
     }
     let (line, why) = (element.line(), "it names no queue".to_owned());
     Err(Wrong { line, why })
+}
+
+fn is_strategy(element: Element<'_>) -> bool {
+    element.attribute("name").unwrap_or(element.name()) == "deadLetterStrategy"
 }
 
 /// Takes an entry for queues, and says of others why not.
@@ -103,7 +130,7 @@ fn take(
 ) -> Result<(), Wrong> {
     let line = element.line();
     let Some(queues) = queues(element, weight)? else {
-        let why = "policies are for queues: a subscription has what its queue has";
+        let why = "it is for temporary destinations, or has no dead-letter strategy";
         reading.leave(Verdict::Ignored, line, element.name(), why);
         return Ok(());
     };
@@ -114,7 +141,7 @@ fn take(
         fields: fields.to_vec(),
         remarks: remarks.to_vec(),
     };
-    reading.take(queues, piece, line);
+    reading.take(&queues, piece, line);
     Ok(())
 }
 
@@ -192,11 +219,20 @@ fn policy_entry(reading: &mut Reading, element: Element<'_>, weight: Weight) -> 
         }
     }
     for child in element.children() {
-        if child.name() != "deadLetterStrategy" {
+        if !is_strategy(child) {
             vain.push(child.name());
         } else if is_for_queues {
-            let mut strategies = child.children();
-            strategies.try_for_each(|s| strategy(reading, s, &mut dead))?;
+            let inline = child.children().next().ok_or_else(|| Wrong {
+                line: child.line(),
+                why: "the dead-letter strategy is empty or a reference: write it into the entry"
+                    .to_owned(),
+            })?;
+            strategy(
+                reading,
+                inline,
+                element.attribute("topic").is_some(),
+                &mut dead,
+            )?;
         }
     }
     let remarks = match vain.as_slice() {
@@ -209,18 +245,27 @@ fn policy_entry(reading: &mut Reading, element: Element<'_>, weight: Weight) -> 
 fn strategy(
     reading: &mut Reading,
     element: Element<'_>,
+    for_topics: bool,
     dead: &mut DeadLetters,
 ) -> Result<(), Wrong> {
-    let (name, line) = (element.name(), element.line());
-    let (mut prefix, mut suffix) = ("ActiveMQ.DLQ.Queue.", "");
-    let mut shared = SHARED_QUEUE;
-    for given in element.attributes() {
+    let (name, line) = (element.bean_name(), element.line());
+    let name = name.as_str();
+    // The name of a subscription's dead-letter queue continues with TOPIC. or SUB.
+    let mut prefix = if for_topics {
+        "ActiveMQ.DLQ."
+    } else {
+        "ActiveMQ.DLQ.Queue."
+    };
+    let (mut suffix, mut shared) = ("", SHARED_QUEUE);
+    for given in element.properties()? {
         match given.name {
             "processNonPersistent" => dead.non_persistent = given.yes_no()?,
             "processExpired" => dead.expired = given.yes_no()?,
             "expiration" => dead.kept_for = given.number()?,
-            "queuePrefix" => prefix = given.value,
-            "queueSuffix" => suffix = given.value,
+            "queuePrefix" if !for_topics => prefix = given.value,
+            "queueSuffix" if !for_topics => suffix = given.value,
+            "topicPrefix" if for_topics => prefix = given.value,
+            "topicSuffix" if for_topics => suffix = given.value,
             "deadLetterQueue" => shared = given.value,
             _ => strategy_detail(reading, given)?,
         }
@@ -254,14 +299,16 @@ fn strategy_detail(reading: &mut Reading, given: Given<'_>) -> Result<(), Wrong>
             Verdict::Ignored,
             "a message that fails again is kept, however often",
         ),
-        "topicPrefix"
-        | "topicSuffix"
-        | "useQueueForTopicMessages"
-        | "destinationPerDurableSubscriber" => (
+        "topicPrefix" | "topicSuffix" | "queuePrefix" | "queueSuffix" => (
             Verdict::Ignored,
-            "it is about topics, and this entry is not",
+            "this entry is for the other kind of destination",
         ),
-        "useQueueForQueueMessages" if given.yes_no()? => return Ok(()),
+        "destinationPerDurableSubscriber" => (
+            Verdict::Ignored,
+            "each durable subscription has its own dead-letter queue",
+        ),
+        "useQueueForQueueMessages" | "useQueueForTopicMessages" if given.yes_no()? => return Ok(()),
+        "useQueueForTopicMessages" => (Verdict::Ignored, "dead letters go to queues"),
         "useQueueForQueueMessages" => (Verdict::Unsupported, "dead letters go to queues"),
         _ => (Verdict::Unsupported, "it is not known"),
     };
@@ -347,7 +394,7 @@ fn redelivery_policy(
     weight: Weight,
 ) -> Result<(), Wrong> {
     let mut policy = Redelivery::default();
-    for given in element.attributes() {
+    for given in element.properties()? {
         match given.name {
             "queue" | "topic" | "tempQueue" | "tempTopic" | "id" => {}
             "maximumRedeliveries" => policy.maximum = given.number()?,

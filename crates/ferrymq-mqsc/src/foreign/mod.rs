@@ -8,6 +8,8 @@ mod artemis;
 mod classic;
 mod xml;
 
+use std::collections::BTreeSet;
+
 use ferrymq_objects::{QueueManager, RedeliveryPattern};
 
 use crate::display::clean;
@@ -70,6 +72,13 @@ pub fn translate(
     Ok(reading.translated(definitions))
 }
 
+fn not_a_broker(root: xml::Element<'_>, expected: &str) -> NotReadable {
+    NotReadable(format!(
+        "it is not a broker configuration: the root element is {:.60}, and it has no {expected} element",
+        root.name()
+    ))
+}
+
 /// A part that cannot be meant.
 #[derive(Debug)]
 struct Wrong {
@@ -105,6 +114,8 @@ struct Piece {
 struct Reading {
     pieces: Vec<Piece>,
     left: Vec<Translated>,
+    /// Some part could not be read. It may override the product's defaults, so they are not imported.
+    is_incomplete: bool,
 }
 
 /// The pattern of every queue.
@@ -112,6 +123,7 @@ const ALL: &str = ">";
 
 impl Reading {
     fn leave(&mut self, verdict: Verdict, line: u64, part: &str, why: &str) {
+        self.is_incomplete |= verdict == Verdict::Wrong;
         let judgement = Judgement {
             line,
             verdict,
@@ -119,6 +131,35 @@ impl Reading {
         };
         let part = clean(part);
         self.left.push(Translated::Left { part, judgement });
+    }
+
+    /// Reports an element that no reader knows: a reference to settings elsewhere, or something unrelated.
+    fn pass_over(&mut self, element: xml::Element<'_>) {
+        let file = element
+            .attribute("href")
+            .or_else(|| element.attribute("resource"));
+        let why = match (element.name(), file) {
+            // The stock activemq.xml imports the web console.
+            ("include" | "import", Some(file)) if !file.contains("jetty") => {
+                format!("included files are not read: import {file} too, or copy its content here")
+            }
+            ("bean", _) if classic::is_known(&element.bean_name()) => {
+                format!(
+                    "this Spring bean is not read: write it as a {} element",
+                    element.bean_name()
+                )
+            }
+            (name, _) => {
+                return self.leave(
+                    Verdict::Ignored,
+                    element.line(),
+                    name,
+                    classic::NOT_ABOUT_FAILURES,
+                );
+            }
+        };
+        self.is_incomplete = true;
+        self.leave(Verdict::Unsupported, element.line(), element.name(), &why);
     }
 
     /// Takes what an entry says, once for each of its patterns.
@@ -138,7 +179,7 @@ impl Reading {
             let mut pieces = self.pieces.iter().filter(all);
             pieces.any(|p| p.fields.iter().any(|(k, _)| *k == keyword))
         };
-        if fields.iter().any(|(keyword, _)| said(*keyword)) {
+        if self.is_incomplete || fields.iter().any(|(keyword, _)| said(*keyword)) {
             return;
         }
         let remark = "the configuration does not say it: this is what its product does by itself";
@@ -164,14 +205,13 @@ impl Reading {
             let order = a.pattern.definition_order(&b.pattern);
             order.then_with(|| (a.weight, a.line).cmp(&(b.weight, b.line)))
         });
-        let mut known: Vec<&RedeliveryPattern> = policies.keys().collect();
+        let mut known: BTreeSet<&RedeliveryPattern> = policies.keys().collect();
         let mut all = Vec::new();
         for piece in &self.pieces {
-            let verb = if known.contains(&&piece.pattern) {
-                "ALTER"
-            } else {
-                known.push(&piece.pattern);
+            let verb = if known.insert(&piece.pattern) {
                 "DEFINE"
+            } else {
+                "ALTER"
             };
             all.push(piece.command(verb));
         }

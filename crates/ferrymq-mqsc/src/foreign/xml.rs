@@ -126,14 +126,74 @@ impl<'a> Element<'a> {
         given.next().map(|a| a.value)
     }
 
-    /// Itself as if it were an attribute: its name and its text.
+    /// Itself as if it were an attribute: its name and its text, whatever comments surround the text.
     pub(super) fn setting(self) -> Given<'a> {
         Given {
             name: self.name(),
-            value: self.node.text().unwrap_or_default().trim(),
+            value: texts(self.node).next().unwrap_or_default(),
             line: self.line(),
         }
     }
+
+    /// Whether a comment cuts its text in two.
+    pub(super) fn has_split_text(self) -> bool {
+        texts(self.node).nth(1).is_some()
+    }
+
+    /// Its name; of a Spring `bean`, the element name that stands for its class.
+    pub(super) fn bean_name(self) -> String {
+        let class = self.attribute("class").filter(|_| self.name() == "bean");
+        let mut letters = class
+            .and_then(|class| class.rsplit('.').next())
+            .unwrap_or(self.name())
+            .chars();
+        letters
+            .next()
+            .map(|first| first.to_ascii_lowercase())
+            .into_iter()
+            .chain(letters)
+            .collect()
+    }
+
+    /// Its attributes and its Spring `property` children.
+    pub(super) fn properties(self) -> Result<Vec<Given<'a>>, Wrong> {
+        let mut all: Vec<_> = self
+            .attributes()
+            .filter(|given| !matches!(given.name, "class" | "id"))
+            .collect();
+        for property in self.children().filter(|child| child.name() == "property") {
+            let (name, line) = (
+                property.attribute("name").unwrap_or_default(),
+                property.line(),
+            );
+            let nested = || {
+                Some(
+                    property
+                        .children()
+                        .find(|child| child.name() == "value")?
+                        .setting()
+                        .value,
+                )
+            };
+            let value = property
+                .attribute("value")
+                .or_else(nested)
+                .ok_or_else(|| Wrong {
+                    line,
+                    why: format!("property {name} has no plain value: write it as value=\"...\""),
+                })?;
+            all.push(Given { name, value, line });
+        }
+        Ok(all)
+    }
+}
+
+fn texts<'a>(node: Node<'a, 'a>) -> impl Iterator<Item = &'a str> {
+    let texts = node
+        .children()
+        .filter(Node::is_text)
+        .filter_map(|text| text.text());
+    texts.map(str::trim).filter(|text| !text.is_empty())
 }
 
 impl Given<'_> {
@@ -144,9 +204,9 @@ impl Given<'_> {
     }
 
     pub(super) fn yes_no(&self) -> Result<bool, Wrong> {
-        match self.value {
-            "true" => Ok(true),
-            "false" => Ok(false),
+        match self.value.to_ascii_lowercase().as_str() {
+            "true" | "1" => Ok(true),
+            "false" | "0" => Ok(false),
             _ => Err(self.wrong("true or false")),
         }
     }

@@ -289,7 +289,8 @@ fn each_part_has_its_line_and_its_word() {
             .starts_with("DEFINE REDELIVERY('B') MAXFAIL(INFINITE)")
     );
     let accepted: Vec<u64> = of(Verdict::Accepted).iter().map(|(l, _)| *l).collect();
-    assert_eq!(accepted, [1, 1, 4]);
+    // No defaults of the product: the entries that are wrong may have overridden them.
+    assert_eq!(accepted, [4]);
 }
 
 fn refused(product: Product, text: &str) -> String {
@@ -339,4 +340,125 @@ fn what_is_no_configuration_is_refused() {
     // However deep, nothing overflows.
     let deep = format!("{}{}", "<core>".repeat(50_000), "</core>".repeat(50_000));
     assert!(Imported::of(Product::Artemis, &deep).is_clean());
+}
+
+fn classic_entry(destination: &str, strategy: &str) -> Imported {
+    let text = format!(
+        "<policyEntry {destination}><deadLetterStrategy>{strategy}</deadLetterStrategy></policyEntry>"
+    );
+    Imported::of(Product::ActiveMq, &text)
+}
+
+fn artemis_setting(pattern: &str, content: &str) -> Imported {
+    Imported::of(
+        Product::Artemis,
+        &format!("<address-setting match='{pattern}'>{content}</address-setting>"),
+    )
+}
+
+#[test]
+fn a_strategy_written_as_a_spring_bean_is_read() {
+    let bean = "<bean class='org.apache.activemq.broker.region.policy.SharedDeadLetterStrategy'>
+        <property name='processNonPersistent' value='true'/>
+        <property name='deadLetterQueue'><value>LOST</value></property></bean>";
+    let mut imported = classic_entry("queue='>'", bean);
+    assert!(imported.is_clean(), "{:#?}", imported.judged);
+    assert_eq!(
+        imported.effective("mail", &["NPDLQ", "DLQNAME"]),
+        ["NPDLQ(YES)", "DLQNAME(LOST)"]
+    );
+}
+
+#[test]
+fn defaults_do_not_replace_a_part_that_was_not_read() {
+    let include =
+        "<core xmlns:xi='http://www.w3.org/2001/XInclude'><xi:include href='more.xml'/></core>";
+    let table = [
+        (
+            classic_entry("queue='>'", "<bean class='com.example.Own'/>"),
+            Verdict::Wrong,
+            "own",
+        ),
+        (
+            Imported::of(Product::Artemis, include),
+            Verdict::Unsupported,
+            "import more.xml",
+        ),
+        (
+            Imported::of(
+                Product::ActiveMq,
+                "<beans><broker/><import resource='more.xml'/></beans>",
+            ),
+            Verdict::Unsupported,
+            "import more.xml",
+        ),
+        (
+            Imported::of(
+                Product::ActiveMq,
+                "<policyEntries><bean class='a.PolicyEntry'/></policyEntries>",
+            ),
+            Verdict::Unsupported,
+            "policyEntry element",
+        ),
+        (
+            artemis_setting("#", "<expiry-address>LA<!-- -->TE</expiry-address>"),
+            Verdict::Wrong,
+            "comment",
+        ),
+    ];
+    for (imported, verdict, remark) in table {
+        let [(_, only)] = imported.judged.as_slice() else {
+            panic!("{:#?}", imported.judged)
+        };
+        assert_eq!(only.verdict, verdict);
+        assert!(only.remarks[0].contains(remark), "{only:?}");
+    }
+}
+
+#[test]
+fn artemis_values_mean_what_they_mean_there() {
+    let mut imported = artemis_setting(
+        "mail",
+        "<max-delivery-attempts>0</max-delivery-attempts><redelivery-delay>4000</redelivery-delay>
+        <expiry-address><!-- renamed -->LATE</expiry-address>",
+    );
+    assert_eq!(
+        imported.effective("mail", &["MAXFAIL", "EXPNAME"]),
+        ["MAXFAIL(INFINITE)", "EXPNAME(LATE)"]
+    );
+    let own = artemis_setting(
+        "activemq.management#",
+        "<dead-letter-address>LOST</dead-letter-address>",
+    );
+    assert!(own.is_clean());
+    assert_eq!(own.judged(Verdict::Ignored), [(1, "activemq.management#")]);
+}
+
+#[test]
+fn a_topic_entry_becomes_a_policy_for_subscriptions() {
+    let imported = classic_entry(
+        "topic='>'",
+        "<individualDeadLetterStrategy topicPrefix='DLQ.'/>",
+    );
+    let expected = "DEFINE REDELIVERY('SYSTEM.TOPIC.>') DLQMODE(INDIVIDUAL) DLQPREFIX('DLQ.')";
+    let accepted = imported.judged(Verdict::Accepted);
+    assert!(
+        accepted.iter().any(|(_, text)| text.starts_with(expected)),
+        "{accepted:#?}"
+    );
+}
+
+#[test]
+fn xml_of_another_program_is_refused() {
+    for (product, text) in [
+        (Product::ActiveMq, "<timetable/>"),
+        (Product::Artemis, "<timetable/>"),
+        (Product::ActiveMq, "<beans><bean class='a.Server'/></beans>"),
+        (
+            Product::Artemis,
+            "<configuration><appender/></configuration>",
+        ),
+    ] {
+        assert!(refused(product, text).starts_with("it is not a broker configuration"));
+    }
 }
