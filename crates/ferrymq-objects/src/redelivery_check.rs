@@ -27,12 +27,14 @@ pub(crate) fn check_change(
 ) -> Result<(), CommandError> {
     let all = queue_manager.redelivery.values();
     let others = all.filter(|p| p.pattern != *pattern);
-    let after = complaints(queue_manager, &others.chain(changed).collect::<Vec<_>>());
+    let policies: Vec<_> = others.chain(changed).collect();
+    let scope = Some(pattern).filter(|pattern| !may_match_a_target(pattern, &policies));
+    let after = complaints(queue_manager, &policies, scope);
     if after.is_empty() {
         return Ok(());
     }
     let before = queue_manager.redelivery.values().collect::<Vec<_>>();
-    let before = complaints(queue_manager, &before);
+    let before = complaints(queue_manager, &before, scope);
     let mut broken: Vec<_> = after.difference(&before).collect();
     // What is wrong with the policy itself says more than what follows from it.
     broken.sort_by_key(|(of, _)| of.as_ref() != Some(pattern));
@@ -141,14 +143,49 @@ fn may_own<'a>(
         .collect()
 }
 
-fn complaints(queue_manager: &QueueManager, policies: &[&RedeliveryPolicy]) -> Complaints {
+/// Whether `pattern` might match a dead-letter or expiry queue of one of the policies. If it cannot, a change of its policy affects
+/// only the policies and queues that it matches.
+fn may_match_a_target(pattern: &RedeliveryPattern, policies: &[&RedeliveryPolicy]) -> bool {
+    let word = pattern.as_str().split('.').next().unwrap_or_default();
+    let built_in = RedeliveryPolicy::built_in(pattern.clone());
+    policies.iter().copied().chain([&built_in]).any(|policy| {
+        let prefixes = [&policy.dead_letter_prefix, &policy.expiry_prefix];
+        let names = [&policy.dead_letter_name, &policy.expiry_name];
+        prefixes
+            .into_iter()
+            .flatten()
+            .any(|prefix| prefix.starts_with(word) || word.starts_with(prefix.as_str()))
+            || names
+                .into_iter()
+                .flatten()
+                .flatten()
+                .any(|name| name.as_str().starts_with(word) && pattern.matches(name.as_str()))
+    })
+}
+
+/// With a `scope`, only the complaints that a change of the policy with that pattern can affect.
+fn complaints(
+    queue_manager: &QueueManager,
+    policies: &[&RedeliveryPolicy],
+    scope: Option<&RedeliveryPattern>,
+) -> Complaints {
+    let in_scope = |name: &str| scope.is_none_or(|scope| scope.matches(name));
     let mut complaints = Complaints::new();
-    for policy in policies {
+    for policy in policies
+        .iter()
+        .filter(|policy| in_scope(policy.pattern.as_str()))
+    {
         if let Err(why) = policy.check_among(policies) {
             complaints.insert((Some(policy.pattern.clone()), why));
         }
     }
-    complain_of_queues(queue_manager, policies, &mut complaints);
+    if queue_manager
+        .queues
+        .keys()
+        .any(|name| in_scope(name.as_str()))
+    {
+        complain_of_queues(queue_manager, policies, &mut complaints);
+    }
     complaints
 }
 

@@ -79,6 +79,17 @@ impl RedeliveryPattern {
     /// Whether a name is meant.
     #[must_use]
     pub fn matches(&self, name: &str) -> bool {
+        // Most patterns differ from the name before their first wildcard, which is cheaper to see than to split both into words.
+        let literal = self
+            .0
+            .bytes()
+            .take_while(|byte| !matches!(byte, b'*' | b'>'));
+        if literal
+            .zip(name.bytes())
+            .any(|(ours, theirs)| ours != theirs)
+        {
+            return false;
+        }
         let mut names = name.split('.');
         for word in self.0.split('.') {
             if word == REST {
@@ -129,8 +140,8 @@ impl RedeliveryPattern {
     /// does, and says no more of it.
     #[must_use]
     pub fn inherits_from(&self, other: &Self) -> bool {
-        let name = self.sample();
-        other.matches(&name) && other.compare_for(self, &name).is_le()
+        // A wildcard equals no literal word, so the pattern's own text serves as a name that it matches.
+        other.matches(&self.0) && other.ranks() <= self.ranks()
     }
 
     /// A name that it matches, with words that no other pattern names: a question mark for each wildcard.
