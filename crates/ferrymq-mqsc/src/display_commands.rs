@@ -15,7 +15,7 @@ use crate::statement::{
     Statement, StatusView, TopicView,
 };
 use crate::topic_commands::topic_string;
-use crate::{SyntaxError, words};
+use crate::{SyntaxError, display_groups, words};
 
 /// A pattern for names of queues, or the beginning of such patterns with a `*` behind it.
 fn patterns(clause: &Clause) -> Result<Pattern, SyntaxError> {
@@ -52,6 +52,7 @@ struct DisplayParts {
     typed: Option<()>,
     not_supported: Option<String>,
     missing: Vec<String>,
+    grouped: Vec<&'static str>,
     matching: Option<Matching>,
     check: ChannelCheck,
     /// The queue of `EFFECTIVE`.
@@ -144,6 +145,7 @@ pub(crate) fn display(
         typed: None,
         not_supported: None,
         missing: Vec::new(),
+        grouped: Vec::new(),
         matching: None,
         check: ChannelCheck::default(),
         effective: None,
@@ -151,6 +153,7 @@ pub(crate) fn display(
     for clause in &clauses {
         parts.read(noun, clause)?;
     }
+    parts.expand_groups();
     if let Some(what) = parts.not_supported {
         return Ok(Statement::NotSupported { what });
     }
@@ -381,8 +384,27 @@ impl DisplayParts {
         }
     }
 
+    /// Adds the members of the named groups, which may overlap each other and attributes that are named singly.
+    fn expand_groups(&mut self) {
+        for member in core::mem::take(&mut self.grouped) {
+            let list = match shown(self.noun, member) {
+                Ok(_) => &mut self.requested,
+                Err(AttributeProblem::NotSupported) => &mut self.missing,
+                Err(_) => continue,
+            };
+            if !list.iter().any(|keyword| keyword == member) {
+                list.push(member.to_owned());
+            }
+        }
+    }
+
     fn read_attribute(&mut self, clause: &Clause) -> Result<(), SyntaxError> {
         let keyword = clause.keyword.as_str();
+        if let Some(members) = display_groups::members(self.noun, keyword) {
+            no_value(clause)?;
+            self.grouped.extend(members);
+            return Ok(());
+        }
         match shown(self.noun, keyword) {
             Ok(found) => {
                 no_value(clause)?;

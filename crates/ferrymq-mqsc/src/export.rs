@@ -218,13 +218,31 @@ pub fn export(queue_manager: &QueueManager) -> Vec<String> {
             Subject::Object { .. } => "REPLACE".to_owned(),
             Subject::Authority { .. } => format!("AUTHADD({})", words(&definition.authorities)),
         };
-        lines.push(format!("{} +", begin(&definition.subject)));
+        push_continued(&mut lines, &format!("{} ", begin(&definition.subject)));
         for (keyword, value) in definition.attributes.iter() {
-            lines.push(format!("  {} +", Attribute(keyword, value)));
+            push_continued(&mut lines, &format!("  {} ", Attribute(keyword, value)));
         }
         lines.push(format!("   {end}"));
     }
     lines
+}
+
+/// Adds `text` and a continuation mark, on several lines if it is too long for one.
+fn push_continued(lines: &mut Vec<String>, mut text: &str) {
+    const WIDTH: usize = crate::LINE_LENGTH_MAX - 2;
+    let mut indent = "";
+    while text.len() > WIDTH {
+        let (line, rest) = text.split_at(text.floor_char_boundary(WIDTH));
+        // `-` keeps the blanks that follow. Otherwise the next line is indented, so that a `*` does not start a comment.
+        let (mark, next_indent) = if rest.starts_with([' ', '\t']) {
+            ('-', "")
+        } else {
+            ('+', " ")
+        };
+        lines.push(format!("{indent}{line}{mark}"));
+        (text, indent) = (rest, next_indent);
+    }
+    lines.push(format!("{indent}{text}+"));
 }
 
 /// The beginning of the command that makes a definition.

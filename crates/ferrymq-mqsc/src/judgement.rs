@@ -2,6 +2,7 @@
 
 use ferrymq_objects::NoEffect;
 
+use crate::dumps::skipped_template;
 use crate::rehearsal::{Rehearsal, ScriptCommand};
 use crate::statement::Statement;
 
@@ -60,7 +61,10 @@ impl Rehearsal {
         };
         let statement = match &command.statement {
             Ok(Statement::NotSupported { what }) => {
-                return judged(command.line, Verdict::Unsupported, vec![what.clone()]);
+                return match skipped_template(what) {
+                    Some(warning) => judged(command.line, Verdict::Ignored, vec![warning.text]),
+                    None => judged(command.line, Verdict::Unsupported, vec![what.clone()]),
+                };
             }
             Ok(statement) => statement,
             Err(unreadable) => {
@@ -68,6 +72,9 @@ impl Rehearsal {
                 return judged(unreadable.line, Verdict::Wrong, why);
             }
         };
+        if let Err(answer) = statement.check_values() {
+            return judged(command.line, Verdict::Wrong, answer.lines);
+        }
         if let Some(action) = statement.action()
             && let Err(error) = self.apply(action)
         {

@@ -17,6 +17,7 @@ use crate::channel_commands::{
 use crate::channel_rule_commands::{refresh_security, set_channel_rule};
 use crate::cluster_commands::{refresh_cluster, remove_from_cluster, suspension};
 use crate::display_commands::display;
+use crate::dumps::{is_blank_filler, skipped_template};
 use crate::kept_commands::{act_on_listener, set_policy};
 use crate::lex::{Clause, Item, lex};
 use crate::statement::{Statement, settable_words};
@@ -29,6 +30,10 @@ use crate::{SyntaxError, words};
 /// [`SyntaxError`] with the place, the word and, if one is near, the word that was probably meant. A command or an attribute
 /// of IBM MQ that we do not have is no error here but [`Statement::NotSupported`].
 pub fn parse(command: &str) -> Result<Statement, SyntaxError> {
+    parse_command(command).map_err(|error| error.without_secrets(command))
+}
+
+fn parse_command(command: &str) -> Result<Statement, SyntaxError> {
     let clauses = lex(command)?;
     let mut rest = Clauses {
         clauses: clauses.into_iter(),
@@ -51,6 +56,13 @@ pub fn parse(command: &str) -> Result<Statement, SyntaxError> {
         let message = format!("{verb} does not go with this");
         return Err(wrong(&second, message).suggest(nouns.iter().copied()));
     };
+    if let ("DEFINE" | "ALTER", "CHANNEL" | "LISTENER", Ok(name)) = (verb, noun, value(&second))
+        && skipped_template(&name.text).is_some()
+    {
+        return Ok(Statement::NotSupported {
+            what: name.text.clone(),
+        });
+    }
     statement(verb, noun, &second, rest)
 }
 
@@ -460,6 +472,7 @@ fn define(noun: &str, second: &Clause, rest: Clauses) -> Result<Statement, Synta
     let mut collector = Collector::new(kind.to_string());
     for clause in attributes {
         match clause.keyword.as_str() {
+            _ if is_blank_filler(kind, &clause) => {}
             "LIKE" => once(&mut like, &clause, object_name(noun, &clause)?)?,
             "REPLACE" | "NOREPLACE" => {
                 no_value(&clause)?;
@@ -498,7 +511,7 @@ fn alter(noun: &str, second: &Clause, rest: Clauses) -> Result<Statement, Syntax
         if clause.keyword == "FORCE" {
             no_value(&clause)?;
             once(&mut force, &clause, ())?;
-        } else {
+        } else if !is_blank_filler(kind, &clause) {
             collector.read(
                 &clause,
                 |w| kind.attribute(w),

@@ -7,6 +7,7 @@ use ferrymq_objects::{
     ObjectKind, QueueManager, RuleChange,
 };
 
+use crate::dumps::skipped_template;
 use crate::export::{Attribute, Definition, Subject, definitions, words};
 use crate::rehearsal::{Rehearsal, ScriptCommand};
 use crate::statement::Statement;
@@ -98,7 +99,7 @@ pub fn propose(before: &Rehearsal, script: &[ScriptCommand], prune: bool) -> Pro
                 let remark = at(unreadable.line, unreadable.why.clone());
                 proposal.wrong.push(remark);
             }
-            Ok(Statement::NotSupported { what }) => {
+            Ok(Statement::NotSupported { what }) if skipped_template(what).is_none() => {
                 let remark = at(command.line, format!("{what} is not supported"));
                 proposal.wrong.push(remark);
             }
@@ -107,7 +108,11 @@ pub fn propose(before: &Rehearsal, script: &[ScriptCommand], prune: bool) -> Pro
             }
             Ok(statement) => {
                 named.extend(Subject::of(statement));
-                if let Err(error) = after.make_true(statement) {
+                if let Err(answer) = statement.check_values() {
+                    proposal
+                        .wrong
+                        .push(at(command.line, answer.lines.join(" ")));
+                } else if let Err(error) = after.make_true(statement) {
                     let remark = at(command.line, error.message().text);
                     proposal.wrong.push(remark);
                 }

@@ -6,6 +6,7 @@ use ferrymq_objects::{Action, Applied, Command, CommandError, Definitions, Queue
 use ferrymq_types::{QueueManagerId, QueueManagerName, Timestamp};
 
 use crate::display::clean;
+use crate::own_address::{connection_name, fill_own_address};
 use crate::script::{Place, ScriptReader};
 use crate::secrets::without_secrets;
 use crate::statement::Statement;
@@ -181,7 +182,13 @@ impl Rehearsal {
     ///
     /// # Errors
     /// [`CommandError`] as the queue manager would answer.
-    pub fn apply(&mut self, action: Action) -> Result<Applied, CommandError> {
+    pub fn apply(&mut self, mut action: Action) -> Result<Applied, CommandError> {
+        // The node's address is not known here: assume that the channel keeps the one it has.
+        if let Some(objects) = self.definitions.queue_managers.get(&self.name) {
+            fill_own_address(&mut action, objects, |channel| {
+                connection_name(objects, channel).map(str::to_owned)
+            });
+        }
         self.commands = self.commands.saturating_add(1);
         let mut request = [0; 16];
         let number = self.commands.to_be_bytes();

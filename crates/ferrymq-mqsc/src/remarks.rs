@@ -1,11 +1,12 @@
 //! What of a command does nothing here, or is seldom meant, and what an answer says of that.
 
 use ferrymq_objects::{
-    NoEffect, ObjectKind, OperatorMessage, channel_rule_no_effect, queue_manager_no_effect,
+    NoEffect, ObjectKind, OperatorMessage, channel_rule_no_effect, is_placeholder,
+    queue_manager_no_effect,
 };
 use ferrymq_types::{AttributeValue, CipherSpec};
 
-use crate::statement::Statement;
+use crate::statement::{Pattern, Statement};
 
 impl Statement {
     /// Whether all that it does is to be kept and shown.
@@ -89,6 +90,14 @@ impl Statement {
             id: "FMQ8029W",
             text: format!("{what} has no effect: {}.", no_effect.why),
         });
+        let placeholder = self.object_name().filter(|name| is_placeholder(name)).map(|name| OperatorMessage {
+            id: "FMQ8029W",
+            text: if name == "SYSTEM.JMS.MODEL.QUEUE" {
+                format!("{name} is not used by FerryMQ: subscriptions use SYSTEM.DURABLE.MODEL.QUEUE and SYSTEM.NDURABLE.MODEL.QUEUE.")
+            } else {
+                format!("{name} is not used by FerryMQ: it exists so that IBM MQ scripts run unchanged.")
+            },
+        });
         let not_shown: &[String] = if let Self::Display(display) = self {
             &display.missing
         } else {
@@ -103,6 +112,7 @@ impl Statement {
             text: "With DLQMODE(SHARED) the dead messages of many queues lie on one: who looks after one of them has to pick its own. DLQMODE(INDIVIDUAL) keeps them apart.".to_owned(),
         });
         missed
+            .chain(placeholder)
             .chain(not_shown)
             .chain(shares)
             .chain(self.unsupported_cipher_spec())
@@ -123,6 +133,19 @@ impl Statement {
             id: "FMQ8200W",
             text: format!("The channel admits nobody: {why}."),
         })
+    }
+
+    /// The one object that it defines, alters or displays.
+    fn object_name(&self) -> Option<&str> {
+        if let Self::Define { name, .. } | Self::Alter { name, .. } = self {
+            Some(name)
+        } else if let Self::Display(display) = self
+            && let Pattern::Exact(name) = &display.name
+        {
+            Some(name)
+        } else {
+            None
+        }
     }
 
     /// Whether it is a redelivery policy that gives several queues one dead-letter queue.

@@ -6,6 +6,7 @@ use ferrymq_types::ReasonCode;
 use crate::SyntaxError;
 use crate::display::{DisplayedObject, clean};
 use crate::script::ScriptError;
+use crate::secrets::{SecretMask, without_secrets};
 use crate::statement::{AuthorityQuery, Display, DisplayNoun, RightsQuery};
 
 /// The answer to one command.
@@ -298,6 +299,9 @@ impl Answer {
     /// A command of IBM MQ that we do not have. The number is our own.
     #[must_use]
     pub fn not_supported(what: &str) -> Self {
+        if let Some(warning) = crate::dumps::skipped_template(what) {
+            return Self::message(&warning, ReasonCode::NONE);
+        }
         let text = format!("{what} is not supported by this version of FerryMQ.");
         let message = OperatorMessage {
             id: "AMQ8999E",
@@ -312,7 +316,7 @@ impl Answer {
     pub fn syntax(command: &str, error: &SyntaxError) -> Self {
         Self::unreadable(vec![
             SYNTAX_ERROR.to_owned(),
-            clean(error.segment(command)),
+            clean(&without_secrets(error.segment(command)).0),
             clean(&full_stop(&error.to_string())),
             String::new(),
         ])
@@ -474,6 +478,7 @@ pub struct Report {
     read: u64,
     syntax_errors: u64,
     failed: u64,
+    secrets: SecretMask,
 }
 
 impl Report {
@@ -494,7 +499,8 @@ impl Report {
     /// A line of the script as it was typed; `number` if a command starts on it.
     pub fn echo(&mut self, number: Option<u64>, line: &str) {
         let number = number.map_or_else(String::new, |n| n.to_string());
-        self.lines.push(format!("{number:>6} : {}", clean(line)));
+        let line = self.secrets.hide_in_line(line);
+        self.lines.push(format!("{number:>6} : {}", clean(&line)));
     }
 
     /// The answer to a command, which counts now. `END` has none.

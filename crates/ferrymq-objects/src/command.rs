@@ -49,6 +49,9 @@ impl Command {
     /// The newest version that this code writes. It understands every version up to this one.
     pub const VERSION: u32 = 9;
 
+    /// The first version with all default objects of IBM MQ, unlimited subscription queues, and cluster receivers without `CONNAME`.
+    pub const VERSION_OF_IBM_DEFAULTS: u32 = 9;
+
     /// The first version with replicated users.
     pub const VERSION_OF_USERS: u32 = 9;
 

@@ -118,6 +118,9 @@ impl Definitions {
             let new = create(version, &mut self.next_object_id);
             let queue_manager = Arc::make_mut(queue_manager);
             let mut all = add_new::<Queue>(queue_manager, &old, &new);
+            if version >= Command::VERSION_OF_IBM_DEFAULTS {
+                all.extend(update_model_depths(queue_manager, &new));
+            }
             all.extend(add_new::<Channel>(queue_manager, &old, &new));
             all.extend(add_new::<Process>(queue_manager, &old, &new));
             all.extend(add_new::<KeptObject>(queue_manager, &old, &new));
@@ -297,6 +300,27 @@ impl Definitions {
         self.queue_managers.insert(name.clone(), Arc::new(created));
         Ok(Applied::QueueManagerCreated { id })
     }
+}
+
+/// Gives system model queues that nobody has altered the `MAXDEPTH` that they have in `new`.
+fn update_model_depths(queue_manager: &mut QueueManager, new: &QueueManager) -> Vec<Applied> {
+    let created = queue_manager.attributes.created;
+    let mut updated = Vec::new();
+    for (name, wanted) in &new.queues {
+        if let (Queue::Model(wanted), Some(Queue::Model(model))) =
+            (wanted, queue_manager.queues.get_mut(name))
+            && model.template.base.altered == created
+            && model.template.max_depth != wanted.template.max_depth
+        {
+            model.template.max_depth = wanted.template.max_depth;
+            updated.push(Applied::Altered {
+                kind: ObjectKind::ModelQueue,
+                name: name.to_string(),
+                id: model.template.base.id,
+            });
+        }
+    }
+    updated
 }
 
 /// Adds the objects that only `new` has, unless something has their name.

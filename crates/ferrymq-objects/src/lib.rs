@@ -30,6 +30,7 @@ mod kind;
 mod last_change;
 mod object;
 mod outcome;
+mod placeholders;
 mod process;
 mod queue;
 mod queue_defaults;
@@ -86,6 +87,7 @@ pub use kept_object::{KeptKind, KeptName, KeptObject, KindMessages};
 pub use kind::{ObjectClass, ObjectKind, any_channel_attribute, any_queue_attribute};
 pub use last_change::{DefinitionKey, LastChange};
 pub use outcome::Remembered;
+pub use placeholders::is_placeholder;
 pub use process::{Process, process_attribute, process_attributes};
 pub use queue::{
     AliasQueue, DefaultInputUse, DefinitionType, DeliverySequence, Enabled, LocalQueue, ModelQueue,

@@ -192,7 +192,11 @@ impl Object for Channel {
         self.base_mut().altered = altered;
     }
 
-    fn check(&self, _: &QueueManager, _: u32) -> Result<(), CommandError> {
+    fn check(&self, _: &QueueManager, version: u32) -> Result<(), CommandError> {
+        // The node fills in its own address; a dry run does not know it.
+        if matches!(self, Self::ClusterReceiver(_)) && version >= Command::VERSION_OF_IBM_DEFAULTS {
+            return Ok(());
+        }
         Ok(self.check_required()?)
     }
 }

@@ -558,6 +558,9 @@ impl QueueManager {
             kept.insert(base.name.clone(), base);
             for durable in [true, false] {
                 let mut model = ModelQueue::for_subscriptions(durable);
+                if version < Command::VERSION_OF_IBM_DEFAULTS {
+                    model.template.max_depth = 5000;
+                }
                 model.template.base.id = take_id();
                 model.template.created = created;
                 add_queue(&mut queues, Queue::Model(model), created);
@@ -573,7 +576,7 @@ impl QueueManager {
             let rules = channel_rules.entry(rule.profile.clone()).or_default();
             rules.push(rule);
         }
-        Self {
+        let mut new = Self {
             attributes,
             queues,
             channels,
@@ -586,7 +589,11 @@ impl QueueManager {
             changes: ObjectMap::new(),
             clusters: Arc::default(),
             node,
+        };
+        if version >= Command::VERSION_OF_IBM_DEFAULTS {
+            crate::placeholders::add_all(&mut new, take_id);
         }
+        new
     }
 }
 

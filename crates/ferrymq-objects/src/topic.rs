@@ -183,6 +183,7 @@ impl ModelQueue {
         };
         let mut model = Self::with_defaults(QueueName::new(name).expect("a constant name"));
         model.template.definition_type = kind;
+        model.template.max_depth = ferrymq_types::ATTRIBUTE_MAX;
         model.template.share = true;
         model.template.default_input_use = DefaultInputUse::Shared;
         model

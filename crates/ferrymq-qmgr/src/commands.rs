@@ -7,6 +7,7 @@ mod connections;
 mod display;
 mod in_use;
 mod moving;
+mod own_address;
 mod rights;
 mod together;
 mod topics;
@@ -14,14 +15,13 @@ mod topics;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use ferrymq_authority::PeerPattern;
 use ferrymq_channel as mca;
 use ferrymq_engine::{Closing, Failure, Reply, Request, Resolution};
 use ferrymq_metadata::{Committed, ProposeError};
 use ferrymq_mqsc::{Answer, Statement, listener_port, without_secrets};
 use ferrymq_objects::{
-    Action, Applied, AttributeValue, Attributes, Author, Command, CommandError, DeleteKind,
-    KeptKind, KeptName, LocalQueue, ObjectKind, OperatorMessage, QueueManager,
+    Action, Applied, Author, Command, CommandError, DeleteKind, KeptKind, KeptName, LocalQueue,
+    ObjectKind, OperatorMessage, QueueManager,
 };
 use ferrymq_types::{ChannelName, ObjectId, QueueManagerName, QueueName, ReasonCode};
 use tracing::info;
@@ -166,20 +166,13 @@ impl Executor<'_> {
         {
             return Answer::failed(failure.reason, self.name().as_str());
         }
+        if let Err(answer) = statement.check_values() {
+            return *answer;
+        }
         let action = statement.action();
         let label_warning = self.unknown_label(&statement);
         match statement {
-            Statement::SetChannelRule {
-                profile,
-                rule_type,
-                attributes,
-                ..
-            } => {
-                if let Err(answer) = channel_rules::check_rule(&profile, rule_type, &attributes) {
-                    return *answer;
-                }
-                self.change(action, &Attributes::new()).await
-            }
+            Statement::SetChannelRule { .. } => self.change(action).await,
             Statement::CheckChannel { channel, check } => {
                 channel_rules::check_channel(&self.objects(), &channel, &check)
             }
@@ -199,15 +192,15 @@ impl Executor<'_> {
                 member,
                 queues,
             } => self.remove_from_cluster(&cluster, &member, queues).await,
-            Statement::Define { attributes, .. }
-            | Statement::Alter { attributes, .. }
-            | Statement::AlterQueueManager { attributes, .. } => {
-                let answer = self.change(action, &attributes).await;
+            Statement::Define { .. }
+            | Statement::Alter { .. }
+            | Statement::AlterQueueManager { .. } => {
+                let answer = self.change(action).await;
                 answer.with_remarks(label_warning.as_slice())
             }
             Statement::ChangeAuthorities { .. } => {
                 let before = self.objects().attributes.authority_checks;
-                let answer = self.change(action, &Attributes::new()).await;
+                let answer = self.change(action).await;
                 let now = self.objects().attributes.authority_checks;
                 answer.with_remarks(&rights::remarks(before, now))
             }
@@ -348,10 +341,7 @@ impl Executor<'_> {
     }
 
     /// A change of the definitions: proposed, applied everywhere, and answered when this queue manager has it.
-    async fn change(&self, action: Option<Action>, attributes: &Attributes) -> Answer {
-        if let Err(answer) = check_peer_name(attributes) {
-            return *answer;
-        }
+    async fn change(&self, action: Option<Action>) -> Answer {
         let Some(action) = action else {
             return Answer::failed(ReasonCode::UNEXPECTED_ERROR, self.name().as_str());
         };
@@ -399,7 +389,10 @@ impl Executor<'_> {
             seen: self.seen,
         });
         let (name, now) = (self.name().clone(), self.node.clock().now());
-        let action = action.suited_to(version);
+        let mut action = action.suited_to(version);
+        ferrymq_mqsc::fill_own_address(&mut action, &self.objects(), |_| {
+            Some(own_address::connection_name(self.node))
+        });
         Ok(Command::new(name, now, request, author, action))
     }
 
@@ -616,23 +609,6 @@ fn not_proposed(error: &ProposeError) -> Box<Answer> {
             Box::new(Answer::message(&message, error.reason()))
         }
     }
-}
-
-/// SSLPEER is checked when it is defined, not when somebody calls.
-fn check_peer_name(attributes: &Attributes) -> Result<(), Box<Answer>> {
-    let Some(AttributeValue::Text(pattern)) = attributes.get("SSLPEER") else {
-        return Ok(());
-    };
-    PeerPattern::parse_attribute(pattern)
-        .map(|_| ())
-        .map_err(|error| {
-            let text = format!("SSLPEER is not valid: {error}.");
-            let message = OperatorMessage {
-                id: "AMQ8692E",
-                text,
-            };
-            Box::new(Answer::message(&message, error.reason()))
-        })
 }
 
 fn channel_answer(

@@ -196,7 +196,10 @@ fn where_picks_and_its_attribute_is_shown() {
         ),
         ("DIS QL(O*) WHERE(CURDEPTH EQ 12)", vec!["ORDERS"]),
         ("DIS QL(O*) WHERE(CURDEPTH NE 12)", vec!["ORDERS.BO"]),
-        ("DIS Q(*) WHERE(USAGE EQ XMITQ)", vec!["QM2"]),
+        (
+            "DIS Q(*) WHERE(USAGE EQ XMITQ)",
+            vec!["QM2", "SYSTEM.CLUSTER.TRANSMIT.QUEUE"],
+        ),
         ("DIS Q(O*) WHERE(TYPE NE QLOCAL)", vec!["ORDERS.ALIAS"]),
         ("DIS Q(*) WHERE(DESCR LK 'Orders*')", vec!["ORDERS"]),
         ("DIS QL(O*) WHERE(DESCR NL 'Orders*')", vec!["ORDERS.BO"]),

@@ -57,7 +57,7 @@ fn a_name_list_has_a_line_for_each_name() {
         b.run(&command).objects.len()
     };
     assert_eq!(found(&mut b, "NAMES CT PARIS"), 1);
-    assert_eq!(found(&mut b, "NAMES EX PARIS"), 1, "the default object");
+    assert_eq!(found(&mut b, "NAMES EX PARIS"), 3, "the default objects");
     assert_eq!(found(&mut b, "NAMCOUNT EQ 2"), 1);
     assert_eq!(
         lines(&mut b, "ALTER NL(CITIES) NAMES('')"),

@@ -120,9 +120,11 @@ fn queue_managers_get_what_is_new_when_every_node_knows_it() {
         kind: DeleteKind::Kind(ObjectKind::Process),
         name: "SYSTEM.DEFAULT.PROCESS".into(),
     });
-    let added = b.definitions.raise_version(Command::VERSION);
+    let added = b.definitions.raise_version(Command::VERSION_OF_STATISTICS);
     let added: Vec<String> = added.iter().map(|(qm, a)| format!("{qm} {a:?}")).collect();
     assert_eq!(added.len(), 3, "{added:?}");
+    // For each of the two: 50 default objects of IBM MQ, and two subscription models.
+    assert_eq!(b.definitions.raise_version(Command::VERSION).len(), 104);
     // What has the name stays, and what was deleted does not come back.
     let alias = &b.qm1().queues[&statistics];
     assert_eq!(alias.kind(), ObjectKind::AliasQueue);

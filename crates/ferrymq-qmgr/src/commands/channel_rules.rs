@@ -1,38 +1,13 @@
-//! SET CHLAUTH and DISPLAY CHLAUTH MATCH(RUNCHECK): what the definitions do not know by themselves.
+//! DISPLAY CHLAUTH MATCH(RUNCHECK): what the definitions do not know by themselves.
 
 use std::net::IpAddr;
 
 use ferrymq_authority::{
-    Applicant, Identity, PeerCertificateNames, admit, check_rule_texts, check_user,
-    parse_distinguished_name,
+    Applicant, Identity, PeerCertificateNames, admit, check_user, parse_distinguished_name,
 };
 use ferrymq_mqsc::{Answer, ChannelCheck, displayed_rule};
-use ferrymq_objects::{
-    Attributes, Channel, ChannelRule, ChannelRuleType, CommandError, OperatorMessage, QueueManager,
-};
-use ferrymq_types::{ChannelName, DistinguishedName, ReasonCode};
-
-/// Addresses and distinguished names are checked when a record is set, not when somebody calls.
-pub(super) fn check_rule(
-    profile: &str,
-    rule_type: ChannelRuleType,
-    attributes: &Attributes,
-) -> Result<(), Box<Answer>> {
-    let rule = ChannelRule::from_command(profile, rule_type, attributes)
-        .map_err(|error| Box::new(Answer::refused(&CommandError::from(error))))?;
-    match check_rule_texts(&rule) {
-        None => Ok(()),
-        Some((keyword, why)) => Err(refused(keyword, &why)),
-    }
-}
-
-fn refused(keyword: &str, why: &str) -> Box<Answer> {
-    let message = OperatorMessage {
-        id: "AMQ8405E",
-        text: format!("Attribute {keyword} does not take this value: {why}."),
-    };
-    Box::new(Answer::message(&message, ReasonCode::new(4005)))
-}
+use ferrymq_objects::{Channel, OperatorMessage, QueueManager};
+use ferrymq_types::{ChannelName, DistinguishedName};
 
 /// What the records would make of a partner, and which of them decides.
 pub(super) fn check_channel(
@@ -47,7 +22,7 @@ pub(super) fn check_channel(
         let parsed = parse_distinguished_name(text);
         parsed
             .map(Some)
-            .map_err(|error| refused(keyword, &error.to_string()))
+            .map_err(|error| Answer::invalid_value(keyword, &error.to_string()).into())
     };
     let parsed = name("SSLPEER", &check.peer_name)
         .and_then(|subject| Ok((subject, name("SSLCERTI", &check.issuer_name)?)));
@@ -56,7 +31,7 @@ pub(super) fn check_channel(
         Err(answer) => return *answer,
     };
     let Ok(address) = check.address.trim_matches(' ').parse::<IpAddr>() else {
-        return *refused("ADDRESS", "an IPv4 or IPv6 address");
+        return Answer::invalid_value("ADDRESS", "an IPv4 or IPv6 address");
     };
     let applicant = Applicant {
         channel: channel.as_str(),

@@ -4,13 +4,10 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use ferrymq_mqsc::{Answer, Statement, without_secrets};
-use ferrymq_objects::{Action, Attributes, KeptKind, ObjectKind, OperatorMessage};
+use ferrymq_objects::{Action, KeptKind, ObjectKind, OperatorMessage};
 use ferrymq_types::QueueName;
 
-use super::{
-    Executor, channel_rules, check_peer_name, forgotten, in_use, made, not_proposed, note, rights,
-    run,
-};
+use super::{Executor, forgotten, in_use, made, not_proposed, note, rights, run};
 use crate::authorities::Asker;
 use crate::node::{LocalQueueManager, Node};
 
@@ -70,24 +67,10 @@ impl<'a> Definition<'a> {
     /// `None` if the command is anything else, or has to be looked at by itself.
     fn read(command: &'a str) -> Option<Self> {
         let statement = ferrymq_mqsc::parse(command).ok()?;
-        let none = Attributes::new();
-        let attributes = match &statement {
-            Statement::Define { attributes, .. }
-            | Statement::Alter { attributes, .. }
-            | Statement::AlterQueueManager { attributes, .. } => attributes,
-            Statement::SetChannelRule {
-                profile,
-                rule_type,
-                attributes,
-                ..
-            } => {
-                channel_rules::check_rule(profile, *rule_type, attributes).ok()?;
-                attributes
-            }
-            Statement::ChangeAuthorities { .. } => &none,
-            _ => return None,
-        };
-        check_peer_name(attributes).ok()?;
+        if matches!(statement, Statement::Delete { .. }) {
+            return None;
+        }
+        statement.check_values().ok()?;
         let action = statement.action()?;
         let subscription = ObjectKind::Kept(KeptKind::Subscription);
         // Subscriptions of applications may have its name.

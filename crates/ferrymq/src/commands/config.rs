@@ -1,23 +1,24 @@
 //! `ferrymq config`: definitions as code.
 
 mod import;
+mod runner;
 
 use std::io::IsTerminal as _;
 use std::path::Path;
 
 use ferrymq_conversion::text_file::Syntax;
 use ferrymq_mqsc::{
-    Change, FindingKind, Judgement, Rehearsal, ScriptCommand, Verdict, findings, parse, propose,
-    read_script,
+    Change, FindingKind, Judgement, Rehearsal, ScriptCommand, Verdict, findings, propose,
+    read_script, risks,
 };
 use serde::Serialize;
 
 use crate::cli::{ConfigCommand, PlanArgs};
 use crate::commands::TIMEOUT_DEFAULT;
-use crate::commands::seen::Seen;
 use crate::failure::Failure;
 use crate::invocation::{Connected, Invocation, Retry};
 use crate::text_input::read_text;
+use runner::Runner;
 
 pub(crate) async fn run(
     invocation: &mut Invocation,
@@ -189,6 +190,7 @@ struct CheckDocument {
     /// Commands of the script that would not be done.
     refused: Vec<LineDocument>,
     findings: Vec<FindingDocument>,
+    warnings: Vec<String>,
 }
 
 async fn check(invocation: &mut Invocation, file: Option<&Path>) -> Result<(), Failure> {
@@ -210,6 +212,7 @@ async fn check(invocation: &mut Invocation, file: Option<&Path>) -> Result<(), F
         }
     };
     let found = findings(checked.queue_manager());
+    let warnings = risks(checked.queue_manager());
     let failed = !refused.is_empty();
     let output = &mut invocation.output;
     if output.is_text() {
@@ -218,6 +221,9 @@ async fn check(invocation: &mut Invocation, file: Option<&Path>) -> Result<(), F
         }
         for finding in &found {
             output.line(&finding.to_string())?;
+        }
+        for warning in &warnings {
+            output.remark(&format!("warning: {warning}"));
         }
         if !failed && found.is_empty() {
             output.remark("everything has an effect and leads somewhere");
@@ -234,7 +240,11 @@ async fn check(invocation: &mut Invocation, file: Option<&Path>) -> Result<(), F
             why: finding.why,
         });
         let findings = findings.collect();
-        output.document(&CheckDocument { refused, findings })?;
+        output.document(&CheckDocument {
+            refused,
+            findings,
+            warnings,
+        })?;
     }
     if failed {
         Err(Failure::SomeCommandsFailed)
@@ -341,7 +351,8 @@ async fn apply(
     dry_run: bool,
 ) -> Result<(), Failure> {
     let (connected, changes, version) = planned(invocation, args).await?;
-    let mut seen = Seen::all(based_on.unwrap_or(version));
+    let statements = changes.iter().flat_map(Change::statements).collect();
+    let mut runner = Runner::new(connected, based_on.unwrap_or(version), statements);
     let is_text = invocation.output.is_text();
     if is_text {
         print_plan(invocation, &changes)?;
@@ -355,16 +366,16 @@ async fn apply(
     let mut documents: Vec<ChangeDocument> = changes.iter().map(ChangeDocument::new).collect();
     let mut refused = 0_usize;
     for document in documents.iter_mut().filter(|_| !dry_run) {
-        for command in &document.commands {
-            document.refused = run_command(invocation, &connected, command, &mut seen).await?;
-            if let Some(why) = &document.refused {
-                refused = refused.saturating_add(1);
-                let subject = &document.subject;
-                invocation
-                    .output
-                    .remark(&format!("{subject} stays as it was: {why}"));
-                break;
-            }
+        for _ in &document.commands {
+            let refusal = runner.next_refusal(invocation).await?;
+            document.refused = document.refused.take().or(refusal);
+        }
+        if let Some(why) = &document.refused {
+            refused = refused.saturating_add(1);
+            let subject = &document.subject;
+            invocation
+                .output
+                .remark(&format!("{subject} stays as it was: {why}"));
         }
     }
     if !is_text {
@@ -380,26 +391,6 @@ async fn apply(
     let made = changes.len().saturating_sub(refused);
     let done = format!("{made} of {} changes made", changes.len());
     Err(Failure::Partly { done, cause: None })
-}
-
-/// Runs a command; what it answers if it is refused.
-async fn run_command(
-    invocation: &Invocation,
-    connected: &Connected,
-    command: &str,
-    seen: &mut Seen,
-) -> Result<Option<String>, Failure> {
-    let client = invocation.client_for_one(connected);
-    let queue_manager = connected.queue_manager();
-    let statement = parse(command).map_err(|error| Failure::System(error.to_string()))?;
-    let admin = client.admin();
-    let response = admin.run_mqsc_having_seen(&queue_manager, command, seen.before(&statement));
-    let response = response.await?;
-    let done = response.reason == 0 && !response.syntax_error;
-    if done {
-        seen.note(&statement, &response);
-    }
-    Ok((!done).then(|| response.lines.join(" ")))
 }
 
 /// Whether the user means it.

@@ -1,19 +1,18 @@
 //! `ferrymq config import`: what other products were told, run here, with a word for each line.
 
+use std::collections::VecDeque;
 use std::path::Path;
 
 use ferrymq_conversion::text_file::Syntax;
-use ferrymq_mqsc::{
-    Judgement, Product, Rehearsal, ScriptCommand, Translated, Verdict, read_script, translate,
-};
+use ferrymq_mqsc::{Product, Rehearsal, Statement, Translated, Verdict, read_script, translate};
 use serde::Serialize;
 
-use super::{LineDocument, read_text, rehearsal, run_command};
+use super::runner::Runner;
+use super::{LineDocument, read_text, rehearsal};
 use crate::cli::Origin;
 use crate::commands::TIMEOUT_DEFAULT;
-use crate::commands::seen::Seen;
 use crate::failure::Failure;
-use crate::invocation::{Connected, Invocation, Retry};
+use crate::invocation::{Invocation, Retry};
 
 #[derive(Debug, Serialize)]
 struct ImportDocument {
@@ -62,15 +61,21 @@ pub(super) async fn run(
         let connected = invocation.connect(Retry::Yes, TIMEOUT_DEFAULT).await?;
         let (found, version) = rehearsal(&connected).await?;
         definitions = found;
-        target = Some((connected, Seen::all(version)));
+        target = Some((connected, version));
     }
     let is_text = invocation.output.is_text();
-    let mut lines = Vec::new();
+    let (mut lines, mut statements) = (Vec::new(), VecDeque::new());
     for step in steps(from, &text, &definitions)? {
+        let before = statements.len();
         let line = match step {
             Translated::Command { command, remarks } => {
-                let judgement = import(invocation, target.as_mut(), &mut definitions, &command);
-                let mut judgement = judgement.await?;
+                let mut judgement = definitions.judge(&command);
+                if let (Ok(statement), Verdict::Accepted | Verdict::Ignored) =
+                    (&command.statement, judgement.verdict)
+                    && !matches!(statement, Statement::NotSupported { .. })
+                {
+                    statements.push_back(statement.clone());
+                }
                 if judgement.verdict != Verdict::Wrong {
                     judgement.remarks.extend(remarks);
                 }
@@ -83,30 +88,25 @@ pub(super) async fn run(
             }
             Translated::Left { part, judgement } => LineDocument::new(judgement, part),
         };
+        lines.push((line, statements.len() > before));
+    }
+    let mut runner = target.map(|(connected, version)| Runner::new(connected, version, statements));
+    for (line, runs) in &mut lines {
+        if let (Some(runner), true) = (&mut runner, *runs)
+            && let Some(why) = runner.next_refusal(invocation).await?
+        {
+            line.verdict = Verdict::Wrong.word();
+            line.remarks = vec![why];
+        }
         if is_text {
             invocation.output.line(&line.text())?;
         }
-        lines.push(line);
     }
-    finish(invocation, lines, dry_run)
-}
-
-/// Judges a command, and runs it if there is a queue manager, of whose definitions so much was seen.
-async fn import(
-    invocation: &Invocation,
-    target: Option<&mut (Connected, Seen)>,
-    definitions: &mut Rehearsal,
-    command: &ScriptCommand,
-) -> Result<Judgement, Failure> {
-    let mut judgement = definitions.judge(command);
-    let is_taken = matches!(judgement.verdict, Verdict::Accepted | Verdict::Ignored);
-    if let (Some((connected, seen)), Ok(statement), true) = (target, &command.statement, is_taken)
-        && let Some(why) = run_command(invocation, connected, &statement.to_string(), seen).await?
-    {
-        judgement.verdict = Verdict::Wrong;
-        judgement.remarks = vec![why];
-    }
-    Ok(judgement)
+    finish(
+        invocation,
+        lines.into_iter().map(|(line, _)| line).collect(),
+        dry_run,
+    )
 }
 
 fn finish(

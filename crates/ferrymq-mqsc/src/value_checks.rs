@@ -1,0 +1,52 @@
+//! Checks of addresses and distinguished names. The queue manager makes them before it proposes a definition, and so do dry runs.
+
+use ferrymq_authority::{PeerPattern, check_rule_texts};
+use ferrymq_objects::{AttributeValue, ChannelRule, CommandError, OperatorMessage};
+use ferrymq_types::ReasonCode;
+
+use crate::{Answer, Statement};
+
+impl Statement {
+    /// Checks the values that the definitions store as plain text.
+    ///
+    /// # Errors
+    /// The answer with which the queue manager refuses the command.
+    pub fn check_values(&self) -> Result<(), Box<Answer>> {
+        if let Self::SetChannelRule {
+            profile,
+            rule_type,
+            attributes,
+            ..
+        } = self
+        {
+            let rule = ChannelRule::from_command(profile, *rule_type, attributes)
+                .map_err(|error| Answer::refused(&CommandError::from(error)))?;
+            if let Some((keyword, why)) = check_rule_texts(&rule) {
+                return Err(Answer::invalid_value(keyword, &why).into());
+            }
+        }
+        if let Self::Define { attributes, .. } | Self::Alter { attributes, .. } = self
+            && let Some(AttributeValue::Text(pattern)) = attributes.get("SSLPEER")
+            && let Err(error) = PeerPattern::parse_attribute(pattern)
+        {
+            let message = OperatorMessage {
+                id: "AMQ8692E",
+                text: format!("SSLPEER is not valid: {error}."),
+            };
+            return Err(Answer::message(&message, error.reason()).into());
+        }
+        Ok(())
+    }
+}
+
+impl Answer {
+    /// The refusal of an attribute's value.
+    #[must_use]
+    pub fn invalid_value(keyword: &str, why: &str) -> Self {
+        let message = OperatorMessage {
+            id: "AMQ8405E",
+            text: format!("Attribute {keyword} does not take this value: {why}."),
+        };
+        Self::message(&message, ReasonCode::new(4005))
+    }
+}

@@ -1,0 +1,170 @@
+//! Default objects of IBM MQ that FerryMQ does not use. Every queue manager has them, so that scripts which name them run unchanged.
+//!
+//! The list belongs to a command version and must not change (docs/adr/0005).
+
+use ferrymq_types::{ChannelName, ObjectId, QueueName};
+
+use crate::object::Object;
+use crate::{Channel, KeptKind, KeptName, KeptObject, ObjectKind, Queue, QueueManager};
+
+/// Keywords and values that differ from the built-in defaults.
+type Settings = &'static [(&'static str, &'static str)];
+
+/// An upgrade must not open a way in, even where CHLAUTH is disabled.
+const ADMITS_NOBODY: Settings = &[
+    ("SSLCIPH", "ANY_TLS12_OR_HIGHER"),
+    ("SSLCAUTH", "REQUIRED"),
+    ("SSLPEER", "CN=nobody,OU=nobody,O=nobody"),
+];
+
+const PLACEHOLDERS: &[(ObjectKind, Settings, &[&str])] = &[
+    (
+        ObjectKind::LocalQueue,
+        &[],
+        &[
+            "SYSTEM.ADMIN.ACCOUNTING.QUEUE",
+            "SYSTEM.ADMIN.ACTIVITY.QUEUE",
+            "SYSTEM.ADMIN.COMMAND.EVENT",
+            "SYSTEM.ADMIN.CONFIG.EVENT",
+            "SYSTEM.ADMIN.LOGGER.EVENT",
+            "SYSTEM.ADMIN.PUBSUB.EVENT",
+            "SYSTEM.ADMIN.TRACE.ACTIVITY.QUEUE",
+            "SYSTEM.ADMIN.TRACE.ROUTE.QUEUE",
+            "SYSTEM.AMQP.COMMAND.QUEUE",
+            "SYSTEM.AUTH.DATA.QUEUE",
+            "SYSTEM.BROKER.ADMIN.STREAM",
+            "SYSTEM.BROKER.CONTROL.QUEUE",
+            "SYSTEM.BROKER.DEFAULT.STREAM",
+            "SYSTEM.BROKER.INTER.BROKER.COMMUNICATIONS",
+            "SYSTEM.CHANNEL.SYNCQ",
+            "SYSTEM.CHLAUTH.DATA.QUEUE",
+            "SYSTEM.CICS.INITIATION.QUEUE",
+            "SYSTEM.CLUSTER.COMMAND.QUEUE",
+            "SYSTEM.CLUSTER.HISTORY.QUEUE",
+            "SYSTEM.CLUSTER.REPOSITORY.QUEUE",
+            "SYSTEM.DDELAY.LOCAL.QUEUE",
+            "SYSTEM.DOTNET.XARECOVERY.QUEUE",
+            "SYSTEM.DURABLE.SUBSCRIBER.QUEUE",
+            "SYSTEM.HIERARCHY.STATE",
+            "SYSTEM.INTER.QMGR.CONTROL",
+            "SYSTEM.INTER.QMGR.FANREQ",
+            "SYSTEM.INTER.QMGR.PUBS",
+            "SYSTEM.INTERNAL.REPLY.QUEUE",
+            "SYSTEM.INTERNAL.REQUEST.QUEUE",
+            "SYSTEM.PENDING.DATA.QUEUE",
+            "SYSTEM.PROTECTION.ERROR.QUEUE",
+            "SYSTEM.PROTECTION.POLICY.QUEUE",
+            "SYSTEM.SELECTION.EVALUATION.QUEUE",
+            "SYSTEM.SELECTION.VALIDATION.QUEUE",
+        ],
+    ),
+    // Nothing reads these two: a put fails instead of waiting for ever.
+    (
+        ObjectKind::LocalQueue,
+        &[("PUT", "DISABLED")],
+        &["SYSTEM.ADMIN.COMMAND.QUEUE"],
+    ),
+    (
+        ObjectKind::LocalQueue,
+        &[("PUT", "DISABLED"), ("USAGE", "XMITQ")],
+        &["SYSTEM.CLUSTER.TRANSMIT.QUEUE"],
+    ),
+    (
+        ObjectKind::ModelQueue,
+        &[],
+        &["SYSTEM.MQEXPLORER.REPLY.MODEL", "SYSTEM.REST.REPLY.QUEUE"],
+    ),
+    (
+        ObjectKind::ModelQueue,
+        &[("DEFTYPE", "PERMDYN")],
+        &[
+            "SYSTEM.CLUSTER.TRANSMIT.MODEL.QUEUE",
+            "SYSTEM.JMS.MODEL.QUEUE",
+            "SYSTEM.JMS.TEMPQ.MODEL",
+            "SYSTEM.MQSC.REPLY.QUEUE",
+        ],
+    ),
+    (
+        ObjectKind::ReceiverChannel,
+        ADMITS_NOBODY,
+        &["SYSTEM.AUTO.RECEIVER"],
+    ),
+    (
+        ObjectKind::ServerConnectionChannel,
+        ADMITS_NOBODY,
+        &["SYSTEM.AUTO.SVRCONN"],
+    ),
+    (
+        ObjectKind::Kept(KeptKind::NameList),
+        &[],
+        &[
+            "SYSTEM.QPUBSUB.QUEUE.NAMELIST",
+            "SYSTEM.QPUBSUB.SUBPOINT.NAMELIST",
+        ],
+    ),
+    (
+        ObjectKind::Kept(KeptKind::Topic),
+        &[],
+        &[
+            "SYSTEM.ADMIN.TOPIC",
+            "SYSTEM.BROKER.ADMIN.STREAM",
+            "SYSTEM.BROKER.DEFAULT.STREAM",
+            "SYSTEM.BROKER.DEFAULT.SUBPOINT",
+        ],
+    ),
+];
+
+/// Whether an object of this name exists only for the sake of IBM MQ scripts.
+#[must_use]
+pub fn is_placeholder(name: &str) -> bool {
+    PLACEHOLDERS
+        .iter()
+        .any(|(_, _, names)| names.contains(&name))
+}
+
+pub(crate) fn add_all(queue_manager: &mut QueueManager, mut take_id: impl FnMut() -> ObjectId) {
+    for &(kind, settings, names) in PLACEHOLDERS {
+        for name in names {
+            let id = take_id();
+            let added = if let ObjectKind::Kept(kept) = kind {
+                add::<KeptObject>(
+                    queue_manager,
+                    kind,
+                    KeptName::new(kept, name).ok(),
+                    settings,
+                    id,
+                )
+            } else if kind.is_queue() {
+                add::<Queue>(queue_manager, kind, QueueName::new(name).ok(), settings, id)
+            } else {
+                add::<Channel>(
+                    queue_manager,
+                    kind,
+                    ChannelName::new(name).ok(),
+                    settings,
+                    id,
+                )
+            };
+            added.expect("the table holds valid names and values");
+        }
+    }
+}
+
+fn add<T: Object>(
+    to: &mut QueueManager,
+    kind: ObjectKind,
+    name: Option<T::Name>,
+    settings: Settings,
+    id: ObjectId,
+) -> Option<()> {
+    let name = name?;
+    let mut object = T::built_in(kind, name.clone())?;
+    object.set_identity(id, name.clone());
+    object.set_times(to.attributes.created, to.attributes.created);
+    for (keyword, text) in settings {
+        let value = kind.attribute(keyword).ok()?.form.read(text).ok()?;
+        object.set(keyword, &value).ok()?;
+    }
+    T::objects_mut(to).insert(name, object);
+    Some(())
+}

@@ -1,0 +1,98 @@
+//! Runs the commands of a plan or an import in order, many in one request where that is safe.
+
+use std::collections::{BTreeSet, VecDeque};
+
+use ferrymq_client::admin_wire::RunMqscResponse;
+use ferrymq_client::{COMMANDS_TOGETHER_MAX, ClientError};
+use ferrymq_mqsc::Statement;
+use ferrymq_objects::{Action, DefinitionKey};
+
+use crate::commands::seen::Seen;
+use crate::failure::Failure;
+use crate::invocation::{Connected, Invocation};
+
+/// A batch is closed once it has this many bytes, well below the size limit of a request.
+const BYTES_TOGETHER_MAX: usize = 1024 * 1024;
+
+pub(super) struct Runner {
+    connected: Connected,
+    seen: Seen,
+    pending: VecDeque<Statement>,
+    /// Definitions that some command overwrites. Their commands go singly, because only a single command carries the version
+    /// that protects other people's changes.
+    overwritten: BTreeSet<DefinitionKey>,
+    answers: VecDeque<RunMqscResponse>,
+}
+
+impl Runner {
+    /// `version` is that of the definitions on which the commands are based.
+    pub(super) fn new(connected: Connected, version: u64, pending: VecDeque<Statement>) -> Self {
+        let overwriting = pending
+            .iter()
+            .filter_map(Statement::action)
+            .filter(Action::overwrites);
+        let overwritten = overwriting.filter_map(|action| action.key()).collect();
+        Self {
+            connected,
+            seen: Seen::all(version),
+            pending,
+            overwritten,
+            answers: VecDeque::new(),
+        }
+    }
+
+    /// The result of the next command: why it was refused, if it was.
+    pub(super) async fn next_refusal(
+        &mut self,
+        invocation: &Invocation,
+    ) -> Result<Option<String>, Failure> {
+        if self.answers.is_empty() {
+            Box::pin(self.send(invocation)).await?;
+        }
+        let answer = self
+            .answers
+            .pop_front()
+            .ok_or(ClientError::UnexpectedAnswer)?;
+        Ok((!succeeded(&answer)).then(|| answer.lines.join(" ")))
+    }
+
+    async fn send(&mut self, invocation: &Invocation) -> Result<(), Failure> {
+        let client = invocation.client_for_one(&self.connected);
+        let (admin, queue_manager) = (client.admin(), self.connected.queue_manager());
+        let batch = self.take_batch();
+        if !batch.is_empty() {
+            self.answers = admin.run_mqsc_commands(&queue_manager, batch).await?.into();
+        } else if let Some(statement) = self.pending.pop_front() {
+            let (command, seen) = (statement.to_string(), self.seen.before(&statement));
+            let answer = admin
+                .run_mqsc_having_seen(&queue_manager, &command, seen)
+                .await?;
+            if succeeded(&answer) {
+                self.seen.note(&statement, &answer);
+            }
+            self.answers.push_back(answer);
+        }
+        Ok(())
+    }
+
+    fn take_batch(&mut self) -> Vec<String> {
+        let only_adds = |statement: &mut Statement| {
+            let key = statement.action().and_then(|action| action.key());
+            key.is_some_and(|key| !self.overwritten.contains(&key))
+        };
+        let (mut batch, mut bytes) = (Vec::new(), 0);
+        while batch.len() < COMMANDS_TOGETHER_MAX
+            && bytes < BYTES_TOGETHER_MAX
+            && let Some(statement) = self.pending.pop_front_if(only_adds)
+        {
+            let command = statement.to_string();
+            bytes += command.len();
+            batch.push(command);
+        }
+        batch
+    }
+}
+
+fn succeeded(answer: &RunMqscResponse) -> bool {
+    answer.reason == 0 && !answer.syntax_error
+}
