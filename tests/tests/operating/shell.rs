@@ -1,0 +1,51 @@
+//! Runs shell scripts as a user types them, with `ferrymq` on the path.
+
+use std::fs::{self, File};
+use std::os::unix::process::CommandExt as _;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+
+use ferrymq_tests::cluster::binary;
+use ferrymq_tests::command_line::Home;
+use nix::sys::signal::{Signal, killpg};
+use nix::unistd::Pid;
+
+/// `eventually CONDITION` repeats a command until it succeeds; the script's time limit bounds it.
+const PRELUDE: &str =
+    "set -ex\neventually() { until eval \"$1\" >/dev/null 2>&1; do sleep 0.1; done; }\n";
+
+pub(crate) fn repository(path: &str) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(path)
+}
+
+/// The output of a script in which every command succeeded. Its background processes are killed when it ends.
+#[track_caller]
+pub(crate) fn run(home: &Home, script: &str) -> String {
+    let home = home.directory.path();
+    let scratch = tempfile::tempdir().unwrap();
+    let [link, out, err] = ["ferrymq", "out", "err"].map(|name| scratch.path().join(name));
+    std::os::unix::fs::symlink(binary(), link).unwrap();
+    let mut child = Command::new("timeout")
+        .args(["180", "bash", "-c", &format!("{PRELUDE}{script}")])
+        .current_dir(home)
+        .env_clear()
+        .env("HOME", home)
+        .env("TMPDIR", home)
+        .env(
+            "PATH",
+            format!("{}:/usr/bin:/bin", scratch.path().display()),
+        )
+        .stdin(Stdio::null())
+        .stdout(File::create(&out).unwrap())
+        .stderr(File::create(&err).unwrap())
+        .process_group(0)
+        .spawn()
+        .unwrap();
+    let status = child.wait().unwrap();
+    let killed = killpg(Pid::from_raw(child.id().cast_signed()), Signal::SIGKILL);
+    assert!(matches!(killed, Ok(()) | Err(nix::Error::ESRCH)));
+    let [out, err] = [out, err].map(|file| fs::read_to_string(file).unwrap());
+    let tail = &err[err.floor_char_boundary(err.len().saturating_sub(3000))..];
+    assert!(status.success(), "{status}\n{out}\n{tail}");
+    out
+}
