@@ -1,8 +1,7 @@
-//! Three nodes as processes, with certificates of their own and the configuration that the repository ships.
+//! Three nodes as processes, as `ferrymq init` configures them.
 
 use std::fs;
 use std::io::Write as _;
-use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
@@ -44,7 +43,6 @@ impl Cluster {
             directory,
             nodes: [None, None, None],
         };
-        cluster.certificates()?;
         cluster.configuration()?;
         let mut cluster = cluster;
         for number in 1..=3 {
@@ -89,92 +87,54 @@ impl Cluster {
         Ok(cluster)
     }
 
-    fn certificates(&self) -> Result<(), String> {
-        println!("\n=== Certificates\n");
-        let directory = self.path("certs");
-        fs::create_dir_all(&directory).map_err(|e| e.to_string())?;
-        let directory = text(&directory);
-        self.show(&[
-            "cert",
-            "ca",
-            "CN=Demo authority,O=FerryMQ",
-            "--dir",
-            &directory,
-        ])?;
-        for number in 1..=3 {
-            let (dn, out) = (
-                format!("CN=QM{number},O=FerryMQ"),
-                format!("{directory}/QM{number}"),
-            );
-            self.show(&[
-                "cert",
-                "server",
-                &dn,
-                "--dir",
-                &directory,
-                "--out",
-                &out,
-                "--san",
-                "127.0.0.1",
-            ])?;
-        }
-        for (dn, name) in [
-            ("CN=admin,O=FerryMQ", "admin"),
-            ("CN=orders,OU=Applications,O=FerryMQ", "orders"),
-        ] {
-            let out = format!("{directory}/{name}");
-            self.show(&["cert", "client", dn, "--dir", &directory, "--out", &out])?;
-        }
-        Ok(())
-    }
-
-    /// The files of `cluster-config/`, with free ports in place of the usual ones, and a context for each way to connect.
+    /// Runs `ferrymq init`, and adds a context for each way to connect.
     fn configuration(&self) -> Result<(), String> {
-        let shipped = Path::new(env!("CARGO_MANIFEST_DIR")).join("../cluster-config");
-        let ports = free_ports()?;
-        let usual = [1414_u16, 1415, 1416, 9414, 9415, 9416];
-        let entries = fs::read_dir(&shipped).map_err(|e| format!("{}: {e}", shipped.display()))?;
-        for entry in entries {
-            let path = entry.map_err(|e| e.to_string())?.path();
-            let extension = path
-                .extension()
-                .and_then(|e| e.to_str())
-                .unwrap_or_default();
-            if !["toml", "mqsc"].contains(&extension) {
-                continue;
-            }
-            let mut config = fs::read_to_string(&path).map_err(|e| e.to_string())?;
-            for (from, to) in usual.iter().zip(ports) {
-                config = config.replace(&format!("127.0.0.1:{from}"), &format!("127.0.0.1:{to}"));
-                config = config.replace(&format!("127.0.0.1({from})"), &format!("127.0.0.1({to})"));
-            }
-            let name = path.file_name().unwrap_or_default();
-            fs::write(self.directory.join(name), config).map_err(|e| e.to_string())?;
+        let init = [
+            "init",
+            &text(&self.directory),
+            "--nodes",
+            "3",
+            "--port",
+            "0",
+        ];
+        println!("$ ferrymq {}", quote(&init));
+        let written = self.json(&init)?.pop().unwrap_or_default();
+        let add = |name: &str, user: &str, how: &[&str]| {
+            let [ca, cert, key] = ["ca.crt", &format!("{user}.crt"), &format!("{user}.key")]
+                .map(|file| text(&self.path("certs").join(file)));
+            self.run(
+                &[
+                    &[
+                        "context", "add", name, "--ca", &ca, "--cert", &cert, "--key", &key,
+                    ],
+                    how,
+                ]
+                .concat(),
+                None,
+            )
+        };
+        let ccdt = text(&self.path("ccdt.json"));
+        for number in 1..=3 {
+            let address = written["nodes"][number - 1]["address"].as_str();
+            let url = format!("https://{}", address.ok_or("init printed no address")?);
+            let name = format!("QM{number}");
+            add(
+                &format!("admin{number}"),
+                "admin",
+                &["--url", &url, "-m", &name, "--channel", "ADMIN.SVRCONN"],
+            )?;
+            add(
+                &format!("app{number}"),
+                "app",
+                &["--ccdt", &ccdt, "-m", &name],
+            )?;
         }
-        let contexts = self.path("config/ferrymq/contexts");
-        fs::create_dir_all(&contexts).map_err(|e| e.to_string())?;
-        for (number, port) in (1..=3).zip(ports) {
-            for (name, certificate, channel) in [
-                (format!("admin{number}"), "admin", ""),
-                (
-                    format!("app{number}"),
-                    "orders",
-                    "channel = \"APP.SVRCONN\"\n",
-                ),
-            ] {
-                let certs = text(&self.path("certs"));
-                let context = format!(
-                    "url = \"https://127.0.0.1:{port}\"\nqmgr = \"QM{number}\"\n{channel}ca = \"{certs}/ca.crt\"\ncert = \"{certs}/{certificate}.crt\"\nkey = \"{certs}/{certificate}.key\"\n"
-                );
-                write_private(&contexts.join(format!("{name}.toml")), &context)?;
-            }
-        }
-        Ok(())
+        add("any", "app", &["--ccdt", &ccdt, "-m", "*ANY"]).map(drop)
     }
 
     /// Starts node `number` and goes on; it is up when it answers.
     pub(crate) fn start_node(&mut self, number: usize) -> Result<(), String> {
-        let config = text(&self.path(&format!("qm{number}.toml")));
+        let config = text(&self.path(&format!("node{number}/ferrymq.toml")));
         self.start_process(number, &["serve", "--config", &config])
     }
 
@@ -236,9 +196,15 @@ impl Cluster {
         let mut command = Command::new(&self.binary);
         command
             .args(arguments)
-            .env("XDG_CONFIG_HOME", self.path("config"))
-            .env_remove("FERRYMQ_URL")
-            .env_remove("FERRYMQ_CONTEXT");
+            .env("XDG_CONFIG_HOME", self.path("config"));
+        for (name, _) in std::env::vars_os() {
+            if ["FERRYMQ_", "MQ"]
+                .iter()
+                .any(|prefix| name.to_string_lossy().starts_with(prefix))
+            {
+                command.env_remove(name);
+            }
+        }
         command
     }
 
@@ -250,6 +216,16 @@ impl Cluster {
             .stdin(input)
             .stdout(Stdio::null())
             .stderr(Stdio::piped())
+            .spawn()
+            .map_err(|e| e.to_string())
+    }
+
+    /// Starts a command whose input the demo writes and whose output it reads.
+    pub(crate) fn spawn_piped(&self, arguments: &[&str]) -> Result<Child, String> {
+        println!("$ ferrymq {} &", quote(arguments));
+        self.command(arguments)
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
             .spawn()
             .map_err(|e| e.to_string())
     }
@@ -412,34 +388,4 @@ fn quote(arguments: &[&str]) -> String {
         })
         .collect();
     quoted.join(" ")
-}
-
-/// Ports that were free just now: three for clients and channels, three for Raft.
-fn free_ports() -> Result<[u16; 6], String> {
-    // All six are held at once, so that none comes twice.
-    let listeners: Vec<TcpListener> = (0..6)
-        .map(|_| TcpListener::bind("127.0.0.1:0"))
-        .collect::<Result<_, _>>()
-        .map_err(|e| e.to_string())?;
-    let mut ports = [0; 6];
-    for (port, listener) in ports.iter_mut().zip(&listeners) {
-        *port = listener.local_addr().map_err(|e| e.to_string())?.port();
-    }
-    Ok(ports)
-}
-
-/// Writes a file that only its owner reads.
-fn write_private(path: &Path, contents: &str) -> Result<(), String> {
-    let mut options = fs::OpenOptions::new();
-    options.write(true).create(true).truncate(true);
-    #[cfg(unix)]
-    {
-        use std::os::unix::fs::OpenOptionsExt as _;
-        options.mode(0o600);
-    }
-    let mut file = options
-        .open(path)
-        .map_err(|e| format!("{}: {e}", path.display()))?;
-    file.write_all(contents.as_bytes())
-        .map_err(|e| e.to_string())
 }

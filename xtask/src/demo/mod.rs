@@ -4,6 +4,7 @@
 
 mod cluster;
 mod dead_letters;
+mod failover;
 mod points;
 
 use std::path::Path;
@@ -27,8 +28,8 @@ pub(crate) enum Story {
 /// Runs the demo with `binary`, the `ferrymq` executable; `keep` leaves the cluster running.
 pub(crate) fn run(binary: &Path, story: Story, keep: bool) -> ExitCode {
     let (started, points) = match story {
-        Story::Cluster => (Cluster::start(binary), &points::POINTS),
-        Story::DeadLetters => (Cluster::start_one(binary), &dead_letters::POINTS),
+        Story::Cluster => (Cluster::start(binary), points::POINTS.as_slice()),
+        Story::DeadLetters => (Cluster::start_one(binary), dead_letters::POINTS.as_slice()),
     };
     let mut cluster = match started {
         Ok(cluster) => cluster,

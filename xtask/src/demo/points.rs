@@ -1,4 +1,4 @@
-//! The six points of the demo.
+//! The points of the demo.
 
 use std::fs;
 
@@ -11,7 +11,7 @@ use super::cluster::Cluster;
 type Point = (&'static str, fn(&mut Cluster) -> Shown);
 
 /// What the demo shows, in order.
-pub(crate) const POINTS: [Point; 6] = [
+pub(crate) const POINTS: [Point; 7] = [
     (
         "A definition made on one node appears on another",
         definition,
@@ -35,6 +35,10 @@ pub(crate) const POINTS: [Point; 6] = [
     (
         "A sender with the wrong distinguished name is refused",
         wrong_name,
+    ),
+    (
+        "A client finds a queue manager through the CCDT, loses its node, and carries on",
+        super::failover::show,
     ),
 ];
 
@@ -65,23 +69,6 @@ fn definition(cluster: &mut Cluster) -> Shown {
     if !shown.contains("made on node 1") {
         return Err("node 2 does not show the queue".into());
     }
-    for number in 1..=3 {
-        let (context, file) = (
-            format!("admin{number}"),
-            cluster.path(&format!("objects-qm{number}.mqsc")),
-        );
-        println!("$ ferrymq --context {context} mqsc -f {}", file.display());
-        let file = file.display().to_string();
-        cluster.run(&["--context", &context, "mqsc", "-f", &file], None)?;
-    }
-    // Retries come quicker than an operator would want, so that the demo does not take minutes.
-    cluster.show(&[
-        "--context",
-        "admin1",
-        "mqsc",
-        "-e",
-        "ALTER CHANNEL(QM1.TO.QM2) CHLTYPE(SDR) SHORTTMR(1) SHORTRTY(1000)",
-    ])?;
     Ok("DEMO.QUEUE of QM2 was defined on node 1 and displayed on node 2".into())
 }
 
