@@ -3,6 +3,8 @@
 mod bench;
 mod demo;
 mod fuzz;
+mod lint;
+mod python;
 mod rocksdb;
 mod run;
 mod setup;
@@ -25,7 +27,11 @@ const COMMANDS: &[(&str, &str)] = &[
     ),
     (
         "ci",
-        "fmt, clippy, docs, tidy, deny where it is installed, then test",
+        "lint, docs, tidy, deny where it is installed, then test",
+    ),
+    (
+        "lint",
+        "rustfmt, clippy, ruff and mypy (the build server runs this first)",
     ),
     ("tidy", "house rules: layers, lints, file sizes, documents"),
     ("fix", "fmt and clippy --fix: edits files"),
@@ -39,7 +45,7 @@ const COMMANDS: &[(&str, &str)] = &[
     ),
     (
         "fuzz",
-        "texts that a machine thinks of, for the parser of MQSC: [--minutes N]",
+        "fuzz the parsers of MQSC, DNs, SSLPEER, selectors and MQRFH2: [--minutes N] for each",
     ),
     (
         "bench",
@@ -108,6 +114,9 @@ fn execute(command: &str, options: &Options) -> Result<ExitCode, Outcome> {
         setup::ensure()?;
     }
     let mut workspace = Workspace::find();
+    if matches!(command, "test" | "ci" | "lint" | "chaos") {
+        setup::ensure_test_tools(&mut workspace)?;
+    }
     if builds && command != "fuzz" {
         let release = options.release || command == "bench";
         workspace.set(rocksdb::environment(&workspace, release)?);
@@ -127,6 +136,7 @@ fn execute(command: &str, options: &Options) -> Result<ExitCode, Outcome> {
             tidy::check(&workspace)?;
             suites::test(&workspace)?;
         }
+        "lint" => lint::run(&workspace)?,
         "tidy" => tidy::check(&workspace)?,
         "fix" => suites::fix(&workspace)?,
         "sim" => suites::simulate(&workspace, options.seeds, options.first, options.release)?,

@@ -5,7 +5,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-use crate::run::{Outcome, on_path};
+use crate::run::{Outcome, Workspace, on_path};
 
 /// Something that must be on the machine.
 #[derive(Debug)]
@@ -52,9 +52,82 @@ const NEEDS: &[Need] = &[
     },
 ];
 
+const TEST_NEEDS: &[Need] = &[
+    Need {
+        name: "Python 3 with venv",
+        why: "the Python client is tested",
+        packages: &[&["python3-venv"]],
+        required: true,
+        present: crate::python::is_installed,
+    },
+    Need {
+        name: "openssl",
+        why: "tests create certificates as a company CA would",
+        packages: &[&["openssl"]],
+        required: true,
+        present: || on_path("openssl").is_some(),
+    },
+    Need {
+        name: "curl",
+        why: "tests use it as a stock client",
+        packages: &[&["curl"]],
+        required: true,
+        present: || on_path("curl").is_some(),
+    },
+    Need {
+        name: "chromium",
+        why: "the console is tested in a browser",
+        packages: &[&["chromium"]],
+        required: false,
+        present: || on_path("chromium").is_some(),
+    },
+    Need {
+        name: "faketime",
+        why: "tests step the clock",
+        packages: &[&["faketime"]],
+        required: false,
+        present: || on_path("faketime").is_some(),
+    },
+    Need {
+        name: "ip",
+        why: "the chaos suite builds its own network",
+        packages: &[&["iproute2"]],
+        required: false,
+        present: || on_path("ip").is_some(),
+    },
+];
+
 /// Installs what is missing, or says how. Nothing is touched when nothing is missing.
 pub(crate) fn ensure() -> Result<(), Outcome> {
-    let missing: Vec<&Need> = NEEDS.iter().filter(|need| !(need.present)()).collect();
+    install(NEEDS)
+}
+
+/// As [`ensure`], for the programs that tests run.
+pub(crate) fn ensure_test_tools(workspace: &mut Workspace) -> Result<(), Outcome> {
+    install(TEST_NEEDS)?;
+    // Debian does not package grpcurl. If it cannot be installed, its tests are listed as skipped.
+    let tools = workspace.target.join("tools");
+    if on_path("grpcurl").is_none()
+        && !tools.join("bin/grpcurl").is_file()
+        && let Some(conda) = ["micromamba", "mamba", "conda"]
+            .into_iter()
+            .find_map(on_path)
+    {
+        workspace.step(
+            Command::new(conda)
+                .args(["create", "-qy", "-c", "conda-forge", "grpcurl", "-p"])
+                .arg(&tools),
+        )?;
+    }
+    let mut path = env::var_os("PATH").unwrap_or_default();
+    path.push(":");
+    path.push(tools.join("bin"));
+    workspace.set(vec![("PATH", path)]);
+    Ok(())
+}
+
+fn install(needs: &[Need]) -> Result<(), Outcome> {
+    let missing: Vec<&Need> = needs.iter().filter(|need| !(need.present)()).collect();
     if missing.is_empty() {
         return Ok(());
     }

@@ -9,6 +9,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
+use crate::python::{self, Python};
 use crate::run::{Outcome, Workspace, on_path};
 use crate::tidy::documents;
 
@@ -66,13 +67,30 @@ pub(crate) fn test(workspace: &Workspace) -> Result<(), Outcome> {
     let crash_points = build_crash_points(workspace)?;
     let binary = build_binary(workspace)?;
     documented_commands_answer(workspace, &binary)?;
-    let mut command = workspace.cargo(&["test", "--workspace", "--no-fail-fast"]);
-    command.env("FERRYMQ_BIN", &binary);
-    command.env("FERRYMQ_CRASH_POINTS_BIN", &crash_points);
+    let python = Python::prepare(workspace)?;
+    let mut rust = workspace.cargo(&["test", "--workspace", "--no-fail-fast"]);
     if env::var_os("FERRYMQ_SIM_SEEDS").is_none() {
-        command.env("FERRYMQ_SIM_SEEDS", SIMULATION_SEEDS);
+        rust.env("FERRYMQ_SIM_SEEDS", SIMULATION_SEEDS);
     }
-    workspace.step(&mut command)
+    // A test that cannot set itself up fails with CI=true. Elsewhere it adds a line to this file.
+    let skipped = workspace.target.join("skipped-tests.txt");
+    let failed = |error| format!("{}: {error}", skipped.display());
+    fs::write(&skipped, "").map_err(failed)?;
+    let pytest = python::SUITES
+        .iter()
+        .map(|suite| python.module(suite, &["pytest", "-q"]));
+    let mut result = Ok(());
+    for mut command in [rust].into_iter().chain(pytest) {
+        command.env("FERRYMQ_BIN", &binary);
+        command.env("FERRYMQ_CRASH_POINTS_BIN", &crash_points);
+        command.env("FERRYMQ_PYTHON", python.interpreter());
+        command.env("FERRYMQ_SKIPPED", &skipped);
+        result = result.and(workspace.step(&mut command));
+    }
+    for line in fs::read_to_string(&skipped).map_err(failed)?.lines() {
+        eprintln!("xtask: skipped {line}");
+    }
+    result
 }
 
 /// The simulator alone, over `seeds` seeds from `first` on.
@@ -103,6 +121,7 @@ pub(crate) fn chaos(workspace: &Workspace, minutes: u64, seed: u64) -> Result<()
     let mut command = workspace.cargo(&["test", "--workspace", "--test", "chaos"]);
     command.env("FERRYMQ_BIN", &binary);
     command.env("FERRYMQ_CRASH_POINTS_BIN", &crash_points);
+    command.env("FERRYMQ_PYTHON", Python::prepare(workspace)?.interpreter());
     let seconds = minutes.saturating_mul(60);
     command.env("FERRYMQ_CHAOS_SECONDS", seconds.to_string());
     command.env("FERRYMQ_SEED", seed.to_string());
@@ -111,15 +130,7 @@ pub(crate) fn chaos(workspace: &Workspace, minutes: u64, seed: u64) -> Result<()
 
 /// Formatting, lints, documentation, dependencies. Edits nothing.
 pub(crate) fn static_checks(workspace: &Workspace) -> Result<(), Outcome> {
-    workspace.step(&mut workspace.cargo(&["fmt", "--all", "--check"]))?;
-    workspace.step(&mut workspace.cargo(&[
-        "clippy",
-        "--workspace",
-        "--all-targets",
-        "--",
-        "-D",
-        "warnings",
-    ]))?;
+    crate::lint::run(workspace)?;
     docs(workspace)?;
     if on_path("cargo-deny").is_some() {
         workspace.step(&mut workspace.cargo(&["deny", "check"]))?;

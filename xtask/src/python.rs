@@ -1,0 +1,87 @@
+//! The virtual environment for the Python client and for tests written in Python.
+
+use std::path::PathBuf;
+use std::process::Command;
+
+use crate::run::{Outcome, Workspace};
+
+const CLIENT: &str = "clients/python";
+
+/// Folders with a pytest suite.
+pub(crate) const SUITES: &[&str] = &[CLIENT];
+
+/// A virtual environment in the target directory, with the client and all test dependencies installed.
+pub(crate) struct Python<'a> {
+    workspace: &'a Workspace,
+    interpreter: PathBuf,
+}
+
+impl<'a> Python<'a> {
+    pub(crate) fn prepare(workspace: &'a Workspace) -> Result<Self, Outcome> {
+        let folder = workspace.target.join("python");
+        let python = Self {
+            workspace,
+            interpreter: folder.join("bin/python"),
+        };
+        if !succeeds(&mut python.module(".", &["pip", "--version"])) {
+            workspace.step(
+                system_interpreter()
+                    .args(["-m", "venv", "--clear"])
+                    .arg(&folder),
+            )?;
+        }
+        let mut install = python.module(
+            ".",
+            &["pip", "install", "--quiet", "-e", &format!("{CLIENT}[dev]")],
+        );
+        for suite in SUITES.iter().filter(|suite| **suite != CLIENT) {
+            install.arg("-r").arg(format!("{suite}/requirements.txt"));
+        }
+        workspace.step(&mut install)?;
+        Ok(python)
+    }
+
+    pub(crate) fn interpreter(&self) -> &PathBuf {
+        &self.interpreter
+    }
+
+    /// `python -m ARGUMENTS` in a folder of the workspace.
+    pub(crate) fn module(&self, folder: &str, arguments: &[&str]) -> Command {
+        let mut command = self.workspace.command(&self.interpreter);
+        command
+            .current_dir(self.workspace.root.join(folder))
+            .arg("-m")
+            .args(arguments);
+        command
+    }
+
+    /// ruff on all Python code, mypy on the client's source.
+    pub(crate) fn lint(&self) -> Result<(), Outcome> {
+        self.workspace
+            .step(&mut self.module(".", &["ruff", "check"]))?;
+        self.workspace.step(&mut self.module(CLIENT, &["mypy"]))
+    }
+}
+
+/// Prefers Python 3.12 or newer, which one REST client in the tests requires.
+fn system_interpreter() -> Command {
+    let command = |version: &str| {
+        let mut command = Command::new(format!("python{version}"));
+        // A pyenv shim runs only a version that is selected.
+        command.env("PYENV_VERSION", version);
+        command
+    };
+    let mut versions = ["3.12", "3.13", "3.14"].into_iter();
+    let usable =
+        versions.find(|version| succeeds(command(version).args(["-c", "import ensurepip"])));
+    usable.map_or_else(|| Command::new("python3"), command)
+}
+
+/// Whether virtual environments can be created.
+pub(crate) fn is_installed() -> bool {
+    succeeds(system_interpreter().args(["-c", "import ensurepip"]))
+}
+
+fn succeeds(command: &mut Command) -> bool {
+    command.output().is_ok_and(|output| output.status.success())
+}
