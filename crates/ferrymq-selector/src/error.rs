@@ -84,7 +84,8 @@ impl fmt::Display for SelectorError {
             SelectorErrorKind::Unexpected {
                 found: Some(found),
                 expected,
-            } => write!(f, "expected {expected}, found {found}"),
+            } => { write!(f, "expected {expected}, found ")?;
+found.chars().try_for_each(|c| if c.is_control() { write!(f, "{}", c.escape_debug()) } else { write!(f, "{c}") }) }
             SelectorErrorKind::Unexpected {
                 found: None,
                 expected,

@@ -136,3 +136,12 @@ fn keywords_know_no_case_and_names_do() {
     let text = "a IS NOT NULL AND NOT B IN ('x') OR c BETWEEN 1 AND 2";
     assert_eq!(selector.unwrap().to_string(), text);
 }
+
+#[test]
+fn regression_an_error_escapes_control_characters() {
+    let error = "a = 1 '\n\u{1b}'"
+        .parse::<Selector>()
+        .unwrap_err()
+        .to_string();
+    assert!(error.ends_with(r"found '\n\u{1b}'"), "{error}");
+}

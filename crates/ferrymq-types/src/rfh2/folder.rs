@@ -321,7 +321,8 @@ pub(super) fn write(properties: &Properties) -> Vec<String> {
 }
 
 fn write_property(name: &str, value: &PropertyValue, out: &mut String) {
-    let parts: Vec<&str> = name.split('.').collect();
+    // The folder takes one level. Parts beyond the depth that `read` accepts stay in the innermost element's name.
+    let parts: Vec<&str> = name.splitn(RFH2_DEPTH_MAX.saturating_sub(1), '.').collect();
     let (leaf, groups) = match parts.split_last() {
         Some((leaf, groups)) => (*leaf, groups),
         None => (name, &[][..]),

@@ -401,3 +401,18 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn regression_the_header_of_a_name_with_many_dots_can_be_put_again() {
+    let properties = of(vec![property(
+        &["a"; RFH2_DEPTH_MAX].join("."),
+        string("x"),
+    )]);
+    let mut descriptor = MessageDescriptor {
+        properties: properties.clone(),
+        ..MessageDescriptor::default()
+    };
+    let mut header = header_of(&mut descriptor).expect("a header");
+    assert_eq!(fold(&mut descriptor, &mut header), Ok(()));
+    assert_eq!(descriptor.properties, properties);
+}
