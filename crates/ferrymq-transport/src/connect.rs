@@ -11,7 +11,7 @@ use std::str::FromStr;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use ferrymq_tls::{ClientTls, PeerCertificate};
+use ferrymq_tls::{ClientTls, PeerCertificate, PeerRole};
 use hyper_util::rt::TokioIo;
 use rustls::pki_types::ServerName;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
@@ -20,6 +20,7 @@ use tokio::sync::watch;
 use tokio::time::{Instant, timeout, timeout_at};
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
+use tokio_util::sync::CancellationToken;
 use tonic::transport::{Channel as GrpcChannel, Endpoint};
 
 use crate::error::{ConnectError, TlsFault};
@@ -27,6 +28,8 @@ use crate::limits::{
     CLIENT_KEEPALIVE_INTERVAL, CONNECTION_WINDOW_BYTES, HEADER_LIST_BYTES_MAX, KEEPALIVE_TIMEOUT,
     STREAM_WINDOW_BYTES,
 };
+use crate::peer::{Disconnect, PeerInfo};
+use crate::registry::{ConnectionRegistry, Registration};
 use socket::{ClientIo, Stream};
 
 /// The first byte of an HTTP/2 server: the high byte of the length of its SETTINGS frame.
@@ -140,7 +143,7 @@ impl Connection {
         let opening = async {
             let (tcp, address) = dial(target, tls.is_some(), limit).await?;
             let opened = async {
-                establish(target, tcp, address, tls, heartbeat_timeout)
+                establish(target, tcp, address, tls, heartbeat_timeout, None)
                     .await?
                     .greeted()
                     .await
@@ -183,7 +186,7 @@ impl Connection {
                 certificate: None,
                 cipher_suite: None,
             };
-            Self::over(Box::new(socket), &name, server, heartbeat_timeout)
+            Self::over(Box::new(socket), None, &name, server, heartbeat_timeout)
                 .await?
                 .greeted()
                 .await
@@ -195,14 +198,37 @@ impl Connection {
         })?
     }
 
+    /// As [`connect`]. A TLS connection is listed in `registry` while it is open, and can be closed from there.
+    ///
+    /// # Errors
+    /// As [`connect`].
+    pub async fn open_registered(
+        target: &Target,
+        tls: Option<&ClientTls>,
+        limit: Duration,
+        registry: &ConnectionRegistry,
+    ) -> Result<Self, ConnectError> {
+        let opening = Box::pin(async {
+            let (tcp, address) = dial(target, tls.is_some(), limit).await?;
+            establish(target, tcp, address, tls, None, Some(registry)).await
+        });
+        timeout(limit, opening)
+            .await
+            .map_err(|_| ConnectError::Timeout {
+                target: target.to_string(),
+                after: limit,
+            })?
+    }
+
     async fn over(
         stream: Box<dyn Stream>,
+        registered: Option<(Disconnect, Registration)>,
         name: &str,
         server: ServerInfo,
         heartbeat_timeout: Option<Duration>,
     ) -> Result<Self, ConnectError> {
         let failure = Failure::default();
-        let (io, first_byte) = ClientIo::new(stream, Arc::clone(&failure));
+        let (io, first_byte) = ClientIo::new(stream, registered, Arc::clone(&failure));
         let channel = speak_grpc(&server.target, io, heartbeat_timeout)
             .await
             .map_err(|error| {
@@ -293,7 +319,7 @@ pub async fn connect(
         let share = left / shares.max(1);
         let attempt = Box::pin(async {
             let (tcp, address) = dial(target, tls.is_some(), share).await?;
-            establish(target, tcp, address, tls, None).await
+            establish(target, tcp, address, tls, None, None).await
         });
         let error = match timeout_at(Instant::now() + share, attempt).await {
             Ok(Ok(connection)) => return Ok(connection),
@@ -337,7 +363,9 @@ async fn establish(
     address: SocketAddr,
     tls: Option<&ClientTls>,
     heartbeat_timeout: Option<Duration>,
+    registry: Option<&ConnectionRegistry>,
 ) -> Result<Connection, ConnectError> {
+    let mut registered = None;
     let mut server = ServerInfo {
         target: target.clone(),
         address,
@@ -358,10 +386,28 @@ async fn establish(
             server.cipher_suite = session
                 .negotiated_cipher_suite()
                 .and_then(|suite| suite.suite().as_str());
+            registered = registry.map(|registry| {
+                let mut peer =
+                    PeerInfo::new(address, server.local_address, CancellationToken::new());
+                peer.tls = true;
+                peer.certificate.clone_from(&server.certificate);
+                peer.chain = session.peer_certificates().unwrap_or_default().into();
+                (
+                    Disconnect::of(&peer),
+                    registry.register(PeerRole::Server, peer),
+                )
+            });
             Box::new(stream)
         }
     };
-    Connection::over(stream, &target.to_string(), server, heartbeat_timeout).await
+    Connection::over(
+        stream,
+        registered,
+        &target.to_string(),
+        server,
+        heartbeat_timeout,
+    )
+    .await
 }
 
 /// The first address that accepts.

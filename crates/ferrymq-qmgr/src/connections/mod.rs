@@ -92,7 +92,7 @@ impl Connections {
         tls: Option<&ClientTls>,
         timeout: Duration,
     ) -> Result<Connection, ConnectError> {
-        ferrymq_transport::connect(&[target], tls, timeout).await
+        Connection::open_registered(&target, tls, timeout, &self.registry).await
     }
 
     /// Applies `limits.connection_memory` to gRPC services.

@@ -9,6 +9,8 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::sync::watch;
 
 use super::Failure;
+use crate::peer::Disconnect;
+use crate::registry::Registration;
 
 /// TCP, TLS or a Unix socket.
 pub(super) trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
@@ -17,6 +19,7 @@ impl<T: AsyncRead + AsyncWrite + Send + Unpin> Stream for T {}
 
 pub(super) struct ClientIo {
     stream: Box<dyn Stream>,
+    registered: Option<(Disconnect, Registration)>,
     failure: Failure,
     first_byte: Option<watch::Sender<Option<u8>>>,
 }
@@ -24,17 +27,25 @@ pub(super) struct ClientIo {
 impl ClientIo {
     pub(super) fn new(
         stream: Box<dyn Stream>,
+        registered: Option<(Disconnect, Registration)>,
         failure: Failure,
     ) -> (Self, watch::Receiver<Option<u8>>) {
         let (sender, receiver) = watch::channel(None);
         (
             Self {
                 stream,
+                registered,
                 failure,
                 first_byte: Some(sender),
             },
             receiver,
         )
+    }
+
+    fn check_open(&mut self, cx: &mut Context<'_>) -> io::Result<()> {
+        self.registered
+            .as_mut()
+            .map_or(Ok(()), |(disconnect, _)| disconnect.check(cx))
     }
 
     fn note<T>(&self, polled: Poll<io::Result<T>>) -> Poll<io::Result<T>> {
@@ -56,6 +67,7 @@ impl AsyncRead for ClientIo {
         buf: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
         let before = buf.filled().len();
+        self.check_open(cx)?;
         let polled = Pin::new(&mut self.stream).poll_read(cx, buf);
         let polled = self.note(polled);
         if polled.is_ready()
@@ -73,11 +85,13 @@ impl AsyncWrite for ClientIo {
         cx: &mut Context<'_>,
         buf: &[u8],
     ) -> Poll<io::Result<usize>> {
+        self.check_open(cx)?;
         let polled = Pin::new(&mut self.stream).poll_write(cx, buf);
         self.note(polled)
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        self.check_open(cx)?;
         let polled = Pin::new(&mut self.stream).poll_flush(cx);
         self.note(polled)
     }
@@ -91,6 +105,7 @@ impl AsyncWrite for ClientIo {
         cx: &mut Context<'_>,
         bufs: &[io::IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
+        self.check_open(cx)?;
         let polled = Pin::new(&mut self.stream).poll_write_vectored(cx, bufs);
         self.note(polled)
     }
