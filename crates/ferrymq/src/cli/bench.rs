@@ -1,5 +1,6 @@
 //! What `ferrymq bench` takes.
 
+use std::num::NonZero;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -24,6 +25,18 @@ pub(crate) enum BenchCommand {
     Dead(DeadBenchArgs),
     /// Measure client failover through a CCDT: starts four nodes on this machine, then freezes and kills two
     Failover(FailoverBenchArgs),
+    /// Measure how refused connections affect another client's latency and the node's memory, on a temporary local node
+    Refusals {
+        /// Refused connections a minute
+        #[arg(long, value_name = "N", default_value = "10000")]
+        per_minute: NonZero<u32>,
+        /// Time with refusals; the same time is measured without them
+        #[arg(long, value_name = "DURATION", default_value = "60s", value_parser = parse::duration)]
+        duration: Duration,
+        /// Parent of the node's temporary directory
+        #[arg(long, value_name = "DIR", default_value = ".")]
+        dir: PathBuf,
+    },
     /// What wire and disk allow: a server that appends what comes to a file, syncs it, and answers; with --cert, --key and --ca over mutual TLS
     Floor(FloorArgs),
 }

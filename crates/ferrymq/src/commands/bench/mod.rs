@@ -7,6 +7,7 @@ mod failover;
 mod floor;
 mod load;
 mod nodes;
+mod refusals;
 mod relay;
 mod report;
 mod rows;
@@ -55,6 +56,11 @@ pub(crate) async fn run(invocation: &mut Invocation, command: BenchCommand) -> R
         }
         BenchCommand::Dead(args) => return dead::run(invocation, &args).await,
         BenchCommand::Failover(args) => return Box::pin(failover::run(invocation, &args)).await,
+        BenchCommand::Refusals {
+            per_minute,
+            duration,
+            dir,
+        } => return refusals::run(invocation, per_minute, duration, &dir).await,
         BenchCommand::Floor(args) => return floor::run(invocation, args).await,
     };
     if workload == Workload::Get && args.duration.is_some() {

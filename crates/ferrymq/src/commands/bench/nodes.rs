@@ -223,6 +223,21 @@ impl Node {
             .map_err(|e| system("signal a node", &e))
     }
 
+    /// Its resident memory now.
+    pub(super) fn resident_mib(&self) -> Result<f64, Failure> {
+        let path = format!("/proc/{}/status", self.process.0.id());
+        let status = std::fs::read_to_string(&path).map_err(|error| system(&path, &error))?;
+        let kib = status
+            .split_whitespace()
+            .skip_while(|word| *word != "VmRSS:")
+            .nth(1);
+        let kib: f64 = kib
+            .unwrap_or_default()
+            .parse()
+            .map_err(|error| system(&path, &error))?;
+        Ok(kib / 1024.0)
+    }
+
     /// User and system time so far.
     pub(super) fn cpu_seconds(&self) -> f64 {
         cpu_seconds(&self.process.0.id().to_string())
