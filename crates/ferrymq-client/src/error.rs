@@ -168,7 +168,14 @@ fn innermost_cause(status: &Status) -> String {
         text = error.to_string();
         cause = error.source();
     }
-    text
+    // HTTP/2 passes these on only as text, in words that mean little to an operator.
+    if text.contains("close_notify") {
+        "the node closed it".to_owned()
+    } else if text.contains("stream closed because of a broken pipe") {
+        "the node closed it or stopped answering".to_owned()
+    } else {
+        text
+    }
 }
 
 #[cfg(test)]
