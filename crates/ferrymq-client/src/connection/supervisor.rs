@@ -74,7 +74,8 @@ async fn reconnect(
     let rounds = async {
         loop {
             backoff.wait().await;
-            match Link::establish(connector, Some(lost.origin())).await {
+            let round = Link::establish(connector, Some(lost.origin()));
+            match connector.options().paced(round).await {
                 Err(ConnectionError::Unavailable(attempts)) if attempts.are_final() => {
                     return Err(ConnectionError::Unavailable(attempts));
                 }

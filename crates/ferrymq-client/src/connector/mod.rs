@@ -233,8 +233,10 @@ impl Connector {
         Ok(Addresses::Ccdt(source, loaded))
     }
 
-    /// Runs `attempt` on each candidate until one succeeds. A slow attempt continues while the next one starts.
-    /// The address that was just `lost` is tried last, since its node may be frozen.
+    /// Runs `attempt` on each candidate until one succeeds. On a first connect, a slow attempt continues while the next starts.
+    ///
+    /// A reconnect tries one address at a time: the remaining nodes are busy with everybody's reconnects, and racing them would
+    /// double that load and defeat the weights. The address that was `lost` comes last, since its node may be frozen.
     pub(crate) async fn first<'a, T>(
         &self,
         lost: Option<&Candidate>,
@@ -270,7 +272,7 @@ impl Connector {
                 continue;
             }
             let next = next.or_else(|| deferred.pop_front());
-            let started = next.is_some();
+            let may_race = next.is_some() && lost.is_none();
             if let Some(candidate) = next {
                 let (address, entry) = (candidate.address(), index(&candidate));
                 let result = attempt(candidate);
@@ -279,7 +281,7 @@ impl Connector {
             let finished = tokio::select! {
                 biased;
                 finished = running.next() => finished,
-                () = sleep(self.options.fallback_delay), if started => continue,
+                () = sleep(self.options.fallback_delay), if may_race => continue,
             };
             match finished {
                 Some((_, entry, Ok(connected))) => {

@@ -6,6 +6,8 @@ use std::str::FromStr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use tokio::sync::Semaphore;
+
 use ferrymq_tls::{ClientFiles, KeyPassword, RevocationPolicy};
 use ferrymq_types::ChannelName;
 
@@ -16,6 +18,12 @@ use crate::{
 
 /// The address used when no variable names one: that of `ferrymq dev`.
 const URL_DEFAULT: &str = "http://127.0.0.1:1414";
+
+/// Connections with the same options that start to reconnect at once. Many more TLS handshakes would starve the heartbeats.
+const RECONNECTS_MAX: usize = 32;
+
+/// How long a reconnect keeps its turn, so that a silent address does not block the pool.
+const RECONNECT_TURN: Duration = Duration::from_secs(1);
 
 /// How queue managers are found.
 #[derive(Debug, Clone)]
@@ -125,7 +133,7 @@ pub struct ConnectionOptions {
     pub reconnect: Option<Reconnect>,
     /// How long one address may take to admit the client. Default: 10 s.
     pub connect_timeout: Duration,
-    /// How long an address may be silent before the next one is tried in parallel. Default: 2 s.
+    /// On the first connect: how long an address may be silent before the next one is tried in parallel. Default: 2 s.
     pub fallback_delay: Duration,
     /// How long a lost connection is retried before calls fail with 2556. Default: 30 minutes.
     pub reconnect_timeout: Duration,
@@ -138,6 +146,8 @@ pub struct ConnectionOptions {
     /// How long a restart may take before lost answers are in doubt; see `in_doubt_timeout`. Default: 20 s.
     pub restart_timeout: Duration,
     event_handler: Option<EventHandler>,
+    /// Shared by clones, so that the connections of a pool take turns.
+    reconnects: Arc<Semaphore>,
 }
 
 impl ConnectionOptions {
@@ -172,6 +182,7 @@ impl ConnectionOptions {
             in_doubt_timeout: None,
             restart_timeout: Duration::from_secs(20),
             event_handler: None,
+            reconnects: Arc::new(Semaphore::new(RECONNECTS_MAX)),
         }
     }
 
@@ -214,6 +225,17 @@ impl ConnectionOptions {
     pub fn on_event(mut self, handler: impl Fn(&Event) + Send + Sync + 'static) -> Self {
         self.event_handler = Some(EventHandler(Arc::new(handler)));
         self
+    }
+
+    /// Runs one round of reconnect attempts when its turn comes.
+    pub(crate) async fn paced<T>(&self, round: impl Future<Output = T>) -> T {
+        let mut round = Box::pin(round);
+        let turn = self.reconnects.acquire().await;
+        if let Ok(result) = tokio::time::timeout(RECONNECT_TURN, &mut round).await {
+            return result;
+        }
+        drop(turn);
+        round.await
     }
 
     pub(crate) fn report(&self, event: &Event) {
