@@ -1,6 +1,6 @@
 //! START, STOP, RESET, RESOLVE and PING CHANNEL and STOP CONN, from words.
 
-use ferrymq_types::{CipherSpec, CipherSpecError, QueueManagerName, UnitOfWorkId};
+use ferrymq_types::{QueueManagerName, UnitOfWorkId};
 
 use crate::SyntaxError;
 use crate::lex::Clause;
@@ -191,20 +191,4 @@ pub(crate) fn stop_connection(second: &Clause, rest: Clauses) -> Result<Statemen
         }
     }
     Ok(Statement::StopConnection { id })
-}
-
-/// Refuses an `SSLCIPH` that IBM MQ does not know either. The attribute table cannot do this: stored definitions and replicated
-/// commands may hold any name.
-pub(crate) fn check_cipher_spec(clause: &Clause) -> Result<(), SyntaxError> {
-    let item = value(clause)?;
-    if !item.text.trim().is_empty()
-        && matches!(
-            CipherSpec::parse(&item.text),
-            Err(CipherSpecError::Unknown(_))
-        )
-    {
-        let message = "SSLCIPH needs a CipherSpec, such as ANY_TLS12_OR_HIGHER";
-        return Err(SyntaxError::at(item.end, &item.text, message).suggest(CipherSpec::names()));
-    }
-    Ok(())
 }

@@ -11,8 +11,7 @@ use crate::authority_commands::{
     delete_authorities, display_authorities, display_rights, set_authorities,
 };
 use crate::channel_commands::{
-    check_cipher_spec, ping_channel, reset_channel, resolve_channel, start_channel, stop_channel,
-    stop_connection,
+    ping_channel, reset_channel, resolve_channel, start_channel, stop_channel, stop_connection,
 };
 use crate::channel_rule_commands::{refresh_security, set_channel_rule};
 use crate::cluster_commands::{refresh_cluster, remove_from_cluster, suspension};
@@ -420,9 +419,6 @@ impl Collector {
                 }
             }
         };
-        if spec.keyword == "SSLCIPH" {
-            check_cipher_spec(clause)?;
-        }
         self.attributes
             .insert(spec.keyword, read)
             .map_err(|e| wrong(clause, e.to_string()))

@@ -1,10 +1,10 @@
-//! Checks of addresses and distinguished names. The queue manager makes them before it proposes a definition, and so do dry runs.
+//! Checks of addresses, CipherSpecs and distinguished names. The queue manager makes them before it proposes a definition, and so do dry runs.
 
 use ferrymq_authority::{PeerPattern, check_rule_texts};
 use ferrymq_objects::{AttributeValue, ChannelRule, CommandError, OperatorMessage};
-use ferrymq_types::ReasonCode;
+use ferrymq_types::{CipherSpec, CipherSpecError, ReasonCode};
 
-use crate::{Answer, Statement};
+use crate::{Answer, Statement, SyntaxError};
 
 impl Statement {
     /// Checks the values that the definitions store as plain text.
@@ -34,6 +34,19 @@ impl Statement {
                 text: format!("SSLPEER is not valid: {error}."),
             };
             return Err(Answer::message(&message, error.reason()).into());
+        }
+        if let Self::Define { attributes, .. } | Self::Alter { attributes, .. } = self
+            && let Some(AttributeValue::Text(name)) = attributes.get("SSLCIPH")
+            && !name.is_empty()
+            && let Err(error @ CipherSpecError::Unknown(_)) = CipherSpec::parse(name)
+        {
+            let nearest = SyntaxError::at(0, name, "")
+                .suggest(CipherSpec::names())
+                .suggestion;
+            let hint = nearest
+                .map(|name| format!(" (did you mean {name}?)"))
+                .unwrap_or_default();
+            return Err(Answer::invalid_value("SSLCIPH", &format!("{error}{hint}")).into());
         }
         Ok(())
     }
