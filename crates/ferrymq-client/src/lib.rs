@@ -19,6 +19,7 @@ pub mod ccdt;
 
 mod address;
 mod admin;
+mod auth;
 mod cluster;
 mod connect;
 mod connection;
@@ -40,6 +41,7 @@ pub use ferrymq_proto::admin_v1 as admin_wire;
 
 pub use address::{ServerUrl, ServerUrlError};
 pub use admin::{Admin, COMMANDS_TOGETHER_MAX};
+pub use auth::Auth;
 pub use ccdt::{CcdtSource, QueueManagerSelector};
 pub use cluster::Cluster;
 pub use connect::{Client, ConnectOptions};

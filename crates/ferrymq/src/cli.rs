@@ -1,6 +1,6 @@
 //! What can be typed: commands, their arguments, the options that all of them have.
 
-mod auth;
+pub(crate) mod auth;
 mod bench;
 mod cluster;
 mod config;
@@ -198,7 +198,7 @@ pub(crate) enum Command {
     /// Definitions as code
     #[command(subcommand)]
     Config(ConfigCommand),
-    /// What users may do
+    /// Manage users and roles, and explain access decisions
     #[command(subcommand)]
     Auth(AuthCommand),
     /// The cluster
@@ -610,4 +610,6 @@ pub(crate) struct DumpArgs {
 pub(crate) enum LogCommand {
     /// What became of messages, but for committed gets: id, from, to, reason, who, when
     Account(AccountArgs),
+    /// The audit log of a node: administrative actions, sign-ins, refusals and operators' reads of messages
+    Audit(auth::AuditArgs),
 }

@@ -214,18 +214,18 @@ fn what_is_wrong_is_named() {
 }
 
 #[test]
-fn that_a_password_is_asked_for_is_kept_and_said_to_have_no_effect() {
+fn a_record_can_require_credentials() {
     let mut bench = Bench::new();
     let set = "SET CHLAUTH('A') TYPE(ADDRESSMAP) ADDRESS('*') USERSRC(CHANNEL) CHCKCLNT(REQUIRED)";
-    let remark = "FMQ8029W: CHCKCLNT has no effect: nobody is asked for a password: partners prove who they are by certificates.";
-    assert_eq!(answers(&mut bench, &[set]), [SET, remark]);
+    assert_eq!(answers(&mut bench, &[set]), [SET]);
     let shown = answers(&mut bench, &["DIS CHLAUTH('A') CHCKCLNT"]);
     assert_eq!(
         shown,
         [
             "AMQ8878I: Display channel authentication record details.",
             "   CHLAUTH(A)                              TYPE(ADDRESSMAP)",
-            "   ADDRESS(*)                              CHCKCLNT(REQUIRED)",
+            "   ADDRESS(*)                              USERSRC(CHANNEL)",
+            "   CHCKCLNT(REQUIRED)",
         ]
     );
 }

@@ -1,4 +1,8 @@
-//! `ferrymq auth`: what users may do.
+//! `ferrymq auth`: users, roles and access decisions.
+
+pub(super) mod audit;
+mod decision;
+mod users;
 
 use ferrymq_client::admin_wire::DisplayedObject;
 use serde::Serialize;
@@ -24,6 +28,12 @@ struct RightsDocument {
 
 pub(crate) async fn run(invocation: &mut Invocation, command: AuthCommand) -> Result<(), Failure> {
     match command {
+        AuthCommand::User(command) => Box::pin(users::user(invocation, command)).await,
+        AuthCommand::Role(command) => Box::pin(users::role(invocation, command)).await,
+        AuthCommand::Whoami => users::who_am_i(invocation).await,
+        AuthCommand::Explain(args) if args.via.is_some() || !args.need.is_empty() => {
+            decision::run(invocation, args).await
+        }
         AuthCommand::Explain(args) => explain(invocation, args).await,
     }
 }
@@ -46,13 +56,13 @@ async fn explain(invocation: &mut Invocation, args: ExplainArgs) -> Result<(), F
     };
     let groups = args.group.iter().map(|g| format!(" GROUP({})", quoted(g)));
     let groups: String = groups.collect();
-    let user = quoted(&args.user);
+    let user = quoted(&args.principal);
     let command = format!("DISPLAY ENTAUTH {of} PRINCIPAL({user}){groups}");
     let shown = display(&connected, &object, &command, 0).await?;
     let queue_manager = display(&connected, "QMGR", "DISPLAY QMGR AUTHREC", 0).await?;
     let authorities = values(&shown, "AUTHLIST");
     let document = RightsDocument {
-        user: args.user,
+        user: args.principal,
         object,
         authorities: authorities
             .iter()

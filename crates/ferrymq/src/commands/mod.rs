@@ -173,6 +173,7 @@ async fn perform(invocation: &mut Invocation, command: Command) -> Result<(), Fa
         }
         Command::Purge(args) => dlq::purge(invocation, &args.queue, &args).await,
         Command::Poison(command) => Box::pin(dlq::poison(invocation, command)).await,
+        Command::Log(LogCommand::Audit(args)) => auth::audit::run(invocation, args).await,
         Command::Log(LogCommand::Account(args)) => account::run(invocation, &args).await,
         Command::Bench(command) => bench::run(invocation, command).await,
         Command::Backup(command) => backup::run(invocation, command).await,
@@ -228,6 +229,10 @@ fn action(command: &Command) -> String {
             }
         ),
         Command::Auth(AuthCommand::Explain(_)) => "auth explain".to_owned(),
+        Command::Auth(AuthCommand::User(_)) => "auth user".to_owned(),
+        Command::Auth(AuthCommand::Role(_)) => "auth role".to_owned(),
+        Command::Auth(AuthCommand::Whoami) => "auth whoami".to_owned(),
+        Command::Log(LogCommand::Audit(_)) => "log audit".to_owned(),
         Command::Cluster(command) => format!("cluster {}", command.name()),
         Command::Cert(_) => "cert".to_owned(),
         Command::Ccdt(_) => "ccdt".to_owned(),
@@ -292,6 +297,7 @@ fn limit(cli: &Cli) -> Option<Duration> {
             | Command::Config(ConfigCommand::Apply { .. } | ConfigCommand::Import { .. })
             | Command::Dump(_)
             | Command::Log(_)
+            | Command::Auth(AuthCommand::User(_))
             | Command::Backup(_)
             | Command::Bench(_)
             | Command::Store(_)
