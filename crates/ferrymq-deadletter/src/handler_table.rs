@@ -118,7 +118,7 @@ impl HandlerTable {
             wait: Wait::default(),
             rules: Vec::new(),
         };
-        for (number, (line, entry)) in entries(text).into_iter().enumerate() {
+        for (number, (line, entry)) in entries(text)?.into_iter().enumerate() {
             let pairs = pairs(&entry).map_err(|what| TableError { line, what })?;
             let is_control = pairs
                 .iter()
@@ -141,7 +141,7 @@ impl HandlerTable {
 
     fn control(&mut self, pairs: &[(String, String)]) -> Result<(), String> {
         for (keyword, value) in pairs {
-            let bad = |expected: &str| format!("{keyword}({value}) is not {expected}");
+            let bad = |expected: &str| format!("{keyword}({}) is not {expected}", excerpt(value));
             match (keyword.as_str(), value.trim()) {
                 ("INPUTQ", "") => self.input_queue = None,
                 ("INPUTQ", name) => {
@@ -180,6 +180,12 @@ impl HandlerTable {
     }
 }
 
+/// Characters of a word that an error message repeats.
+const EXCERPT_LENGTH: usize = 60;
+
+/// Keywords of one entry; there are fewer than this.
+const KEYWORDS_MAX: usize = 32;
+
 /// Keywords of the control data.
 const CONTROL: [&str; 4] = ["INPUTQ", "INPUTQM", "RETRYINT", "WAIT"];
 
@@ -193,7 +199,7 @@ fn positive(text: &str) -> Option<u32> {
 
 /// Lines that belong together, each with the number of its first one. `+` at the end of a line goes on with the first character that
 /// is no blank, `-` with the first one.
-fn entries(text: &str) -> Vec<(usize, String)> {
+fn entries(text: &str) -> Result<Vec<(usize, String)>, TableError> {
     let mut entries: Vec<(usize, String)> = Vec::new();
     let mut goes_on = None;
     for (line, number) in text.lines().zip(1..) {
@@ -213,7 +219,55 @@ fn entries(text: &str) -> Vec<(usize, String)> {
         }
         goes_on = next;
     }
-    entries
+    if let (Some(mark), Some((line, _))) = (goes_on, entries.last()) {
+        let what =
+            format!("the entry ends in `{mark}`, but no line follows; the file may be cut off");
+        return Err(TableError { line: *line, what });
+    }
+    Ok(entries)
+}
+
+/// The beginning of a word, for an error message.
+fn excerpt(text: &str) -> String {
+    match text.char_indices().nth(EXCERPT_LENGTH) {
+        Some((end, _)) => format!("{}...", text.split_at(end).0),
+        None => text.to_owned(),
+    }
+}
+
+/// Refuses a name or pattern that can match nothing: the rule would be skipped, and a later one might discard the message.
+fn check_value(keyword: &str, value: &str) -> Result<(), String> {
+    let (length_max, is_name, is_pattern) = match keyword {
+        "DESTQ" | "DESTQM" | "REPLYQ" | "REPLYQM" => (QueueName::LENGTH_MAX, true, true),
+        "FWDQ" if ["&DESTQ", "&REPLYQ"].contains(&value.trim()) => return Ok(()),
+        "FWDQM" if ["&DESTQM", "&REPLYQM"].contains(&value.trim()) => return Ok(()),
+        "FWDQ" | "FWDQM" => (QueueName::LENGTH_MAX, true, false),
+        "APPLIDAT" => (32, false, true),
+        "APPLNAME" => (28, false, true),
+        "USERID" => (12, false, true),
+        "FORMAT" => (8, false, true),
+        _ => return Ok(()),
+    };
+    let value = if is_pattern {
+        value.trim_end()
+    } else {
+        value.trim()
+    };
+    let shown = excerpt(value);
+    let is_valid =
+        |c: char| c.is_ascii_alphanumeric() || "./_%".contains(c) || is_pattern && "*?".contains(c);
+    let name = value.strip_suffix(";POISON").unwrap_or(value);
+    if is_name && let Some(c) = name.chars().find(|c| !is_valid(*c)) {
+        return Err(format!(
+            "{keyword}({shown}): {c:?} cannot be part of a name (A-Z a-z 0-9 . / _ %)"
+        ));
+    }
+    if name.chars().filter(|c| *c != '*').count() > length_max {
+        return Err(format!(
+            "{keyword}({shown}) is longer than {length_max} characters"
+        ));
+    }
+    Ok(())
 }
 
 /// Keywords, in upper case, and their values.
@@ -228,10 +282,21 @@ fn pairs(entry: &str) -> Result<Vec<(String, String)>, String> {
         let (keyword, after) = rest.split_at(end);
         let Some(value) = after.trim_start().strip_prefix('(') else {
             return Err(format!(
-                "a keyword with its value in brackets was expected at {rest:.20?}"
+                "a keyword with its value in brackets was expected at {:?}",
+                excerpt(rest)
             ));
         };
-        let keyword = keyword.to_ascii_uppercase();
+        let keyword = excerpt(keyword).to_ascii_uppercase();
+        if value.trim_start().starts_with([
+            '"', '\u{2018}', '\u{2019}', '\u{201c}', '\u{201d}', '\u{201e}',
+        ]) {
+            return Err(format!(
+                "the value of {keyword} must be in single quotes (') or none"
+            ));
+        }
+        if pairs.len() >= KEYWORDS_MAX {
+            return Err(format!("the entry has more than {KEYWORDS_MAX} keywords"));
+        }
         let (value, after) = value_of(value).ok_or_else(|| format!("{keyword}( does not end"))?;
         if pairs.iter().any(|(other, _)| *other == keyword) {
             return Err(format!("{keyword} is there twice"));
@@ -272,7 +337,8 @@ fn rule(line: usize, pairs: &[(String, String)]) -> Result<HandlerRule, String> 
     let (mut action, mut attempts, mut header) = (None, 1, true);
     let (mut queue, mut queue_manager) = (None, None);
     for (keyword, value) in pairs {
-        let bad = |expected: &str| format!("{keyword}({value}) is not {expected}");
+        let bad = |expected: &str| format!("{keyword}({}) is not {expected}", excerpt(value));
+        check_value(keyword, value)?;
         let code = |code: Code| match value.trim() {
             "*" => Ok(None),
             text => match code.read(text) {
@@ -327,7 +393,8 @@ fn rule(line: usize, pairs: &[(String, String)]) -> Result<HandlerRule, String> 
         },
         Some(other) => {
             return Err(format!(
-                "ACTION({other}) is not DISCARD, IGNORE, RETRY or FWD"
+                "ACTION({}) is not DISCARD, IGNORE, RETRY or FWD",
+                excerpt(other)
             ));
         }
         None => return Err("the rule has no ACTION".to_owned()),
@@ -376,7 +443,7 @@ REASON(MQRC_PUT_INHIBITED) ACTION(RETRY) RETRY(5)
 DESTQM(bob.com) REPLYQ(?*) +
    ACTION(FWD) FWDQ(&REPLYQ) FWDQM(&REPLYQM)
 PERSIST(MQPER_NOT_PERSISTENT) ACTION(DISCARD)
-USERID('tim') APPLNAME('ABC+
+USERID( 'parked' ) APPLNAME('ABC+
    D') ACTION (FWD) FWDQ ( 'it''s' ) HEADER(NO)
 APPLNAME('ABC-
    D') ACTION(IGNORE)
@@ -405,11 +472,14 @@ ACTION(FWD) FWDQ(REALLY.DEAD) HEADER(YES)
         );
         let names = [4, 5].map(|n| table.rules[n].conditions.application_name.clone().unwrap());
         assert_eq!(names, ["ABCD", "ABC   D"]);
-        assert_eq!(table.rules[4].conditions.user.as_deref(), Some("tim"));
+        assert_eq!(table.rules[4].conditions.user.as_deref(), Some("it's"));
         let HandlerAction::Forward { queue, header, .. } = &table.rules[4].action else {
             panic!("{table:?}");
         };
-        assert_eq!((queue, header), (&Target::Named("it's".to_owned()), &false));
+        assert_eq!(
+            (queue, header),
+            (&Target::Named("parked".to_owned()), &false)
+        );
     }
 
     #[test]
@@ -480,6 +550,47 @@ ACTION(FWD) FWDQ(REALLY.DEAD) HEADER(YES)
         ] {
             let error = HandlerTable::read(text).unwrap_err();
             assert_eq!(error.to_string(), expected, "{text}");
+        }
+    }
+
+    #[test]
+    fn a_rule_that_is_cut_off_or_can_match_nothing_is_refused() {
+        for (rule, cause) in [
+            ("ACTION(DISCARD) +", "cut off"),
+            ("ACTION(DISCARD) -\n* end", "cut off"),
+            ("DESTQ(\"CARGO\") ACTION(IGNORE)", "single quotes"),
+            ("USERID(\u{2018}a\u{2019}) ACTION(IGNORE)", "single quotes"),
+            ("DESTQ(A, B) ACTION(IGNORE)", "part of a name"),
+            ("ACTION(FWD) FWDQ(A*)", "part of a name"),
+            ("ACTION(FWD) FWDQ(&DESTQM)", "part of a name"),
+            ("FORMAT(MQFMT_STRING) ACTION(IGNORE)", "longer than 8"),
+        ] {
+            let error = HandlerTable::read(&format!("WAIT(NO)\n{rule}\n")).unwrap_err();
+            assert!(
+                error.line == 2 && error.what.contains(cause),
+                "{rule}: {error}"
+            );
+        }
+    }
+
+    #[test]
+    fn an_error_repeats_only_the_beginning_of_a_long_word() {
+        let word = "X".repeat(900_000);
+        for shape in [
+            "#",
+            "#(A)",
+            "#(",
+            "ACTION(#)",
+            "REASON(#)",
+            "DESTQ(#)",
+            "WAIT(#)",
+            "WAIT(NO) #(A)",
+        ] {
+            let error = HandlerTable::read(&shape.replace('#', &word)).unwrap_err();
+            assert!(
+                error.what.contains("XXX...") && error.what.len() < 200,
+                "{shape}"
+            );
         }
     }
 
