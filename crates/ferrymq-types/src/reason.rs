@@ -267,6 +267,8 @@ reasons! {
     RFH_ERROR = 2334;
     /// A folder of a rules and formatting header is malformed.
     RFH_STRING_ERROR = 2335;
+    /// A message failed as often as `BOTHRESH` or `MAXFAIL` allows.
+    BACKOUT_THRESHOLD_REACHED = 2362;
     /// A topic string is none.
     TOPIC_STRING_ERROR = 2425;
     /// There is no subscription of this name.

@@ -108,6 +108,7 @@ pub(crate) const PAGES: &[(u32, &str)] = &[
     (2331, include_str!("../reason_codes/2331.md")),
     (2334, include_str!("../reason_codes/2334.md")),
     (2335, include_str!("../reason_codes/2335.md")),
+    (2362, include_str!("../reason_codes/2362.md")),
     (2425, include_str!("../reason_codes/2425.md")),
     (2428, include_str!("../reason_codes/2428.md")),
     (2429, include_str!("../reason_codes/2429.md")),
