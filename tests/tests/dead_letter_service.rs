@@ -247,7 +247,7 @@ async fn a_job_sends_a_canary_first_and_can_be_undone() {
         "--why",
         "customer 17 is mended",
     ]);
-    assert!(planned.contains("10 of 10 messages would go"), "{planned}");
+    assert!(planned.contains("Would move 10 of 10"), "{planned}");
     assert!(planned.contains("ferrymq dlq jobs start 1"), "{planned}");
     run(&["dlq", "jobs", "start", "1"]);
     let session = client.session().await.expect("session");

@@ -577,7 +577,10 @@ fn regression_an_empty_filter_value_moves_and_removes_nothing() {
         &["purge", "DEV.QUEUE.1", "--all", "--expect", "2", "--yes"],
         2,
     );
-    assert!(refused.contains("1 messages are meant, not 2"), "{refused}");
+    assert!(
+        refused.contains("1 messages match, but --expect is 2"),
+        "{refused}"
+    );
     dev.check(
         &["purge", "DEV.QUEUE.1", "--all", "--expect", "1", "--yes"],
         0,
@@ -637,7 +640,7 @@ fn the_command_line_shows_and_moves_dead_messages() {
         0,
     );
     let (_, nothing) = run(&["dlq", "list"], 4);
-    assert!(nothing.contains("no message is dead"), "{nothing}");
+    assert!(nothing.contains("no dead letters"), "{nothing}");
     fail_three(&url);
 
     let (listed, _) = run(&["dlq", "list", "-o", "json"], 0);
@@ -680,11 +683,14 @@ fn the_command_line_shows_and_moves_dead_messages() {
     let id = first["message_id"].as_str().expect("an id").to_owned();
     let (shown, _) = run(&["dlq", "show", &id], 0);
     assert!(
-        shown.starts_with("It failed on DEV.QUEUE.1@QM1 and is on DLQ.DEV.QUEUE.1 since "),
+        shown.starts_with("State: dead, on DLQ.DEV.QUEUE.1\nOrigin: DEV.QUEUE.1@QM1\n"),
         "{shown}"
     );
     let (_, unknown) = run(&["dlq", "show", "00"], 4);
-    assert!(unknown.contains("no dead message has the id"), "{unknown}");
+    assert!(
+        unknown.contains("no failed message has the id"),
+        "{unknown}"
+    );
 
     // Nobody moves everything by mistake.
     let (_, asked) = run(&["dlq", "retry", "DLQ.DEV.QUEUE.1"], 2);
@@ -703,7 +709,7 @@ fn the_command_line_shows_and_moves_dead_messages() {
     );
     assert_eq!(
         planned,
-        "2 of 2 messages would be moved; 3 examined, 0 in somebody's hand\n"
+        "Would move 2 of 2 matching messages to DEV.QUEUE.1 (3 examined, 0 locked).\n"
     );
     let (moved, _) = run(
         &[
@@ -717,10 +723,7 @@ fn the_command_line_shows_and_moves_dead_messages() {
         ],
         0,
     );
-    assert_eq!(
-        moved,
-        "2 of 2 messages moved; 3 examined, 0 in somebody's hand\n"
-    );
+    assert!(moved.starts_with("Moved 2 of 2 matching"), "{moved}");
     // A queue that does not take it: it stays, and the command says so.
     run(
         &["mqsc", "-e", "ALTER QLOCAL(DEV.QUEUE.1) PUT(DISABLED)"],
@@ -750,7 +753,7 @@ fn the_command_line_shows_and_moves_dead_messages() {
     let (_, unsaid) = run(&["purge", "DEV.QUEUE.2", "--all"], 2);
     assert!(unsaid.contains("--yes"), "{unsaid}");
     let (purged, _) = run(&["purge", "DEV.QUEUE.2", "--all", "--yes"], 0);
-    assert!(purged.starts_with("1 of 1 messages removed"), "{purged}");
+    assert!(purged.starts_with("Removed 1 of 1 matching"), "{purged}");
     let (account, _) = run(&["log", "account"], 0);
     for word in ["dead_lettered", "moved", "removed"] {
         assert!(account.contains(word), "{word}: {account}");

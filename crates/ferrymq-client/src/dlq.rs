@@ -3,9 +3,10 @@
 use bytes::Bytes;
 use ferrymq_proto::admin_v1::{
     Alert, BrowseMessagesRequest, BrowseMessagesResponse, ControlJobRequest, DeadGroup,
-    EditMessageRequest, Job, JobControl, ListAlertsRequest, ListGroupsRequest, ListJobsRequest,
-    MoveMessagesRequest, MoveMessagesResponse, PlanJobRequest, ReadMessageRequest,
-    ReadMessageResponse,
+    DescribeLogRequest, DescribeLogResponse, EditMessageRequest, ImportMessagesRequest,
+    ImportMessagesResponse, Job, JobControl, ListAlertsRequest, ListGroupsRequest, ListJobsRequest,
+    MoveMessagesRequest, MoveMessagesResponse, PlanJobRequest, PreviewEditRequest,
+    PreviewEditResponse, ReadMessageRequest, ReadMessageResponse,
 };
 use ferrymq_types::MessageId;
 
@@ -142,6 +143,50 @@ impl<'a> Dlq<'a> {
         let mut dlq = self.client.dead_letters();
         Box::pin(self.client.answer(dlq.edit_message(request))).await?;
         Ok(())
+    }
+
+    /// Checks an edit and returns what it would change, without making it.
+    ///
+    /// # Errors
+    /// As [`Dlq::edit_message`].
+    pub async fn preview_edit(
+        &self,
+        edit: EditMessageRequest,
+    ) -> Result<PreviewEditResponse, ClientError> {
+        let request = self.client.request(PreviewEditRequest {
+            queue_manager: edit.queue_manager.clone(),
+            edit: Some(edit),
+        });
+        let mut dlq = self.client.dead_letters();
+        Box::pin(self.client.answer(dlq.preview_edit(request))).await
+    }
+
+    /// Puts exported messages on a queue, up to the first that the queue refuses.
+    ///
+    /// # Errors
+    /// [`ClientError::Refused`], such as 2035, or 2026 for a damaged record.
+    pub async fn import_messages(
+        &self,
+        request: ImportMessagesRequest,
+    ) -> Result<ImportMessagesResponse, ClientError> {
+        let request = self.client.request(request);
+        let mut dlq = self.client.dead_letters();
+        Box::pin(self.client.answer(dlq.import_messages(request))).await
+    }
+
+    /// How far back the message log of `queue_manager` reaches.
+    ///
+    /// # Errors
+    /// [`ClientError::Refused`], such as 2035 or 2058.
+    pub async fn describe_log(
+        &self,
+        queue_manager: &str,
+    ) -> Result<DescribeLogResponse, ClientError> {
+        let request = self.client.request(DescribeLogRequest {
+            queue_manager: queue_manager.to_owned(),
+        });
+        let mut dlq = self.client.dead_letters();
+        self.client.answer(dlq.describe_log(request)).await
     }
 
     /// The queues of `queue_manager` that operators are to look at.

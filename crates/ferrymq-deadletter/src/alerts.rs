@@ -11,6 +11,9 @@ pub const UNATTENDED_MAX: Duration = Duration::from_secs(15 * 60);
 /// By which the growth of a queue is judged, two in a row; and for how long it is said that a queue did not take what failed.
 pub const GROWTH_WINDOW: Duration = Duration::from_secs(5 * 60);
 
+/// The shortest time for which an urgent alert is raised.
+const URGENT_MIN: Duration = Duration::from_secs(10);
+
 /// What is wrong with a queue.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Alert {
@@ -44,6 +47,21 @@ impl Alert {
         (Self::Refused, "refused"),
         (Self::Lapsing, "lapsing"),
     ];
+
+    /// What it means, for operators.
+    #[must_use]
+    pub const fn meaning(self) -> &'static str {
+        match self {
+            Self::Unattended => "no rule or operator has handled its dead letters for 15 minutes",
+            Self::Growing => "more dead letters arrive than leave",
+            Self::Urgent => "a dead letter matched a rule with ALERT(YES)",
+            Self::Held => "no backout or dead-letter queue accepts a failed message",
+            Self::Faulted => "a poison message stopped the queue",
+            Self::Looping => "a message is held to prevent a dead-letter loop",
+            Self::Refused => "a backout or dead-letter queue refused a message",
+            Self::Lapsing => "dead letters are about to reach DLQEXPIRY",
+        }
+    }
 
     /// The word for it.
     #[must_use]
@@ -118,7 +136,12 @@ impl Watch {
             let is_there = sample.dead > 0 || sample.held > 0;
             self.raised.contains_key(&alert) && is_there
         };
-        let urgent = sample.urgent > self.last.urgent || lasts(Alert::Urgent);
+        // A rule may remove the message at once; the alert must still be seen.
+        let is_recent = self
+            .raised
+            .get(&Alert::Urgent)
+            .is_some_and(|since| *since <= now && now.since(*since) < URGENT_MIN);
+        let urgent = sample.urgent > self.last.urgent || is_recent || lasts(Alert::Urgent);
         let looping = sample.loops > self.last.loops || lasts(Alert::Looping);
         if sample.refusals > self.last.refusals {
             self.refused = Some(now);

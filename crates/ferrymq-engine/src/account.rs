@@ -1,15 +1,15 @@
 //! The account: what left a queue by another way than a committed get (invariant V2).
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use ferrymq_types::{
-    AccountEntry, AccountReason, Change, MessageId, Position, QueueName, Timestamp,
+    AccountEntry, AccountReason, Change, MessageId, Persistence, Position, QueueName, Timestamp,
 };
 
 use crate::engine::Step;
 use crate::limits::CHANGES_PER_WRITE_SET;
-use crate::{Engine, Event, Reply};
+use crate::{Engine, Event, LogCategory, Reply};
 
 #[derive(Debug)]
 struct Accounted {
@@ -18,9 +18,33 @@ struct Accounted {
     written: bool,
 }
 
-/// Entries by number. Those of non-persistent messages are in memory only, as the messages were.
+/// A full log drops the oldest entry of its largest category, so a flood of one kind cannot evict the others.
+fn category(entry: &AccountEntry) -> &'static str {
+    use AccountReason as R;
+    match entry.reason {
+        _ if entry.operation.is_some() => "operations",
+        R::Expired | R::Lapsed => "expiry",
+        R::Cleared => "clearing",
+        R::Moved | R::Restored => "operations",
+        R::DeadLettered(_)
+        | R::BackedOut
+        | R::Discarded(_)
+        | R::Retried
+        | R::Waiting
+        | R::Quarantined
+        | R::Forwarded
+        | R::Rejected
+        | R::Faulted
+        | R::Removed
+        | R::Held(_) => "failures",
+    }
+}
+
+/// Entries by number. Those of non-persistent messages are in memory only, unless they concern dead letters.
 #[derive(Debug, Default)]
 pub(crate) struct Account {
+    /// The numbers of each category, in ascending order.
+    categories: BTreeMap<&'static str, VecDeque<u64>>,
     entries: BTreeMap<u64, Accounted>,
     last: u64,
     /// Rows to delete with the next write set.
@@ -39,19 +63,97 @@ pub(crate) struct Note {
     pub(crate) cause_hash: u64,
     /// Whether it must survive a restart: the message would.
     pub(crate) durable: bool,
+    pub(crate) detail: Detail,
+}
+
+/// What only some entries have.
+#[derive(Debug, Default)]
+pub(crate) struct Detail {
+    pub(crate) operation: Option<u64>,
+    pub(crate) text: String,
+    /// The message was taken off a queue for good: a term of the conservation check.
+    pub(crate) is_removal: bool,
+}
+
+impl Detail {
+    pub(crate) fn text(text: &str) -> Self {
+        Self {
+            text: text.to_owned(),
+            ..Self::default()
+        }
+    }
+
+    pub(crate) fn removal(operation: Option<u64>) -> Self {
+        Self {
+            operation,
+            is_removal: true,
+            ..Self::default()
+        }
+    }
+
+    /// After a crash, this is the only trace of why a non-persistent dead letter is gone.
+    pub(crate) fn of_dead_letter(persistence: Persistence) -> Self {
+        match persistence {
+            Persistence::Persistent => Self::default(),
+            Persistence::NonPersistent => Self::text("non-persistent: does not survive a restart"),
+        }
+    }
 }
 
 impl Account {
     pub(crate) fn recover(&mut self, entry: AccountEntry) {
         self.last = self.last.max(entry.number);
-        self.entries.insert(
-            entry.number,
-            Accounted {
-                entry: Arc::new(entry),
-                position: Position::ZERO,
-                written: true,
-            },
-        );
+        self.keep(Accounted {
+            entry: Arc::new(entry),
+            position: Position::ZERO,
+            written: true,
+        });
+    }
+
+    fn keep(&mut self, accounted: Accounted) {
+        let number = accounted.entry.number;
+        let numbers = self
+            .categories
+            .entry(category(&accounted.entry))
+            .or_default();
+        numbers.insert(numbers.partition_point(|other| *other < number), number);
+        self.entries.insert(number, accounted);
+    }
+
+    fn evict_beyond(&mut self, capacity: usize) {
+        while self.entries.len() > capacity {
+            let largest = self
+                .categories
+                .values_mut()
+                .max_by_key(|numbers| numbers.len());
+            let Some(number) = largest.and_then(VecDeque::pop_front) else {
+                return;
+            };
+            if self.entries.remove(&number).is_some_and(|old| old.written) {
+                self.forgotten.push(number);
+            }
+        }
+    }
+
+    pub(crate) fn categories(&self) -> Vec<LogCategory> {
+        let described = self.categories.iter().filter_map(|(name, numbers)| {
+            let oldest = self.entries.get(numbers.front()?)?.entry.time;
+            Some(LogCategory {
+                name,
+                entries: numbers.len(),
+                oldest,
+            })
+        });
+        described.collect()
+    }
+
+    /// The queues to which an operation moved messages.
+    pub(crate) fn targets_of(&self, operation: u64) -> BTreeSet<&str> {
+        let entries = self.entries.values().map(|accounted| &accounted.entry);
+        entries
+            .filter(|entry| entry.operation == Some(operation))
+            .filter_map(|entry| entry.to.as_deref())
+            .collect()
     }
 
     pub(crate) fn take_forgotten(&mut self, changes: &mut Vec<Change>) {
@@ -77,6 +179,7 @@ impl Engine {
     ) -> Numbered {
         let mut numbered = Vec::with_capacity(notes.len());
         for note in notes {
+            self.ledger.log(note.reason, note.detail.is_removal);
             self.account.last = self.account.last.saturating_add(1);
             let entry = Arc::new(AccountEntry {
                 number: self.account.last,
@@ -87,6 +190,8 @@ impl Engine {
                 who: note.who,
                 cause_hash: note.cause_hash,
                 time: now,
+                operation: note.detail.operation,
+                detail: note.detail.text,
             });
             if note.durable {
                 changes.push(Change::SetAccount(Arc::clone(&entry)));
@@ -105,22 +210,13 @@ impl Engine {
     ) {
         for (entry, written) in entries {
             step.report(position, Event::Accounted(Arc::clone(&entry)));
-            self.account.entries.insert(
-                entry.number,
-                Accounted {
-                    entry,
-                    position,
-                    written,
-                },
-            );
+            self.account.keep(Accounted {
+                entry,
+                position,
+                written,
+            });
         }
-        while self.account.entries.len() > self.limits.account_entries_max {
-            if let Some((number, old)) = self.account.entries.pop_first()
-                && old.written
-            {
-                self.account.forgotten.push(number);
-            }
-        }
+        self.account.evict_beyond(self.limits.account_entries_max);
     }
 
     pub(crate) fn account_page(

@@ -10,7 +10,7 @@ use crate::engine::Step;
 use crate::limits::ALERT_INTERVAL;
 use crate::queue::QueueState;
 use crate::service::Attended;
-use crate::{Engine, Event, Reply};
+use crate::{Engine, Event, REMOVED_QUEUE, Reply};
 
 /// Queues that are watched: those that something is wrong with, or was a moment ago.
 #[derive(Debug, Default)]
@@ -32,6 +32,11 @@ pub struct RaisedAlert {
 }
 
 impl Alerts {
+    /// Has the watched queues evaluated at the next tick.
+    pub(crate) fn hasten(&mut self) {
+        self.due = self.due.map(|_| Timestamp::ZERO);
+    }
+
     pub(crate) const fn due(&self) -> Option<Timestamp> {
         self.due
     }
@@ -58,7 +63,11 @@ impl QueueState {
 impl Engine {
     /// Something is wrong with a queue, or will be in a moment: it is looked at soon.
     pub(crate) fn supervise(&mut self, queue: ObjectId) {
-        let Some(q) = self.queues.get(&queue) else {
+        let Some(q) = self
+            .queues
+            .get(&queue)
+            .filter(|q| q.name.as_str() != REMOVED_QUEUE)
+        else {
             return;
         };
         let watches = &mut self.alerts.watches;
@@ -77,13 +86,13 @@ impl Engine {
         else {
             return false;
         };
-        let me = self.qmgr.attributes.name.as_str();
-        dead.first_deaths().any(|(queue, queue_manager, died)| {
-            let here = queue_manager == me;
-            let kept = here.then(|| self.kept_for(&QueueName::new(queue).ok()?));
+        dead.retained().any(|(queue, queue_manager, mut times)| {
             let nearly = |kept: Duration| kept.saturating_sub(kept.checked_div(10).unwrap_or(kept));
-            kept.flatten()
-                .is_some_and(|kept| now.since(died) >= nearly(kept))
+            self.retention(queue, queue_manager).is_some_and(|kept| {
+                times
+                    .next()
+                    .is_some_and(|died| now.since(died) >= nearly(kept))
+            })
         })
     }
 
@@ -132,7 +141,9 @@ impl Engine {
     }
 
     /// The alerts that are on, by queue.
-    pub(crate) fn list_alerts(&self) -> (Position, Reply) {
+    pub(crate) fn list_alerts(&mut self, step: &mut Step<'_>) -> (Position, Reply) {
+        self.alerts.hasten();
+        self.look_at_queues(step);
         let watches = self.alerts.watches.iter();
         let raised = watches.filter_map(|(id, watch)| Some((self.queues.get(id)?, watch)));
         let raised = raised.flat_map(|(q, watch)| {

@@ -2,6 +2,11 @@
 
 use ferrymq_types::cause_kept;
 
+const BACKED_OUT: &str = "backed out";
+const CONNECTION_LOST: &str = "connection lost";
+const CALL_FAILED: &str = "a call in the unit of work failed";
+const TIMED_OUT: &str = "timed out";
+
 /// Why messages are backed out: for the record of those that leave their queue by it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct BackOutCause {
@@ -17,19 +22,19 @@ impl BackOutCause {
     /// Nobody said why.
     #[must_use]
     pub fn backed_out() -> Self {
-        Self::of("backed out")
+        Self::of(BACKED_OUT)
     }
 
     pub(crate) fn connection_lost() -> Self {
-        Self::of("connection lost")
+        Self::of(CONNECTION_LOST)
     }
 
     pub(crate) fn timed_out() -> Self {
-        Self::of("timed out")
+        Self::of(TIMED_OUT)
     }
 
     pub(crate) fn call_failed() -> Self {
-        Self::of("a call in the unit of work failed")
+        Self::of(CALL_FAILED)
     }
 
     /// The application asks for the outcome on another connection, so its messages did not make it fail.
@@ -38,6 +43,11 @@ impl BackOutCause {
             released: true,
             ..Self::connection_lost()
         }
+    }
+
+    /// Whether the text is the application's own.
+    pub(crate) fn is_from_application(&self) -> bool {
+        !["", BACKED_OUT, CONNECTION_LOST, CALL_FAILED, TIMED_OUT].contains(&self.text.as_str())
     }
 
     fn of(text: &str) -> Self {

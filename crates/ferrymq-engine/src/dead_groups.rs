@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound::{self, Excluded, Included, Unbounded};
 use std::sync::Arc;
 
+use ferrymq_deadletter::cause_hash;
 use ferrymq_types::{
     DeadLetterHeader, MessageDescriptor, MessageId, ObjectId, Position, QueueName, ReasonCode,
     Sequence, Timestamp,
@@ -17,7 +18,10 @@ use crate::limits::DEAD_GROUPS_MAX;
 use crate::ordered::Ordered;
 use crate::queue::{Entry, QueueState, Wanted};
 use crate::service::Attention;
-use crate::{Engine, MatchIds, Reply};
+use crate::{Engine, MatchIds, REMOVED_QUEUE, Reply};
+
+/// The cause of a message that was put on a dead-letter queue without a header.
+pub(crate) const HEADERLESS: &str = "no dead-letter header";
 
 /// Where a group is among all of a queue manager, for the next page.
 pub type DeadGroupPlace = (ObjectId, u32);
@@ -78,6 +82,24 @@ pub(crate) struct Known {
 }
 
 impl Known {
+    pub(crate) fn headerless(time: Timestamp) -> Self {
+        Self {
+            key: (
+                Some(cause_hash(HEADERLESS)),
+                ReasonCode::NONE.get(),
+                "".into(),
+                "".into(),
+            ),
+            cause: HEADERLESS.to_owned(),
+            time,
+        }
+    }
+
+    pub(crate) fn origin_and_reason(&self) -> (Option<QueueName>, ReasonCode) {
+        let (_, reason, queue, _) = &self.key;
+        (QueueName::new(queue).ok(), ReasonCode::new(*reason))
+    }
+
     /// From the record of a message, or the header that another queue manager put in front of it; `None` if it is not dead.
     pub(crate) fn of(descriptor: &MessageDescriptor, header: &[u8]) -> Option<Self> {
         if let Some(death) = descriptor.failure.as_ref().and_then(|f| f.current.as_ref()) {
@@ -207,6 +229,14 @@ impl DeadGroups {
         self.of.get(sequence).is_some()
     }
 
+    pub(crate) fn is_headerless(&self, sequence: Sequence) -> bool {
+        let group = self
+            .of
+            .get(sequence)
+            .and_then(|number| self.groups.get(number));
+        group.is_some_and(|group| group.cause == HEADERLESS && group.key.2.is_empty())
+    }
+
     /// What is to be done with one of them.
     pub(crate) fn attention(&self, sequence: Sequence) -> Option<Attention> {
         self.attention.get(&sequence).copied()
@@ -255,11 +285,22 @@ impl DeadGroups {
         })
     }
 
-    /// Where the messages of each group failed, queue and queue manager, and when the first of them died.
-    pub(crate) fn first_deaths(&self) -> impl Iterator<Item = (&str, &str, Timestamp)> {
-        self.groups.iter().filter_map(|(number, group)| {
+    /// For each group: the origin queue, its queue manager, and the times of the dead letters to which retention applies.
+    pub(crate) fn retained(
+        &self,
+    ) -> impl Iterator<Item = (&str, &str, impl Iterator<Item = Timestamp>)> {
+        self.groups.iter().map(move |(number, group)| {
             let (_, _, queue, queue_manager) = &group.key;
-            Some((&**queue, &**queue_manager, self.first(*number)?))
+            let members = self.members.range(Included((*number, Sequence::ZERO)));
+            let times = members
+                .take_while(move |((group, _), _)| group == number)
+                .filter(move |((_, sequence), _)| {
+                    !self
+                        .attention(*sequence)
+                        .is_some_and(Attention::is_restored)
+                })
+                .map(|(_, time)| *time);
+            (&**queue, &**queue_manager, times)
         })
     }
 
@@ -282,6 +323,15 @@ impl DeadGroups {
 }
 
 impl Engine {
+    pub(crate) fn first_of_group(&self, (queue, number): DeadGroupPlace) -> Option<Sequence> {
+        let dead = self.queues.get(&queue)?.dead.as_ref()?;
+        let ((group, sequence), _) = dead
+            .members
+            .range(Included((number, Sequence::ZERO)))
+            .next()?;
+        (group == number).then_some(sequence)
+    }
+
     /// A page of the groups of dead messages, queue by queue.
     pub(crate) fn dead_groups(
         &self,
@@ -304,13 +354,19 @@ impl Engine {
         (position, Reply::DeadGroups(page))
     }
 
-    /// The message with an id that is on a queue with dead messages, or that its queue holds back since none takes it.
+    /// The message with an id that is dead, held, or has failed on its queue. A removed one comes last: it may be the original of an
+    /// edited message with the same id.
     pub(crate) fn find_dead(&self, id: MessageId) -> (Position, Reply) {
-        let found = self.queues.values().find_map(|q| {
-            let dead = q.dead.as_ref().and_then(|_| find(q, id));
-            let (sequence, entry) = dead.or_else(|| held_back(q, id))?;
-            Some((q.last_change, self.dump_item(q, sequence, &entry)?))
-        });
+        let is_removed = |q: &&QueueState| q.name.as_str() == REMOVED_QUEUE;
+        let others = self.queues.values().filter(|q| !is_removed(q));
+        let found = others
+            .chain(self.queues.values().filter(is_removed))
+            .find_map(|q| {
+                let failed =
+                    find(q, id).filter(|(_, entry)| q.dead.is_some() || entry.backout_count > 0);
+                let (sequence, entry) = failed.or_else(|| held_back(q, id))?;
+                Some((q.last_change, self.dump_item(q, sequence, &entry)?))
+            });
         match found {
             Some((position, item)) => (position, Reply::Dump(vec![item])),
             None => (Position::ZERO, Reply::Dump(Vec::new())),

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use ferrymq_objects::{Channel, LocalQueue, Queue, QueueManager, redelivery_of};
+use ferrymq_objects::{Channel, LocalQueue, Queue, QueueManager, Usage};
 use ferrymq_types::{Change, ChannelName, ObjectId, Position, QueueName, ReasonCode, Timestamp};
 
 use crate::engine::Step;
@@ -29,6 +29,9 @@ impl Engine {
                 could_trigger
             }
         };
+        if before.redelivery != self.qmgr.redelivery {
+            self.count_overdue(step.now);
+        }
         self.drop_channels(step, &before);
         self.adopt_topics(step, &before);
         if before.clusters != self.qmgr.clusters {
@@ -135,14 +138,12 @@ impl Engine {
             let Some(definition) = &q.definition else {
                 continue;
             };
-            let policies = self.qmgr.redelivery.values();
+            q.attended = self.service.attends(&self.qmgr, definition);
             let was_strict = q.is_strict();
-            let usage = self.qmgr.usage_of(definition);
-            q.redelivery = redelivery_of(q.name.as_str(), usage, policies).map(Box::new);
+            q.resolve_policy(&self.qmgr);
             if was_strict && !q.is_strict() {
                 self.released.insert(*id);
             }
-            q.attended = self.service.attends(&self.qmgr, definition);
             if q.dead.is_some() {
                 // What was to be done with its dead messages may be another thing now, or nothing.
                 self.service.walk(*id);
@@ -179,9 +180,7 @@ impl Engine {
             state.name = name.clone();
             self.unserved.remove(&id);
             state.definition = Some(Box::new(definition.clone()));
-            let policies = self.qmgr.redelivery.values();
-            let usage = self.qmgr.usage_of(definition);
-            state.redelivery = redelivery_of(name.as_str(), usage, policies).map(Box::new);
+            state.resolve_policy(&self.qmgr);
             let attended = self.service.attends(&self.qmgr, definition);
             if state.attended != attended {
                 state.attended = attended;
@@ -193,6 +192,7 @@ impl Engine {
         if reorder {
             state.reorder();
         }
+        state.count_headerless(self.qmgr.usage_of(definition) == Usage::DeadLetter);
         if state.keeps_expired != keeps_expired {
             state.keeps_expired = keeps_expired;
             for (at, sequence) in state.expiring() {

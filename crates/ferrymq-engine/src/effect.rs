@@ -486,6 +486,8 @@ pub enum Reply {
     Jobs(Vec<JobRow>),
     /// The alerts that are on.
     Alerts(Vec<crate::RaisedAlert>),
+    /// The answer to a request of dead-letter administration.
+    DeadLetters(Box<crate::DeadLetterReply>),
     /// A page of a dump; an empty one is the end.
     Dump(Vec<DumpItem>),
     /// A page of the account; an empty one is the end.

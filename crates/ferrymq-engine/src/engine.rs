@@ -16,6 +16,7 @@ use crate::account::Account;
 use crate::alerts::Alerts;
 use crate::channel::{Receiver, Sender, Stands};
 use crate::cluster::ClusterWork;
+use crate::dead_letters::{Arrivals, LastCauses, Ledger};
 use crate::dynamic::Dynamic;
 use crate::jobs::Jobs;
 use crate::leaving::LeavingRead;
@@ -92,6 +93,9 @@ pub struct Engine {
     pub(crate) service: Service,
     pub(crate) jobs: Jobs,
     pub(crate) alerts: Alerts,
+    pub(crate) dead_arrivals: Arrivals,
+    pub(crate) last_causes: LastCauses,
+    pub(crate) ledger: Ledger,
     pub(crate) memory: Memory,
     pub(crate) spill: Spill,
     pub(crate) account: Account,
@@ -247,6 +251,9 @@ impl Engine {
             service: Service::default(),
             jobs: Jobs::default(),
             alerts: Alerts::default(),
+            dead_arrivals: Arrivals::default(),
+            last_causes: LastCauses::default(),
+            ledger: Ledger::default(),
             memory: Memory::default(),
             spill: Spill::default(),
             account: Account::default(),
@@ -301,7 +308,10 @@ impl Engine {
                 self.put_event(&mut step, queue, &event, Position::ZERO);
                 self.follow(&mut step);
             }
-            Input::Stopping => self.report_stopping(&mut step),
+            Input::Stopping => {
+                self.discard_non_persistent_dead(&mut step);
+                self.report_stopping(&mut step);
+            }
             Input::Cancelled { id } => self.cancel(id),
             Input::Shown {
                 connection,
@@ -338,6 +348,7 @@ impl Engine {
             self.retire(&mut step);
         }
         self.serve(&mut step);
+        self.log_dead_arrivals(&mut step);
         self.spill_over(&mut step);
     }
 
@@ -375,7 +386,12 @@ impl Engine {
             // These may wait; they answer by themselves.
             Request::Get(get) => return self.get(step, id, connection, get),
             Request::Browse(browse) => return self.browse(step, id, connection, browse),
-            Request::Move(request) => return self.move_messages(step, id, connection, *request),
+            Request::Move(request) => {
+                return self.move_messages(step, id, connection, *request, None);
+            }
+            Request::DeadLetters(request) => {
+                return self.dead_letter_request(step, id, connection, *request);
+            }
             Request::Subscribe(wanted) => return self.subscribe(step, id, connection, *wanted),
             Request::RequestPublications { handle } => {
                 return self.request_publications(step, id, connection, handle);
@@ -465,7 +481,7 @@ impl Engine {
             Request::PlanJob(order) => self.plan_job(step, *order),
             Request::ControlJob { id, control } => self.control_job(step, id, control),
             Request::Jobs => Ok(self.list_jobs()),
-            Request::Alerts => Ok(self.list_alerts()),
+            Request::Alerts => Ok(self.list_alerts(step)),
             Request::Clear { queue, who } => self.clear(step, &queue, &who),
             Request::CloseQueue {
                 queue,

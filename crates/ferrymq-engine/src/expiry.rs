@@ -6,7 +6,7 @@ use ferrymq_types::{
     AccountReason, Change, Message, MessageDescriptor, ObjectId, Position, Sequence, Timestamp,
 };
 
-use crate::account::Note;
+use crate::account::{Detail, Note};
 use crate::engine::Step;
 use crate::jobs::Fate;
 use crate::leaving::{Apart, Leaving};
@@ -95,7 +95,8 @@ impl Engine {
                 continue;
             };
             self.jobs.left(queue, sequence, Fate::Gone);
-            let Some(Removed { entry, .. }) = self.remove(queue, sequence) else {
+            let is_logged = self.is_dead(queue, sequence) && self.puts_allowed;
+            let Some(Removed { entry, .. }) = self.take_off(queue, sequence) else {
                 continue;
             };
             self.changes_of_removal(queue, sequence, &entry, &mut changes);
@@ -106,7 +107,8 @@ impl Engine {
                 reason: *reason,
                 who: who.to_owned(),
                 cause_hash: 0,
-                durable: entry.is_persistent(),
+                durable: entry.is_persistent() || is_logged,
+                detail: Detail::removal(None),
             });
         }
         let entries = self.account_entries(step.now, notes, &mut changes);

@@ -72,6 +72,10 @@ impl Failed {
         self.reason
     }
 
+    pub(crate) fn cause(&self) -> &str {
+        &self.cause
+    }
+
     pub(crate) const fn cause_hash(&self) -> u64 {
         self.cause_hash
     }
@@ -245,7 +249,7 @@ impl Engine {
 
     /// A message on a transmission queue as it is to be where it is going, and where that is: what becomes of it is what is said of that
     /// queue. `None` for others, and where an application made the header.
-    fn as_addressed(
+    pub(crate) fn as_addressed(
         &self,
         queue: ObjectId,
         row: &MessageRow,
@@ -444,6 +448,7 @@ impl Engine {
         failed: Failed,
         plan: &mut Plan,
     ) -> bool {
+        let failed = self.last_causes.explain(sequence, failed);
         let (report, persistence) = (row.descriptor.report, row.descriptor.persistence);
         let reported = failed.reason != EXPIRED && report.exception() != RequestedReport::No;
         if reported && !plan.is_alone {

@@ -75,17 +75,22 @@ impl Engine {
                 return Err(Failure::of(value_error(keyword), &name));
             }
         }
-        let id = queue.base().id;
+        let (id, kind) = (queue.base().id, queue.kind());
+        let enables_gets =
+            attributes.get("GET").and_then(|value| value.as_str()) == Some("ENABLED");
+        let released = enables_gets
+            .then(|| self.release_fault(step, &name))
+            .flatten();
         if self.is_dynamic(id) {
             return self.alter_dynamic(step, id, attributes);
         }
-        let (kind, attributes) = (queue.kind(), attributes.clone());
+        let attributes = attributes.clone();
         let alter = Reply::Alter {
             kind,
             name,
             attributes,
         };
-        Ok((Position::ZERO, alter))
+        Ok((released.unwrap_or(Position::ZERO), alter))
     }
 }
 

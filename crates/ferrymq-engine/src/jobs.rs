@@ -26,6 +26,9 @@ use crate::{
     RequestId,
 };
 
+/// The factor by which batches grow after the last canary batch.
+const RAMP_FACTOR: u64 = 5;
+
 /// What can be done with a job.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum JobControl {
@@ -72,6 +75,8 @@ pub(crate) enum Fate {
     Consumed,
     Died,
     Gone,
+    /// A channel transferred it; its outcome is not known here.
+    Forwarded,
 }
 
 impl Job {
@@ -101,15 +106,47 @@ impl Job {
             .min(SELECTION_ROWS_MAX as u64)
     }
 
-    /// How many of the present group may still go; `None` behind the last group.
+    /// The size of the present batch, which bounds the messages with an unknown outcome; `None` for a job without a canary.
+    fn batch_size(&self) -> Option<u64> {
+        let (canary, stage) = (&self.row.order.canary, self.row.progress.stage);
+        if let Some(size) = canary.get(stage as usize) {
+            return Some((*size).into());
+        }
+        let last = u64::from(*canary.last()?);
+        let steps = stage
+            .saturating_add(1)
+            .saturating_sub(u32::try_from(canary.len()).ok()?);
+        Some(
+            last.saturating_mul(RAMP_FACTOR.saturating_pow(steps))
+                .min(JOB_GATE_WINDOW.max(last)),
+        )
+    }
+
+    /// How many of the present batch may still go.
     fn group(&self) -> Option<u64> {
-        let size = self
-            .row
-            .order
-            .canary
-            .get(self.row.progress.stage as usize)?;
         let [moved, ..] = self.row.progress.before;
-        Some(u64::from(*size).saturating_sub(self.row.progress.moved.saturating_sub(moved)))
+        Some(
+            self.batch_size()?
+                .saturating_sub(self.row.progress.moved.saturating_sub(moved)),
+        )
+    }
+
+    /// Whether the present batch fails the gate even if all its remaining messages are consumed.
+    fn has_failed(&self) -> bool {
+        let progress = &self.row.progress;
+        let [_, consumed, died] = progress.before;
+        let died = progress.died.saturating_sub(died);
+        let unsent = self
+            .group()
+            .filter(|_| self.row.state != JobState::Done)
+            .unwrap_or(0);
+        let all = progress
+            .consumed
+            .saturating_sub(consumed)
+            .saturating_add(died)
+            .saturating_add(progress.outstanding())
+            .saturating_add(unsent);
+        died.saturating_mul(100) > all.saturating_mul(self.row.order.gate.into())
     }
 
     /// Whether too many of those died whose fate is known since the present group began.
@@ -146,6 +183,12 @@ impl Jobs {
     pub(crate) fn recover(&mut self, row: JobRow) {
         self.last = self.last.max(row.id);
         self.jobs.insert(row.id, Job::new(row, Position::ZERO));
+    }
+
+    pub(crate) fn has_canary(&self, job: u32) -> bool {
+        self.jobs
+            .get(&job)
+            .is_some_and(|job| !job.row.order.canary.is_empty())
     }
 
     /// A message on its way that a job sent.
@@ -187,9 +230,16 @@ impl Jobs {
         let count = match fate {
             Fate::Consumed => &mut progress.consumed,
             Fate::Died => &mut progress.died,
-            Fate::Gone => &mut progress.gone,
+            Fate::Gone | Fate::Forwarded => &mut progress.gone,
         };
         *count = count.saturating_add(1);
+        progress.forwarded = progress
+            .forwarded
+            .saturating_add((fate == Fate::Forwarded).into());
+        if job.row.state == JobState::Done && job.has_failed() {
+            // Nothing is left to stop, but the job must not look successful.
+            job.row.progress.reason = ReasonCode::TOO_MANY_DIED;
+        }
         job.dirty = true;
         self.dirty = true;
         if job.row.state == JobState::Watching {
@@ -244,6 +294,13 @@ impl Engine {
         filter_of(&order.filter)?;
         let from = self.local(&order.from);
         from.map_err(|reason| Failure::of(reason, &order.from))?;
+        if let Some(target) = order.to.as_ref().filter(|_| !order.canary.is_empty())
+            && self
+                .destination(target, None)
+                .is_ok_and(|found| found.remote.is_some())
+        {
+            return Err(Failure::of(ReasonCode::OPTIONS_ERROR, target));
+        }
         self.forget_jobs(step)?;
         self.jobs.last = self.jobs.last.saturating_add(1);
         let row = JobRow {
@@ -332,7 +389,9 @@ impl Engine {
                 job.row.progress.started.get_or_insert(step.now);
                 (job.row.progress.ended, job.row.progress.reason) = (None, ReasonCode::NONE);
                 // An operator who starts it again after it stopped has seen to that.
-                job.begin_group();
+                if state != Paused {
+                    job.begin_group();
+                }
                 job.due = Some(Timestamp::ZERO);
             }
             Undoing => {
@@ -393,6 +452,10 @@ impl Engine {
             return;
         };
         job.due = None;
+        let is_sending = matches!(job.row.state, JobState::Running | JobState::Watching);
+        if is_sending && job.batch_size().is_some() && job.has_failed() {
+            return self.stop_job(step, id, ReasonCode::TOO_MANY_DIED);
+        }
         match job.row.state {
             JobState::Undoing => return self.undo_page(step, id),
             JobState::Watching => {
@@ -400,10 +463,12 @@ impl Engine {
                     // Whoever gets the next one wakes it.
                     return;
                 }
-                if job.is_gate_closed() {
-                    return self.stop_job(step, id, ReasonCode::TOO_MANY_DIED);
-                }
-                job.row.progress.stage = job.row.progress.stage.saturating_add(1);
+                // A batch that only expired or was cleared proves nothing: the next one is no larger.
+                let progress = &mut job.row.progress;
+                let [_, consumed, _] = progress.before;
+                progress.stage = progress
+                    .stage
+                    .saturating_add((progress.consumed > consumed).into());
                 job.begin_group();
                 job.row.state = JobState::Running;
             }
@@ -459,7 +524,7 @@ impl Engine {
         if let Err(reason) = self.local(&request.from) {
             return self.stop_job(step, id, reason);
         }
-        self.move_messages(step, request_of(id), CONNECTION, request);
+        self.move_messages(step, request_of(id), CONNECTION, request, None);
     }
 
     /// A page of a job is planned: what the job remembers goes with it.
@@ -536,7 +601,7 @@ impl Engine {
             let (queue, sequence) = *place;
             let is_free = || {
                 let entry = self.entry(queue, sequence);
-                entry.is_some_and(|entry| entry.state == State::Available)
+                entry.is_some_and(|entry| matches!(entry.state, State::Available | State::Delayed))
             };
             if *job == id && is_free() {
                 apart.push(Apart {

@@ -9,7 +9,7 @@ use ferrymq_types::{
     RequestedReport, Sequence, Timestamp,
 };
 
-use crate::account::Note;
+use crate::account::{Detail, Note};
 use crate::engine::Step;
 use crate::failure::Failed;
 use crate::limits::{
@@ -51,6 +51,12 @@ pub(crate) struct Held {
     is_reported: bool,
     /// Whether the account has it.
     is_accounted: bool,
+}
+
+impl Held {
+    pub(crate) const fn failed(&self) -> &Failed {
+        &self.failed
+    }
 }
 
 /// A message that goes by itself, in a write set of its own.
@@ -299,6 +305,7 @@ impl Engine {
             who,
             cause_hash,
             durable: entry.is_persistent(),
+            detail: Detail::default(),
         });
     }
 

@@ -21,6 +21,7 @@ mod client_requests;
 mod cluster;
 mod context;
 mod dead_groups;
+mod dead_letters;
 mod definitions;
 mod delays;
 mod dynamic;
@@ -75,6 +76,10 @@ pub use back_out_cause::BackOutCause;
 pub use client_requests::{BackoutAction, BackoutResult, ClientReply, ClientRequest};
 pub use cluster::ChannelHealth;
 pub use dead_groups::{DeadGroup, DeadGroupPlace};
+pub use dead_letters::{
+    DeadLetterReply, DeadLetterRequest, DeadLetterStatistics, DeadQueueStatistics, EditSummary,
+    LogCategory, MessageState, Operation,
+};
 pub use effect::{
     Browsed, Cursor, DumpItem, Effect, Event, Failure, Got, Inquired, MovedPage, Opened, PutDone,
     QueueStatistics, ReceiverState, Reply, Ruling, SenderState, Transmission,

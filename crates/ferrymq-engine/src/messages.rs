@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use ferrymq_objects::{LocalQueue, Queue};
+use ferrymq_objects::{LocalQueue, Queue, Usage};
 use ferrymq_types::{
     BodyId, Change, Message, MessageDescriptor, MessageRow, ObjectId, Position, QueueName,
     ReasonCode, RequestedReport, Sequence,
@@ -56,6 +56,12 @@ pub(crate) fn entry_of(
     state: State,
 ) -> Entry {
     let correlation = descriptor.correlation_id;
+    // Dead letters do not expire, even after `DEADQ` or `BOQNAME` has ceased to name their queue.
+    let is_dead = descriptor.format == MessageDescriptor::FORMAT_DEAD_LETTER_HEADER
+        || descriptor
+            .failure
+            .as_ref()
+            .is_some_and(|record| record.current.is_some());
     Entry {
         message_id: descriptor.message_id,
         correlation: if correlation.is_none() {
@@ -65,7 +71,7 @@ pub(crate) fn entry_of(
         },
         body,
         position: Position::ZERO,
-        expires_at: descriptor.expires_at,
+        expires_at: descriptor.expires_at.filter(|_| !is_dead),
         put_time: descriptor.put_time,
         length,
         backout_count: 0,
@@ -148,6 +154,28 @@ impl Engine {
         entry: Entry,
         message: Option<Arc<Message>>,
     ) {
+        self.ledger.enter();
+        let known = message
+            .as_ref()
+            .and_then(|message| Known::of(&message.descriptor, &message.header));
+        if known.is_some()
+            && let Some(message) = &message
+            && let Some(q) = self.queues.get(&queue).filter(|q| q.keeps_expired)
+        {
+            self.dead_arrivals.put(&q.name, sequence, message);
+        }
+        self.place_on(queue, sequence, entry, message, known);
+    }
+
+    /// As [`Engine::insert`], for a message that may come from another queue. `known` describes a dead letter.
+    pub(crate) fn place_on(
+        &mut self,
+        queue: ObjectId,
+        sequence: Sequence,
+        entry: Entry,
+        message: Option<Arc<Message>>,
+        known: Option<Known>,
+    ) {
         let Some(q) = self.queues.get_mut(&queue) else {
             return;
         };
@@ -164,10 +192,7 @@ impl Engine {
             });
         }
         q.insert(sequence, entry);
-        if let Some(message) = &message
-            && let Some(known) = Known::of(&message.descriptor, &message.header)
-        {
-            q.add_dead(sequence, known);
+        if q.add_dead(sequence, &entry, known) {
             self.supervise(queue);
         }
         match message {
@@ -238,6 +263,7 @@ impl Engine {
             return;
         };
         q.changed(entry.position);
+        self.dead_arrivals.commit(sequence);
         if q.attended.is_some() && q.dead.as_ref().is_some_and(|dead| dead.contains(sequence)) {
             self.service.came(queue, sequence);
         }
@@ -274,8 +300,27 @@ impl Engine {
         }
     }
 
-    /// Takes a message away for good.
+    /// Takes a message away that needs no entry in the message log: it was got or transmitted, or its put was backed out.
     pub(crate) fn remove(&mut self, queue: ObjectId, sequence: Sequence) -> Option<Removed> {
+        let removed = self.take_off(queue, sequence)?;
+        self.ledger.leave();
+        if let Some(job) = self.jobs.let_go(queue, sequence) {
+            let definition = self.queues.get(&queue).and_then(|q| q.definition.as_ref());
+            let is_sent = definition.is_some_and(|d| d.usage == Usage::Transmission);
+            self.jobs.tell(
+                job,
+                if is_sent {
+                    Fate::Forwarded
+                } else {
+                    Fate::Consumed
+                },
+            );
+        }
+        Some(removed)
+    }
+
+    /// Takes a message off its queue. The caller moves it or logs its removal.
+    pub(crate) fn take_off(&mut self, queue: ObjectId, sequence: Sequence) -> Option<Removed> {
         let q = self.queues.get_mut(&queue)?;
         let entry = q.remove(sequence)?;
         let is_marked = q.marks.is_some();
@@ -292,8 +337,8 @@ impl Engine {
         if let Some(due) = entry.due {
             self.no_longer_delayed(queue, sequence, due);
         }
-        // Whoever takes it away otherwise has told its job.
-        self.jobs.left(queue, sequence, Fate::Consumed);
+        self.dead_arrivals.forget(sequence);
+        self.last_causes.forget(sequence);
         if !entry.is_persistent() {
             self.forget_spilled(sequence);
         }

@@ -9,8 +9,7 @@ use ferrymq_types::{
     Sequence,
 };
 
-use crate::Engine;
-use crate::account::Note;
+use crate::account::{Detail, Note};
 use crate::dead_groups::Known;
 use crate::engine::Step;
 use crate::jobs::Fate;
@@ -20,6 +19,7 @@ use crate::put::new_entry;
 use crate::queue::{Entry, QueueState, State};
 use crate::report::Report;
 use crate::resting::usual_body;
+use crate::{Engine, Operation};
 
 /// Moves that become one write set.
 #[derive(Debug, Default)]
@@ -41,6 +41,8 @@ pub(crate) struct Plan {
     /// Whether this is the plan of a single message; and that message, if it was read whole for it.
     pub(crate) is_alone: bool,
     pub(crate) message: Option<Arc<Message>>,
+    /// The operator's command that this plan is a page of.
+    pub(crate) operation: Operation,
 }
 
 impl Plan {
@@ -80,10 +82,11 @@ impl Engine {
             return;
         };
         let job = self.jobs.let_go(from, sequence);
+        let was_dead = self.is_dead(from, sequence);
         let Some(Removed {
             entry: old,
             message: old_message,
-        }) = self.remove(from, sequence)
+        }) = self.take_off(from, sequence)
         else {
             return;
         };
@@ -106,7 +109,6 @@ impl Engine {
         let body_length = moved.new_body.as_ref().map_or(row.body_length, |b| {
             u32::try_from(b.len()).unwrap_or(u32::MAX)
         });
-        // One that is in memory is found to be dead where it is inserted.
         let known = Known::of(&moved.descriptor, &moved.header);
         let is_dead = known.is_some();
         // A dead message is seldom asked for soon, unless somebody waits for it. The store has its bytes, if they are not new.
@@ -136,6 +138,14 @@ impl Engine {
             length_of(&new_row),
             State::Fetching,
         );
+        let operation = plan.operation.id;
+        let detail = if is_dead {
+            Detail::of_dead_letter(old.persistence)
+        } else {
+            Detail::default()
+        };
+        // The log outlives non-persistent dead letters, unless the journal is full.
+        let is_logged = (is_dead || was_dead) && self.puts_allowed;
         plan.notes.push(Note {
             message_id: entry.message_id,
             from: from_name,
@@ -148,7 +158,11 @@ impl Engine {
                 .as_ref()
                 .and_then(|failure| failure.current.as_ref())
                 .map_or(0, |death| death.cause_hash),
-            durable: persistent,
+            durable: persistent || is_logged,
+            detail: Detail {
+                operation,
+                ..detail
+            },
         });
         let sent = new_row.descriptor.failure.as_ref();
         match (job, sent.and_then(|failure| failure.sent.as_ref())) {
@@ -164,14 +178,7 @@ impl Engine {
             self.changes_of_put(to, new_sequence, new_row, moved.new_body, &mut plan.changes);
         }
         plan.touched.push(from);
-        let known = known.filter(|_| message.is_none());
-        self.insert(to, new_sequence, entry, message);
-        if let (Some(known), Some(q)) = (known, self.queue(to)) {
-            q.add_dead(new_sequence, known);
-        }
-        if is_dead {
-            self.supervise(to);
-        }
+        self.place_on(to, new_sequence, entry, message, known);
         plan.arrived.push((to, new_sequence));
     }
 
@@ -239,7 +246,8 @@ impl Engine {
             return;
         };
         self.jobs.left(queue, sequence, Fate::Gone);
-        let Some(Removed { entry, .. }) = self.remove(queue, sequence) else {
+        let is_logged = self.is_dead(queue, sequence) && self.puts_allowed;
+        let Some(Removed { entry, .. }) = self.take_off(queue, sequence) else {
             return;
         };
         self.changes_of_removal(queue, sequence, &entry, &mut plan.changes);
@@ -250,7 +258,8 @@ impl Engine {
             reason,
             who,
             cause_hash: 0,
-            durable: entry.is_persistent(),
+            durable: entry.is_persistent() || is_logged,
+            detail: Detail::removal(plan.operation.id),
         });
         plan.touched.push(queue);
     }

@@ -56,6 +56,7 @@ impl Engine {
         if self.superseded.contains(&connection) {
             return Err(ReasonCode::CHANNEL_SUPERSEDED.into());
         }
+        self.recognise_dead_letter(connection, &mut put);
         if let Some(to) = self.published_to(connection, &put)? {
             return self.publish(step, connection, put, to);
         }

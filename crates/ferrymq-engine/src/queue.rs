@@ -9,7 +9,8 @@ use ferrymq_types::{
     Sequence, Timestamp,
 };
 
-use crate::dead_groups::{DeadGroups, Known};
+use crate::dead_groups::DeadGroups;
+use crate::dead_letters::{Deaths, SubscriptionNames};
 use crate::delays::is_strict;
 use crate::groups::{GroupedMessages, Member};
 use crate::leaving::Held;
@@ -134,19 +135,6 @@ impl Traffic {
     }
 }
 
-/// Dead messages that came and left.
-#[derive(Debug, Clone, Copy, Default)]
-pub(crate) struct Deaths {
-    pub(crate) came: u64,
-    pub(crate) left: u64,
-    /// Those of which a rule says that operators have to know at once.
-    pub(crate) urgent: u64,
-    /// Messages that stay since they would go in circles.
-    pub(crate) loops: u64,
-    /// How often another queue did not take what failed here.
-    pub(crate) refusals: u64,
-}
-
 /// A local queue: definition, messages and who waits for them.
 #[derive(Debug)]
 pub(crate) struct QueueState {
@@ -188,10 +176,12 @@ pub(crate) struct QueueState {
     pub(crate) deaths: Deaths,
     /// What the dead-letter service and the poison service have to do with it.
     pub(crate) attended: Option<Attended>,
-    /// The definition, by when it was altered, under which a message stopped it: nobody gets anything from it until it is altered.
+    /// Whether a poison message stopped it: see [`crate::dead_letters::UNTIL_RELEASED`].
     pub(crate) faulted: Option<Timestamp>,
     /// What redelivery policies say of it.
     pub(crate) redelivery: Option<Box<Redelivery>>,
+    /// Set for the queue of a managed subscription.
+    pub(crate) subscription: Option<Box<SubscriptionNames>>,
     pub(crate) full_reported: bool,
     pub(crate) read_ahead: Option<ReadAhead>,
     /// Messages that came here from elsewhere do not expire here (invariant D7): a dead-letter or backout queue.
@@ -240,6 +230,7 @@ impl QueueState {
             attended: None,
             faulted: None,
             redelivery: None,
+            subscription: None,
             full_reported: false,
             read_ahead: None,
             keeps_expired: false,
@@ -292,18 +283,6 @@ impl QueueState {
     /// Whether a service or an application waits for what comes.
     pub(crate) fn is_attended(&self) -> bool {
         self.attended.is_some() || !self.waiters.is_empty()
-    }
-
-    /// A dead message is here.
-    pub(crate) fn add_dead(&mut self, sequence: Sequence, known: Known) {
-        self.deaths.came = self.deaths.came.saturating_add(1);
-        self.dead.get_or_insert_default().insert(sequence, known);
-    }
-
-    /// Whether a message stopped it and nobody saw to that yet.
-    pub(crate) fn is_faulted(&self) -> bool {
-        let altered = self.definition.as_ref().map(|d| d.base.altered);
-        self.faulted.is_some() && self.faulted == altered
     }
 
     /// Whether nothing passes a message that waits until it is delivered again.
@@ -537,13 +516,7 @@ impl QueueState {
         if !self.releases.is_empty() {
             self.releases.remove(&sequence);
         }
-        if let Some(dead) = &mut self.dead {
-            if dead.contains(sequence) {
-                self.deaths.left = self.deaths.left.saturating_add(1);
-            }
-            dead.remove(sequence);
-            self.dead.take_if(|dead| dead.is_empty());
-        }
+        self.remove_dead(sequence, &entry);
         if entry.state != State::Delayed
             && let Some(trigger) = &mut self.trigger
         {

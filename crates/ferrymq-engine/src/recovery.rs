@@ -92,14 +92,13 @@ impl EngineBuilder {
         if let Some(sent) = record.and_then(|record| record.sent.as_ref()) {
             self.sent.push((queue, sequence, sent.job));
         }
-        if record.is_some_and(|record| record.faulted) {
+        if record.is_some_and(|record| record.faulted && record.removed.is_none()) {
             self.faulted.push((queue, sequence));
         }
+        self.engine.ledger.enter();
         let state = self.queue_state(queue);
         state.recover(sequence, &entry);
-        if let Some(known) = Known::of(&row.descriptor, &row.header) {
-            state.add_dead(sequence, known);
-        }
+        state.add_dead(sequence, &entry, Known::of(&row.descriptor, &row.header));
         if let (Some(at), false) = (entry.expires_at, state.keeps_expired) {
             self.engine.expiry.insert((at, queue, sequence), ());
         }
@@ -203,7 +202,7 @@ impl EngineBuilder {
         }
         engine.outcomes.start(self.now);
         engine.lock_recovered();
-        engine.delay_recovered(self.now, self.failed);
+        engine.upgrade_faults(&mut step);
         for (queue, sequence) in self.faulted {
             engine.hold_faulted(queue, sequence);
         }
@@ -229,6 +228,8 @@ impl EngineBuilder {
             }
         }
         engine.recover_subscriptions(&mut step);
+        // Only now do the queues of subscriptions have their policies.
+        engine.delay_recovered(self.now, self.failed);
         engine.adopt_clusters(&mut step);
         engine.report_started(&mut step);
         // What failed for the last time when the queue manager ended leaves now, not when somebody comes upon it.
@@ -261,8 +262,11 @@ impl Engine {
             if let Some(rejection) = delivery.rejection {
                 let r = *rejection;
                 let failed = Failed::new(r.reason, &r.cause, &r.consumer);
-                self.hold_recovered(queue, sequence, failed, r.is_accounted);
-                continue;
+                if r.reason != BACKOUT_THRESHOLD_REACHED || self.is_poisoned(queue, &entry) {
+                    self.hold_recovered(queue, sequence, failed, r.is_accounted);
+                    continue;
+                }
+                self.last_causes.insert(sequence, failed);
             }
             if self.is_poisoned(queue, &entry) {
                 let cause = "the queue manager ended while somebody had it";

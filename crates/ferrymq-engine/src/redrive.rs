@@ -9,19 +9,25 @@ use std::ops::Bound::Excluded;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use ferrymq_deadletter::cause_hash;
 use ferrymq_selector::{MessageFields, Selector};
 use ferrymq_types::{
-    CorrelationId, Message, MessageId, MessageRow, MoveExpiry, ObjectId, Position, Properties,
-    QueueManagerName, QueueName, ReasonCode, Sequence, Timestamp,
+    CorrelationId, Message, MessageDescriptor, MessageId, MessageRow, MoveExpiry, ObjectId,
+    Position, Properties, QueueManagerName, QueueName, ReasonCode, Sequence, Timestamp,
 };
 
+use crate::dead_groups::HEADERLESS;
+use crate::dead_letters::{embedded_header, intervention_of};
 use crate::engine::Step;
 use crate::limits::{MOVE_BYTES_MAX, SELECTION_ROWS_MAX};
 use crate::moves::Plan;
 use crate::pending::Pending;
 use crate::queue::{Entry, QueueState, State};
 use crate::redrive_target::{Moving, Origin};
-use crate::{ConnectionId, Effect, Engine, Failure, FetchId, MovedPage, Reply, RequestId};
+use crate::{
+    ConnectionId, DeadLetterReply, Effect, Engine, Failure, FetchId, MovedPage, Operation, Reply,
+    RequestId,
+};
 
 /// Where an operator's move leads.
 #[derive(Debug, Clone, PartialEq)]
@@ -118,6 +124,17 @@ pub struct Move {
 }
 
 impl Move {
+    /// The original of an edited message would be processed a second time, so it returns only if its message id is given.
+    fn may_take(&self, row: &MessageRow, operation: &mut Operation) -> bool {
+        let is_replaced =
+            intervention_of(&row.descriptor).is_some_and(|done| done.replaced.is_some());
+        if !is_replaced || matches!(self.to, MoveTo::Here | MoveTo::Nowhere { .. }) {
+            return true;
+        }
+        operation.count_replaced();
+        self.filter.message_id.is_some() && !matches!(self.to, MoveTo::Edited(_))
+    }
+
     /// Whether messages are somewhere else after it, with their bytes.
     fn takes_bytes(&self) -> bool {
         match &self.to {
@@ -138,11 +155,13 @@ pub(crate) struct PendingMove {
     pub(crate) connection: ConnectionId,
     pub(crate) queue: ObjectId,
     request: Move,
+    /// Returned with the answer, if the caller passed one.
+    operation: Option<Box<Operation>>,
     last: Sequence,
     /// The places of the page, and the rows that are at hand.
     places: Vec<Sequence>,
     rows: BTreeMap<Sequence, Box<MessageRow>>,
-    /// Non-persistent messages: their bytes move with them.
+    /// Whole messages that are at hand: the bytes of non-persistent ones move with them.
     messages: BTreeMap<Sequence, Arc<Message>>,
     /// Messages that are being read whole.
     fetching: BTreeSet<Sequence>,
@@ -158,7 +177,14 @@ impl MoveFilter {
         now: Timestamp,
     ) -> bool {
         let d = &row.descriptor;
-        let time = origin.died.unwrap_or(entry.put_time);
+        let is_removed = d
+            .failure
+            .as_ref()
+            .is_some_and(|record| record.removed.is_some());
+        let removed = intervention_of(d)
+            .filter(|_| is_removed)
+            .map(|done| done.time);
+        let time = removed.or(origin.died).unwrap_or(entry.put_time);
         let is_there = |places: &BTreeSet<Sequence>| places.contains(&sequence);
         self.places.as_ref().is_none_or(is_there)
             && self.message_id.is_none_or(|id| id == d.message_id)
@@ -189,6 +215,7 @@ impl Engine {
         id: RequestId,
         connection: ConnectionId,
         request: Move,
+        operation: Option<Box<Operation>>,
     ) {
         let queue = match self.local(&request.from) {
             Ok(queue) => queue,
@@ -213,6 +240,7 @@ impl Engine {
             connection,
             queue,
             request,
+            operation,
             last,
             places: found.iter().map(|(sequence, _)| *sequence).collect(),
             rows: BTreeMap::new(),
@@ -224,7 +252,7 @@ impl Engine {
             if !is_free(entry.state) {
                 continue;
             }
-            if let (false, Some(message)) = (entry.is_persistent(), self.memory.get(sequence)) {
+            if let Some(message) = self.memory.get(sequence) {
                 page.messages.insert(sequence, Arc::clone(message));
             }
             match self.row_at_hand(sequence, &entry, None) {
@@ -297,11 +325,17 @@ impl Engine {
         let Some(row) = page.rows.get(&sequence) else {
             return true;
         };
+        // Earlier releases stored an application's dead-letter header as part of the body.
+        if row.descriptor.format == MessageDescriptor::FORMAT_DEAD_LETTER_HEADER
+            && row.header.is_empty()
+        {
+            return !page.messages.contains_key(&sequence);
+        }
         page.request.takes_bytes()
             && !entry.is_persistent()
             && !page.messages.contains_key(&sequence)
             && {
-                let origin = self.origin(row);
+                let (origin, _) = self.origin_and_cause(page.queue, sequence, row);
                 page.request.filter.fits(sequence, row, entry, &origin, now)
             }
     }
@@ -327,6 +361,30 @@ impl Engine {
         }
     }
 
+    /// Where and why a message failed, as filters see it.
+    fn origin_and_cause<'a>(
+        &'a self,
+        queue: ObjectId,
+        sequence: Sequence,
+        row: &'a MessageRow,
+    ) -> (Origin, &'a str) {
+        let mut origin = self.origin(row);
+        let cause = match row
+            .descriptor
+            .failure
+            .as_ref()
+            .and_then(|record| record.current.as_ref())
+        {
+            Some(death) => death.cause.as_str(),
+            None if origin.reason.is_none() && self.is_dead(queue, sequence) => HEADERLESS,
+            None => self.last_cause(queue, sequence),
+        };
+        origin.cause_hash = origin
+            .cause_hash
+            .or_else(|| (!cause.is_empty()).then(|| cause_hash(cause)));
+        (origin, cause)
+    }
+
     fn move_page(&mut self, step: &mut Step<'_>, id: RequestId, mut page: PendingMove) {
         let mut answer = MovedPage {
             last: page.last,
@@ -334,6 +392,9 @@ impl Engine {
             ..MovedPage::default()
         };
         let mut plan = Plan::default();
+        if let Some(operation) = &mut page.operation {
+            plan.operation = std::mem::take(&mut **operation);
+        }
         for sequence in std::mem::take(&mut page.places) {
             if answer.moved >= u64::from(page.request.moved_max.max(1)) {
                 break;
@@ -343,17 +404,23 @@ impl Engine {
             let entry = self
                 .entry(page.queue, sequence)
                 .filter(|entry| is_free(entry.state));
-            let (Some(entry), Some(row)) = (entry, page.rows.remove(&sequence)) else {
+            let (Some(entry), Some(mut row)) = (entry, page.rows.remove(&sequence)) else {
                 // Somebody has it in hand, or it cannot be read.
                 answer.skipped = answer.skipped.saturating_add(1);
                 continue;
             };
-            let origin = self.origin(&row);
-            let filter = &page.request.filter;
-            if !filter.fits(sequence, &row, &entry, &origin, step.now) {
+            let message = page.messages.remove(&sequence);
+            split_header(&mut row, message.as_deref());
+            let (origin, cause) = self.origin_and_cause(page.queue, sequence, &row);
+            let is_selected = page
+                .request
+                .filter
+                .fits(sequence, &row, &entry, &origin, step.now)
+                && plan.operation.selects(&row.descriptor, cause)
+                && page.request.may_take(&row, &mut plan.operation);
+            if !is_selected {
                 continue;
             }
-            let message = page.messages.remove(&sequence);
             if page.request.takes_bytes() && !entry.is_persistent() && message.is_none() {
                 // It was not meant when the page was read, and is now: its time or its count is another.
                 answer.skipped = answer.skipped.saturating_add(1);
@@ -379,7 +446,9 @@ impl Engine {
                 message,
                 origin,
             };
-            match self.plan_operator_move(step, &page.request, moving, &mut plan) {
+            let result = self.plan_operator_move(step, &page.request, moving, &mut plan);
+            plan.operation.count(result);
+            match result {
                 Ok(()) => answer.moved = answer.moved.saturating_add(1),
                 Err(ReasonCode::Q_FULL) if page.request.job.is_some() => {
                     // It comes again when there is room.
@@ -403,8 +472,25 @@ impl Engine {
             self.carry_out(step, plan);
             return;
         }
+        let reply = match page.operation {
+            Some(_) => {
+                DeadLetterReply::Page(answer, Box::new(std::mem::take(&mut plan.operation))).into()
+            }
+            None => Reply::MovedPage(answer),
+        };
         let position = self.carry_out(step, plan);
-        step.reply(id, position, Ok(Reply::MovedPage(answer)));
+        step.reply(id, position, Ok(reply));
+    }
+}
+
+/// Moves a dead-letter header that is stored in the body into the row.
+fn split_header(row: &mut MessageRow, message: Option<&Message>) {
+    if let Some(message) = message
+        && let Some(header) = embedded_header(&row.descriptor, &row.header, &message.body)
+    {
+        row.body_length =
+            u32::try_from(message.body.len().saturating_sub(header.len())).unwrap_or(u32::MAX);
+        row.header = header;
     }
 }
 

@@ -8,10 +8,12 @@ use bytes::Bytes;
 use ferrymq_deadletter::cause_hash;
 use ferrymq_objects::{Enabled, LocalQueue, Target, Usage};
 use ferrymq_types::{
-    AccountReason, DeadLetterHeader, Death, FailureRecord, Message, MessageDescriptor, MessageRow,
-    ObjectId, QueueManagerName, QueueName, ReasonCode, Removal, Sent, Sequence, Timestamp,
+    AccountReason, Change, DeadLetterHeader, Death, DeliveryCount, FailureRecord, Intervention,
+    Message, MessageDescriptor, MessageRow, ObjectId, QueueManagerName, QueueName, ReasonCode,
+    Removal, Sequence, Timestamp,
 };
 
+use crate::account::{Detail, Note};
 use crate::cluster::Wish;
 use crate::engine::Step;
 use crate::moves::{Moved, Plan};
@@ -85,7 +87,7 @@ impl Engine {
     /// Where a message failed: what its record says, else what the header in front of it says.
     pub(crate) fn origin(&self, row: &MessageRow) -> Origin {
         let me = self.qmgr.attributes.name.as_str();
-        let elsewhere = |name: &str| (name != me).then(|| name.to_owned());
+        let elsewhere = |name: &str| (!name.is_empty() && name != me).then(|| name.to_owned());
         if let Some(death) = death_of(&row.descriptor) {
             return Origin {
                 queue: Some(death.queue.clone()),
@@ -135,7 +137,13 @@ impl Engine {
         match &request.to {
             MoveTo::Here => Ok(()),
             MoveTo::Back => self.plan_restore(step, moving, &order, plan),
-            MoveTo::Nowhere { undo } => self.plan_kill(step, moving, *undo, &order, plan),
+            MoveTo::Nowhere { undo } => {
+                let order = Order {
+                    reason: AccountReason::Removed,
+                    ..order
+                };
+                self.plan_kill(step, moving, *undo, &order, plan)
+            }
             MoveTo::Edited(edited) => self.plan_edited(step, moving, edited, &order, plan),
             MoveTo::Queue(name) => self.plan_send(step, moving, (name, None), &order, plan),
             MoveTo::Forward {
@@ -161,6 +169,13 @@ impl Engine {
         order: &Order<'_>,
         plan: &mut Plan,
     ) -> Result<(), ReasonCode> {
+        if moving.entry.state == State::Delayed
+            && moving.entry.backout_count > 0
+            && moving.origin.queue.is_none()
+        {
+            self.plan_due_now(&moving, order, plan);
+            return Ok(());
+        }
         if moving.entry.state == State::Poison {
             let name = moving.from.clone();
             return self.plan_send(step, moving, (&name, None), order, plan);
@@ -175,6 +190,70 @@ impl Engine {
         self.plan_send(step, moving, (&name, queue_manager.as_ref()), order, plan)
     }
 
+    /// Plans that a delayed message is delivered at once. It keeps its place and its backout count.
+    fn plan_due_now(&mut self, moving: &Moving, order: &Order<'_>, plan: &mut Plan) {
+        plan.operation.set_target(moving.from.to_string());
+        if order.dry_run {
+            return;
+        }
+        let (queue, sequence) = (moving.queue, moving.sequence);
+        if moving.entry.is_persistent() {
+            let delivery = DeliveryCount {
+                due: Some(Timestamp::ZERO),
+                rejection: self.last_causes.stored(sequence),
+                ..DeliveryCount::of(moving.entry.backout_count)
+            };
+            plan.changes.push(Change::SetDeliveryCount {
+                queue,
+                sequence,
+                delivery,
+            });
+        }
+        self.plan_stay(
+            (queue, sequence),
+            &moving.origin,
+            AccountReason::Retried,
+            order.who.to_owned(),
+            plan,
+        );
+        plan.shown.push((queue, sequence));
+    }
+
+    /// As [`Engine::destination`], and notes the target for the operator's report.
+    fn resolve_target(
+        &mut self,
+        name: &QueueName,
+        queue_manager: Option<&QueueManagerName>,
+        plan: &mut Plan,
+    ) -> Result<Destination, ReasonCode> {
+        let destination = self.destination(name, queue_manager);
+        let remote = destination
+            .as_ref()
+            .ok()
+            .and_then(|found| found.remote.as_ref());
+        let remote = remote
+            .map(|(queue, there)| (queue, there))
+            .or(queue_manager.map(|there| (name, there)));
+        plan.operation.set_target(remote.map_or_else(
+            || name.to_string(),
+            |(queue, there)| format!("{queue}@{there}"),
+        ));
+        destination
+    }
+
+    /// Counts a message that is not put on `target` yet against its `MAXDEPTH`.
+    pub(crate) fn reserve_room(
+        &self,
+        target: &LocalQueue,
+        plan: &mut Plan,
+    ) -> Result<(), ReasonCode> {
+        let depth = self.queues.get(&target.base.id).map_or(0, |q| q.depth());
+        plan.operation.reserve(
+            target.base.id,
+            u64::from(target.max_depth).saturating_sub(depth),
+        )
+    }
+
     /// Plans that a message goes to a queue: on its way again, or dead if that is what the queue is for.
     pub(crate) fn plan_send(
         &mut self,
@@ -184,17 +263,29 @@ impl Engine {
         order: &Order<'_>,
         plan: &mut Plan,
     ) -> Result<(), ReasonCode> {
-        let destination = self.destination(name, queue_manager)?;
+        let destination = self.resolve_target(name, queue_manager, plan)?;
+        if let Way::Job { job, .. } = order.way
+            && destination.remote.is_some()
+            && self.jobs.has_canary(job)
+        {
+            // Its outcome on the other queue manager cannot be observed.
+            return Err(ReasonCode::OPTION_NOT_VALID_FOR_TYPE);
+        }
         let target = &destination.queue;
         if target.base.id == moving.queue && moving.entry.state != State::Poison {
             return Err(ReasonCode::OBJECT_IN_USE);
         }
         let is_dead = destination.remote.is_none() && self.stays_dead(target, &moving.origin);
-        let message = if is_dead || order.header {
+        let mut message = if is_dead || order.header {
             self.as_dead(step.now, &moving, target, order)
         } else {
-            Self::as_put(&moving, order, step.now)
+            self.as_put(&moving, order, step.now)
         };
+        if let Some(id) = plan.operation.id {
+            let mut done = Intervention::new(step.now, Some(id));
+            done.moved = Some(self.before_move(&moving, 0));
+            message.0.failure.get_or_insert_default().intervention = Some(Box::new(done));
+        }
         let message = self.on_its_way(step, &destination, message);
         self.plan_order(moving, target, message, order, plan)
     }
@@ -228,22 +319,44 @@ impl Engine {
             return Err(ReasonCode::PERSISTENT_NOT_ALLOWED);
         }
         let length = u64::from(moving.row.body_length).saturating_add(header.len() as u64);
-        self.check_room(target, length)?;
-        if order.dry_run {
-            return Ok(());
+        // A message that stays on its queue needs no free place.
+        let stays = target.base.id == moving.queue;
+        match self.check_room(target, length) {
+            Err(ReasonCode::Q_FULL) if stays => {}
+            other => other?,
         }
+        if order.dry_run {
+            return if stays {
+                Ok(())
+            } else {
+                self.reserve_room(target, plan)
+            };
+        }
+        let is_faulted = descriptor
+            .failure
+            .as_ref()
+            .is_some_and(|record| record.faulted && record.removed.is_none());
+        // The body is stored again if its dead-letter header was split off.
+        let split = moving
+            .message
+            .as_ref()
+            .filter(|message| message.header.is_empty() && !moving.row.header.is_empty());
+        let new_body = split.map(|message| message.body.slice(moving.row.header.len()..));
         if let Some(message) = &moving.message {
             self.recall(moving.sequence, message);
         }
         let moved = Moved {
             descriptor,
             header,
-            new_body: None,
+            new_body,
             reason: order.reason,
             who: order.who.to_owned(),
         };
         let (queue, sequence) = (moving.queue, moving.sequence);
         self.plan_move(queue, sequence, &moving.row, target, moved, plan);
+        if is_faulted {
+            plan.faulted.extend(plan.arrived.pop());
+        }
         Ok(())
     }
 
@@ -256,9 +369,25 @@ impl Engine {
         order: &Order<'_>,
         plan: &mut Plan,
     ) -> Result<(), ReasonCode> {
+        self.plan_removed(step, moving, undo, None, order, plan)
+    }
+
+    /// As [`Engine::plan_kill`]; `replaced` is the difference to the edited message that takes its place.
+    fn plan_removed(
+        &mut self,
+        step: &Step<'_>,
+        moving: Moving,
+        undo: Duration,
+        replaced: Option<String>,
+        order: &Order<'_>,
+        plan: &mut Plan,
+    ) -> Result<(), ReasonCode> {
         let from = moving.from.clone();
         let is_kept = !undo.is_zero() && from.as_str() != REMOVED_QUEUE;
-        if order.dry_run {
+        // A dry run does not create the queue, which would accept everything.
+        let exists =
+            || QueueName::new(REMOVED_QUEUE).is_ok_and(|name| self.qmgr.queues.contains_key(&name));
+        if order.dry_run && !(is_kept && exists()) {
             return Ok(());
         }
         if !is_kept {
@@ -281,12 +410,11 @@ impl Engine {
             until: step.now.saturating_add(undo),
             by: order.who.to_owned(),
         }));
+        let mut done = Intervention::new(step.now, plan.operation.id);
+        done.replaced = replaced;
+        record.intervention = Some(Box::new(done));
         descriptor.failure = Some(record);
-        let order = Order {
-            reason: AccountReason::Removed,
-            ..*order
-        };
-        self.plan_order(moving, &target, (descriptor, header), &order, plan)
+        self.plan_order(moving, &target, (descriptor, header), order, plan)
     }
 
     /// Plans that a message goes on its way as an operator changed it, and that the old one is removed.
@@ -298,13 +426,25 @@ impl Engine {
         order: &Order<'_>,
         plan: &mut Plan,
     ) -> Result<(), ReasonCode> {
-        let name = edited.to.as_ref().or(moving.origin.queue.as_ref());
+        // A held or delayed message failed where it is.
+        let here = Some(&moving.from).filter(|_| !self.is_dead(moving.queue, moving.sequence));
+        let name = edited.to.as_ref().or(moving.origin.queue.as_ref()).or(here);
         let name = name.ok_or(ReasonCode::UNKNOWN_OBJECT_NAME)?;
-        if edited.to.is_none() && moving.origin.elsewhere.is_some() {
-            return Err(ReasonCode::UNKNOWN_REMOTE_Q_MGR);
+        let elsewhere = moving
+            .origin
+            .elsewhere
+            .as_deref()
+            .filter(|_| edited.to.is_none());
+        let queue_manager = elsewhere
+            .map(QueueManagerName::new)
+            .transpose()
+            .map_err(|_| ReasonCode::UNKNOWN_REMOTE_Q_MGR)?;
+        let Destination { queue, remote } =
+            self.resolve_target(name, queue_manager.as_ref(), plan)?;
+        if queue.definition_type.is_temporary() && moving.entry.is_persistent() {
+            return Err(ReasonCode::PERSISTENT_NOT_ALLOWED);
         }
-        let Destination { queue, remote } = self.destination(name, None)?;
-        let (descriptor, header) = Self::as_put(&moving, order, step.now);
+        let (descriptor, header) = self.as_put(&moving, order, step.now);
         let descriptor = MessageDescriptor {
             properties: edited.properties.clone(),
             ..descriptor
@@ -322,87 +462,35 @@ impl Engine {
             },
         };
         self.check_room(&queue, message.data_length() as u64)?;
-        self.plan_kill(step, moving, edited.undo, order, plan)?;
+        let note = Note {
+            message_id: moving.entry.message_id,
+            from: moving.from.clone(),
+            to: Some(remote.map_or_else(
+                || queue.base.name.to_string(),
+                |(queue, there)| format!("{queue}@{there}"),
+            )),
+            reason: AccountReason::Moved,
+            who: order.who.to_owned(),
+            cause_hash: moving.origin.cause_hash.unwrap_or(0),
+            durable: true,
+            detail: Detail {
+                operation: plan.operation.id,
+                ..Detail::text(&format!("edited: {}", plan.operation.edit.hashes))
+            },
+        };
+        let removal = Order {
+            reason: AccountReason::Removed,
+            ..*order
+        };
+        let difference = Some(plan.operation.edit.difference.clone());
+        self.plan_removed(step, moving, edited.undo, difference, &removal, plan)?;
         if !order.dry_run {
+            plan.notes.push(note);
             let queue = queue.base.id;
             let message = Box::new(message);
             self.plan_report(Some(Report::To { queue, message }), plan);
         }
         Ok(())
-    }
-
-    /// Plans that a message goes back to where it was removed.
-    fn plan_restore(
-        &mut self,
-        step: &Step<'_>,
-        moving: Moving,
-        order: &Order<'_>,
-        plan: &mut Plan,
-    ) -> Result<(), ReasonCode> {
-        let mut descriptor = moving.row.descriptor.clone();
-        let mut record = descriptor.failure.take().unwrap_or_default();
-        let removed = record
-            .removed
-            .take()
-            .ok_or(ReasonCode::UNKNOWN_OBJECT_NAME)?;
-        let Destination { queue, remote } = match self.destination(&removed.from, None) {
-            // Nothing is lost with a queue that was made for what failed: it is made again.
-            Err(ReasonCode::UNKNOWN_OBJECT_NAME) if removed.from.is_poison_queue() => Destination {
-                queue: self.off_queue(step, removed.from.as_str(), Usage::Poison, plan)?,
-                remote: None,
-            },
-            found => found?,
-        };
-        if remote.is_some() {
-            return Err(ReasonCode::OBJECT_TYPE_ERROR);
-        }
-        // It did not fail; it died by its removal.
-        let by_order = record.current.as_ref().is_some_and(|death| {
-            death.reason == ReasonCode::MOVED_BY_OPERATOR && death.queue == removed.from
-        });
-        if by_order {
-            record.current = None;
-        }
-        if *record != FailureRecord::default() {
-            descriptor.failure = Some(record);
-        }
-        let order = Order {
-            reason: AccountReason::Restored,
-            ..*order
-        };
-        let header = moving.row.header.clone();
-        self.plan_order(moving, &queue, (descriptor, header), &order, plan)
-    }
-
-    /// Plans that a message that a job sent is again what it was before.
-    pub(crate) fn plan_unsent(
-        &mut self,
-        step: &Step<'_>,
-        moving: Moving,
-        sent: Sent,
-        order: &Order<'_>,
-        plan: &mut Plan,
-    ) -> Result<(), ReasonCode> {
-        let Destination { queue, remote } = self.destination(&sent.from, None)?;
-        if remote.is_some() {
-            return Err(ReasonCode::OBJECT_TYPE_ERROR);
-        }
-        let mut descriptor = moving.row.descriptor.clone();
-        let mut header = moving.row.header.clone();
-        descriptor.expires_at = sent.expires_at;
-        let dead_letter_queue = self.qmgr.attributes.dead_letter_queue_name.as_ref();
-        if dead_letter_queue == Some(&sent.from)
-            && let Some(death) = &sent.before.current
-        {
-            header = with_header(&mut descriptor, &header, death, step.now);
-        }
-        let mut record = sent.before;
-        // What failed since then did fail.
-        record.total_failed = record
-            .total_failed
-            .saturating_add(moving.entry.backout_count);
-        descriptor.failure = Some(Box::new(record));
-        self.plan_order(moving, &queue, (descriptor, header), order, plan)
     }
 
     /// The queue that is named, or the way to it, if messages can be put there. A queue here comes before other places of a cluster.
@@ -467,6 +555,8 @@ impl Engine {
         let (mut descriptor, mut header) =
             (moving.row.descriptor.clone(), moving.row.header.clone());
         let mut record = descriptor.failure.take().unwrap_or_default();
+        // These describe it on the queue that it leaves.
+        (record.removed, record.intervention, record.faulted) = (None, None, false);
         let mut failed = moving.entry.backout_count;
         if record.current.is_none() && !has_header {
             record.die(self.death_by_order(now, moving, order.who), failed);
@@ -512,7 +602,12 @@ impl Engine {
     }
 
     /// A message as it was put, at the beginning of a new cycle.
-    fn as_put(moving: &Moving, order: &Order<'_>, now: Timestamp) -> (MessageDescriptor, Bytes) {
+    fn as_put(
+        &self,
+        moving: &Moving,
+        order: &Order<'_>,
+        now: Timestamp,
+    ) -> (MessageDescriptor, Bytes) {
         let mut descriptor = moving.row.descriptor.clone();
         let header = without_header(&mut descriptor, moving.row.header.clone());
         let expires_at = descriptor.expires_at;
@@ -530,17 +625,8 @@ impl Engine {
             Way::Cycle => record.cycle(failed),
             Way::Operator { anew } => record.redrive(failed, anew),
             Way::Job { job, anew } => {
-                let before = FailureRecord {
-                    sent: None,
-                    ..(*record).clone()
-                };
                 record.redrive(failed, anew);
-                record.sent = Some(Box::new(Sent {
-                    job,
-                    from: moving.from.clone(),
-                    expires_at,
-                    before,
-                }));
+                record.sent = Some(self.before_move(moving, job));
             }
         }
         descriptor.failure = Some(record);
@@ -561,7 +647,7 @@ pub(crate) fn dead_letter_header(row: &MessageRow) -> Option<DeadLetterHeader> {
 }
 
 /// Puts a dead-letter header in front that says what the record does.
-fn with_header(
+pub(crate) fn with_header(
     descriptor: &mut MessageDescriptor,
     header: &Bytes,
     death: &Death,

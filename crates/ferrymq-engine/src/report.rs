@@ -12,7 +12,7 @@ use ferrymq_types::{
     Sequence, Timestamp, TransmissionHeader,
 };
 
-use crate::account::Note;
+use crate::account::{Detail, Note};
 use crate::cluster::Wish;
 use crate::engine::Step;
 use crate::memory::memory_bytes;
@@ -260,6 +260,7 @@ impl Engine {
                 reason: AccountReason::Discarded(refusal),
                 who: format!("report of queue manager {made_by}"),
                 cause_hash: 0,
+                detail: Detail::default(),
                 durable,
             })),
         }

@@ -558,6 +558,8 @@ pub enum Request {
     Jobs,
     /// The alerts that are on. Reply: [`crate::Reply::Alerts`].
     Alerts,
+    /// Dead-letter administration. Reply: [`crate::Reply::DeadLetters`].
+    DeadLetters(Box<crate::DeadLetterRequest>),
     /// A sending channel opens its transmission queue. A running instance of the same channel loses its hold: what it locked
     /// and did not prepare is released. Reply: [`crate::Reply::Sender`].
     OpenSender {

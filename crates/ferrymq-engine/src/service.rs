@@ -15,6 +15,7 @@ use ferrymq_types::{
     AccountReason, MessageRow, ObjectId, PropertyValue, QueueName, ReasonCode, Sequence, Timestamp,
 };
 
+use crate::dead_letters::intervention_of;
 use crate::engine::Step;
 use crate::leaving::{Apart, Leaving};
 use crate::limits::{SELECTION_ROWS_MAX, SERVICE_ATTEMPTS_MAX, SERVICE_RETRY_INTERVAL};
@@ -36,6 +37,8 @@ pub(crate) struct Service {
     walks: BTreeMap<ObjectId, Sequence>,
     /// Rows that are being read to judge them.
     reads: BTreeMap<FetchId, (ObjectId, bool)>,
+    /// Dead letters that a policy change has put past `DLQEXPIRY`, until its author is told.
+    overdue: u64,
 }
 
 /// A rule, ready to be asked.
@@ -63,12 +66,18 @@ pub(crate) struct Attention {
     pub(crate) due: Option<Timestamp>,
     /// How often that could not be done.
     failed: u8,
+    /// It was restored, and waits for an operator.
+    restored: bool,
 }
 
 impl Attention {
     /// Whether somebody sees to the message.
     pub(crate) const fn is_given(self) -> bool {
-        self.failed < SERVICE_ATTEMPTS_MAX
+        self.failed < SERVICE_ATTEMPTS_MAX && !self.restored
+    }
+
+    pub(crate) const fn is_restored(self) -> bool {
+        self.restored
     }
 }
 
@@ -106,11 +115,17 @@ pub(crate) struct Verdict {
     pub(crate) act: Option<(Timestamp, Act)>,
     /// An operator sees to it.
     held: bool,
+    /// It was restored: rules and retention do not apply.
+    restored: bool,
     /// The rule that decided.
     pub(crate) rule: Option<DeadLetterRule>,
 }
 
 impl Service {
+    pub(crate) fn take_overdue(&mut self) -> u64 {
+        std::mem::take(&mut self.overdue)
+    }
+
     /// Takes the rules in the order in which they are asked.
     pub(crate) fn adopt(&mut self, qmgr: &QueueManager) {
         let mut rules: Vec<&DeadLetterRule> = qmgr.dead_letter_rules.values().collect();
@@ -302,7 +317,12 @@ impl Engine {
             }
             let origin = self.origin(&row);
             let verdict = self.judge(queue, &row, &entry, &origin, step.now);
-            if is_new {
+            let is_removed = row
+                .descriptor
+                .failure
+                .as_ref()
+                .is_some_and(|record| record.removed.is_some());
+            if is_new && !is_removed && !verdict.restored {
                 self.report_observers(step, queue, &row, &entry, &origin);
             }
             let waits = match (verdict.act, &verdict.rule) {
@@ -347,12 +367,21 @@ impl Engine {
         let nothing = Verdict {
             act: None,
             held: false,
+            restored: false,
             rule: None,
         };
         let record = row.descriptor.failure.as_deref();
         if let Some(removed) = record.and_then(|record| record.removed.as_ref()) {
             return Verdict {
                 act: Some((removed.until, Act::Lapse)),
+                ..nothing
+            };
+        }
+        let restored = intervention_of(&row.descriptor).is_some_and(|done| done.restored);
+        // Like runmqdlq, rules leave a message without a header alone.
+        if restored || origin.reason.is_none() {
+            return Verdict {
+                restored,
                 ..nothing
             };
         }
@@ -406,6 +435,7 @@ impl Engine {
         Verdict {
             act: act.filter(|_| !is_there),
             held: decision == Decision::Hold || is_there,
+            restored: false,
             rule,
         }
     }
@@ -434,8 +464,32 @@ impl Engine {
         }))
     }
 
+    /// Counts the dead letters that are past `DLQEXPIRY` under policies that have just changed.
+    pub(crate) fn count_overdue(&mut self, now: Timestamp) {
+        let queues = self
+            .queues
+            .values()
+            .filter(|q| q.attended == Some(Attended::Dead));
+        let groups = queues
+            .filter_map(|q| q.dead.as_ref())
+            .flat_map(|dead| dead.retained());
+        let counts = groups.filter_map(|(queue, queue_manager, times)| {
+            let kept = self.retention(queue, queue_manager)?;
+            Some(times.filter(|died| now.since(*died) >= kept).count() as u64)
+        });
+        let overdue: u64 = counts.sum();
+        self.service.overdue = self.service.overdue.max(overdue);
+    }
+
+    /// As [`Engine::kept_for`], for the origin of a group; policies apply only to queues of this queue manager.
+    pub(crate) fn retention(&self, queue: &str, queue_manager: &str) -> Option<Duration> {
+        let is_here =
+            queue_manager.is_empty() || queue_manager == self.qmgr.attributes.name.as_str();
+        self.kept_for(&QueueName::new(queue).ok().filter(|_| is_here)?)
+    }
+
     /// How long dead messages of a queue are kept. `DLQEXPIRY`.
-    pub(crate) fn kept_for(&self, name: &QueueName) -> Option<Duration> {
+    fn kept_for(&self, name: &QueueName) -> Option<Duration> {
         let known = self.local(name).ok().and_then(|id| self.queues.get(&id));
         match known {
             Some(q) => q.redelivery.as_ref()?.dead_letter_expiry,
@@ -524,6 +578,7 @@ impl Engine {
         }
         if is_urgent && let Some(q) = self.queues.get_mut(&queue) {
             q.deaths.urgent = q.deaths.urgent.saturating_add(1);
+            self.alerts.hasten();
         }
     }
 
@@ -583,6 +638,7 @@ impl Engine {
             return Attention {
                 due: Some(step.now.saturating_add(delay)),
                 failed,
+                ..before
             };
         }
         if why == ReasonCode::ROUTE_LOOP {
@@ -591,7 +647,11 @@ impl Engine {
         let who = verdict.rule.as_ref().map_or_else(|| self.myself(), by_rule);
         let reason = AccountReason::Held(why);
         self.plan_stay(place, origin, reason, who, plan);
-        Attention { due: None, failed }
+        Attention {
+            due: None,
+            failed,
+            ..before
+        }
     }
 
     pub(crate) fn myself(&self) -> String {
@@ -610,8 +670,12 @@ impl Verdict {
             Some((due, _)) => Some(Attention {
                 due: Some(due),
                 failed,
+                restored: false,
             }),
-            None => self.held.then(Attention::default),
+            None => (self.held || self.restored).then(|| Attention {
+                restored: self.restored,
+                ..Attention::default()
+            }),
         }
     }
 }

@@ -1,17 +1,25 @@
 //! What the dead-letter service and the poison service do with a message whose time has come.
 
-use ferrymq_objects::{DeadLetterRule, Queue, SYSTEM_DEAD_LETTER_QUEUE, Usage};
+use core::time::Duration;
+use std::ops::Bound::Unbounded;
+
+use ferrymq_objects::{DeadLetterRule, NonPersistentClass, Queue, SYSTEM_DEAD_LETTER_QUEUE, Usage};
 use ferrymq_types::{
     AccountReason, Change, HOPS_MAX, MessageRow, ObjectId, QueueName, ReasonCode, Sequence,
 };
 
-use crate::account::Note;
+use crate::account::{Detail, Note};
+use crate::dead_letters::UNTIL_RELEASED;
 use crate::engine::Step;
 use crate::failure::Failed;
+use crate::limits::CHANGES_PER_WRITE_SET;
 use crate::moves::Plan;
 use crate::redrive_target::{Moving, Order, Origin, Way, without_header};
 use crate::service::{Act, by_rule};
-use crate::{Engine, MoveExpiry};
+use crate::{Engine, MoveExpiry, REMOVED_QUEUE};
+
+/// How long dead letters can be restored after `DLQEXPIRY` or a changed rule has removed them.
+const UNDO_WINDOW: Duration = Duration::from_secs(86_400);
 
 impl Engine {
     /// Plans one act; says why it cannot be done.
@@ -49,6 +57,13 @@ impl Engine {
             dry_run: false,
         };
         match (act, rule) {
+            (Act::Lapse, _) if moving.from.as_str() != REMOVED_QUEUE => {
+                let order = Order {
+                    who: &self.myself(),
+                    ..order(AccountReason::Lapsed)
+                };
+                self.plan_kill(step, moving, UNDO_WINDOW, &order, plan)
+            }
             (Act::Lapse, _) => {
                 let reason = AccountReason::Lapsed;
                 self.plan_removal(queue, sequence, reason, who.clone(), plan);
@@ -66,7 +81,14 @@ impl Engine {
             (Act::Fault, _) => self.plan_fault(moving, &order(AccountReason::Faulted), plan),
             (Act::Kill, Some(rule)) => {
                 let order = order(AccountReason::Removed);
-                self.plan_kill(step, moving, rule.undo_window, &order, plan)
+                // No change of a definition destroys the dead letters that were already there.
+                let is_older = moving.origin.died.is_some_and(|died| died < rule.altered);
+                let undo = if is_older {
+                    rule.undo_window.max(UNDO_WINDOW)
+                } else {
+                    rule.undo_window
+                };
+                self.plan_kill(step, moving, undo, &order, plan)
             }
             (Act::Forward, Some(rule)) => {
                 let record = moving.row.descriptor.failure.as_ref();
@@ -160,11 +182,8 @@ impl Engine {
         descriptor.failure = Some(record);
         let is_persistent = moving.entry.is_persistent();
         self.plan_order(moving, &target, (descriptor, header), order, plan)?;
-        if let Some(place) = plan.arrived.pop() {
-            plan.faulted.push(place);
-        }
         if let Some(q) = self.queues.get_mut(&target.base.id) {
-            q.faulted = Some(target.base.altered);
+            q.faulted = Some(UNTIL_RELEASED);
             if is_persistent {
                 let (queue, row) = (target.base.id, q.row());
                 plan.changes.push(Change::SetQueue { queue, row });
@@ -179,6 +198,34 @@ impl Engine {
         let failed = Failed::new(ReasonCode::QUEUE_FAULTED, cause, "");
         // The account says how it came here.
         self.hold_recovered(queue, sequence, failed, true);
+    }
+
+    /// Logs the loss of the non-persistent dead letters when the queue manager stops.
+    pub(crate) fn discard_non_persistent_dead(&mut self, step: &mut Step<'_>) {
+        let mut lost = Vec::new();
+        for q in self.queues.values() {
+            if q.definition
+                .as_ref()
+                .is_some_and(|d| d.non_persistent_class == NonPersistentClass::High)
+            {
+                continue;
+            }
+            let dead = q.dead.iter().flat_map(|dead| dead.sequences(Unbounded));
+            let is_lost = |sequence: &Sequence| {
+                q.entry(*sequence)
+                    .is_some_and(|entry| !entry.is_persistent() && !entry.state.is_held())
+            };
+            lost.extend(dead.filter(is_lost).map(|sequence| (q.id, sequence)));
+        }
+        // The log would not keep more entries.
+        lost.truncate(self.limits.account_entries_max);
+        let (reason, who) = (
+            AccountReason::Discarded(ReasonCode::Q_MGR_STOPPING),
+            self.myself(),
+        );
+        for some in lost.chunks(CHANGES_PER_WRITE_SET) {
+            self.take_away(step, some, &reason, &who, Vec::new());
+        }
     }
 
     /// Plans an account entry of a message that stays where it is.
@@ -201,6 +248,7 @@ impl Engine {
             who,
             cause_hash: origin.cause_hash.unwrap_or(0),
             durable: entry.is_persistent(),
+            detail: Detail::default(),
         });
     }
 }

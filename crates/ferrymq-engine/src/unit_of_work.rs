@@ -560,6 +560,9 @@ impl Engine {
                 continue;
             };
             let count = entry.backout_count;
+            if was_shown {
+                self.remember_cause(sequence, cause, unit.connection);
+            }
             let reason = if !was_shown {
                 None
             } else if cause.rejected && !self.is_last(queue) {
@@ -604,7 +607,10 @@ impl Engine {
                         .redelivery_delay(queue, &entry.message_id, count)
                         .map(|delay| step.now.saturating_add(delay)),
                 },
-                rejection: failed.as_ref().map(|failed| failed.rejection(false)),
+                rejection: failed
+                    .as_ref()
+                    .map(|failed| failed.rejection(false))
+                    .or_else(|| self.last_causes.stored(sequence)),
             };
             let due = delivery.due;
             let says_more = due.is_some() || delivery.rejection.is_some();

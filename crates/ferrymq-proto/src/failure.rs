@@ -1,8 +1,8 @@
 //! The history of a message that failed, as rows have it.
 
 use ferrymq_types::{
-    Death, DeliveryCount, FailureRecord, PastDeaths, QueueManagerName, QueueName, ReasonCode,
-    Rejection, Removal, Sent, Sequence, Timestamp,
+    Death, DeliveryCount, FailureRecord, Intervention, PastDeaths, QueueManagerName, QueueName,
+    ReasonCode, Rejection, Removal, Sent, Sequence, Timestamp,
 };
 
 use crate::storage::{FormatError, value};
@@ -43,12 +43,14 @@ pub(crate) fn failure_to_stored(record: &FailureRecord) -> pb::FailureRecord {
         poison_cycles: record.poison_cycles,
         quarantined: record.quarantined.map(Timestamp::as_millis),
         faulted: record.faulted,
-        sent: record.sent.as_ref().map(|sent| {
-            Box::new(pb::Sent {
-                job: sent.job,
-                from: sent.from.to_string(),
-                expires_at: sent.expires_at.map(Timestamp::as_millis),
-                before: Some(Box::new(failure_to_stored(&sent.before))),
+        sent: record.sent.as_deref().map(sent_to_stored),
+        intervention: record.intervention.as_ref().map(|done| {
+            Box::new(pb::Intervention {
+                time: done.time.as_millis(),
+                operation: done.operation,
+                moved: done.moved.as_deref().map(sent_to_stored),
+                replaced: done.replaced.clone(),
+                restored: done.restored,
             })
         }),
         removed: record.removed.as_ref().map(|removed| pb::Removal {
@@ -59,21 +61,37 @@ pub(crate) fn failure_to_stored(record: &FailureRecord) -> pb::FailureRecord {
     }
 }
 
+fn sent_to_stored(sent: &Sent) -> Box<pb::Sent> {
+    Box::new(pb::Sent {
+        job: sent.job,
+        from: sent.from.to_string(),
+        expires_at: sent.expires_at.map(Timestamp::as_millis),
+        before: Some(Box::new(failure_to_stored(&sent.before))),
+    })
+}
+
+fn sent_from_stored(stored: Option<Box<pb::Sent>>) -> Result<Option<Box<Sent>>, FormatError> {
+    let Some(sent) = stored else { return Ok(None) };
+    // One that was sent is never within another.
+    let mut before = sent.before.map(|b| *b).unwrap_or_default();
+    before.sent = None;
+    Ok(Some(Box::new(Sent {
+        job: sent.job,
+        from: QueueName::new(&sent.from).map_err(|e| value("from", e))?,
+        expires_at: sent.expires_at.map(Timestamp::from_millis),
+        before: failure_from_stored(before)?,
+    })))
+}
+
 pub(crate) fn failure_from_stored(stored: pb::FailureRecord) -> Result<FailureRecord, FormatError> {
-    let sent = match stored.sent {
-        Some(sent) => {
-            // One that was sent is never within another.
-            let mut before = sent.before.map(|b| *b).unwrap_or_default();
-            before.sent = None;
-            Some(Box::new(Sent {
-                job: sent.job,
-                from: QueueName::new(&sent.from).map_err(|e| value("from", e))?,
-                expires_at: sent.expires_at.map(Timestamp::from_millis),
-                before: failure_from_stored(before)?,
-            }))
-        }
-        None => None,
-    };
+    let sent = sent_from_stored(stored.sent)?;
+    let intervention = stored.intervention.map(|stored| {
+        let mut done = Intervention::new(Timestamp::from_millis(stored.time), stored.operation);
+        done.moved = sent_from_stored(stored.moved)?;
+        done.replaced = stored.replaced;
+        done.restored = stored.restored;
+        Ok::<_, FormatError>(Box::new(done))
+    });
     let removed = stored.removed.map(|removed| {
         Ok::<_, FormatError>(Box::new(Removal {
             from: QueueName::new(&removed.from).map_err(|e| value("from", e))?,
@@ -121,6 +139,7 @@ pub(crate) fn failure_from_stored(stored: pb::FailureRecord) -> Result<FailureRe
         faulted: stored.faulted,
         sent,
         removed: removed.transpose()?,
+        intervention: intervention.transpose()?,
     })
 }
 

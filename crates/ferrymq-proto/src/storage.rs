@@ -696,6 +696,8 @@ impl From<&AccountEntry> for pb::AccountRow {
             who: row.who.clone(),
             time: row.time.as_millis(),
             cause_hash: row.cause_hash,
+            operation: row.operation,
+            detail: row.detail.clone(),
         }
     }
 }
@@ -732,6 +734,8 @@ impl TryFrom<pb::AccountRow> for AccountEntry {
             who: row.who,
             time: Timestamp::from_millis(row.time),
             cause_hash: row.cause_hash,
+            operation: row.operation,
+            detail: row.detail,
         })
     }
 }

@@ -107,4 +107,8 @@ pub struct AccountEntry {
     pub who: String,
     /// When.
     pub time: Timestamp,
+    /// The id of the operator's command that caused the entry.
+    pub operation: Option<u64>,
+    /// Further facts in words, such as the body hashes of an edit; usually empty.
+    pub detail: String,
 }

@@ -102,6 +102,40 @@ pub struct Removal {
     pub by: String,
 }
 
+/// The last removal, restoration or operator's move of a message. It ends when the message is dead-lettered again.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+#[non_exhaustive]
+pub struct Intervention {
+    /// When it happened.
+    pub time: Timestamp,
+    /// The id of the operator's command, by which it is undone.
+    pub operation: Option<u64>,
+    /// After a move: the state to which an undo returns the message. Its `job` is 0.
+    pub moved: Option<Box<Sent>>,
+    /// The message is the original of an edited one: what the edit changed.
+    pub replaced: Option<String>,
+    /// The message was restored or imported: rules and retention leave it to an operator.
+    pub restored: bool,
+}
+
+impl Intervention {
+    /// An intervention at `time`.
+    #[must_use]
+    pub fn new(time: Timestamp, operation: Option<u64>) -> Self {
+        Self {
+            time,
+            operation,
+            ..Self::default()
+        }
+    }
+
+    fn length(&self) -> usize {
+        size_of::<Self>()
+            .saturating_add(self.moved.as_ref().map_or(0, |moved| moved.before.length()))
+            .saturating_add(self.replaced.as_ref().map_or(0, String::len))
+    }
+}
+
 /// The history of a message that failed.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct FailureRecord {
@@ -131,6 +165,8 @@ pub struct FailureRecord {
     pub sent: Option<Box<Sent>>,
     /// It was removed, and can be brought back.
     pub removed: Option<Box<Removal>>,
+    /// What was last done to it.
+    pub intervention: Option<Box<Intervention>>,
 }
 
 impl FailureRecord {
@@ -176,6 +212,7 @@ impl FailureRecord {
         }
         self.current = Some(death);
         self.sent = None;
+        self.intervention = None;
     }
 
     /// An operator sends it on its way again: a new cycle begins, and all cycles if `anew`. `failed` are the failed deliveries on the
@@ -207,6 +244,7 @@ impl FailureRecord {
         self.quarantined = None;
         self.faulted = false;
         self.removed = None;
+        self.intervention = None;
         self.begin_way();
     }
 
@@ -244,6 +282,7 @@ impl FailureRecord {
             .saturating_add(text)
             .saturating_add(sent)
             .saturating_add(removed)
+            .saturating_add(self.intervention.as_ref().map_or(0, |i| i.length()))
             .saturating_add(self.deaths.len().saturating_mul(size_of::<PastDeaths>()))
     }
 }

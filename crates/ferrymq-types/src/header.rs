@@ -179,17 +179,23 @@ impl DeadLetterHeader {
             });
         }
         let mut f = Fields { rest: data };
-        if f.bytes(4)? != b"DLH " || f.u32()? != 1 {
+        if f.bytes(4)? != b"DLH " {
             return Err(HeaderError::NotThisHeader);
         }
+        // Applications write integers in their own byte order, which the version reveals.
+        let ordered: fn(u32) -> u32 = match f.u32()? {
+            1 => core::convert::identity,
+            0x0100_0000 => u32::swap_bytes,
+            _ => return Err(HeaderError::NotThisHeader),
+        };
         Ok(Self {
-            reason: ReasonCode::new(f.u32()?),
+            reason: ReasonCode::new(ordered(f.u32()?)),
             destination_queue: f.text(48, "DestQName")?,
             destination_queue_manager: f.text(48, "DestQMgrName")?,
-            encoding: f.u32()?,
-            coded_character_set_id: f.u32()?,
+            encoding: ordered(f.u32()?),
+            coded_character_set_id: ordered(f.u32()?),
             format: f.text(8, "Format")?,
-            put_application_type: f.u32()?,
+            put_application_type: ordered(f.u32()?),
             put_application_name: f.text(28, "PutApplName")?,
             put_date: f.text(8, "PutDate")?,
             put_time: f.text(8, "PutTime")?,

@@ -135,6 +135,8 @@ pub struct JobProgress {
     pub died: u64,
     /// Of those that went, they left their queue in another way: nobody can tell more.
     pub gone: u64,
+    /// The part of `gone` that a channel transferred to another queue manager.
+    pub forwarded: u64,
     /// Of those that went, they were taken back.
     pub undone: u64,
     /// Groups of messages that went first and were found good.

@@ -39,8 +39,8 @@ pub use descriptor::{
 };
 pub use distinguished_name::{DistinguishedName, DnAttribute, DnAttributeType};
 pub use failure_record::{
-    CAUSE_LENGTH_MAX, DEATHS_KEPT_MAX, Death, FailureRecord, HOPS_MAX, LAST_CONSUMER_LENGTH_MAX,
-    PastDeaths, Rejection, Removal, Sent, cause_kept,
+    CAUSE_LENGTH_MAX, DEATHS_KEPT_MAX, Death, FailureRecord, HOPS_MAX, Intervention,
+    LAST_CONSUMER_LENGTH_MAX, PastDeaths, Rejection, Removal, Sent, cause_kept,
 };
 pub use header::{DeadLetterHeader, HeaderError, TransmissionHeader};
 pub use ids::{

@@ -257,7 +257,7 @@ fn recorded(failure: &wire::FailureRecord) -> Option<DeadLetter> {
         mqrc: death.reason,
         origin_queue: death.queue.clone(),
         origin_qmgr: death.queue_manager.clone(),
-        channel: None,
+        channel: death.by.strip_prefix("channel ").map(str::to_owned),
         time: Some(Timestamp::from_millis(death.time_ms).to_string()),
         attempts: Some(death.failed),
         cause: said(&death.cause),

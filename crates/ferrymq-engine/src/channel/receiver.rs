@@ -5,7 +5,7 @@ use ferrymq_types::{
     QueueName, ReasonCode, ReceiverRow, UnitOfWorkId,
 };
 
-use crate::account::Note;
+use crate::account::{Detail, Note};
 use crate::engine::{Answer, Step};
 use crate::messages::ROW_BYTES;
 use crate::unit_of_work::CommitRecord;
@@ -174,6 +174,7 @@ impl Engine {
             who: format!("channel {channel}"),
             cause_hash: 0,
             durable: discard.syncpoint.is_some(),
+            detail: Detail::default(),
         };
         match discard.syncpoint {
             Some(id) => {

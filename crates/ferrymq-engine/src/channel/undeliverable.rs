@@ -5,10 +5,11 @@ use std::sync::Arc;
 use bytes::Bytes;
 use ferrymq_types::{
     AccountReason, ChannelName, DeadLetterHeader, Message, MessageDescriptor, MessageRow, ObjectId,
-    Position, ReasonCode, Sequence, TransmissionHeader,
+    Position, QueueManagerName, ReasonCode, Sequence, TransmissionHeader,
 };
 
-use crate::account::Note;
+use crate::account::{Detail, Note};
+use crate::dead_letters::record_channel;
 use crate::engine::{Answer, Step};
 use crate::messages::{ROW_BYTES, row_of};
 use crate::moves::{Moved, Plan};
@@ -32,7 +33,7 @@ struct Rewrapped {
 fn rewrap(
     message: &Message,
     reason: ReasonCode,
-    queue_manager: &str,
+    queue_manager: &QueueManagerName,
     channel: &ChannelName,
     step: &Step<'_>,
 ) -> Rewrapped {
@@ -70,13 +71,14 @@ fn rewrap(
             message.header.clone(),
             None,
             String::new(),
-            queue_manager.to_owned(),
+            queue_manager.to_string(),
         ),
     };
     // The queue keeps the message as what it was on the transmission queue.
     descriptor.persistence = message.descriptor.persistence;
     descriptor.properties = message.descriptor.properties.clone();
     descriptor.expires_at = message.descriptor.expires_at;
+    descriptor.failure.clone_from(&message.descriptor.failure);
     let original = Message {
         descriptor: descriptor.clone(),
         header: header.clone(),
@@ -91,6 +93,7 @@ fn rewrap(
         &format!("sender {channel}"),
         step.now,
     );
+    record_channel(&mut descriptor, &header, queue_manager, channel);
     Rewrapped {
         descriptor,
         header,
@@ -216,7 +219,7 @@ impl Engine {
         message: &Message,
     ) -> Answer {
         let (channel, sequence, reason) = (&p.channel, p.sequence, p.reason);
-        let me = self.qmgr.attributes.name.to_string();
+        let me = self.qmgr.attributes.name.clone();
         let new = rewrap(message, reason, &me, channel, step);
         let body = new.new_body.as_ref().unwrap_or(&message.body).len() as u64;
         let length = body.saturating_add(new.header.len() as u64);
@@ -291,7 +294,7 @@ impl Engine {
             .map(|s| s.row.transmission_queue)
             .unwrap_or_default();
         let from = self.queues.get(&queue).map(|q| q.name.clone());
-        let me = self.qmgr.attributes.name.to_string();
+        let me = self.qmgr.attributes.name.clone();
         let new = rewrap(&message, reason, &me, channel, step);
         let rewrapped = Message {
             descriptor: new.descriptor,
@@ -324,10 +327,14 @@ impl Engine {
             who: format!("channel {channel}"),
             cause_hash: 0,
             durable: false,
+            detail: Detail::default(),
         };
         let position = self.put_made(step, target.base.id, dead, Position::ZERO);
         let mut plan = Plan::default();
-        plan.notes.push(note);
+        // An arrival on a local dead-letter queue is logged there.
+        if !self.keeps_failed(&target) {
+            plan.notes.push(note);
+        }
         if p.report {
             self.plan_exception(step, &new.original, reason, 0, &mut plan);
         }
@@ -365,6 +372,7 @@ impl Engine {
                     who,
                     cause_hash: 0,
                     durable: false,
+                    detail: Detail::default(),
                 };
                 let entries = self.account_entries(step.now, vec![note], &mut Vec::new());
                 self.account_written(step, entries, Position::ZERO);

@@ -10,7 +10,7 @@ use ferrymq_types::{
     UnitOfWorkOutcome, UnitOfWorkRow,
 };
 
-use crate::account::Note;
+use crate::account::{Detail, Note};
 use crate::engine::{Answer, Step};
 use crate::messages::row_of;
 use crate::moves::Plan;
@@ -195,6 +195,7 @@ impl Engine {
                 who: "a cancelled get".to_owned(),
                 cause_hash: 0,
                 durable: entry.is_persistent(),
+                detail: Detail::default(),
             });
             return self.carry_out(step, plan);
         };

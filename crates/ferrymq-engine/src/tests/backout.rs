@@ -63,10 +63,7 @@ fn inv_b2_non_persistent_poison_moves_too() {
     w.put(put_np("B", "np"));
     fail(&mut w, "B", 2, 1);
     assert_eq!(w.browse_texts("BO"), ["np"]);
-    assert!(
-        w.rows.account.is_empty(),
-        "its entry is in memory, as it is"
-    );
+    assert_eq!(w.rows.account.len(), 1, "its log entry outlives it");
 }
 
 #[test]

@@ -633,6 +633,11 @@ impl World {
     /// What must hold between steps: the indexes and accounts agree with the messages.
     pub(super) fn check(&self) {
         let e = &self.engine;
+        assert_eq!(
+            e.dead_letter_statistics().imbalance(),
+            0,
+            "messages are conserved"
+        );
         // Also when only some definitions changed.
         for queue in e.qmgr.queues.values() {
             if let Queue::Local(definition) = queue {

@@ -213,7 +213,7 @@ fn inv_n2_a_fast_message_that_cannot_be_sent_is_dead_lettered_or_accounted_for()
         w.refusal(MCA, discard(all[1].sequence)),
         ReasonCode::NO_MSG_AVAILABLE
     );
-    assert_eq!(w.journal.len(), written);
+    assert_eq!(w.journal.len(), written + 1, "the dead letter is logged");
 }
 
 #[test]

@@ -167,6 +167,7 @@ impl Engine {
             if let Ok(mut subscription) = made {
                 subscription.managed = managed;
                 self.topics.add(row.number, subscription, step.now);
+                self.adopt_subscription_policy(row.number);
             }
         }
         self.adopt_subscriptions(step, known);

@@ -14,7 +14,7 @@ use ferrymq_types::{
 
 use super::copies::{Copies, Publication, TOPIC_PROPERTY};
 use super::publishing::PublishedTo;
-use crate::account::Note;
+use crate::account::{Detail, Note};
 use crate::engine::Step;
 use crate::{Context, Engine, Failure, ObjectName, Put};
 
@@ -82,6 +82,7 @@ impl Engine {
                     who: format!("publication for queue manager {other}"),
                     cause_hash: 0,
                     durable: publication.message.descriptor.persistence == Persistence::Persistent,
+                    detail: Detail::default(),
                 }),
             }
         }

@@ -11,7 +11,7 @@ use ferrymq_types::{
 use super::copies::{Copies, PUBLICATION_PROPERTIES, Publication};
 use super::elsewhere::HEARD_RETAINED_PROPERTY;
 use super::{PUBLICATION_REACH_MAX, TopicHandle, TopicName};
-use crate::account::Note;
+use crate::account::{Detail, Note};
 use crate::engine::{Answer, Step};
 use crate::outcomes::with_destination;
 use crate::put::check_descriptor;
@@ -285,6 +285,7 @@ impl Engine {
                     who: format!("publication for subscription {name}"),
                     cause_hash: 0,
                     durable: publication.message.descriptor.persistence == Persistence::Persistent,
+                    detail: Detail::default(),
                 }),
             }
         }

@@ -246,6 +246,7 @@ impl Engine {
         }
         subscription.position = position;
         self.topics.add(number, subscription, step.now);
+        self.adopt_subscription_policy(number);
         Ok(position)
     }
 

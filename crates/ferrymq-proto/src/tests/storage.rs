@@ -83,6 +83,12 @@ fn message_row() -> MessageRow {
                         ..FailureRecord::default()
                     },
                 })),
+                intervention: Some(Box::new({
+                    let mut done =
+                        ferrymq_types::Intervention::new(Timestamp::from_millis(5), Some(6));
+                    (done.replaced, done.restored) = (Some("-a\n+b".to_owned()), true);
+                    done
+                })),
                 removed: Some(Box::new(Removal {
                     from: QueueName::new("ORDERS;POISON").unwrap(),
                     until: Timestamp::from_millis(103),
@@ -124,6 +130,7 @@ fn job() -> JobRow {
             why: "mended".into(),
         },
         progress: JobProgress {
+            forwarded: 1,
             after: Sequence::new(8),
             last: Some(Sequence::new(9)),
             examined: 10,
@@ -256,6 +263,8 @@ fn one_of_each() -> Vec<WriteSet> {
                 }),
                 Change::DeleteUnitOfWork { id: uow },
                 Change::SetAccount(Arc::new(AccountEntry {
+                    operation: Some(6),
+                    detail: "edited".to_owned(),
                     number: 1,
                     message_id: MessageId::new([1; 24]),
                     from: QueueName::new("Q").unwrap(),

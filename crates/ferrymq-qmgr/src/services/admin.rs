@@ -3,7 +3,6 @@
 use std::pin::Pin;
 use std::sync::Arc;
 
-use bytes::Bytes;
 use ferrymq_authority::records_decide;
 use ferrymq_engine::{DumpItem, Failure, Reply, Request as Ask};
 use ferrymq_metadata::{Member, PROPOSED_TOGETHER_MAX};
@@ -12,7 +11,7 @@ use ferrymq_objects::{AttributeValue, Definitions};
 use ferrymq_proto::status::CallError;
 use ferrymq_proto::{admin_v1 as pb, convert, v1};
 use ferrymq_transport::PeerInfo;
-use ferrymq_types::{AccountEntry, ObjectId, QueueManagerName, ReasonCode, Sequence, Timestamp};
+use ferrymq_types::{ObjectId, QueueManagerName, ReasonCode, Sequence};
 use futures::Stream;
 use tonic::metadata::{BinaryMetadataValue, MetadataMap};
 use tonic::{Request, Response, Status};
@@ -22,6 +21,7 @@ use crate::commands;
 use crate::handle::Connection;
 use crate::node::{LocalQueueManager, Node};
 use crate::security::{self, Client};
+use crate::services::dlq::log::LogReader;
 use crate::services::messaging::unexpected;
 use crate::services::status;
 
@@ -434,16 +434,10 @@ impl pb::admin_server::Admin for AdminService {
         let request = request.into_inner();
         match self.place(&request.queue_manager)? {
             Place::Here(local) => {
-                let state = AccountState {
-                    connection: local.handle.connect(),
-                    page: Vec::new().into_iter(),
-                    after: 0,
-                    since: Timestamp::from_millis(request.since_ms),
-                    wanted: request,
-                };
+                let state = LogReader::new(local.handle.connect(), request);
                 Ok(Response::new(Box::pin(futures::stream::try_unfold(
                     state,
-                    AccountState::next,
+                    LogReader::next,
                 ))))
             }
             Place::There(member) => {
@@ -612,66 +606,6 @@ pub(crate) async fn whole(
         }),
         held: item.held,
     }))
-}
-
-struct AccountState {
-    connection: Connection,
-    page: std::vec::IntoIter<Arc<AccountEntry>>,
-    after: u64,
-    since: Timestamp,
-    wanted: pb::ListAccountRequest,
-}
-
-impl AccountState {
-    fn is_wanted(&self, entry: &AccountEntry) -> bool {
-        let wanted = &self.wanted;
-        let id = entry.message_id.as_bytes();
-        let is_of = |queue: &String| {
-            entry.from.as_str() == queue || entry.to.as_deref() == Some(queue.as_str())
-        };
-        wanted.message_id.as_ref().is_none_or(|w| w[..] == id[..])
-            && wanted.cause_hash.is_none_or(|w| w == entry.cause_hash)
-            && wanted.queue.as_ref().is_none_or(is_of)
-    }
-
-    async fn next(mut self) -> Result<Option<(pb::ListAccountResponse, Self)>, Status> {
-        let name = self.connection.queue_manager().name().clone();
-        let fail = |failure| *status(failure, &name);
-        let entry = loop {
-            if let Some(entry) = self.page.next() {
-                self.after = entry.number;
-                if self.is_wanted(&entry) {
-                    break entry;
-                }
-                continue;
-            }
-            let ask = Ask::Account {
-                after: self.after,
-                since: self.since,
-                limit: PAGE,
-            };
-            let Reply::Account(page) = self.connection.ask(ask).await.map_err(fail)? else {
-                return Err(fail(unexpected()));
-            };
-            if page.is_empty() {
-                return Ok(None);
-            }
-            self.page = page.into_iter();
-        };
-        let code = entry.reason.code().map_or(0, ReasonCode::get);
-        let response = pb::ListAccountResponse {
-            number: entry.number,
-            message_id: Bytes::copy_from_slice(entry.message_id.as_bytes()),
-            from: entry.from.to_string(),
-            to: entry.to.clone().unwrap_or_default(),
-            reason: entry.reason.to_string(),
-            reason_code: code,
-            who: entry.who.clone(),
-            time_ms: entry.time.as_millis(),
-            cause_hash: entry.cause_hash,
-        };
-        Ok(Some((response, self)))
-    }
 }
 
 #[cfg(test)]

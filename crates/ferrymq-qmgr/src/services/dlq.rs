@@ -1,22 +1,28 @@
 //! `ferrymq.admin.v1.Dlq`: dead messages by group and one by one, and moves. A call for a queue manager of another node is passed on.
 
 mod asked;
+mod edit;
 mod jobs;
+pub(crate) mod log;
 mod pages;
+mod reading;
 
 use std::convert::identity;
 use std::pin::Pin;
 
-use ferrymq_engine::{DeadGroupPlace, Failure, Move, Reply, Request as Ask};
+use ferrymq_engine::{
+    DeadGroupPlace, DeadLetterReply, DeadLetterRequest, DeadLetterStatistics, Failure, Reply,
+    Request as Ask,
+};
 use ferrymq_proto::admin_v1 as pb;
-use ferrymq_types::{MessageId, ReasonCode};
+use ferrymq_types::{MessageId, QueueManagerName, ReasonCode};
 use futures::Stream;
 use tonic::{Request, Response, Status};
 
 use crate::handle::Connection;
-use crate::services::admin::{AdminService, Place, passed_on, whole};
+use crate::services::admin::{AdminService, Place, passed_on};
 use crate::services::messaging::unexpected;
-use crate::services::status;
+use crate::services::{call_error, status};
 use pages::{Browsing, Moving, Pages};
 
 /// The service of one listener: who may call it, and which node has the queue manager, is as for administration.
@@ -79,9 +85,9 @@ impl pb::dlq_server::Dlq for DlqService {
         let (who, request, local) =
             here!(self, request, browse_messages, |stream| Box::pin(stream)
                 as _);
-        let asked = asked::browse(request, who);
+        let asked = asked::browse(request.clone(), who);
         let asked = asked.map_err(|failure| *status(failure, local.handle.name()))?;
-        let state = Browsing::new(Pages::new(local.handle.connect(), asked));
+        let state = Browsing::new(Pages::new(local.handle.connect(), asked), &request);
         let stream = futures::stream::try_unfold(state, Browsing::next);
         Ok(Response::new(Box::pin(stream)))
     }
@@ -93,10 +99,11 @@ impl pb::dlq_server::Dlq for DlqService {
         let (who, request, local) =
             here!(self, request, move_messages, |stream| Box::pin(stream) as _);
         let name = local.handle.name();
+        let queue = request.queue.clone();
         let asked = asked::move_messages(request, who).map_err(|failure| *status(failure, name))?;
         let order = &asked.order;
         tracing::info!(
-            id = "FMQ9070I", qmgr = %name, who = %order.who, queue = %order.from, to = ?order.to,
+            id = "FMQ9070I", qmgr = %name, who = %order.who, queue, to = ?order.to,
             dry_run = order.dry_run, "messages are moved"
         );
         let state = Moving::new(Pages::new(local.handle.connect(), asked));
@@ -112,7 +119,7 @@ impl pb::dlq_server::Dlq for DlqService {
         let name = local.handle.name();
         let order = jobs::order(request, who).map_err(|failure| *status(failure, name))?;
         let job = jobs::plan(&local.handle.connect(), order).await;
-        let job = Some(job.map_err(|failure| *status(failure, name))?);
+        let job = Some(job.map_err(|failure| refused(failure, name, jobs::explain_plan))?);
         Ok(Response::new(pb::PlanJobResponse { job }))
     }
 
@@ -127,7 +134,8 @@ impl pb::dlq_server::Dlq for DlqService {
             "a redrive job is told what to do"
         );
         let job = jobs::control(&local.handle.connect(), &request).await;
-        let job = Some(job.map_err(|failure| *status(failure, name))?);
+        let explain = |failure: &Failure| jobs::explain_control(request.id, failure);
+        let job = Some(job.map_err(|failure| refused(failure, name, explain))?);
         Ok(Response::new(pb::ControlJobResponse { job }))
     }
 
@@ -147,10 +155,55 @@ impl pb::dlq_server::Dlq for DlqService {
     ) -> Result<Response<pb::EditMessageResponse>, Status> {
         let (who, request, local) = here!(self, request, edit_message, identity);
         let name = local.handle.name();
-        let order = asked::edit(request, who).map_err(|failure| *status(failure, name))?;
-        let edited = edit(&local.handle.connect(), order).await;
-        edited.map_err(|failure| *status(failure, name))?;
+        let edited = edit::run(&local.handle.connect(), request, who, false).await;
+        edited.map_err(|failure| refused(failure, name, |_| None))?;
         Ok(Response::new(pb::EditMessageResponse {}))
+    }
+
+    async fn preview_edit(
+        &self,
+        request: Request<pb::PreviewEditRequest>,
+    ) -> Result<Response<pb::PreviewEditResponse>, Status> {
+        let (who, request, local) = here!(self, request, preview_edit, identity);
+        let preview = edit::run(
+            &local.handle.connect(),
+            request.edit.unwrap_or_default(),
+            who,
+            true,
+        )
+        .await;
+        preview
+            .map(Response::new)
+            .map_err(|failure| refused(failure, local.handle.name(), |_| None))
+    }
+
+    async fn import_messages(
+        &self,
+        request: Request<pb::ImportMessagesRequest>,
+    ) -> Result<Response<pb::ImportMessagesResponse>, Status> {
+        let (who, request, local) = here!(self, request, import_messages, identity);
+        let imported = reading::import(&local.handle.connect(), request, who).await;
+        imported
+            .map(Response::new)
+            .map_err(|failure| *status(failure, local.handle.name()))
+    }
+
+    async fn describe_log(
+        &self,
+        request: Request<pb::DescribeLogRequest>,
+    ) -> Result<Response<pb::DescribeLogResponse>, Status> {
+        let (_, _, local) = here!(self, request, describe_log, identity);
+        let found = statistics(&local.handle.connect()).await;
+        let found = found.map_err(|failure| *status(failure, local.handle.name()))?;
+        let categories = found.log.iter().map(|category| pb::LogCategory {
+            name: category.name.to_owned(),
+            entries: category.entries as u64,
+            oldest_ms: category.oldest.as_millis(),
+        });
+        Ok(Response::new(pb::DescribeLogResponse {
+            capacity: found.log_capacity as u64,
+            categories: categories.collect(),
+        }))
     }
 
     async fn list_alerts(
@@ -173,16 +226,43 @@ impl pb::dlq_server::Dlq for DlqService {
     }
 }
 
-/// Changes the one message that is meant; 2033 if it is not there any more.
-async fn edit(connection: &Connection, order: Move) -> Result<(), Failure> {
-    let Reply::MovedPage(page) = connection.ask(Ask::Move(Box::new(order))).await? else {
-        return Err(unexpected());
-    };
-    match page.refused.first() {
-        Some((_, reason)) => Err((*reason).into()),
-        None if page.moved == 0 => Err(ReasonCode::NO_MSG_AVAILABLE.into()),
-        None => Ok(()),
+/// Asks the engine about dead letters.
+pub(crate) async fn ask(
+    connection: &Connection,
+    request: DeadLetterRequest,
+) -> Result<DeadLetterReply, Failure> {
+    match connection.ask(Ask::DeadLetters(Box::new(request))).await? {
+        Reply::DeadLetters(reply) => Ok(*reply),
+        _ => Err(unexpected()),
     }
+}
+
+pub(crate) async fn statistics(connection: &Connection) -> Result<DeadLetterStatistics, Failure> {
+    match ask(connection, DeadLetterRequest::Statistics).await? {
+        DeadLetterReply::Statistics(statistics) => Ok(statistics),
+        _ => Err(unexpected()),
+    }
+}
+
+/// An operation id as callers see it; empty for none.
+pub(crate) fn operation_text(id: Option<u64>) -> String {
+    id.map(|id| format!("{id:016x}")).unwrap_or_default()
+}
+
+/// A failure as a status whose text names the queue concerned, unless `explain` has a better text.
+fn refused(
+    failure: Failure,
+    queue_manager: &QueueManagerName,
+    explain: impl FnOnce(&Failure) -> Option<String>,
+) -> Status {
+    let explained = explain(&failure);
+    let mut error = call_error(failure, queue_manager);
+    error.text = explained.unwrap_or_else(|| match (&error.object, error.reason) {
+(Some(queue), ReasonCode::UNKNOWN_OBJECT_NAME) => format!("queue {queue} does not exist on {queue_manager}; `ferrymq dlq list` shows the queues with dead letters"),
+(Some(queue), _) => format!("{queue}: {}", error.text),
+(None, _) => error.text.clone(),
+});
+    error.to_status()
 }
 
 /// The next page of groups.
@@ -199,17 +279,25 @@ async fn next_groups(
     let Some(after) = page.last().map(|group| group.place) else {
         return Ok(None);
     };
-    let groups = page.into_iter().map(|group| pb::DeadGroup {
-        queue: group.queue.to_string(),
-        origin_queue: group.origin.0,
-        origin_queue_manager: group.origin.1,
-        reason: group.reason.get(),
-        cause_hash: group.cause_hash,
-        cause: group.cause,
-        count: group.count,
-        oldest_ms: group.oldest.as_millis(),
-        newest_ms: group.newest.as_millis(),
-    });
+    let places = DeadLetterRequest::FirstOfGroups(page.iter().map(|group| group.place).collect());
+    let DeadLetterReply::Positions(firsts) = ask(&connection, places).await.map_err(fail)? else {
+        return Err(fail(unexpected()));
+    };
+    let groups = page
+        .into_iter()
+        .zip(firsts)
+        .map(|(group, first)| pb::DeadGroup {
+            first_position: first.get(),
+            queue: group.queue.to_string(),
+            origin_queue: group.origin.0,
+            origin_queue_manager: group.origin.1,
+            reason: group.reason.get(),
+            cause_hash: group.cause_hash,
+            cause: group.cause,
+            count: group.count,
+            oldest_ms: group.oldest.as_millis(),
+            newest_ms: group.newest.as_millis(),
+        });
     let response = pb::ListGroupsResponse {
         groups: groups.collect(),
     };
@@ -223,19 +311,8 @@ async fn read(connection: &Connection, id: &[u8]) -> Result<pb::ReadMessageRespo
         return Err(unexpected());
     };
     let found = match found.into_iter().next() {
-        Some(item) => whole(connection, item).await?,
+        Some(item) => reading::describe(connection, item, false).await?,
         None => None,
     };
-    let found = found.ok_or(ReasonCode::NO_MSG_AVAILABLE)?;
-    Ok(read_message(found))
-}
-
-fn read_message(found: pb::DumpResponse) -> pb::ReadMessageResponse {
-    pb::ReadMessageResponse {
-        queue: found.queue,
-        position: found.position,
-        message: found.message,
-        held: found.held,
-        ruling: None,
-    }
+    Ok(found.ok_or(ReasonCode::NO_MSG_AVAILABLE)?)
 }

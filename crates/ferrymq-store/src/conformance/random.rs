@@ -348,6 +348,8 @@ fn account(random: &mut Random) -> Change {
         return Change::DeleteAccount { number };
     }
     Change::SetAccount(Arc::new(AccountEntry {
+        operation: None,
+        detail: String::new(),
         number,
         message_id: MessageId::new([6; 24]),
         from: QueueName::new("Q").expect("a name"),

@@ -10,44 +10,44 @@ use crate::parse;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum DlqCommand {
-    /// The queues that dead messages are on
+    /// List the queues that hold dead letters
     List,
-    /// Dead messages that are alike: by queue, origin, reason and cause
+    /// Count dead letters by queue, origin, reason and cause
     Groups {
         /// Only those on this queue
         #[arg(value_name = "QUEUE", value_parser = parse::name::<QueueName>)]
         queue: Option<QueueName>,
     },
-    /// Messages of a queue: where, when and why they failed
+    /// List the messages of a queue with their state and the cause of their failure
     Browse {
-        /// The queue where they are
+        /// Source queue
         #[arg(value_parser = parse::name::<QueueName>)]
         queue: QueueName,
         #[command(flatten)]
         filter: MessageFilter,
-        /// Show at most so many
+        /// Show at most N messages
         #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
         limit: Option<u64>,
     },
-    /// Write messages of a queue as ndjson, every byte of them, with what became of them; they stay where they are
+    /// Write messages as ndjson for `dlq import`, without removing them
     Export {
-        /// The queue where they are
+        /// Source queue
         #[arg(value_parser = parse::name::<QueueName>)]
         queue: QueueName,
         #[command(flatten)]
         filter: MessageFilter,
     },
-    /// One dead message: what became of it, and the message
+    /// Show one failed message and its history
     Show {
         /// Message id, up to 48 hexadecimal digits
         #[arg(value_name = "ID", value_parser = parse::message_id)]
         id: MessageId,
     },
-    /// Send messages back to where they failed, as they were put
+    /// Return dead letters to their origin queues, or deliver delayed messages now
     Retry {
-        /// The queue where they are
+        /// Source queue [default: all dead-letter and backout queues]
         #[arg(value_parser = parse::name::<QueueName>)]
-        queue: QueueName,
+        queue: Option<QueueName>,
         #[command(flatten)]
         filter: MessageFilter,
         #[command(flatten)]
@@ -55,10 +55,10 @@ pub(crate) enum DlqCommand {
     },
     /// Move messages to another queue
     Move {
-        /// The queue where they are
+        /// Source queue
         #[arg(value_parser = parse::name::<QueueName>)]
         queue: QueueName,
-        /// The queue where they go
+        /// Target queue
         #[arg(value_name = "TO", value_parser = parse::name::<QueueName>)]
         target: QueueName,
         #[command(flatten)]
@@ -66,34 +66,37 @@ pub(crate) enum DlqCommand {
         #[command(flatten)]
         options: MoveOptions,
     },
-    /// Remove messages, with an account entry each
+    /// Remove messages; `dlq undo` restores them
     Purge(PurgeArgs),
-    /// Change a dead message and send it on its way; the old one is removed
+    /// Edit a dead letter and retry it; the original is removed
     Edit(Box<EditArgs>),
-    /// See to dead messages by a rules table of IBM MQ's runmqdlq
+    /// Process dead letters with a runmqdlq rules table
     Run(HandlerArgs),
-    /// Queues that operators are to look at, and why
+    /// List active alerts
     Alerts,
-    /// Bring messages back that were removed, to where they were
+    /// Undo a purge, retry or move, or restore removed messages that match a filter
     Undo {
+        /// The operation id that the purge, retry or move printed
+        #[arg(id = "undone", value_name = "OPERATION", value_parser = operation, conflicts_with = "operation")]
+        operation: Option<String>,
         #[command(flatten)]
         filter: MessageFilter,
         #[command(flatten)]
         options: MoveOptions,
     },
-    /// What became of messages that failed, step by step
+    /// Show the message log: dead-lettering, expiry, and the actions of rules and operators
     Log(AccountArgs),
-    /// Redrive jobs: messages back on their way, a few first, watched by what becomes of them [default: list]
+    /// Retry dead letters in the background, with canary batches [default: list]
     Jobs {
         #[command(subcommand)]
         command: Option<JobCommand>,
     },
-    /// Rules of the dead-letter service and the poison service: what is done with dead messages [default: list]
+    /// Rules that handle dead letters automatically [default: list]
     Rules {
         #[command(subcommand)]
         command: Option<RuleCommand>,
     },
-    /// Redelivery policies: how often messages are delivered again, and where they go then [default: list]
+    /// Redelivery policies: attempts, delays and dead-letter queues [default: list]
     Policy {
         #[command(subcommand)]
         command: Option<PolicyCommand>,
@@ -102,28 +105,37 @@ pub(crate) enum DlqCommand {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum RuleCommand {
-    /// All rules, in the order in which they are asked
+    /// List the rules in evaluation order
     List,
-    /// DEFINE DLQRULE
+    /// Create a rule
     Add {
-        /// Its name
+        /// Rule name
         #[arg(value_parser = parse::name::<ObjectName>)]
         name: ObjectName,
-        /// What it says, as MQSC: "CAUSE('*locked*')" "DLQACT(RETRY)"
+        /// MQSC attributes: "CAUSE('*locked*')" "DLQACT(RETRY)"
         #[arg(value_name = "ATTRIBUTE")]
         settings: Vec<String>,
     },
-    /// Say which rule is for the messages of a queue, and what it does with them next
+    /// Create or replace a rule
+    Set {
+        /// Rule name
+        #[arg(value_parser = parse::name::<ObjectName>)]
+        name: ObjectName,
+        /// MQSC attributes; those not given take their defaults
+        #[arg(value_name = "ATTRIBUTE")]
+        settings: Vec<String>,
+    },
+    /// Show which rule matches the messages of a queue, and its next action
     Test {
-        /// The queue where they are
+        /// Source queue
         #[arg(value_parser = parse::name::<QueueName>)]
         queue: QueueName,
         #[command(flatten)]
         filter: Box<MessageFilter>,
     },
-    /// DELETE DLQRULE
+    /// Delete a rule
     Remove {
-        /// Its name
+        /// Rule name
         #[arg(value_parser = parse::name::<ObjectName>)]
         name: ObjectName,
     },
@@ -131,102 +143,102 @@ pub(crate) enum RuleCommand {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum PolicyCommand {
-    /// All policies, and what each one says
+    /// List the policies
     List,
-    /// Say what holds for the queues of a pattern, in the place of what was said before
+    /// Create or replace the redelivery policy for a queue name pattern
     Set {
-        /// Words with points between them; * is one, > any number at the end
+        /// Dot-separated words; * matches one word, a final > any number
         pattern: String,
-        /// What holds, as MQSC: "MAXFAIL(5)" "INITDELAY(1000)"; the rest comes from wider patterns
+        /// MQSC attributes: "MAXFAIL(5)" "INITDELAY(1000)"; the rest comes from wider patterns
         #[arg(value_name = "ATTRIBUTE")]
         settings: Vec<String>,
     },
-    /// What holds for a queue, and which pattern each setting comes from
+    /// Show the effective settings of a queue and the source of each
     Test {
         /// The queue
         #[arg(value_parser = parse::name::<QueueName>)]
         queue: QueueName,
     },
-    /// DELETE REDELIVERY
+    /// Delete a policy
     Remove {
-        /// Its pattern
+        /// Queue name pattern
         pattern: String,
     },
 }
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum JobCommand {
-    /// All jobs
+    /// List the jobs
     List,
-    /// Say what a job would do, and make it; it waits to be started
+    /// Preview and create a job without starting it
     Plan(Box<JobArgs>),
-    /// How far a job is
+    /// Show the progress of a job
     Show {
-        /// Its number
+        /// Job number
         id: u32,
     },
-    /// Start a job, or let it go on
+    /// Start or resume a job
     Start {
-        /// Its number
+        /// Job number
         id: u32,
     },
-    /// Halt a job until it is started again
+    /// Pause a job
     Pause {
-        /// Its number
+        /// Job number
         id: u32,
     },
-    /// End a job: what has not gone stays where it is
+    /// End a job; unsent messages stay on the source queue
     Cancel {
-        /// Its number
+        /// Job number
         id: u32,
     },
-    /// End a job and take back what nobody has got yet
+    /// End a job and take back its unconsumed messages
     Undo {
-        /// Its number
+        /// Job number
         id: u32,
     },
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct JobArgs {
-    /// The queue where the messages are
+    /// Source queue
     #[arg(value_parser = parse::name::<QueueName>)]
     pub(crate) queue: QueueName,
-    /// The queue where they go [default: each to where it failed]
+    /// Target queue [default: each to where it failed]
     #[arg(long, value_name = "QUEUE", value_parser = parse::name::<QueueName>)]
     pub(crate) to: Option<QueueName>,
     #[command(flatten)]
     pub(crate) filter: MessageFilter,
-    /// At most so many
+    /// At most N messages
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     pub(crate) first: Option<u64>,
-    /// At most so many in a second
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
+    /// At most N messages per second: 50 or 50/s
+    #[arg(long, value_name = "N", value_parser = rate)]
     pub(crate) rate: Option<u32>,
-    /// Groups that go first, one after the other, each after what became of the one before is known: 1,5,25
+    /// Canary batch sizes, such as 1,5,25. Each batch waits for the results of the previous one; later batches grow up to 100
     #[arg(long, value_name = "N,N,...", value_delimiter = ',', value_parser = clap::value_parser!(u32).range(1..))]
     pub(crate) canary: Vec<u32>,
-    /// Stop if more than so many of a hundred die again
+    /// Stop if more than this percentage of a batch is dead-lettered again
     #[arg(long, value_name = "PERCENT", default_value_t = 20, value_parser = clap::value_parser!(u32).range(0..=100))]
     pub(crate) gate: u32,
-    /// Their expiry
+    /// Expiry of retried messages
     #[arg(long, value_enum, default_value_t, value_name = "WHAT")]
     pub(crate) expiry: ExpiryChoice,
-    /// Cycles of the dead-letter service that are over count on; else they begin anew
+    /// Keep the retry cycle count [default: reset it to 0]
     #[arg(long)]
     pub(crate) keep_cycles: bool,
-    /// Why, for those who see the job
+    /// A comment that is stored with the job
     #[arg(long, value_name = "TEXT", default_value = "")]
     pub(crate) why: String,
 }
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum PoisonCommand {
-    /// Poison messages that are alike: by queue, reason and cause
+    /// Count poison messages by queue, reason and cause
     List,
-    /// Let messages begin anew where they failed
+    /// Return poison messages to their origin queue
     Retry {
-        /// The queue where they failed
+        /// Origin queue
         #[arg(value_parser = parse::name::<QueueName>)]
         queue: QueueName,
         #[command(flatten)]
@@ -234,10 +246,19 @@ pub(crate) enum PoisonCommand {
         #[command(flatten)]
         options: MoveOptions,
     },
-    /// Remove messages, with an account entry each
+    /// Remove messages; `dlq undo` restores them
     Kill(PurgeArgs),
-    /// What became of the messages of a queue, step by step
-    Log(AccountArgs),
+    /// Show the message log of a poison queue
+    Log(PoisonLogArgs),
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct PoisonLogArgs {
+    /// Origin queue; the same as --queue
+    #[arg(value_name = "QUEUE", value_parser = parse::name::<QueueName>, conflicts_with = "queue")]
+    pub(crate) origin: Option<QueueName>,
+    #[command(flatten)]
+    pub(crate) entries: AccountArgs,
 }
 
 #[derive(Debug, Args)]
@@ -245,13 +266,16 @@ pub(crate) struct EditArgs {
     /// Message id, up to 48 hexadecimal digits
     #[arg(value_name = "ID", value_parser = parse::message_id)]
     pub(crate) id: MessageId,
-    /// Its new data: text, @FILE for the bytes of a file, - for those of stdin [default: what $EDITOR makes of the old one]
+    /// New body: text, @FILE, or - for stdin [default: open $EDITOR]
     #[arg(long, value_name = "TEXT|@FILE|-")]
     pub(crate) body: Option<String>,
     /// Set a property: name=value, or name=value:type; may be repeated
     #[arg(long, value_name = "NAME=VALUE", value_parser = parse::property)]
     pub(crate) property: Vec<Property>,
-    /// The queue where it goes [default: where it failed]
+    /// Show the difference without changing anything
+    #[arg(long)]
+    pub(crate) dry_run: bool,
+    /// Target queue [default: where it failed]
     #[arg(long, value_name = "QUEUE", value_parser = parse::name::<QueueName>)]
     pub(crate) to: Option<QueueName>,
     #[command(flatten)]
@@ -261,12 +285,15 @@ pub(crate) struct EditArgs {
 /// Messages by a rules table.
 #[derive(Debug, Args)]
 pub(crate) struct HandlerArgs {
-    /// The queue where they are [default: INPUTQ of the table, or the dead-letter queue of the queue manager]
+    /// Source queue [default: INPUTQ of the table, or the dead-letter queue of the queue manager]
     #[arg(value_parser = parse::name::<QueueName>)]
     pub(crate) queue: Option<QueueName>,
     /// The rules table; - is stdin
     #[arg(short, long, value_name = "FILE")]
     pub(crate) file: PathBuf,
+    /// Show what the rules would do with the present messages, and exit
+    #[arg(long)]
+    pub(crate) dry_run: bool,
     #[command(flatten)]
     pub(crate) undo: Undo,
 }
@@ -280,7 +307,7 @@ pub(crate) struct AccountArgs {
     /// Only entries of the message with this id
     #[arg(long, value_name = "HEX", value_parser = parse::message_id)]
     pub(crate) id: Option<MessageId>,
-    /// Only entries of failures whose causes are alike: the hash that `dlq groups` shows
+    /// Only entries with this cause hash, as `dlq groups` shows
     #[arg(long, value_name = "HASH", value_parser = parse::cause_hash)]
     pub(crate) cause: Option<u64>,
     /// Only entries of messages that left this queue or came to it
@@ -290,10 +317,10 @@ pub(crate) struct AccountArgs {
 
 #[derive(Debug, Args)]
 pub(crate) struct MoveArgs {
-    /// The queue where they are
+    /// Source queue
     #[arg(value_name = "FROM", value_parser = parse::name::<QueueName>)]
     pub(crate) queue: QueueName,
-    /// The queue where they go
+    /// Target queue
     #[arg(value_name = "TO", value_parser = parse::name::<QueueName>)]
     pub(crate) target: QueueName,
     #[command(flatten)]
@@ -318,7 +345,7 @@ pub(crate) struct PurgeArgs {
 /// How long a removal can be undone.
 #[derive(Debug, Clone, Copy, Args)]
 pub(crate) struct Undo {
-    /// For so long `dlq undo` can bring them back; 0: they are gone for good
+    /// How long `dlq undo` can restore the messages; 0 deletes them permanently
     #[arg(long, value_name = "DURATION", default_value = "1d", value_parser = parse::duration)]
     pub(crate) undo_for: Duration,
 }
@@ -338,19 +365,22 @@ pub(crate) struct MessageFilter {
     /// Only messages that failed for this reason: 2362, MQRC_Q_FULL
     #[arg(long, value_name = "CODE|NAME", value_parser = parse::reason)]
     pub(crate) reason: Option<ReasonCode>,
-    /// Only messages whose causes are alike: the hash that `dlq groups` shows
-    #[arg(long, value_name = "HASH", value_parser = parse::cause_hash)]
-    pub(crate) cause: Option<u64>,
-    /// Only messages that died from this time on: 2026-12-01T00:00:00Z, or 10m for the last ten minutes
+    /// Only messages whose cause contains this text, or has the hash that `dlq groups` shows
+    #[arg(long, value_name = "TEXT|HASH", value_parser = cause)]
+    pub(crate) cause: Option<String>,
+    /// Only messages that this operation removed or moved
+    #[arg(long, value_name = "ID", value_parser = operation)]
+    pub(crate) operation: Option<String>,
+    /// Only messages dead-lettered (for undo: removed) since this time: 2026-12-01T00:00:00Z, or 10m for the last ten minutes
     #[arg(long, value_name = "TIME", value_parser = parse::Since::parse)]
     pub(crate) since: Option<parse::Since>,
-    /// Only messages that died before this time
+    /// Only messages dead-lettered (for undo: removed) before this time
     #[arg(long, value_name = "TIME", value_parser = parse::Since::parse)]
     pub(crate) until: Option<parse::Since>,
     /// Only messages that satisfy this selector: "colour = 'red' AND Root.MQMD.Priority > 4"
     #[arg(long = "where", value_name = "SELECTOR", value_parser = parse::selector)]
     pub(crate) selector: Option<String>,
-    /// Only messages whose data has this text somewhere; each that fits else is read whole
+    /// Only messages whose data contains this text; reads every candidate in full
     #[arg(long, value_name = "TEXT", value_parser = clap::builder::NonEmptyStringValueParser::new())]
     pub(crate) contains: Option<String>,
 }
@@ -358,25 +388,25 @@ pub(crate) struct MessageFilter {
 /// How messages are moved.
 #[derive(Debug, Args)]
 pub(crate) struct MoveOptions {
-    /// All that are there, if no filter says which
+    /// Select all messages
     #[arg(long)]
     pub(crate) all: bool,
-    /// At most so many
+    /// At most N messages
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     pub(crate) first: Option<u64>,
-    /// At most so many in a second
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
+    /// At most N messages per second: 50 or 50/s
+    #[arg(long, value_name = "N", value_parser = rate)]
     pub(crate) rate: Option<u32>,
-    /// Do it only if so many messages are meant
+    /// Do nothing unless exactly N messages match
     #[arg(long, value_name = "N", conflicts_with = "dry_run")]
     pub(crate) expect: Option<u64>,
-    /// Say what would be done, and do nothing
+    /// Preview the result without changing anything
     #[arg(long)]
     pub(crate) dry_run: bool,
-    /// Their expiry, if they are sent on their way again
+    /// Expiry of retried messages
     #[arg(long, value_enum, default_value_t, value_name = "WHAT")]
     pub(crate) expiry: ExpiryChoice,
-    /// Cycles of the dead-letter service that are over count on; else they begin anew
+    /// Keep the retry cycle count [default: reset it to 0]
     #[arg(long)]
     pub(crate) keep_cycles: bool,
 }
@@ -384,11 +414,30 @@ pub(crate) struct MoveOptions {
 /// What becomes of an expiry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, ValueEnum)]
 pub(crate) enum ExpiryChoice {
-    /// What was left when they failed.
+    /// The time that remained when the message failed.
     #[default]
     Remaining,
-    /// The point in time that they had.
+    /// The original expiry time.
     Original,
-    /// None.
+    /// No expiry.
     Never,
+}
+
+fn rate(text: &str) -> Result<u32, String> {
+    let number = text.strip_suffix("/s").unwrap_or(text).parse().ok();
+    number
+        .filter(|rate| *rate > 0)
+        .ok_or_else(|| "expected messages per second, at least 1, such as 50 or 50/s".to_owned())
+}
+
+fn operation(text: &str) -> Result<String, String> {
+    let is_id = text.len() == 16 && text.bytes().all(|byte| byte.is_ascii_hexdigit());
+    is_id.then(|| text.to_owned()).ok_or_else(|| "expected an operation id of 16 hexadecimal digits, as `dlq log` shows; a message id goes after --id".to_owned())
+}
+
+/// A blank text, as from an unset shell variable, would match every message.
+fn cause(text: &str) -> Result<String, String> {
+    (!text.trim().is_empty())
+        .then(|| text.to_owned())
+        .ok_or_else(|| "expected a text or a cause hash".to_owned())
 }

@@ -1,7 +1,7 @@
 //! `ferrymq log account`, `ferrymq dlq log`: what became of messages but for committed gets.
 
 use bytes::Bytes;
-use ferrymq_client::admin_wire::{ListAccountRequest, ListAccountResponse};
+use ferrymq_client::admin_wire::{DescribeLogResponse, ListAccountRequest, ListAccountResponse};
 use ferrymq_types::{MessageId, ReasonCode, Timestamp};
 use serde::Serialize;
 
@@ -24,6 +24,8 @@ struct EntryDocument<'a> {
     time: String,
     /// Null if nothing is known of a cause.
     cause_hash: Option<String>,
+    operation: Option<&'a str>,
+    detail: Option<&'a str>,
 }
 
 impl<'a> EntryDocument<'a> {
@@ -40,6 +42,8 @@ impl<'a> EntryDocument<'a> {
             mqrc,
             mqrc_name: mqrc.and_then(|code| ReasonCode::new(code).name()),
             who: &entry.who,
+            operation: Some(entry.operation.as_str()).filter(|id| !id.is_empty()),
+            detail: Some(entry.detail.as_str()).filter(|text| !text.is_empty()),
             time: Timestamp::from_millis(entry.time_ms).to_string(),
             cause_hash: (entry.cause_hash != 0).then(|| format!("{:016x}", entry.cause_hash)),
         }
@@ -55,11 +59,23 @@ impl<'a> EntryDocument<'a> {
             self.mqrc
                 .map_or_else(|| "-".to_owned(), |code| code.to_string()),
             self.who.to_owned(),
+            self.operation.unwrap_or("-").to_owned(),
+            self.detail.unwrap_or("-").to_owned(),
         ]
     }
 }
 
-const HEADING: &[&str] = &["TIME", "MESSAGE ID", "FROM", "TO", "REASON", "CODE", "WHO"];
+const HEADING: &[&str] = &[
+    "TIME",
+    "MESSAGE ID",
+    "FROM",
+    "TO",
+    "REASON",
+    "CODE",
+    "WHO",
+    "OPERATION",
+    "DETAIL",
+];
 
 pub(crate) async fn run(invocation: &mut Invocation, args: &AccountArgs) -> Result<(), Failure> {
     let since = args
@@ -74,6 +90,7 @@ pub(crate) async fn run(invocation: &mut Invocation, args: &AccountArgs) -> Resu
         message_id: args.id.map(|id| Bytes::copy_from_slice(id.as_bytes())),
         cause_hash: args.cause,
         queue: args.queue.as_ref().map(ToString::to_string),
+        ..ListAccountRequest::default()
     };
     let mut entries = admin.account(wanted).await?;
     let output = &mut invocation.output;
@@ -90,11 +107,58 @@ pub(crate) async fn run(invocation: &mut Invocation, args: &AccountArgs) -> Resu
             rows.clear();
         }
     }
-    if rows.is_empty() {
-        Ok(())
-    } else {
-        output.table(HEADING, &rows)
+    if !rows.is_empty() {
+        output.table(HEADING, &rows)?;
     }
+    output.flush()?;
+    // A node of an older release does not answer this; the entries stand without it.
+    if output.is_text()
+        && let Ok(log) = connected
+            .client
+            .dlq()
+            .describe_log(&connected.queue_manager())
+            .await
+    {
+        output.remark(&reach(&log));
+    }
+    Ok(())
+}
+
+/// Where the log begins, so that a missing entry is not taken for proof that nothing happened.
+fn reach(log: &DescribeLogResponse) -> String {
+    let Some(oldest) = log
+        .categories
+        .iter()
+        .map(|category| category.oldest_ms)
+        .min()
+    else {
+        return "the log is empty".to_owned();
+    };
+    if log
+        .categories
+        .iter()
+        .map(|category| category.entries)
+        .sum::<u64>()
+        < log.capacity
+    {
+        return format!("the log begins at {}", Timestamp::from_millis(oldest));
+    }
+    let starts: Vec<String> = log
+        .categories
+        .iter()
+        .map(|category| {
+            format!(
+                "{} for {}",
+                Timestamp::from_millis(category.oldest_ms),
+                category.name
+            )
+        })
+        .collect();
+    format!(
+        "the log is full ({} entries, storage.message_log_entries) and begins at {}",
+        log.capacity,
+        starts.join(", ")
+    )
 }
 
 #[cfg(test)]
@@ -112,7 +176,7 @@ mod tests {
             reason_code: 2053,
             who: "receiver QM1.TO.QM2".into(),
             time_ms: 0,
-            cause_hash: 0,
+            ..ListAccountResponse::default()
         };
         let json = serde_json::to_value(EntryDocument::new(&entry)).unwrap();
         assert_eq!(json["message_id"], "01".repeat(24));

@@ -245,3 +245,62 @@ fn regression_what_failed_on_its_way_is_counted_when_it_is_taken_back() {
     let found = record(&mut w, "DLQ.A");
     assert_eq!((found.total_failed, found.current.unwrap().failed), (2, 1));
 }
+
+#[test]
+fn after_the_canary_batches_grow_and_the_gate_still_stops_the_job() {
+    let mut w = dead(300);
+    let id = plan(
+        &mut w,
+        JobOrder {
+            canary: vec![1],
+            ..order("DLQ.A")
+        },
+    );
+    control(&mut w, id, JobControl::Start);
+    for batch in [1, 5, 25] {
+        // Resuming does not release another batch.
+        control(&mut w, id, JobControl::Pause);
+        control(&mut w, id, JobControl::Start);
+        assert_eq!(w.depth("A"), batch);
+        for _ in 0..batch {
+            w.get(get("A"));
+        }
+        settle(&mut w);
+    }
+    assert_eq!(w.depth("A"), 100);
+    for number in 0..21 {
+        fail_once(&mut w, "A", 100 + number);
+    }
+    settle(&mut w);
+    let JobRow {
+        state, progress, ..
+    } = job(&mut w, id);
+    assert_eq!(
+        (state, progress.moved, progress.reason),
+        (JobState::Stopped, 131, ReasonCode::TOO_MANY_DIED)
+    );
+}
+
+#[test]
+fn a_finished_job_whose_messages_fail_reports_it() {
+    let mut w = dead(2);
+    let id = plan(&mut w, order("DLQ.A"));
+    control(&mut w, id, JobControl::Start);
+    fail_once(&mut w, "A", 2);
+    assert_eq!(job(&mut w, id).progress.reason, ReasonCode::TOO_MANY_DIED);
+}
+
+#[test]
+fn undo_takes_a_message_off_a_transmission_queue_without_its_header() {
+    let mut w = dead(1);
+    let id = plan(
+        &mut w,
+        JobOrder {
+            to: Some(queue_name("R")),
+            ..order("DLQ.A")
+        },
+    );
+    control(&mut w, id, JobControl::Start);
+    control(&mut w, id, JobControl::Undo);
+    assert_eq!(w.browse("DLQ.A")[0].message.data(), "0");
+}

@@ -9,6 +9,7 @@ mod leaving;
 mod living;
 mod moves;
 mod rejecting;
+mod safety;
 mod service;
 mod strict;
 

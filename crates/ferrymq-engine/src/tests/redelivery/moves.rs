@@ -385,7 +385,10 @@ fn row_30_an_edited_message_takes_the_place_of_the_dead_one() {
         assert_eq!((&new.body[..], &new.header[..]), (&b"mended"[..], &b""[..]));
         assert_eq!(new.descriptor.properties, properties);
         assert_eq!(new.descriptor.message_id, old.descriptor.message_id);
-        assert_eq!(page(&mut w, request(REMOVED_QUEUE, MoveTo::Back)).moved, 1);
+        let mut back = request(REMOVED_QUEUE, MoveTo::Back);
+        assert_eq!(page(&mut w, back.clone()).moved, 0);
+        back.filter.message_id = Some(old.descriptor.message_id);
+        assert_eq!(page(&mut w, back).moved, 1);
         assert_eq!(w.browse_texts("DLQ.A"), ["a 2", "a 3", "a 1"]);
         w.check();
     }

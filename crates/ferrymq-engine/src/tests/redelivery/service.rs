@@ -121,8 +121,7 @@ fn rows_23_31_poison_is_dropped_and_can_be_brought_back_for_a_while() {
     assert_eq!(last_reason(&w), AccountReason::Removed);
     w.crash();
     settle(&mut w);
-    // Row 31. The rule removes it again; so it goes first.
-    w.alter(|qmgr| qmgr.dead_letter_rules.clear());
+    // Row 31.
     let before = row(&w, REMOVED_QUEUE);
     let moved = page(&mut w, request(REMOVED_QUEUE, MoveTo::Back));
     settle(&mut w);
@@ -134,8 +133,11 @@ fn rows_23_31_poison_is_dropped_and_can_be_brought_back_for_a_while() {
     let after = record(&mut w, "DLQ.A");
     assert_eq!(after.removed, None);
     assert_eq!(after.current, before.descriptor.failure.unwrap().current);
-    // And once more, until its time is over.
+    // Rules leave it alone until it has failed again; then it is kept until its time is over.
     rule(&mut w, "R", drop);
+    settle(&mut w);
+    assert_eq!(page(&mut w, request("DLQ.A", MoveTo::Origin)).moved, 1);
+    fail_once(&mut w, "A", 201);
     settle(&mut w);
     assert_eq!(w.depth(REMOVED_QUEUE), 1);
     wait(&mut w, Duration::from_secs(86_400) - SECOND);
@@ -209,6 +211,9 @@ fn row_25_poison_stops_its_queue_until_an_operator_saw_to_it() {
         settle(&mut w);
     }
     w.alter_local("A", |q| q.base.altered = Timestamp::from_millis(5));
+    assert_eq!(w.get_refused(get("A")).1, ReasonCode::GET_INHIBITED);
+    let release = crate::DeadLetterRequest::ReleaseFault(queue_name("A"));
+    w.ask(C1, Request::DeadLetters(Box::new(release)));
     assert_eq!(w.get_text("A"), "good");
     assert!(w.is_empty("A"));
     // Row 28.
@@ -336,7 +341,7 @@ fn the_first_rule_that_fits_decides_and_observers_only_say_so() {
     assert!(w.has_event(observed));
 }
 
-/// Row 32, G3: what is kept too long goes for good.
+/// Row 32, G3: what is kept too long is removed, and can be restored.
 #[test]
 fn row_32_dead_messages_lapse() {
     let mut w = super::world("A", |p| {

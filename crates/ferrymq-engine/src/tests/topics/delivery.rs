@@ -77,7 +77,9 @@ fn the_topic_says_who_must_have_a_publication() {
             };
             let answer = b.world.answer(C1, Request::Put(Box::new(put)));
             let dead = b.texts("DLQ").len();
-            let given_up = b.world.has_event(|e| matches!(e, Event::Accounted(_)));
+            let given_up = b
+                .world
+                .has_event(|e| matches!(e, Event::Accounted(entry) if entry.to.is_none()));
             let outcome = match (answer.1, dead, given_up) {
                 (Ok(_), 1, false) => DeadLettered,
                 (Ok(_), 0, true) => GivenUp,

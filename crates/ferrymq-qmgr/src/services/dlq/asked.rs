@@ -3,17 +3,24 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use ferrymq_engine::{Edited, Failure, Move, MoveExpiry, MoveFilter, MoveTo};
+use ferrymq_engine::{
+    Edited, Failure, Move, MoveExpiry, MoveFilter, MoveTo, Operation, REMOVED_QUEUE,
+};
 use ferrymq_proto::{admin_v1 as pb, properties_from_wire};
 use ferrymq_types::{
-    CorrelationId, MessageId, QueueManagerName, QueueName, ReasonCode, Sequence, Timestamp,
+    CAUSE_LENGTH_MAX, CorrelationId, MessageId, ObjectId, QueueManagerName, QueueName, ReasonCode,
+    Sequence, Timestamp,
 };
 
+use crate::ids;
 use crate::services::messaging::selector;
 
 /// Which messages of a queue, and what is to become of them.
 pub(super) struct Asked {
     pub(super) order: Move,
+    pub(super) operation: Operation,
+    /// The engine names the source queues, in place of `order.from`.
+    pub(super) all_queues: bool,
     /// Bytes that their data has.
     pub(super) contains: Option<Bytes>,
     pub(super) limit: Option<u64>,
@@ -50,8 +57,19 @@ pub(super) fn move_messages(
     if request.rate == Some(0) {
         return Err(ReasonCode::OPTIONS_ERROR.into());
     }
-    let asked = asked(&request.queue, to, request.filter, request.limit, who)?;
+    let from = match (request.all_queues, request.queue.as_str(), &to) {
+        (false, name, _) => name,
+        (true, "", MoveTo::Origin | MoveTo::Back) => REMOVED_QUEUE,
+        (true, ..) => return Err(ReasonCode::OPTIONS_ERROR.into()),
+    };
+    let mut asked = asked(from, to, request.filter, request.limit, who)?;
+    asked.operation.id = Some(operation_id()?);
+    let reserved = request.reserved.into_iter();
+    asked.operation.reserved = reserved
+        .map(|(queue, places)| (ObjectId::new(queue), places))
+        .collect();
     Ok(Asked {
+        all_queues: request.all_queues,
         order: Move {
             dry_run: request.dry_run,
             expiry,
@@ -64,9 +82,12 @@ pub(super) fn move_messages(
     })
 }
 
+pub(super) fn operation_id() -> Result<u64, Failure> {
+    ids::random().map(u64::from_be_bytes)
+}
+
 /// The move of one message as it was changed.
 pub(super) fn edit(request: pb::EditMessageRequest, who: String) -> Result<Move, Failure> {
-    let position = Sequence::new(request.position);
     let to = match request.target.as_str() {
         "" => None,
         name => Some(queue(name)?),
@@ -79,14 +100,12 @@ pub(super) fn edit(request: pb::EditMessageRequest, who: String) -> Result<Move,
     };
     let filter = pb::MoveFilter {
         message_id: Some(request.message_id),
+        positions: vec![request.position],
         ..pb::MoveFilter::default()
     };
     let to = MoveTo::Edited(Box::new(edited));
     let mut order = asked(&request.queue, to, Some(filter), None, who)?.order;
-    // Just this one.
-    order.filter.places = Some([position].into());
-    order.after = Sequence::new(request.position.saturating_sub(1));
-    order.last = Some(position);
+
     (order.examined_max, order.moved_max) = (1, 1);
     Ok(order)
 }
@@ -123,12 +142,41 @@ fn asked(
     if limit == Some(0) || contains.as_ref().is_some_and(Bytes::is_empty) {
         return Err(ReasonCode::OPTIONS_ERROR.into());
     }
+    let mut operation = Operation::default();
+    let of_operation = filter
+        .operation
+        .take()
+        .map(|id| u64::from_str_radix(&id, 16));
+    operation.of_operation = of_operation
+        .transpose()
+        .map_err(|_| ReasonCode::MATCH_OPTIONS_ERROR)?;
+    if let Some(text) = filter.cause_text.take() {
+        if text.trim().is_empty() || text.len() > CAUSE_LENGTH_MAX {
+            return Err(ReasonCode::OPTIONS_ERROR.into());
+        }
+        (operation.cause_text, filter.cause_hash) = (Some(text), None);
+    }
+    let before_first = filter
+        .positions
+        .iter()
+        .min()
+        .map_or(0, |first| first.saturating_sub(1));
+    let after = Sequence::new(filter.after_position.max(before_first));
+    let last = filter
+        .positions
+        .iter()
+        .max()
+        .into_iter()
+        .chain(&filter.last_position)
+        .min()
+        .copied()
+        .map(Sequence::new);
     let order = Move {
         from: queue(from)?,
         to,
         filter: filter_of(filter)?,
-        after: Sequence::ZERO,
-        last: None,
+        after,
+        last,
         // Each page has its own.
         examined_max: 0,
         moved_max: 0,
@@ -140,6 +188,8 @@ fn asked(
     };
     Ok(Asked {
         order,
+        operation,
+        all_queues: false,
         contains,
         limit,
         rate: None,
@@ -166,7 +216,8 @@ pub(super) fn filter_of(filter: pb::MoveFilter) -> Result<MoveFilter, Failure> {
         since: filter.since_ms.map(Timestamp::from_millis),
         until: filter.until_ms.map(Timestamp::from_millis),
         selector,
-        places: None,
+        places: (!filter.positions.is_empty())
+            .then(|| filter.positions.into_iter().map(Sequence::new).collect()),
     })
 }
 

@@ -27,7 +27,12 @@ pub(super) fn order(request: pb::PlanJobRequest, who: String) -> Result<JobOrder
         || request.canary.contains(&0)
         || gate > 100
         || request.why.len() > WHY_LENGTH_MAX
-        || filter.contains.is_some();
+        || filter.contains.is_some()
+        || filter.operation.is_some()
+        || filter.cause_text.is_some()
+        || !filter.positions.is_empty()
+        || filter.after_position > 0
+        || filter.last_position.is_some();
     if cannot_be {
         return Err(ReasonCode::OPTIONS_ERROR.into());
     }
@@ -86,6 +91,34 @@ pub(super) async fn list(connection: &Connection) -> Result<Vec<pb::Job>, Failur
     }
 }
 
+/// Why a job cannot be planned, in words.
+pub(super) fn explain_plan(failure: &Failure) -> Option<String> {
+    let target = failure
+        .object
+        .as_ref()
+        .filter(|_| failure.reason == ReasonCode::OPTIONS_ERROR)?;
+    Some(format!(
+        "{target} leads to another queue manager, where the outcome of a canary cannot be observed; plan the job with a limit or a rate instead"
+    ))
+}
+
+/// Why a job refuses a command, in words.
+pub(super) fn explain_control(id: u32, failure: &Failure) -> Option<String> {
+    let object = failure.object.as_ref()?;
+    match failure.reason {
+        ReasonCode::OPTIONS_ERROR => Some(format!(
+            "job {id} is {object}, so this command does not apply; `ferrymq dlq jobs plan` creates a new job"
+        )),
+        ReasonCode::OBJECT_IN_USE => Some(format!(
+            "{object} is running on the same queue; pause or cancel it first"
+        )),
+        ReasonCode::UNKNOWN_OBJECT_NAME => Some(format!(
+            "job {id} does not exist; `ferrymq dlq jobs` lists the jobs"
+        )),
+        _ => None,
+    }
+}
+
 fn job(reply: Reply) -> Result<pb::Job, Failure> {
     match reply {
         Reply::Job(row) => Ok(to_wire(&row)),
@@ -113,6 +146,7 @@ fn to_wire(row: &JobRow) -> pb::Job {
         consumed: progress.consumed,
         died: progress.died,
         gone: progress.gone,
+        forwarded: progress.forwarded,
         undone: progress.undone,
         reason: progress.reason.get(),
         created_ms: row.created.as_millis(),

@@ -4,21 +4,36 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use bytes::Bytes;
-use ferrymq_engine::{DumpItem, Failure, Move, MoveTo, MovedPage, Reply, Request as Ask, Ruling};
+use ferrymq_engine::{
+    DeadLetterReply, DeadLetterRequest, DumpItem, Failure, Move, MoveTo, MovedPage, Operation,
+    REMOVED_QUEUE,
+};
 use ferrymq_proto::admin_v1 as pb;
-use ferrymq_types::MessageId;
+use ferrymq_types::{MessageId, QueueName, ReasonCode, Sequence};
 use tokio::time::{Instant, sleep_until};
 use tonic::Status;
 
 use super::asked::Asked;
-use super::read_message;
+use super::{ask, operation_text, reading, refused};
 use crate::handle::Connection;
-use crate::services::admin::whole;
 use crate::services::messaging::unexpected;
-use crate::services::status;
 
 /// Messages that a page looks at, and moves at most: one write set.
 const PAGE: u32 = 256;
+
+/// Has the engine carry out one page of an operation.
+pub(super) async fn page(
+    connection: &Connection,
+    order: Move,
+    operation: &mut Operation,
+) -> Result<MovedPage, Failure> {
+    let request = DeadLetterRequest::Page(Box::new(order), Box::new(operation.clone()));
+    let DeadLetterReply::Page(page, continued) = ask(connection, request).await? else {
+        return Err(unexpected());
+    };
+    *operation = *continued;
+    Ok(page)
+}
 
 /// Pages of an order, one after the other.
 pub(super) struct Pages {
@@ -26,8 +41,10 @@ pub(super) struct Pages {
     asked: Asked,
     /// What is left of the limit.
     left: u64,
-    /// Messages that were on the queue before the first page.
-    depth: Option<u64>,
+    /// Messages that were on the source queues before their first pages.
+    depth: u64,
+    /// Source queues that come after the present one.
+    sources: VecDeque<QueueName>,
 }
 
 impl Pages {
@@ -35,46 +52,80 @@ impl Pages {
         Self {
             connection,
             left: asked.limit.unwrap_or(u64::MAX),
-            depth: None,
+            depth: 0,
+            sources: VecDeque::new(),
             asked,
         }
     }
 
     fn fail(&self, failure: Failure) -> Status {
-        *status(failure, self.connection.queue_manager().name())
+        refused(failure, self.connection.queue_manager().name(), |_| None)
+    }
+
+    /// Asks the engine for the source queues.
+    async fn find_sources(&mut self) -> Result<(), Failure> {
+        let request = if self.asked.order.to == MoveTo::Back {
+            DeadLetterRequest::UndoSources(self.asked.operation.of_operation)
+        } else {
+            DeadLetterRequest::RetrySources
+        };
+        let DeadLetterReply::Queues(queues) = ask(&self.connection, request).await? else {
+            return Err(unexpected());
+        };
+        self.sources = queues.into();
+        Ok(())
+    }
+
+    /// Turns to the next source queue, if there is one. `last` stays, so that a message that fails again is not picked up there.
+    fn next_source(&mut self) -> bool {
+        let Some(queue) = self.sources.pop_front() else {
+            return false;
+        };
+        (self.asked.order.from, self.asked.order.after) = (queue, Sequence::ZERO);
+        true
     }
 
     /// The next page, in which no more than so many are moved.
     async fn next(&mut self, moved_max: u32) -> Result<MovedPage, Status> {
+        if std::mem::take(&mut self.asked.all_queues) {
+            let found = self.find_sources().await;
+            found.map_err(|failure| self.fail(failure))?;
+            if !self.next_source() {
+                return Ok(MovedPage {
+                    end: true,
+                    ..MovedPage::default()
+                });
+            }
+        }
         let order = &mut self.asked.order;
         let left = u32::try_from(self.left).unwrap_or(u32::MAX);
         order.moved_max = moved_max.min(left).max(1);
         order.examined_max = order.examined_max.clamp(order.moved_max, PAGE);
-        let page = match &self.asked.contains {
+        let page = match self.asked.contains.clone() {
             None => self.ask(self.asked.order.clone()).await,
-            Some(text) => self.ask_for_text(text).await,
+            Some(text) => self.ask_for_text(&text).await,
         };
-        let page = page.map_err(|failure| self.fail(failure))?;
+        let mut page = page.map_err(|failure| self.fail(failure))?;
         self.left = self.left.saturating_sub(page.moved);
-        self.depth.get_or_insert(page.depth);
+        if self.asked.order.after == Sequence::ZERO {
+            self.depth = self.depth.saturating_add(page.depth);
+        }
         let order = &mut self.asked.order;
         order.after = order.after.max(page.next);
         order.last = Some(page.last);
         // Twice as many as this page had to look at: few are soon found among many, and few are read in vain.
         let examined = u32::try_from(page.examined).unwrap_or(PAGE);
         order.examined_max = examined.saturating_mul(2);
+        page.end = page.end && !self.next_source();
         Ok(page)
     }
 
-    async fn ask(&self, order: Move) -> Result<MovedPage, Failure> {
-        match self.connection.ask(Ask::Move(Box::new(order))).await? {
-            Reply::MovedPage(page) => Ok(page),
-            _ => Err(unexpected()),
-        }
+    async fn ask(&mut self, order: Move) -> Result<MovedPage, Failure> {
+        page(&self.connection, order, &mut self.asked.operation).await
     }
 
     /// A page of messages with a text: they are read whole first, since the engine judges no data.
-    async fn ask_for_text(&self, text: &Bytes) -> Result<MovedPage, Failure> {
+    async fn ask_for_text(&mut self, text: &Bytes) -> Result<MovedPage, Failure> {
         let fitting = self
             .ask(Move {
                 to: MoveTo::Here,
@@ -85,8 +136,8 @@ impl Pages {
         let mut places = BTreeSet::new();
         for item in fitting.found {
             let place = item.sequence;
-            let read = whole(&self.connection, item).await?;
-            let data = read.and_then(|read| read.message).map(|m| m.data);
+            let read = reading::load(&self.connection, &item).await?;
+            let data = read.map(|message| message.data());
             if let Some(data) = data
                 && has(data, text.clone()).await?
             {
@@ -192,7 +243,7 @@ impl Moving {
     fn take(&mut self, page: MovedPage) {
         let sum = &mut self.sum;
         sum.done = self.pages.is_over(&page);
-        sum.depth = self.pages.depth.unwrap_or_default();
+        sum.depth = self.pages.depth;
         sum.examined = sum.examined.saturating_add(page.examined);
         sum.matched = sum.matched.saturating_add(page.matched);
         sum.moved = sum.moved.saturating_add(page.moved);
@@ -201,11 +252,42 @@ impl Moving {
             let (count, _) = self.refusals.entry(reason.get()).or_insert((0, message_id));
             *count = count.saturating_add(1);
         }
+        let Asked {
+            order, operation, ..
+        } = &self.pages.asked;
+        let is_undoable = match order.to {
+            MoveTo::Nowhere { undo } => !undo.is_zero() && order.from.as_str() != REMOVED_QUEUE,
+            MoveTo::Back => false,
+            _ => operation
+                .targets()
+                .keys()
+                .any(|target| target != order.from.as_str()),
+        };
+        sum.operation = operation_text(
+            operation
+                .id
+                .filter(|_| is_undoable && sum.moved > 0 && !order.dry_run),
+        );
+        sum.last_position = page.last.get();
+        sum.replaced = operation.replaced();
+        sum.reserved = operation
+            .reserved
+            .iter()
+            .map(|(queue, places)| (queue.get(), *places))
+            .collect();
+        let targets = operation.targets().iter();
+        sum.targets = targets
+            .map(|(queue, count)| pb::MoveTarget {
+                queue: queue.clone(),
+                count: *count,
+            })
+            .collect();
         sum.refusals = self
             .refusals
             .iter()
             .map(|(reason, (count, message_id))| pb::MoveRefusal {
                 reason: *reason,
+                target: operation.refused_by(ReasonCode::new(*reason)).to_owned(),
                 count: *count,
                 message_id: Bytes::copy_from_slice(message_id.as_bytes()),
             })
@@ -213,31 +295,34 @@ impl Moving {
     }
 }
 
-fn rule_on(ruling: Ruling) -> pb::Ruling {
-    let (due, next) = ruling.next.unwrap_or_default();
-    pb::Ruling {
-        rule: ruling.rule.map(|rule| rule.to_string()).unwrap_or_default(),
-        next: next.to_owned(),
-        due_ms: due.as_millis(),
-    }
-}
-
 /// A browse that is under way.
 pub(super) struct Browsing {
     pages: Pages,
+    export: bool,
+    data_max: usize,
+    /// No further page is asked for after this time.
+    deadline: Option<Instant>,
+    next_position: u64,
     found: VecDeque<DumpItem>,
     examined: u64,
+    skipped: u64,
     /// No page comes any more; the last answer has been given.
     end: bool,
     done: bool,
 }
 
 impl Browsing {
-    pub(super) fn new(pages: Pages) -> Self {
+    pub(super) fn new(pages: Pages, request: &pb::BrowseMessagesRequest) -> Self {
         Self {
             pages,
+            export: request.export,
+            data_max: request.data_max.map_or(usize::MAX, |max| max as usize),
+            deadline: (request.scan_ms > 0)
+                .then(|| Instant::now() + Duration::from_millis(request.scan_ms.into())),
+            next_position: 0,
             found: VecDeque::new(),
             examined: 0,
+            skipped: 0,
             end: false,
             done: false,
         }
@@ -248,14 +333,15 @@ impl Browsing {
     ) -> Result<Option<(pb::BrowseMessagesResponse, Self)>, Status> {
         while !self.done {
             let found = match self.found.pop_front() {
-                Some(mut item) => {
-                    let ruling = item.ruling.take().map(|ruling| rule_on(*ruling));
-                    let read = whole(&self.pages.connection, item).await;
+                Some(item) => {
+                    let read = reading::describe(&self.pages.connection, item, self.export).await;
                     match read.map_err(|failure| self.pages.fail(failure))? {
-                        Some(read) => Some(pb::ReadMessageResponse {
-                            ruling,
-                            ..read_message(read)
-                        }),
+                        Some(mut read) => {
+                            if let Some(message) = &mut read.message {
+                                message.data.truncate(self.data_max);
+                            }
+                            Some(read)
+                        }
                         // It has left its queue since.
                         None => continue,
                     }
@@ -264,7 +350,10 @@ impl Browsing {
                 None => {
                     let page = self.pages.next(PAGE).await?;
                     self.examined = self.examined.saturating_add(page.examined);
-                    self.end = self.pages.is_over(&page);
+                    self.skipped = self.skipped.saturating_add(page.skipped);
+                    self.end = self.pages.is_over(&page)
+                        || self.deadline.is_some_and(|end| end <= Instant::now());
+                    self.next_position = if page.end { 0 } else { page.next.get() };
                     self.found = page.found.into();
                     continue;
                 }
@@ -273,7 +362,9 @@ impl Browsing {
             let answer = pb::BrowseMessagesResponse {
                 found,
                 examined: self.examined,
-                depth: self.pages.depth.unwrap_or_default(),
+                skipped: self.skipped,
+                next_position: self.next_position,
+                depth: self.pages.depth,
             };
             return Ok(Some((answer, self)));
         }

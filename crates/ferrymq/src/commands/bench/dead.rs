@@ -251,7 +251,7 @@ impl Bench {
             rate: None,
             dry_run: false,
             expiry: MoveExpiry::Remaining.into(),
-            keep_cycles: false,
+            ..MoveMessagesRequest::default()
         };
         let began = Instant::now();
         let mut answers = client.dlq().move_messages(request).await?;

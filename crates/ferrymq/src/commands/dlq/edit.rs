@@ -24,7 +24,13 @@ pub(super) async fn run(invocation: &mut Invocation, args: &EditArgs) -> Result<
     };
     let connected = invocation.connect(Retry::Yes, TIMEOUT_DEFAULT).await?;
     let (dlq, queue_manager) = (connected.client.dlq(), connected.queue_manager());
-    let found = dlq.message(&queue_manager, args.id).await?;
+    let found = super::messages::find(&connected, args.id).await?;
+    if found.state == "replaced" {
+        return Err(Failure::Usage(format!(
+            "this message was already edited and retried; to send it a second time, restore it with `ferrymq dlq undo --id {}`",
+            args.id
+        )));
+    }
     let message = found.message.unwrap_or_default();
     let descriptor = message.descriptor.unwrap_or_default();
     let old = without_header(&descriptor, message.data);
@@ -53,8 +59,25 @@ pub(super) async fn run(invocation: &mut Invocation, args: &EditArgs) -> Result<
         properties: properties(descriptor.properties, args)?,
         undo_s: u32::try_from(args.undo.undo_for.as_secs()).unwrap_or(u32::MAX),
     };
+    if args.dry_run {
+        let preview = dlq.preview_edit(request).await?;
+        let output = &mut invocation.output;
+        if !output.is_text() {
+            return output.document(
+                &serde_json::json!({ "target": preview.target, "difference": preview.difference }),
+            );
+        }
+        output.line(&format!(
+            "Would send the edited message to {}.",
+            preview.target
+        ))?;
+        return preview
+            .difference
+            .lines()
+            .try_for_each(|line| output.line(line));
+    }
     dlq.edit_message(request).await?;
-    invocation.output.remark("the message is on its way again");
+    invocation.output.remark("sent the edited message");
     Ok(())
 }
 

@@ -5,21 +5,22 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use ferrymq_client::admin_wire::{
-    BrowseMessagesRequest, MoveExpiry, MoveFilter, MoveMessagesRequest, ToForward, ToNowhere,
-    ToOrigin, move_messages_request::To,
+    BrowseMessagesRequest, MoveExpiry, MoveFilter, MoveMessagesRequest, MoveMessagesResponse,
+    ToForward, ToNowhere, ToOrigin, move_messages_request::To,
 };
 use ferrymq_client::wire;
+use ferrymq_conversion::text_file::Syntax;
 use ferrymq_deadletter::{HandlerAction, HandlerTable, Subject, TABLE_LENGTH_MAX, Target, Wait};
 use ferrymq_types::{
     ApplicationType, DeadLetterHeader, MessageDescriptor, MessageId, MessageType, Persistence,
     ReasonCode,
 };
 use serde::Serialize;
+use xxhash_rust::xxh3::xxh3_64;
 
 use crate::cli::HandlerArgs;
 use crate::commands::TIMEOUT_DEFAULT;
 use crate::failure::Failure;
-use crate::input;
 use crate::invocation::{Connected, Invocation, Retry};
 
 /// How often it looks whether messages have come.
@@ -30,11 +31,12 @@ const REMEMBERED_MAX: usize = 100_000;
 
 pub(super) async fn run(invocation: &mut Invocation, args: &HandlerArgs) -> Result<(), Failure> {
     let table = read(args).await?;
+    // Only -m overrides INPUTQM: a context or an environment variable is just a default.
+    if invocation.options.queue_manager.is_none() {
+        invocation.options.queue_manager = table.input_queue_manager.clone().map(Into::into);
+    }
     let connected = invocation.connect(Retry::Yes, TIMEOUT_DEFAULT).await?;
-    let queue_manager = match &table.input_queue_manager {
-        Some(name) if connected.queue_manager().is_empty() => name.to_string(),
-        Some(_) | None => connected.queue_manager(),
-    };
+    let queue_manager = connected.queue_manager();
     let queue = match args.queue.as_ref().or(table.input_queue.as_ref()) {
         Some(queue) => queue.to_string(),
         None => dead_letter_queue(&connected, &queue_manager).await?,
@@ -46,6 +48,8 @@ pub(super) async fn run(invocation: &mut Invocation, args: &HandlerArgs) -> Resu
         undo_s: u32::try_from(args.undo.undo_for.as_secs()).unwrap_or(u32::MAX),
         known: BTreeMap::new(),
         handled: 0,
+        dry_run: args.dry_run,
+        last: MoveMessagesResponse::default(),
     };
     let mut worked = Instant::now();
     loop {
@@ -54,8 +58,20 @@ pub(super) async fn run(invocation: &mut Invocation, args: &HandlerArgs) -> Resu
         if pass.did_something {
             worked = Instant::now();
         }
-        if pass.tries_again {
-            handler.wait(&seen, table.retry_interval).await?;
+        if args.dry_run {
+            if pass.next_attempt.is_some() {
+                continue;
+            }
+            invocation.output.remark(&format!(
+                "dry run: {} messages would be handled",
+                handler.handled
+            ));
+            return Ok(());
+        }
+        if let Some(due) = pass.next_attempt {
+            handler
+                .wait(&seen, due.saturating_duration_since(Instant::now()))
+                .await?;
             continue;
         }
         let patience = match table.wait {
@@ -64,7 +80,7 @@ pub(super) async fn run(invocation: &mut Invocation, args: &HandlerArgs) -> Resu
             Wait::Always => Duration::MAX,
         };
         if !handler.wait(&seen, patience).await? {
-            let said = format!("{} messages were seen to", handler.handled);
+            let said = format!("{} messages were handled", handler.handled);
             invocation.output.remark(&said);
             return Ok(());
         }
@@ -73,18 +89,7 @@ pub(super) async fn run(invocation: &mut Invocation, args: &HandlerArgs) -> Resu
 
 async fn read(args: &HandlerArgs) -> Result<HandlerTable, Failure> {
     let name = args.file.display();
-    let text = if args.file.as_os_str() == "-" {
-        input::all().await?
-    } else {
-        let length = std::fs::metadata(&args.file).map(|about| about.len());
-        if length.is_ok_and(|length| length > TABLE_LENGTH_MAX as u64) {
-            return Err(Failure::Usage(format!("{name} is longer than 1 MiB")));
-        }
-        std::fs::read(&args.file)
-            .map_err(|error| Failure::Usage(format!("open {name}: {error}")))?
-    };
-    let text = String::from_utf8(text)
-        .map_err(|error| Failure::Usage(format!("{name} is no UTF-8 text: {error}")))?;
+    let text = super::read_text(&args.file, Syntax::Script, TABLE_LENGTH_MAX as u64).await?;
     HandlerTable::read(&text).map_err(|error| Failure::Usage(format!("{name}, {error}")))
 }
 
@@ -106,17 +111,45 @@ struct Handler {
     queue_manager: String,
     queue: String,
     undo_s: u32,
-    /// The rule that is next for a message, and how often it was tried.
-    known: BTreeMap<MessageId, (usize, u32)>,
+    known: BTreeMap<Identity, Attempts>,
     handled: u64,
+    dry_run: bool,
+    /// The answer to the last move.
+    last: MoveMessagesResponse,
+}
+
+/// Recognises a message that comes back. Copies of a publication and reports can share a message id.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+struct Identity {
+    id: MessageId,
+    origin: String,
+    body_hash: u64,
+    /// Counts otherwise identical messages on the queue.
+    copy: u32,
+}
+
+/// How far the rules have got with a message.
+#[derive(Debug, Clone, Copy, Default)]
+struct Attempts {
+    /// The first rule that may still apply, and how often it was tried.
+    rule: usize,
+    tried: u32,
+    /// The earliest time for the next attempt.
+    due: Option<Instant>,
 }
 
 /// What one look at the queue came to.
 #[derive(Debug, Default)]
 struct Pass {
     did_something: bool,
-    /// Whether there is something to try again.
-    tries_again: bool,
+    /// When the first waiting message is due.
+    next_attempt: Option<Instant>,
+}
+
+impl Pass {
+    fn try_again_at(&mut self, due: Instant) {
+        self.next_attempt = Some(self.next_attempt.map_or(due, |other| other.min(due)));
+    }
 }
 
 /// What was done with a message, as JSON.
@@ -132,11 +165,15 @@ struct HandledDocument<'a> {
     done: bool,
     /// Why it could not be done.
     refused: u32,
+    dry_run: bool,
+    /// The id for `dlq undo`.
+    operation: Option<&'a str>,
 }
 
 /// A dead message, as far as rules ask.
 struct Dead {
-    id: MessageId,
+    identity: Identity,
+    position: u64,
     queue: String,
     queue_manager: String,
     reason: u32,
@@ -178,20 +215,22 @@ impl Handler {
             queue_manager: self.queue_manager.clone(),
             queue: self.queue.clone(),
             filter: Some(MoveFilter::default()),
-            limit: None,
+            ..BrowseMessagesRequest::default()
         };
         let dlq = self.connected.client.dlq();
         let mut found = dlq.browse_messages(request).await?;
         let mut pass = Pass::default();
+        let mut copies: BTreeMap<Identity, u32> = BTreeMap::new();
         while let Some(answer) = found.next().await? {
             let Some(found) = answer.found else { continue };
-            let Some(dead) = found.message.and_then(Dead::new) else {
+            let Some(mut dead) = found
+                .message
+                .and_then(|message| Dead::new(message, found.position))
+            else {
                 continue;
             };
-            if found.held {
-                pass.tries_again = true;
-                continue;
-            }
+            let seen = copies.entry(dead.identity.clone()).or_default();
+            dead.identity.copy = std::mem::replace(seen, seen.saturating_add(1));
             self.handle(invocation, table, &dead, &mut pass).await?;
         }
         Ok(pass)
@@ -205,7 +244,11 @@ impl Handler {
         dead: &Dead,
         pass: &mut Pass,
     ) -> Result<(), Failure> {
-        let (from, mut tried) = self.known.get(&dead.id).copied().unwrap_or_default();
+        let Attempts {
+            rule: from,
+            mut tried,
+            due,
+        } = self.known.get(&dead.identity).copied().unwrap_or_default();
         let Some((number, rule)) = table.rule_for(&dead.subject(), from) else {
             return Ok(());
         };
@@ -215,27 +258,54 @@ impl Handler {
         let Some((action, to)) = self.order(&rule.action, dead) else {
             return Ok(());
         };
+        // New messages wake the handler, but must not use up the attempts of others.
+        if let Some(due) = due.filter(|due| *due > Instant::now()) {
+            pass.try_again_at(due);
+            return Ok(());
+        }
         let refused = match to {
             Some(to) => self.act(dead, to).await?,
             // The message does not say where.
             None => Some(ReasonCode::UNKNOWN_OBJECT_NAME),
         };
         tried = tried.saturating_add(1);
-        let next = if tried >= rule.attempts {
-            (number.saturating_add(1), 0)
+        let due = Instant::now()
+            + if self.dry_run {
+                Duration::ZERO
+            } else {
+                table.retry_interval
+            };
+        let next = if refused.is_none() && (self.dry_run || rule.action == HandlerAction::Discard) {
+            // A discarded message comes back only by an operator's undo, which no rule may reverse.
+            Attempts {
+                rule: table.rules.len(),
+                ..Attempts::default()
+            }
+        } else if self.dry_run || tried >= rule.attempts {
+            Attempts {
+                rule: number.saturating_add(1),
+                tried: 0,
+                due: refused.map(|_| due),
+            }
         } else {
-            (number, tried)
+            Attempts {
+                rule: number,
+                tried,
+                due: Some(due),
+            }
         };
-        if self.known.len() >= REMEMBERED_MAX {
+        if self.known.len() >= REMEMBERED_MAX && !self.dry_run {
             self.known.pop_first();
         }
-        self.known.insert(dead.id, next);
+        self.known.insert(dead.identity.clone(), next);
         pass.did_something = true;
-        pass.tries_again |= refused.is_some();
+        if refused.is_some() {
+            pass.try_again_at(due);
+        }
         self.handled = self.handled.saturating_add(u64::from(refused.is_none()));
-        invocation.done = Some(format!("{} messages seen to", self.handled));
+        invocation.done = Some(format!("{} messages handled", self.handled));
         let document = HandledDocument {
-            message_id: dead.id.to_string(),
+            message_id: dead.identity.id.to_string(),
             origin_queue: &dead.queue,
             origin_qmgr: &dead.queue_manager,
             mqrc: dead.reason,
@@ -243,6 +313,9 @@ impl Handler {
             action,
             done: refused.is_none(),
             refused: refused.map_or(0, ReasonCode::get),
+            dry_run: self.dry_run,
+            operation: Some(self.last.operation.as_str())
+                .filter(|id| !id.is_empty() && refused.is_none()),
         };
         let output = &mut invocation.output;
         if !output.is_text() {
@@ -250,6 +323,7 @@ impl Handler {
             return output.flush();
         }
         let said = match refused {
+            None if self.dry_run => format!("would {action}"),
             None => action.to_owned(),
             Some(reason) => format!("{action} is refused: {reason}"),
         };
@@ -291,18 +365,21 @@ impl Handler {
     }
 
     /// Moves a message; says why not if it stays.
-    async fn act(&self, dead: &Dead, to: To) -> Result<Option<ReasonCode>, Failure> {
+    async fn act(&mut self, dead: &Dead, to: To) -> Result<Option<ReasonCode>, Failure> {
         let request = MoveMessagesRequest {
             queue_manager: self.queue_manager.clone(),
             queue: self.queue.clone(),
             to: Some(to),
             filter: Some(MoveFilter {
-                message_id: Some(Bytes::copy_from_slice(dead.id.as_bytes())),
+                message_id: Some(Bytes::copy_from_slice(dead.identity.id.as_bytes())),
+                positions: vec![dead.position],
                 ..MoveFilter::default()
             }),
             limit: Some(1),
             rate: None,
-            dry_run: false,
+            dry_run: self.dry_run,
+            reserved: self.last.reserved.clone(),
+            all_queues: false,
             expiry: MoveExpiry::Remaining.into(),
             keep_cycles: true,
         };
@@ -314,6 +391,7 @@ impl Handler {
                 0 => why.map(|r| ReasonCode::new(r.reason)).or(refused),
                 _ => None,
             };
+            self.last = answer;
         }
         Ok(refused)
     }
@@ -321,7 +399,7 @@ impl Handler {
 
 impl Dead {
     /// `None` if nothing says that it is dead.
-    fn new(message: wire::Message) -> Option<Self> {
+    fn new(message: wire::Message, position: u64) -> Option<Self> {
         let d = message.descriptor.unwrap_or_default();
         let id = MessageId::from_slice(&d.message_id)?;
         let death = d.failure.as_ref().and_then(|f| f.current.clone());
@@ -348,8 +426,17 @@ impl Dead {
             ),
             (None, None) => return None,
         };
+        let body = message
+            .data
+            .slice(header.map_or(0, |_| DeadLetterHeader::LENGTH)..);
         Some(Self {
-            id,
+            identity: Identity {
+                id,
+                origin: queue.clone(),
+                body_hash: xxh3_64(&body),
+                copy: 0,
+            },
+            position,
             queue,
             queue_manager,
             reason,

@@ -1,5 +1,7 @@
 //! `ferrymq dlq jobs`: dead messages on their way again, a few first, watched by what becomes of them.
 
+use std::collections::BTreeSet;
+
 use ferrymq_client::admin_wire::{
     Job, JobControl, MoveExpiry, MoveMessagesRequest, PlanJobRequest, ToOrigin,
     move_messages_request::To,
@@ -7,11 +9,11 @@ use ferrymq_client::admin_wire::{
 use ferrymq_types::{ReasonCode, Timestamp};
 use serde::Serialize;
 
-use super::relocate::would_be_moved;
+use super::relocate::{explain_refusal, summary, would_be_moved};
 use crate::cli::{JobArgs, JobCommand};
 use crate::commands::TIMEOUT_DEFAULT;
 use crate::failure::Failure;
-use crate::invocation::{Invocation, Retry, now};
+use crate::invocation::{Connected, Invocation, Retry, now};
 
 /// A job as JSON.
 #[derive(Debug, Serialize)]
@@ -29,6 +31,7 @@ struct JobDocument<'a> {
     consumed: u64,
     died: u64,
     gone: u64,
+    forwarded: u64,
     undone: u64,
     mqrc: Option<u32>,
     mqrc_name: Option<&'static str>,
@@ -54,6 +57,7 @@ impl<'a> JobDocument<'a> {
             consumed: job.consumed,
             died: job.died,
             gone: job.gone,
+            forwarded: job.forwarded,
             undone: job.undone,
             mqrc,
             mqrc_name: mqrc.and_then(|code| ReasonCode::new(code).name()),
@@ -76,12 +80,23 @@ impl<'a> JobDocument<'a> {
             self.mqrc
                 .map_or_else(|| "-".to_owned(), |code| ReasonCode::new(code).to_string()),
         );
+        row.push(self.forwarded.to_string());
         row
     }
 }
 
 const HEADING: &[&str] = &[
-    "JOB", "STATE", "QUEUE", "TO", "MOVED", "CONSUMED", "DIED", "LEFT", "UNDONE", "REASON",
+    "JOB",
+    "STATE",
+    "QUEUE",
+    "TO",
+    "MOVED",
+    "CONSUMED",
+    "DIED",
+    "LEFT",
+    "UNDONE",
+    "REASON",
+    "FORWARDED",
 ];
 
 pub(super) async fn run(invocation: &mut Invocation, command: JobCommand) -> Result<(), Failure> {
@@ -139,13 +154,16 @@ fn show(invocation: &mut Invocation, job: &Job) -> Result<(), Failure> {
 
 /// Says what would go and what could not, and makes the job.
 async fn plan(invocation: &mut Invocation, args: &JobArgs) -> Result<(), Failure> {
-    let filter = args.filter.to_wire(now())?;
-    if filter.contains.is_some() {
-        let text = "a job reads no messages whole: choose them by --cause, --reason or --where";
+    let mut filter = args.filter.to_wire(now())?;
+    if filter.contains.is_some() || filter.operation.is_some() {
+        let text = "a job cannot use --contains or --operation; select messages with --cause, --reason or --where";
         return Err(Failure::Usage(text.to_owned()));
     }
     let connected = invocation.connect(Retry::Yes, TIMEOUT_DEFAULT).await?;
     let queue_manager = connected.queue_manager();
+    if let Some(text) = filter.cause_text.take() {
+        filter.cause_hash = Some(only_cause(&connected, args.queue.as_str(), &text).await?);
+    }
     let expiry = MoveExpiry::from(args.expiry);
     let to = match &args.to {
         Some(target) => To::Target(target.to_string()),
@@ -160,6 +178,20 @@ async fn plan(invocation: &mut Invocation, args: &JobArgs) -> Result<(), Failure
         ..MoveMessagesRequest::default()
     };
     let found = would_be_moved(invocation, &connected.client, &trial).await?;
+    if !args.canary.is_empty()
+        && let Some(remote) = found
+            .targets
+            .iter()
+            .find(|target| target.queue.contains('@'))
+    {
+        return Err(Failure::Usage(format!(
+            "--canary cannot observe outcomes on {}, a queue of another queue manager; use --first or --rate instead",
+            remote.queue
+        )));
+    }
+    if args.canary.is_empty() && args.rate.is_none() {
+        invocation.output.remark("warning: without --canary or --rate the job sends all messages before --gate can stop it");
+    }
     let dlq = connected.client.dlq();
     let job = dlq
         .plan_job(PlanJobRequest {
@@ -184,23 +216,38 @@ async fn plan(invocation: &mut Invocation, args: &JobArgs) -> Result<(), Failure
     if !output.is_text() {
         return output.document(&JobDocument::new(&job));
     }
-    let takes = args.rate.map_or(String::new(), |rate| {
-        format!(", in {} seconds or more", found.moved.div_ceil(rate.into()))
-    });
-    output.line(&format!(
-        "{} of {} messages would go{takes}; {} are in somebody's hand",
-        found.moved, found.matched, found.skipped
-    ))?;
-    for refusal in &found.refusals {
-        let reason = ReasonCode::new(refusal.reason);
-        let meaning = reason.meaning().unwrap_or("the reason is not known");
+    output.line(&summary(&found, "move", true))?;
+    if let Some(rate) = args.rate {
         output.line(&format!(
-            "{} would stay: {reason}: {meaning}",
-            refusal.count
+            "That takes at least {} seconds.",
+            found.moved.div_ceil(rate.into())
+        ))?;
+    }
+    for refusal in &found.refusals {
+        let fate = if refusal.reason == ReasonCode::Q_FULL.get() {
+            "wait"
+        } else {
+            "stay"
+        };
+        output.line(&format!(
+            "{} would {fate}: {}",
+            refusal.count,
+            explain_refusal(refusal.reason, &refusal.target)
         ))?;
     }
     output.line(&format!(
         "Job {0} is planned. Start it: ferrymq dlq jobs start {0}",
         job.id
     ))
+}
+
+/// The hash of the one group on `queue` whose cause contains `text`: a canary says nothing about other causes.
+async fn only_cause(connected: &Connected, queue: &str, text: &str) -> Result<u64, Failure> {
+    let groups = super::all_groups(connected).await?;
+    let matching = groups.iter().filter(|group| {
+        group.queue == queue && group.cause.to_lowercase().contains(&text.to_lowercase())
+    });
+    let hashes: BTreeSet<u64> = matching.filter_map(|group| group.cause_hash).collect();
+    hashes.first().copied().filter(|_| hashes.len() == 1).ok_or_else(|| Failure::Usage(format!(
+"a job takes one cause, but {} causes on {queue} contain '{text}'; pass a hash from `ferrymq dlq groups {queue}`", hashes.len())))
 }

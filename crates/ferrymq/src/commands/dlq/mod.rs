@@ -3,24 +3,27 @@
 mod edit;
 mod handler;
 mod jobs;
+mod messages;
 mod relocate;
 mod rules;
 
+use std::fs::File;
+use std::path::Path;
+
 use ferrymq_client::admin_wire::{
-    BrowseMessagesRequest, DeadGroup, ToBack, ToNowhere, ToOrigin, move_messages_request::To,
+    DeadGroup, ToBack, ToNowhere, ToOrigin, move_messages_request::To,
 };
-use ferrymq_client::wire;
-use ferrymq_types::{MessageDescriptor, MessageId, QueueName, ReasonCode, Timestamp};
+use ferrymq_conversion::text_file::{self, Syntax};
+use ferrymq_deadletter::Alert;
+use ferrymq_types::{QueueName, ReasonCode, Timestamp};
 use serde::Serialize;
 
-use crate::cli::{
-    DlqCommand, JobCommand, MessageFilter, PoisonCommand, PolicyCommand, PurgeArgs, RuleCommand,
-};
+use crate::cli::{DlqCommand, JobCommand, PoisonCommand, PolicyCommand, PurgeArgs, RuleCommand};
 use crate::commands::{TIMEOUT_DEFAULT, account};
 use crate::failure::Failure;
 use crate::invocation::{Connected, Invocation, Retry, now};
-use crate::message::{DeadLetter, Decoding, MessageDocument, Place};
-use crate::progress::Progress;
+use crate::message::Decoding;
+use messages::{browse, show};
 pub(crate) use relocate::relocate;
 
 pub(crate) async fn run(invocation: &mut Invocation, command: DlqCommand) -> Result<(), Failure> {
@@ -51,16 +54,19 @@ pub(crate) async fn run(invocation: &mut Invocation, command: DlqCommand) -> Res
             target,
             filter,
             options,
-        } => (queue, To::Target(target.to_string()), filter, options),
+        } => (Some(queue), To::Target(target.to_string()), filter, options),
         DlqCommand::Purge(args) => return purge(invocation, &args.queue, &args).await,
-        DlqCommand::Undo { filter, options } => {
-            let removed = QueueName::new(REMOVED_QUEUE);
-            let removed = removed.map_err(|error| Failure::System(error.to_string()))?;
-            (removed, To::Back(ToBack {}), filter, options)
+        DlqCommand::Undo {
+            operation,
+            mut filter,
+            options,
+        } => {
+            filter.operation = filter.operation.or(operation);
+            (None, To::Back(ToBack {}), filter, options)
         }
         DlqCommand::Edit(args) => return edit::run(invocation, &args).await,
         DlqCommand::Run(args) => return handler::run(invocation, &args).await,
-        DlqCommand::Alerts => return alerts(invocation).await,
+        DlqCommand::Alerts => return alerts(invocation, false).await,
         DlqCommand::Log(args) => return account::run(invocation, &args).await,
         DlqCommand::Rules { command } => {
             return rules::rules(invocation, command.unwrap_or(RuleCommand::List)).await;
@@ -72,11 +78,26 @@ pub(crate) async fn run(invocation: &mut Invocation, command: DlqCommand) -> Res
             return jobs::run(invocation, command.unwrap_or(JobCommand::List)).await;
         }
     };
-    relocate(invocation, &queue, to, &filter, &options).await
+    relocate::relocate_from(invocation, queue.as_ref(), to, &filter, &options).await
 }
 
-/// Where messages are that were removed and can be brought back.
-const REMOVED_QUEUE: &str = "SYSTEM.REMOVED.MESSAGES";
+/// Reads a text file; `-` is stdin.
+async fn read_text(path: &Path, syntax: Syntax, length_max: u64) -> Result<String, Failure> {
+    let file = path.to_owned();
+    let (sender, receiver) = tokio::sync::oneshot::channel();
+    // A thread of its own does not keep the process alive after an interrupt.
+    std::thread::spawn(move || {
+        sender.send(if file.as_os_str() == "-" {
+            text_file::read(std::io::stdin(), syntax, length_max)
+        } else {
+            File::open(file).and_then(|file| text_file::read(file, syntax, length_max))
+        })
+    });
+    let read = receiver
+        .await
+        .map_err(|error| Failure::System(error.to_string()))?;
+    read.map_err(|error| Failure::Usage(format!("{}: {error}", path.display())))
+}
 
 /// Removes messages of a queue.
 pub(crate) async fn purge(
@@ -97,7 +118,7 @@ struct AlertDocument<'a> {
     since: String,
 }
 
-async fn alerts(invocation: &mut Invocation) -> Result<(), Failure> {
+async fn alerts(invocation: &mut Invocation, check: bool) -> Result<(), Failure> {
     let connected = invocation.connect(Retry::Yes, TIMEOUT_DEFAULT).await?;
     let raised = connected
         .client
@@ -113,15 +134,32 @@ async fn alerts(invocation: &mut Invocation) -> Result<(), Failure> {
         })
         .collect();
     let output = &mut invocation.output;
-    if !output.is_text() {
-        return output.document(&documents);
-    }
-    if documents.is_empty() {
-        return Err(Failure::NothingThere("nothing needs attention".to_owned()));
-    }
-    let row = |d: &AlertDocument<'_>| vec![d.queue.to_owned(), d.alert.to_owned(), d.since.clone()];
+    let row = |d: &AlertDocument<'_>| {
+        let known = Alert::ALL.iter().find(|(_, word)| *word == d.alert);
+        [
+            d.queue,
+            d.alert,
+            &d.since,
+            known.map_or("", |(alert, _)| alert.meaning()),
+        ]
+        .map(str::to_owned)
+        .into()
+    };
     let rows: Vec<Vec<String>> = documents.iter().map(row).collect();
-    output.table(&["QUEUE", "ALERT", "SINCE"], &rows)
+    match (output.is_text(), rows.is_empty()) {
+        (false, _) => output.document(&documents)?,
+        (true, false) => output.table(&["QUEUE", "ALERT", "SINCE", "MEANING"], &rows)?,
+        (true, true) if check => output.line("No alerts.")?,
+        (true, true) => {
+            return Err(Failure::NothingThere(
+                "no alerts (with --check the exit status is 0)".to_owned(),
+            ));
+        }
+    }
+    if check && !rows.is_empty() {
+        return Err(Failure::System(format!("{} alerts are active", rows.len())));
+    }
+    Ok(())
 }
 
 /// What is done with messages that used up their cycles.
@@ -141,8 +179,11 @@ pub(crate) async fn poison(
         }
         PoisonCommand::Kill(args) => purge(invocation, &args.queue.poison_queue(), &args).await,
         PoisonCommand::Log(mut args) => {
-            args.queue = args.queue.map(|queue| queue.poison_queue());
-            account::run(invocation, &args).await
+            args.entries.queue = args
+                .origin
+                .or(args.entries.queue)
+                .map(|queue| queue.poison_queue());
+            account::run(invocation, &args.entries).await
         }
     }
 }
@@ -241,7 +282,9 @@ async fn list(invocation: &mut Invocation) -> Result<(), Failure> {
         })
         .collect();
     if rows.is_empty() {
-        return Err(Failure::NothingThere("no message is dead".to_owned()));
+        return Err(Failure::NothingThere(
+            "there are no dead letters".to_owned(),
+        ));
     }
     output.table(&["QUEUE", "MESSAGES", "GROUPS", "OLDEST", "NEWEST"], &rows)
 }
@@ -273,7 +316,7 @@ async fn groups(
         return output.document(&documents);
     }
     if documents.is_empty() {
-        return Err(Failure::NothingThere("no message is dead there".to_owned()));
+        return Err(Failure::NothingThere("no dead letters match".to_owned()));
     }
     let ages = groups.iter().map(|g| age(g.oldest_ms));
     let rows: Vec<Vec<String>> = documents
@@ -317,154 +360,4 @@ fn origin(queue: &str, queue_manager: &str) -> String {
 fn reason(code: u32) -> String {
     let name = ReasonCode::new(code).name().filter(|_| code != 0);
     name.map_or_else(|| code.to_string(), str::to_owned)
-}
-
-/// Headings of the messages of a queue.
-const MESSAGE_HEADING: &[&str] = &["MESSAGE ID", "DIED", "ORIGIN", "REASON", "CAUSE"];
-
-/// Rows that are written out at once: columns fit these rows.
-const ROWS: usize = 256;
-
-fn message_row(id: &str, dead: Option<&DeadLetter>) -> Vec<String> {
-    let none = || "-".to_owned();
-    vec![
-        id.to_owned(),
-        dead.and_then(|d| d.time.clone()).unwrap_or_else(none),
-        dead.map_or_else(none, |d| origin(&d.origin_queue, &d.origin_qmgr)),
-        dead.map_or_else(none, |d| reason(d.mqrc)),
-        dead.and_then(|d| d.cause.clone()).unwrap_or_else(none),
-    ]
-}
-
-/// Messages that a filter chooses, as rows, as documents, or exactly as they are.
-async fn browse(
-    invocation: &mut Invocation,
-    queue: &QueueName,
-    filter: &MessageFilter,
-    limit: Option<u64>,
-    decoding: Decoding,
-) -> Result<(), Failure> {
-    let filter = filter.to_wire(now())?;
-    let connected = invocation.connect(Retry::Yes, TIMEOUT_DEFAULT).await?;
-    let request = BrowseMessagesRequest {
-        queue_manager: connected.queue_manager(),
-        queue: queue.to_string(),
-        filter: Some(filter),
-        limit,
-    };
-    let mut answers = connected.client.dlq().browse_messages(request).await?;
-    let (mut written, mut examined) = (0_u64, 0_u64);
-    // Who sees the messages go by needs no bar between them.
-    let mut progress =
-        (!invocation.output.is_terminal()).then(|| Progress::new(&invocation.output));
-    let mut rows = Vec::new();
-    while let Some(answer) = answers.next().await? {
-        examined = answer.examined;
-        if let Some(progress) = &mut progress {
-            progress.at(examined, answer.depth);
-        }
-        let Some(found) = answer.found else { continue };
-        let message = found.message.unwrap_or_default();
-        let descriptor = message.descriptor.unwrap_or_default();
-        let place = Place {
-            queue: &found.queue,
-            queue_manager: connected.queue_manager_if_said(),
-            position: Some(found.position),
-            held: Some(found.held),
-        };
-        let document = MessageDocument::new(place, &descriptor, &message.data, decoding);
-        let output = &mut invocation.output;
-        if decoding == Decoding::Readable && output.is_text() {
-            rows.push(message_row(
-                &document.message_id,
-                document.dead_letter.as_ref(),
-            ));
-            if rows.len() == ROWS {
-                output.table(MESSAGE_HEADING, &rows)?;
-                rows.clear();
-            }
-        } else {
-            output.record(&document)?;
-        }
-        written = written.saturating_add(1);
-        invocation.done = Some(format!("{written} messages written"));
-    }
-    if !rows.is_empty() {
-        invocation.output.table(MESSAGE_HEADING, &rows)?;
-    }
-    drop(progress);
-    let said = format!("{written} messages of {examined} that were looked at");
-    invocation.output.remark(&said);
-    if written == 0 {
-        Err(Failure::NoMessage)
-    } else {
-        Ok(())
-    }
-}
-
-/// Shows a dead message in full.
-async fn show(invocation: &mut Invocation, id: MessageId) -> Result<(), Failure> {
-    let connected = invocation.connect(Retry::Yes, TIMEOUT_DEFAULT).await?;
-    let queue_manager = connected.queue_manager();
-    let found = connected.client.dlq().message(&queue_manager, id).await;
-    let found = found.map_err(|error| match error.reason() {
-        ReasonCode::NO_MSG_AVAILABLE => {
-            Failure::NothingThere(format!("no dead message has the id {id}"))
-        }
-        _ => error.into(),
-    })?;
-    let message = found.message.unwrap_or_default();
-    let descriptor = message.descriptor.unwrap_or_default();
-    let place = Place {
-        queue: &found.queue,
-        queue_manager: connected.queue_manager_if_said(),
-        position: Some(found.position),
-        held: Some(found.held),
-    };
-    let document = MessageDocument::new(place, &descriptor, &message.data, Decoding::Readable);
-    let output = &mut invocation.output;
-    if output.is_text() {
-        for line in in_words(&found.queue, &descriptor) {
-            output.line(&line)?;
-        }
-    }
-    output.document(&document)
-}
-
-/// What became of a message, in sentences.
-fn in_words(queue: &str, descriptor: &wire::MessageDescriptor) -> Vec<String> {
-    let Some((failure, death)) = descriptor
-        .failure
-        .as_ref()
-        .and_then(|failure| Some((failure, failure.current.as_ref()?)))
-    else {
-        let has_header = descriptor.format == MessageDescriptor::FORMAT_DEAD_LETTER_HEADER;
-        return vec![if has_header {
-            format!("It is on {queue}; the header in front of it says why.")
-        } else if descriptor.backout_count > 0 {
-            format!("It failed on {queue} and stays there, since no other queue takes it.")
-        } else {
-            format!("It is on {queue}; no failure of it is known.")
-        }];
-    };
-    let mut lines = vec![format!(
-        "It failed on {}@{} and is on {queue} since {}: {}.",
-        death.queue,
-        death.queue_manager,
-        time(death.time_ms),
-        ReasonCode::new(death.reason)
-            .meaning()
-            .unwrap_or("the reason is not known")
-    )];
-    if !death.cause.is_empty() {
-        lines.push(format!("Cause: {}", death.cause));
-    }
-    if !death.last_consumer.is_empty() {
-        lines.push(format!("Who had it last: {}", death.last_consumer));
-    }
-    lines.push(format!(
-        "Failed deliveries: {} in its last cycle, {} in its life. Sent on its way again: {} times.",
-        death.failed, failure.total_failed, failure.redrive_count
-    ));
-    lines
 }

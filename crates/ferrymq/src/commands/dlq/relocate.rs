@@ -1,12 +1,14 @@
 //! Moves of messages: back to where they failed, to another queue, or away for good.
 
+use std::collections::BTreeMap;
 use std::io::IsTerminal as _;
 
 use bytes::Bytes;
 use ferrymq_client::admin_wire::{
     MoveExpiry, MoveFilter, MoveMessagesRequest, MoveMessagesResponse, move_messages_request::To,
 };
-use ferrymq_client::{Client, ClientError};
+use ferrymq_client::{CallError, Client, ClientError};
+use ferrymq_deadletter::cause_hash;
 use ferrymq_types::{MessageId, QueueName, ReasonCode, Timestamp};
 use serde::Serialize;
 
@@ -14,7 +16,14 @@ use crate::cli::{ExpiryChoice, MessageFilter, MoveOptions};
 use crate::commands::TIMEOUT_DEFAULT;
 use crate::failure::Failure;
 use crate::invocation::{Invocation, Retry, now};
+use crate::parse;
 use crate::progress::Progress;
+
+/// A retry of more messages than this, without `--rate`, draws a warning.
+const BULK_RETRY_MIN: u64 = 100;
+
+/// Shorter hexadecimal words, such as `503` or `bad`, are texts and not cause hashes.
+const HASH_DIGITS_MIN: usize = 12;
 
 impl MessageFilter {
     const fn is_empty(&self) -> bool {
@@ -23,6 +32,7 @@ impl MessageFilter {
             && self.origin.is_none()
             && self.reason.is_none()
             && self.cause.is_none()
+            && self.operation.is_none()
             && self.since.is_none()
             && self.until.is_none()
             && self.selector.is_none()
@@ -36,16 +46,26 @@ impl MessageFilter {
             at.map(|at| at.map(Timestamp::as_millis))
                 .map_err(Failure::Usage)
         });
+        let cause = self.cause.as_deref();
+        let hash = cause.and_then(|text| {
+            parse::cause_hash(text)
+                .ok()
+                .filter(|hash| *hash == 0 || text.len() >= HASH_DIGITS_MIN)
+        });
         Ok(MoveFilter {
             message_id: self.id.as_ref().map(|id| bytes(id.as_bytes())),
             correlation_id: self.correl.as_ref().map(|id| bytes(id.as_bytes())),
             origin_queue: self.origin.as_ref().map(ToString::to_string),
             reason: self.reason.map(ReasonCode::get),
-            cause_hash: self.cause,
+            // An older node ignores the text; with its hash it selects too few messages rather than all.
+            cause_hash: hash.or(cause.map(cause_hash)),
+            cause_text: self.cause.clone().filter(|_| hash.is_none()),
+            operation: self.operation.clone(),
             since_ms: since_ms?,
             until_ms: until_ms?,
             selector: self.selector.clone(),
             contains: self.contains.clone().map(Bytes::from),
+            ..MoveFilter::default()
         })
     }
 }
@@ -70,6 +90,10 @@ struct MovedDocument {
     examined: u64,
     dry_run: bool,
     refused: Vec<RefusedDocument>,
+    /// The id for `dlq undo`.
+    operation: Option<String>,
+    /// Messages by target queue.
+    targets: BTreeMap<String, u64>,
 }
 
 #[derive(Debug, Serialize)]
@@ -78,6 +102,7 @@ struct RefusedDocument {
     mqrc: u32,
     count: u64,
     example: String,
+    target: Option<String>,
 }
 
 /// Moves messages of a queue and says what became of them.
@@ -88,8 +113,19 @@ pub(crate) async fn relocate(
     filter: &MessageFilter,
     options: &MoveOptions,
 ) -> Result<(), Failure> {
+    relocate_from(invocation, Some(queue), to, filter, options).await
+}
+
+/// As [`relocate`]. Without a queue, the queue manager finds the sources of a retry or an undo.
+pub(super) async fn relocate_from(
+    invocation: &mut Invocation,
+    queue: Option<&QueueName>,
+    to: To,
+    filter: &MessageFilter,
+    options: &MoveOptions,
+) -> Result<(), Failure> {
     if filter.is_empty() && !options.all && options.first.is_none() && !options.dry_run {
-        let text = "say which messages: a filter, --first N, or --all";
+        let text = "select the messages with a filter, --first N, or --all";
         return Err(Failure::Usage(text.to_owned()));
     }
     let is_final = matches!(to, To::Nowhere(_)) && !options.dry_run;
@@ -97,17 +133,19 @@ pub(crate) async fn relocate(
     if asks && !std::io::stdin().is_terminal() {
         return Err(not_confirmed());
     }
-    let (done, doing) = match (&to, options.dry_run) {
-        (_, true) => ("would be moved", "examined"),
-        (To::Nowhere(_), false) => ("removed", "removed"),
-        (To::Back(_), false) => ("brought back", "brought back"),
-        (To::Origin(_) | To::Target(_) | To::Forward(_), false) => ("moved", "moved"),
+    let verb = match &to {
+        To::Nowhere(_) => "remove",
+        To::Back(_) => "restore",
+        To::Origin(_) | To::Target(_) | To::Forward(_) => "move",
     };
+    let is_retry = matches!(to, To::Origin(_)) && !options.dry_run;
+    let by_id = filter.id.is_some();
     let filter = filter.to_wire(now())?;
     let connected = invocation.connect(Retry::Yes, TIMEOUT_DEFAULT).await?;
-    let request = MoveMessagesRequest {
+    let mut request = MoveMessagesRequest {
         queue_manager: connected.queue_manager(),
-        queue: queue.to_string(),
+        queue: queue.map(ToString::to_string).unwrap_or_default(),
+        all_queues: queue.is_none(),
         to: Some(to),
         filter: Some(filter),
         limit: options.first,
@@ -115,17 +153,25 @@ pub(crate) async fn relocate(
         dry_run: options.dry_run,
         expiry: MoveExpiry::from(options.expiry).into(),
         keep_cycles: options.keep_cycles,
+        ..MoveMessagesRequest::default()
     };
+    if is_retry && !by_id {
+        warn_of_bulk_retry(invocation, &connected.client, &request).await?;
+    }
     if asks || options.expect.is_some() {
-        let meant = would_be_moved(invocation, &connected.client, &request);
-        let meant = meant.await?.matched;
+        let preview = would_be_moved(invocation, &connected.client, &request).await?;
+        let meant = preview.matched;
         if let Some(expected) = options.expect.filter(|expected| *expected != meant) {
-            let text = format!("{meant} messages are meant, not {expected}: nothing was done");
+            let text =
+                format!("{meant} messages match, but --expect is {expected}. Nothing was {verb}d.");
             return Err(Failure::Usage(text));
         }
         if asks {
-            confirm(invocation, queue, meant)?;
+            confirm(invocation, &request.queue, meant)?;
         }
+        // Messages that have arrived since were not confirmed. An older node does not say where it stopped.
+        request.filter.get_or_insert_default().last_position =
+            Some(preview.last_position).filter(|last| *last > 0 || meant == 0);
     }
     let mut last = MoveMessagesResponse::default();
     let mut progress = Progress::new(&invocation.output);
@@ -135,7 +181,8 @@ pub(crate) async fn relocate(
             Ok(Some(answer)) => {
                 show(&mut progress, &answer, options.first);
                 last = answer;
-                invocation.done = Some(format!("{} messages {doing}", last.moved));
+                invocation.done =
+                    (!options.dry_run).then(|| format!("{} messages {verb}d", last.moved));
             }
             Ok(None) if last.done => break None,
             Ok(None) => break Some(ClientError::UnexpectedAnswer),
@@ -143,7 +190,86 @@ pub(crate) async fn relocate(
         }
     };
     drop(progress);
-    finish(invocation, &last, done, options.dry_run, broken)
+    if last.replaced > 0 {
+        invocation.output.remark(&if by_id {
+"warning: this is the original of an edited message; if both versions are delivered, it is processed twice".to_owned()
+} else { format!("skipped {} originals of edited messages; `ferrymq dlq undo --id ID` restores one", last.replaced) });
+    }
+    finish(invocation, &last, verb, options.dry_run, broken)
+}
+
+/// Warns before many messages are retried at once, or after a job has shown that they still fail.
+async fn warn_of_bulk_retry(
+    invocation: &Invocation,
+    client: &Client,
+    request: &MoveMessagesRequest,
+) -> Result<(), Failure> {
+    let jobs = client.dlq().jobs(&request.queue_manager).await?;
+    let last = jobs
+        .iter()
+        .rfind(|job| job.moved > 0 && (request.all_queues || job.queue == request.queue));
+    if let Some(job) = last.filter(|job| job.reason == ReasonCode::TOO_MANY_DIED.get()) {
+        invocation.output.remark(&format!("warning: job {} on {} ended with 9013 because {} of {} retried messages failed again; these may fail too", job.id, job.queue, job.died, job.moved));
+    }
+    if request.rate.is_some() || request.limit.is_some_and(|limit| limit <= BULK_RETRY_MIN) {
+        return Ok(());
+    }
+    let sample = MoveMessagesRequest {
+        limit: Some(BULK_RETRY_MIN + 1),
+        ..request.clone()
+    };
+    if would_be_moved(invocation, client, &sample).await?.moved > BULK_RETRY_MIN {
+        invocation.output.remark(&format!("warning: retrying more than {BULK_RETRY_MIN} messages at once; `ferrymq dlq jobs plan QUEUE --canary 1,5,25` stops if they fail again"));
+    }
+    Ok(())
+}
+
+/// 2033, in words that suit a filter.
+pub(super) fn no_match() -> Failure {
+    let error = CallError {
+        text: "no messages match".to_owned(),
+        ..CallError::new(ReasonCode::NO_MSG_AVAILABLE, None, None)
+    };
+    ClientError::Refused(error).into()
+}
+
+/// Why `target` refuses messages, and the next step.
+pub(super) fn explain_refusal(reason: u32, target: &str) -> String {
+    let reason = ReasonCode::new(reason);
+    let meaning = reason.meaning().unwrap_or("unknown reason");
+    let text = match (reason, target) {
+        (ReasonCode::UNKNOWN_OBJECT_NAME, "") => {
+            "no origin queue is known; name a target with `ferrymq dlq move`".to_owned()
+        }
+        (_, "") => meaning.to_owned(),
+        (ReasonCode::UNKNOWN_OBJECT_NAME, _) => {
+            format!("queue {target} does not exist; define it, or name another target")
+        }
+        (ReasonCode::Q_FULL, _) => {
+            format!("queue {target} is full; drain it, or raise its MAXDEPTH")
+        }
+        _ => format!("{target}: {meaning}"),
+    };
+    format!("{reason}: {text}")
+}
+
+/// Such as `Moved 3 of 3 matching messages to ORDERS (3 examined, 0 locked).`
+pub(super) fn summary(last: &MoveMessagesResponse, verb: &str, dry_run: bool) -> String {
+    let (first, rest) = verb.split_at(1);
+    let action = if dry_run {
+        format!("Would {verb}")
+    } else {
+        format!("{}{rest}d", first.to_uppercase())
+    };
+    let to = match last.targets.as_slice() {
+        [] => String::new(),
+        [one] => format!(" to {}", one.queue),
+        several => format!(" to {} queues", several.len()),
+    };
+    format!(
+        "{action} {} of {} matching messages{to} ({} examined, {} locked).",
+        last.moved, last.matched, last.examined, last.skipped
+    )
 }
 
 /// Shows how far a move is that ends when so many are moved, or when all were looked at.
@@ -179,15 +305,18 @@ pub(super) async fn would_be_moved(
 fn finish(
     invocation: &mut Invocation,
     last: &MoveMessagesResponse,
-    done: &str,
+    verb: &str,
     dry_run: bool,
     broken: Option<ClientError>,
 ) -> Result<(), Failure> {
+    let done = format!("{}{verb}d", if dry_run { "would be " } else { "" });
+    let given = |text: &String| (!text.is_empty()).then(|| text.clone());
     let failed: u64 = last.refusals.iter().map(|r| r.count).sum();
     let refused = last.refusals.iter().map(|r| RefusedDocument {
         reason: ReasonCode::new(r.reason).name(),
         mqrc: r.reason,
         count: r.count,
+        target: given(&r.target),
         example: MessageId::from_slice(&r.message_id)
             .map(|id| id.to_string())
             .unwrap_or_default(),
@@ -200,6 +329,12 @@ fn finish(
         examined: last.examined,
         dry_run,
         refused: refused.collect(),
+        operation: given(&last.operation),
+        targets: last
+            .targets
+            .iter()
+            .map(|target| (target.queue.clone(), target.count))
+            .collect(),
     };
     if let Some(error) = broken {
         let cause = Failure::from(error);
@@ -217,24 +352,22 @@ fn finish(
     }
     let output = &mut invocation.output;
     if output.is_text() {
-        output.line(&format!(
-            "{} of {} messages {done}; {} examined, {} in somebody's hand",
-            last.moved, last.matched, last.examined, last.skipped
-        ))?;
+        output.line(&summary(last, verb, dry_run))?;
         for refused in &document.refused {
-            let reason = ReasonCode::new(refused.mqrc);
+            let why = explain_refusal(refused.mqrc, refused.target.as_deref().unwrap_or_default());
             output.line(&format!(
-                "{} stay: {reason}: {}; one of them is {}",
-                refused.count,
-                reason.meaning().unwrap_or("the reason is not known"),
-                refused.example
+                "{} refused with {why} (first: {})",
+                refused.count, refused.example
             ))?;
+        }
+        if let Some(operation) = &document.operation {
+            output.line(&format!("To undo: ferrymq dlq undo {operation}"))?;
         }
     } else {
         output.document(&document)?;
     }
     if last.matched == 0 {
-        return Err(Failure::NoMessage);
+        return Err(no_match());
     }
     if failed > 0 {
         let done = format!("{} of {} messages {done}", last.moved, last.matched);
@@ -250,14 +383,14 @@ fn not_confirmed() -> Failure {
 }
 
 /// Whether the user means it: types the name of the queue.
-fn confirm(invocation: &Invocation, queue: &QueueName, meant: u64) -> Result<(), Failure> {
-    let question = format!("Remove {meant} messages of {queue}? Type its name: ");
+fn confirm(invocation: &Invocation, queue: &str, meant: u64) -> Result<(), Failure> {
+    let question = format!("Remove {meant} messages from {queue}? Type the queue name: ");
     invocation.output.ask(&question);
     let mut line = String::new();
     std::io::stdin()
         .read_line(&mut line)
         .map_err(|error| Failure::System(format!("read the answer: {error}")))?;
-    if line.trim() == queue.as_str() {
+    if line.trim() == queue {
         Ok(())
     } else {
         Err(not_confirmed())

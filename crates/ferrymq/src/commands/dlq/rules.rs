@@ -81,6 +81,14 @@ pub(super) async fn rules(
             let mqsc = format!("DEFINE DLQRULE({}) {settings}", quoted(name.as_str()));
             say(invocation, &connected, name.as_str(), &mqsc).await
         }
+        RuleCommand::Set { name, settings } => {
+            let mqsc = format!(
+                "DEFINE DLQRULE({}) REPLACE {}",
+                quoted(name.as_str()),
+                settings.join(" ")
+            );
+            say(invocation, &connected, name.as_str(), &mqsc).await
+        }
         RuleCommand::Remove { name } => {
             let mqsc = format!("DELETE DLQRULE({})", quoted(name.as_str()));
             say(invocation, &connected, name.as_str(), &mqsc).await
@@ -100,7 +108,7 @@ pub(super) async fn policies(
             let row =
                 |policy: &DisplayedObject| vec![value(policy, "REDELIVERY"), given(policy, &[])];
             let rows: Vec<Vec<String>> = found.iter().map(row).collect();
-            show(invocation, &found, &["PATTERN", "SAYS"], &rows)
+            show(invocation, &found, &["PATTERN", "SETTINGS"], &rows)
         }
         PolicyCommand::Set { pattern, settings } => {
             let settings = settings.join(" ");
@@ -208,7 +216,7 @@ async fn test(
         queue_manager: connected.queue_manager(),
         queue: queue.to_string(),
         filter: Some(filter.to_wire(now())?),
-        limit: None,
+        ..BrowseMessagesRequest::default()
     };
     let mut found = connected.client.dlq().browse_messages(request).await?;
     let mut seen = 0_u64;
@@ -229,10 +237,10 @@ async fn test(
         *due = ruling.due_ms.min(*due);
     }
     if seen == 0 {
-        return Err(Failure::NoMessage);
+        return Err(super::relocate::no_match());
     }
     if rulings.is_empty() {
-        let text = format!("rules are not for {queue}, or there are none");
+        let text = format!("no rules apply to {queue}");
         return Err(Failure::NothingThere(text));
     }
     let said = |text: String| Some(text).filter(|text| !text.is_empty());
@@ -263,5 +271,5 @@ async fn test(
             ]
         })
         .collect();
-    output.table(&["RULE", "NEXT", "MESSAGES", "FIRST", "ONE OF THEM"], &rows)
+    output.table(&["RULE", "NEXT", "MESSAGES", "FIRST", "EXAMPLE"], &rows)
 }

@@ -1,0 +1,71 @@
+//! The cause that an application last gave for a message that is still on its queue.
+
+use std::collections::BTreeMap;
+
+use ferrymq_types::{ObjectId, Rejection, Sequence};
+
+use crate::failure::Failed;
+use crate::limits::BACKOUT_THRESHOLD_REACHED;
+use crate::{BackOutCause, ConnectionId, Engine};
+
+/// Messages of one queue manager whose cause is remembered; the oldest message is forgotten first.
+const REMEMBERED_MAX: usize = 100_000;
+
+/// Causes by message.
+#[derive(Debug, Default)]
+pub(crate) struct LastCauses(BTreeMap<Sequence, Failed>);
+
+impl LastCauses {
+    pub(crate) fn insert(&mut self, sequence: Sequence, failed: Failed) {
+        self.0.insert(sequence, failed);
+        if self.0.len() > REMEMBERED_MAX {
+            self.0.pop_first();
+        }
+    }
+
+    pub(crate) fn forget(&mut self, sequence: Sequence) {
+        self.0.remove(&sequence);
+    }
+
+    /// The cause as it is stored with the delivery count. Recovery tells it from a final failure by the count, which is below the threshold.
+    pub(crate) fn stored(&self, sequence: Sequence) -> Option<Box<Rejection>> {
+        Some(self.0.get(&sequence)?.rejection(false))
+    }
+
+    /// A final failure with the application's last cause in place of one such as "connection lost".
+    pub(crate) fn explain(&self, sequence: Sequence, failed: Failed) -> Failed {
+        match self.0.get(&sequence) {
+            Some(last) => last.for_reason(failed.reason()),
+            None => failed,
+        }
+    }
+}
+
+impl Engine {
+    /// Remembers why a delivery failed, if the application said why.
+    pub(crate) fn remember_cause(
+        &mut self,
+        sequence: Sequence,
+        cause: &BackOutCause,
+        connection: ConnectionId,
+    ) {
+        if cause.is_from_application() {
+            let failed = Failed::new(
+                BACKOUT_THRESHOLD_REACHED,
+                &cause.text,
+                &self.consumer(connection),
+            );
+            self.last_causes.insert(sequence, failed);
+        }
+    }
+
+    /// Why a message last failed on the queue where it is; empty if that is not known.
+    pub(crate) fn last_cause(&self, queue: ObjectId, sequence: Sequence) -> &str {
+        let held = || Some(self.queues.get(&queue)?.poison.get(&sequence)?.failed());
+        self.last_causes
+            .0
+            .get(&sequence)
+            .or_else(held)
+            .map_or("", Failed::cause)
+    }
+}

@@ -1,0 +1,153 @@
+//! Whole messages with their state, and their records for export and import.
+
+use ferrymq_engine::{DeadLetterReply, DeadLetterRequest, DumpItem, Failure, Ruling};
+use ferrymq_proto::storage::StoredRow as _;
+use ferrymq_proto::{admin_v1 as pb, convert, v1};
+use ferrymq_types::{BodyId, Message, MessageRow, ReasonCode, Timestamp};
+
+use super::{ask, asked, operation_text};
+use crate::handle::Connection;
+use crate::services::messaging::unexpected;
+
+/// Messages of one import call.
+const IMPORT_MAX: usize = 256;
+
+/// The message that the engine has named; `None` if it has left its queue since.
+pub(super) async fn load(
+    connection: &Connection,
+    item: &DumpItem,
+) -> Result<Option<Message>, Failure> {
+    if let Some(message) = &item.message {
+        return Ok(Some(Message::clone(message)));
+    }
+    let (id, name) = &item.queue;
+    let read = connection.queue_manager().read(*id, item.sequence).await;
+    read.map_err(|text| Failure {
+        reason: ReasonCode::CORRUPT_STORE,
+        object: Some(format!("{name} position {}: {text}", item.sequence)),
+    })
+}
+
+/// As [`load`], with all that is known about the message.
+pub(super) async fn describe(
+    connection: &Connection,
+    item: DumpItem,
+    export: bool,
+) -> Result<Option<pb::ReadMessageResponse>, Failure> {
+    let DeadLetterReply::State(state) = ask(
+        connection,
+        DeadLetterRequest::State(item.queue.0, item.sequence),
+    )
+    .await?
+    else {
+        return Err(unexpected());
+    };
+    let (Some(state), Some(message)) = (state, load(connection, &item).await?) else {
+        return Ok(None);
+    };
+    let descriptor = &message.descriptor;
+    let done = descriptor
+        .failure
+        .as_ref()
+        .and_then(|record| record.intervention.as_deref());
+    let now = connection.queue_manager().clock().now();
+    Ok(Some(pb::ReadMessageResponse {
+        queue: item.queue.1.to_string(),
+        position: item.sequence.get(),
+        message: Some(v1::Message {
+            descriptor: Some(convert::descriptor_to_wire(
+                descriptor,
+                item.backout_count,
+                now,
+            )),
+            data: message.data(),
+        }),
+        held: item.held,
+        data_length: message.data_length() as u64,
+        ruling: item.ruling.map(|ruling| ruling_to_wire(*ruling)),
+        state: state.word(descriptor).to_owned(),
+        due_ms: state.due.map_or(0, Timestamp::as_millis),
+        last_cause: state.last_cause,
+        operation: operation_text(done.and_then(|done| done.operation)),
+        difference: done
+            .and_then(|done| done.replaced.clone())
+            .unwrap_or_default(),
+        record: if export {
+            record_of(&message, item.backout_count)
+        } else {
+            Vec::new()
+        }
+        .into(),
+    }))
+}
+
+fn ruling_to_wire(ruling: Ruling) -> pb::Ruling {
+    let (due, next) = ruling.next.unwrap_or_default();
+    pb::Ruling {
+        rule: ruling.rule.map(|rule| rule.to_string()).unwrap_or_default(),
+        next: next.to_owned(),
+        due_ms: due.as_millis(),
+    }
+}
+
+/// Everything but the body, in the format of the store, which later releases must read anyway.
+fn record_of(message: &Message, backout_count: u32) -> Vec<u8> {
+    let mut descriptor = message.descriptor.clone();
+    if backout_count > 0 {
+        descriptor
+            .failure
+            .get_or_insert_default()
+            .carry(backout_count);
+    }
+    let row = MessageRow {
+        descriptor,
+        header: message.header.clone(),
+        body: BodyId::new(0),
+        body_length: u32::try_from(message.body.len()).unwrap_or(u32::MAX),
+    };
+    row.to_stored()
+}
+
+fn message_of(exported: pb::ExportedMessage) -> Result<Message, Failure> {
+    let row = MessageRow::from_stored(&exported.record).map_err(|_| ReasonCode::MD_ERROR)?;
+    if !exported.data.starts_with(&row.header) {
+        return Err(ReasonCode::MD_ERROR.into());
+    }
+    Ok(Message {
+        body: exported.data.slice(row.header.len()..),
+        descriptor: row.descriptor,
+        header: row.header,
+    })
+}
+
+pub(super) async fn import(
+    connection: &Connection,
+    request: pb::ImportMessagesRequest,
+    who: String,
+) -> Result<pb::ImportMessagesResponse, Failure> {
+    if request.messages.len() > IMPORT_MAX {
+        return Err(ReasonCode::LIMIT_EXCEEDED.into());
+    }
+    let queue = asked::queue(&request.queue)?;
+    let messages = request
+        .messages
+        .into_iter()
+        .map(message_of)
+        .collect::<Result<_, _>>()?;
+    match ask(
+        connection,
+        DeadLetterRequest::Import {
+            queue,
+            messages,
+            who,
+        },
+    )
+    .await?
+    {
+        DeadLetterReply::Imported(imported, refusal) => Ok(pb::ImportMessagesResponse {
+            imported,
+            reason: refusal.map_or(0, ReasonCode::get),
+        }),
+        _ => Err(unexpected()),
+    }
+}

@@ -1,0 +1,260 @@
+//! `ferrymq dlq browse`, `export` and `show`: single messages with their state and history.
+
+use base64::prelude::{BASE64_STANDARD, Engine as _};
+use ferrymq_client::admin_wire::{BrowseMessagesRequest, ReadMessageResponse};
+use ferrymq_client::{ClientError, wire};
+use ferrymq_types::{MessageId, QueueName, ReasonCode};
+use serde::Serialize;
+
+use super::relocate::no_match;
+use super::{origin, reason, time};
+use crate::cli::MessageFilter;
+use crate::commands::TIMEOUT_DEFAULT;
+use crate::failure::Failure;
+use crate::invocation::{Connected, Invocation, Retry, now};
+use crate::message::{Decoding, MessageDocument, Place};
+use crate::progress::Progress;
+
+const HEADING: &[&str] = &[
+    "MESSAGE ID",
+    "DEAD SINCE",
+    "ORIGIN",
+    "REASON",
+    "CAUSE",
+    "STATE",
+    "FAILURES",
+    "DUE",
+];
+
+/// Rows that are written out at once: columns fit these rows.
+const ROWS: usize = 256;
+
+/// A message as JSON, with what the dead-letter service knows about it.
+#[derive(Debug, Serialize)]
+struct Document<'a> {
+    #[serde(flatten)]
+    message: MessageDocument<'a>,
+    state: &'a str,
+    due: Option<String>,
+    last_cause: Option<&'a str>,
+    operation: Option<&'a str>,
+    #[serde(skip_serializing_if = "str::is_empty")]
+    difference: &'a str,
+    #[serde(skip_serializing_if = "String::is_empty")]
+    record: String,
+    #[serde(skip)]
+    descriptor: &'a wire::MessageDescriptor,
+}
+
+impl<'a> Document<'a> {
+    fn new(
+        connected: &'a Connected,
+        found: &'a ReadMessageResponse,
+        decoding: Decoding,
+    ) -> Result<Self, Failure> {
+        let message = found
+            .message
+            .as_ref()
+            .ok_or(ClientError::UnexpectedAnswer)?;
+        let descriptor = message
+            .descriptor
+            .as_ref()
+            .ok_or(ClientError::UnexpectedAnswer)?;
+        let place = Place {
+            queue: &found.queue,
+            queue_manager: connected.queue_manager_if_said(),
+            position: Some(found.position),
+            held: Some(found.held),
+        };
+        let given = |text: &'a str| (!text.is_empty()).then_some(text);
+        Ok(Self {
+            message: MessageDocument::new(place, descriptor, &message.data, decoding),
+            state: &found.state,
+            due: (found.due_ms > 0).then(|| time(found.due_ms)),
+            last_cause: given(&found.last_cause),
+            operation: given(&found.operation),
+            difference: &found.difference,
+            record: BASE64_STANDARD.encode(&found.record),
+            descriptor,
+        })
+    }
+
+    fn cause(&self) -> Option<&str> {
+        let dead = self.message.dead_letter.as_ref();
+        dead.and_then(|dead| dead.cause.as_deref())
+            .or(self.last_cause)
+    }
+
+    fn row(&self) -> Vec<String> {
+        let dead = self.message.dead_letter.as_ref();
+        let cells = [
+            Some(self.message.message_id.clone()),
+            dead.and_then(|d| d.time.clone()),
+            dead.map(|d| origin(&d.origin_queue, &d.origin_qmgr)),
+            dead.map(|d| reason(d.mqrc)),
+            self.cause().map(str::to_owned),
+            Some(self.state.to_owned()),
+            Some(self.descriptor.backout_count.to_string()),
+            self.due.clone(),
+        ];
+        cells
+            .map(|cell| cell.unwrap_or_else(|| "-".to_owned()))
+            .into()
+    }
+
+    /// State and history, one fact a line.
+    fn summary(&self, queue: &str) -> Vec<String> {
+        let dead = self.message.dead_letter.as_ref();
+        let record = self.descriptor.failure.as_ref();
+        let death = record.and_then(|record| record.current.as_ref());
+        let removed = record.and_then(|record| record.removed.as_ref());
+        let facts = [
+            ("State", Some(format!("{}, on {queue}", self.state))),
+            ("Next delivery", self.due.clone()),
+            (
+                "Origin",
+                dead.map(|d| origin(&d.origin_queue, &d.origin_qmgr)),
+            ),
+            ("Reason", dead.map(|d| ReasonCode::new(d.mqrc).to_string())),
+            ("Cause", self.cause().map(str::to_owned)),
+            ("Dead-lettered at", dead.and_then(|d| d.time.clone())),
+            ("Dead-lettered by", death.map(|death| death.by.clone())),
+            (
+                "Last consumer",
+                death.map(|death| death.last_consumer.clone()),
+            ),
+            (
+                "Failed deliveries",
+                Some(self.descriptor.backout_count.to_string()),
+            ),
+            (
+                "Failed deliveries in all cycles",
+                death
+                    .and(record)
+                    .map(|record| record.total_failed.to_string()),
+            ),
+            (
+                "Retries by operators",
+                record
+                    .filter(|_| self.state != "replaced")
+                    .map(|record| record.redrive_count.to_string()),
+            ),
+            (
+                "Removed",
+                removed.map(|r| {
+                    format!(
+                        "from {} by {}, restorable until {}",
+                        r.from,
+                        r.by,
+                        time(r.until_ms)
+                    )
+                }),
+            ),
+        ];
+        let known = facts.into_iter().filter_map(|(name, value)| {
+            Some(format!(
+                "{name}: {}",
+                value.filter(|value| !value.is_empty())?
+            ))
+        });
+        let mut lines: Vec<String> = known.collect();
+        if self.state == "replaced" {
+            lines.push("An edited version was retried in its place:".to_owned());
+            lines.extend(self.difference.lines().map(str::to_owned));
+        }
+        lines
+    }
+}
+
+/// Writes the messages that match a filter: as rows, as documents, or as an export.
+pub(super) async fn browse(
+    invocation: &mut Invocation,
+    queue: &QueueName,
+    filter: &MessageFilter,
+    limit: Option<u64>,
+    decoding: Decoding,
+) -> Result<(), Failure> {
+    let filter = filter.to_wire(now())?;
+    let connected = invocation.connect(Retry::Yes, TIMEOUT_DEFAULT).await?;
+    let export = decoding == Decoding::Exact;
+    let request = BrowseMessagesRequest {
+        queue_manager: connected.queue_manager(),
+        queue: queue.to_string(),
+        filter: Some(filter),
+        limit,
+        export,
+        ..BrowseMessagesRequest::default()
+    };
+    let mut answers = connected.client.dlq().browse_messages(request).await?;
+    let (mut written, mut examined, mut skipped) = (0_u64, 0, 0);
+    // A progress bar would garble the messages on a terminal.
+    let mut progress =
+        (!invocation.output.is_terminal()).then(|| Progress::new(&invocation.output));
+    let mut rows = Vec::new();
+    while let Some(answer) = answers.next().await? {
+        (examined, skipped) = (answer.examined, answer.skipped);
+        if let Some(progress) = &mut progress {
+            progress.at(examined, answer.depth);
+        }
+        let Some(found) = answer.found else { continue };
+        let document = Document::new(&connected, &found, decoding)?;
+        let output = &mut invocation.output;
+        if export || !output.is_text() {
+            output.record(&document)?;
+        } else {
+            rows.push(document.row());
+        }
+        if rows.len() == ROWS {
+            output.table(HEADING, &std::mem::take(&mut rows))?;
+        }
+        written = written.saturating_add(1);
+        invocation.done = Some(format!("{written} messages written"));
+    }
+    if !rows.is_empty() {
+        invocation.output.table(HEADING, &rows)?;
+    }
+    drop(progress);
+    invocation.output.remark(&format!(
+        "{written} messages match ({examined} examined, {skipped} locked)"
+    ));
+    if export && skipped > 0 {
+        let done = format!("{written} messages exported; {skipped} are locked or damaged");
+        return Err(Failure::Partly { done, cause: None });
+    }
+    if written == 0 {
+        Err(no_match())
+    } else {
+        Ok(())
+    }
+}
+
+/// The failed message with this id.
+pub(super) async fn find(
+    connected: &Connected,
+    id: MessageId,
+) -> Result<ReadMessageResponse, Failure> {
+    let found = connected
+        .client
+        .dlq()
+        .message(&connected.queue_manager(), id)
+        .await;
+    found.map_err(|error| match error.reason() {
+        ReasonCode::NO_MSG_AVAILABLE => Failure::NothingThere(format!(
+            "no failed message has the id {id}; `ferrymq dlq log --id ID` shows its history"
+        )),
+        _ => error.into(),
+    })
+}
+
+pub(super) async fn show(invocation: &mut Invocation, id: MessageId) -> Result<(), Failure> {
+    let connected = invocation.connect(Retry::Yes, TIMEOUT_DEFAULT).await?;
+    let found = find(&connected, id).await?;
+    let document = Document::new(&connected, &found, Decoding::Readable)?;
+    let output = &mut invocation.output;
+    if output.is_text() {
+        for line in document.summary(&found.queue) {
+            output.line(&line)?;
+        }
+    }
+    output.document(&document)
+}
