@@ -1,22 +1,30 @@
 //! What users may do: authority records (AUTHREC), asked once for each open. The caller learns only that it is not authorised; the
 //! operator learns why, from the log and from an event.
 
+mod access;
+mod allowed_opens;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
 
-use ferrymq_authority::{ObjectName, Refusal, User, opened, records_decide};
+use ferrymq_authority::{
+    ObjectName, Refusal, Unenforceable, User, check_queue_enforceable, opened, records_decide,
+};
 use ferrymq_engine::{Failure, Object, Put, Request};
 use ferrymq_objects::{
     Authority, AuthorityObject, Enabled, PutAuthority, QUEUE_MANAGER_PROFILE, Queue, QueueManager,
     ReceiverChannel, TopicTree,
 };
 use ferrymq_types::{
-    ApplicationType, CompletionCode, PCF_COMMAND_QUEUE_MANAGER_EVENT, PcfMessage, PcfParameter,
-    QueueName, ReasonCode,
+    ApplicationType, CompletionCode, MessageDescriptor, PCF_COMMAND_QUEUE_MANAGER_EVENT,
+    PcfMessage, PcfParameter, QueueName, ReasonCode,
 };
 use tracing::warn;
 
+use crate::audit::{Action, Actor};
 use crate::handle::QueueManagerHandle;
+pub(crate) use access::{Access, is_dead_letter_queue};
+use allowed_opens::AllowedOpens;
 
 /// Answers that are kept; beyond it all are forgotten and found again.
 const ANSWERS_MAX: usize = 10_000;
@@ -67,6 +75,15 @@ pub(crate) enum Attempt {
 }
 
 impl Attempt {
+    /// The action in the audit log.
+    const fn as_str(self) -> &'static str {
+        match self {
+            Self::Connect => "connect",
+            Self::Open => "open",
+            Self::Command => "mqsc",
+        }
+    }
+
     const fn qualifier(self) -> u64 {
         match self {
             Self::Connect => 1,
@@ -161,9 +178,6 @@ impl Authorities {
         names: &[ObjectName],
         wanted: &BTreeSet<Authority>,
     ) -> Result<(), Refusal> {
-        if user.administrator || !records_decide(objects) {
-            return Ok(());
-        }
         let allows = |name| {
             self.rights(objects, user, name).is_superset(wanted)
                 || self.has_made(objects, user, name)
@@ -176,17 +190,86 @@ impl Authorities {
 }
 
 /// Who asks a queue manager for something.
-#[derive(Debug, Clone)]
+#[derive(Debug)]
 pub(crate) struct Asker {
     pub(crate) user: Arc<User>,
     /// What it calls itself.
     pub(crate) application: String,
+    access: Access,
+    /// `None` where no caller stands behind it, as in `auth explain`.
+    actor: Option<Actor>,
+    allowed: AllowedOpens,
 }
 
 /// What only administrators may do with messages where no records decide.
 const CONTEXT: [Authority; 2] = [Authority::SetAll, Authority::SetIdentity];
 
 impl Asker {
+    pub(crate) fn new(
+        user: User,
+        application: String,
+        access: Access,
+        actor: Option<Actor>,
+    ) -> Self {
+        Self {
+            user: Arc::new(user),
+            application,
+            access,
+            actor,
+            allowed: AllowedOpens::default(),
+        }
+    }
+
+    /// Whether it needs neither roles nor records.
+    fn is_unrestricted(&self, objects: &QueueManager) -> bool {
+        self.user.administrator || !(self.access.needs_grants() || records_decide(objects))
+    }
+
+    /// The roles and records that its authorities for an object come from, for `auth explain`.
+    pub(crate) fn basis(
+        &self,
+        objects: &QueueManager,
+        kind: AuthorityObject,
+        name: &str,
+    ) -> String {
+        if !self.user.administrator && self.is_unrestricted(objects) {
+            return "not checked, because AUTHREC of the queue manager is not ENABLED".to_owned();
+        }
+        let roles = self
+            .access
+            .roles()
+            .iter()
+            .map(|role| format!("role {}", role.as_str()));
+        let records = ferrymq_authority::grants(objects, &self.user, kind, name);
+        let sources: Vec<String> = roles
+            .chain(records.iter().map(ToString::to_string))
+            .collect();
+        if sources.is_empty() {
+            "no role or record applies".to_owned()
+        } else {
+            sources.join("; ")
+        }
+    }
+
+    /// Whether it may put to the queue where the reports that a message requests will go.
+    ///
+    /// # Errors
+    /// 2035 for that queue.
+    pub(crate) fn may_request_reports(
+        &self,
+        handle: &QueueManagerHandle,
+        descriptor: &MessageDescriptor,
+    ) -> Result<(), Failure> {
+        let Some(name) = report_queue(descriptor) else {
+            return Ok(());
+        };
+        self.may_open(handle, &name, &[Authority::Put])
+            .map_err(|failure| Failure {
+                object: Some(name.queue.to_string()),
+                ..failure
+            })
+    }
+
     /// Whether it may do all of `wanted` with an object.
     ///
     /// # Errors
@@ -213,12 +296,67 @@ impl Asker {
         name: &ferrymq_engine::ObjectName,
         wanted: &[Authority],
     ) -> Result<(), Failure> {
-        self.may_set_context(handle, wanted)?;
-        if self.user.administrator || !records_decide(&handle.objects()) {
+        let objects = handle.objects();
+        if self.allowed.contains(&objects, name, wanted) {
             return Ok(());
         }
-        let checked = self.check_open(handle, name, wanted);
-        checked.map_err(|refusal| self.report(handle, Attempt::Open, &refusal))
+        self.may_set_context(handle, wanted)?;
+        if !self.is_unrestricted(&objects) {
+            let checked = self.check_open(handle, name, wanted);
+            checked.map_err(|refusal| self.report(handle, Attempt::Open, &refusal))?;
+        }
+        if let Err(policy) = check_policies(&objects, name, wanted) {
+            warn!(id = "FMQ9300E", qmgr = %handle.name(), user = self.user.name, "open refused: {policy}");
+            self.audit_refusal(handle, Attempt::Open, name.queue.as_str(), &policy.cause);
+            return Err(not_authorized());
+        }
+        if wanted.contains(&Authority::Get) || wanted.contains(&Authority::Browse) {
+            self.audit_read(handle, name.queue.as_str());
+        }
+        // A dynamic queue can be created again by another user without any change of the definitions.
+        let queue = || (AuthorityObject::Queue, name.queue.to_string());
+        if self.is_unrestricted(&objects)
+            || !handle
+                .authorities()
+                .has_made(&objects, &self.user, &queue())
+        {
+            self.allowed.insert(&objects, name, wanted);
+        }
+        Ok(())
+    }
+
+    /// Records that an operator, that is, a user with a role, reads the messages of a queue or topic.
+    fn audit_read(&self, handle: &QueueManagerHandle, object: &str) {
+        if let Some(actor) = self
+            .actor
+            .as_ref()
+            .filter(|_| !self.access.roles().is_empty())
+        {
+            let queue_manager = handle.name().as_str();
+            actor.allowed_repeatedly(Action {
+                name: "read-messages",
+                queue_manager,
+                object,
+                detail: "",
+            });
+        }
+    }
+
+    fn audit_refusal(
+        &self,
+        handle: &QueueManagerHandle,
+        attempt: Attempt,
+        object: &str,
+        detail: &str,
+    ) {
+        if let Some(actor) = &self.actor {
+            actor.refused(Action {
+                name: attempt.as_str(),
+                queue_manager: handle.name().as_str(),
+                object,
+                detail,
+            });
+        }
     }
 
     /// Whether it might open a queue for all of `wanted`. It has not asked, so that the operator hears nothing.
@@ -228,9 +366,7 @@ impl Asker {
         name: &ferrymq_engine::ObjectName,
         wanted: &[Authority],
     ) -> bool {
-        self.user.administrator
-            || !records_decide(&handle.objects())
-            || self.check_open(handle, name, wanted).is_ok()
+        self.is_unrestricted(&handle.objects()) || self.check_open(handle, name, wanted).is_ok()
     }
 
     /// Whether it may do all of `wanted` with a topic.
@@ -245,13 +381,16 @@ impl Asker {
     ) -> Result<(), Failure> {
         self.may_set_context(handle, wanted)?;
         let objects = handle.objects();
-        if self.user.administrator || !records_decide(&objects) {
-            return Ok(());
+        if !self.is_unrestricted(&objects) {
+            let names = handle.authorities().topic_objects(&objects, topic);
+            let checked = self.check(handle, &names, wanted);
+            let checked = checked.and_then(|()| self.check_context(handle, wanted));
+            checked.map_err(|refusal| self.report(handle, Attempt::Open, &refusal))?;
         }
-        let names = handle.authorities().topic_objects(&objects, topic);
-        let checked = self.check(handle, &names, wanted);
-        let checked = checked.and_then(|()| self.check_context(handle, wanted));
-        checked.map_err(|refusal| self.report(handle, Attempt::Open, &refusal))
+        if wanted.contains(&Authority::Subscribe) || wanted.contains(&Authority::Resume) {
+            self.audit_read(handle, topic);
+        }
+        Ok(())
     }
 
     /// Whether it may set the context of messages, if it wants to: where no records decide that is for administrators.
@@ -265,6 +404,12 @@ impl Asker {
     ) -> Result<(), Failure> {
         let sets = wanted.iter().any(|a| CONTEXT.contains(a));
         if sets && !self.user.administrator && !records_decide(&handle.objects()) {
+            self.audit_refusal(
+                handle,
+                Attempt::Open,
+                "",
+                "setting message context needs an administrator or an authority record",
+            );
             return Err(not_authorized());
         }
         Ok(())
@@ -280,7 +425,7 @@ impl Asker {
         self.check(handle, &names, &[Authority::Display]).is_ok()
     }
 
-    fn check_open(
+    pub(crate) fn check_open(
         &self,
         handle: &QueueManagerHandle,
         name: &ferrymq_engine::ObjectName,
@@ -312,21 +457,36 @@ impl Asker {
         self.check(handle, &queue_manager, &wanted)
     }
 
-    fn check(
+    pub(crate) fn check(
         &self,
         handle: &QueueManagerHandle,
         names: &[ObjectName],
         wanted: &[Authority],
     ) -> Result<(), Refusal> {
-        let wanted = wanted.iter().copied().collect();
-        let authorities = handle.authorities();
-        authorities.check(&handle.objects(), &self.user, names, &wanted)
+        let objects = handle.objects();
+        if self.is_unrestricted(&objects) {
+            return Ok(());
+        }
+        let by_role = |authority| {
+            names
+                .first()
+                .is_some_and(|name| self.access.grants(&objects, name, authority))
+        };
+        let wanted = wanted
+            .iter()
+            .copied()
+            .filter(|authority| !by_role(*authority))
+            .collect();
+        handle
+            .authorities()
+            .check(&objects, &self.user, names, &wanted)
     }
 
     /// Tells the operator why, and returns what the caller hears.
     fn report(&self, handle: &QueueManagerHandle, attempt: Attempt, refusal: &Refusal) -> Failure {
         let application = self.application.as_str();
         warn!(id = "AMQ8077W", qmgr = %handle.name(), application, "{refusal}");
+        self.audit_refusal(handle, attempt, &refusal.object.1, &refusal.to_string());
         if handle.objects().attributes.events.authority == Enabled::Yes {
             let warning = CompletionCode::Warning.get();
             let command = PCF_COMMAND_QUEUE_MANAGER_EVENT;
@@ -347,6 +507,40 @@ impl Asker {
     }
 }
 
+/// The reply-to queue of a message that requests reports.
+fn report_queue(descriptor: &MessageDescriptor) -> Option<ferrymq_engine::ObjectName> {
+    let (queue, queue_manager) = (
+        &descriptor.reply_to_queue,
+        &descriptor.reply_to_queue_manager,
+    );
+    descriptor.report.wants_any().then(|| {
+        ferrymq_engine::ObjectName::parse(queue.trim_end(), queue_manager.trim_end()).ok()
+    })?
+}
+
+/// Refuses to put or read messages where a security policy protects the queue, under its own name or one that it resolves to.
+pub(crate) fn check_policies(
+    objects: &QueueManager,
+    name: &ferrymq_engine::ObjectName,
+    wanted: &[Authority],
+) -> Result<(), Unenforceable> {
+    if !wanted.iter().any(|authority| {
+        matches!(
+            authority,
+            Authority::Put | Authority::Get | Authority::Browse
+        )
+    }) {
+        return Ok(());
+    }
+    let resolved = objects.resolve_for_output(&name.queue, name.queue_manager.as_ref());
+    let path = resolved
+        .iter()
+        .flat_map(|resolution| &resolution.path)
+        .map(|queue| &queue.base().name);
+    path.chain([&name.queue])
+        .try_for_each(|queue| check_queue_enforceable(objects, queue))
+}
+
 /// With whose authority a receiving channel puts. `MCAUSER`, `PUTAUT`.
 #[derive(Debug)]
 pub(crate) struct ReceiverAuthority {
@@ -358,16 +552,20 @@ pub(crate) struct ReceiverAuthority {
 
 impl ReceiverAuthority {
     pub(crate) fn new(channel: &ReceiverChannel, user: User) -> Self {
+        let user = User {
+            administrator: user.name.is_empty(),
+            ..user
+        };
         Self {
-            channel: Asker {
-                user: Arc::new(User {
-                    administrator: user.name.is_empty(),
-                    ..user
-                }),
-                application: channel.base.name.to_string(),
-            },
+            channel: Asker::new(user, channel.base.name.to_string(), Access::default(), None),
             by_context: channel.put_authority == PutAuthority::Context,
         }
+    }
+
+    /// Records refused puts in the audit log under the partner's name.
+    pub(crate) fn audited_as(mut self, partner: Actor) -> Self {
+        self.channel.actor = Some(partner);
+        self
     }
 
     /// What may be done of a request: of messages that are put together those before the first one that may not be put. That one is
@@ -387,10 +585,7 @@ impl ReceiverAuthority {
         match request {
             Request::Put(put) => match self.check(handle, &put) {
                 Ok(()) => Ok(Request::Put(put)),
-                Err(refused) => {
-                    let (who, refusal) = *refused;
-                    Err(who.report(handle, Attempt::Open, &refusal))
-                }
+                Err(refusal) => Err(self.channel.report(handle, Attempt::Open, &refusal)),
             },
             Request::PutReceived { begin, mut puts } => {
                 let refused = puts.iter().position(|put| self.check(handle, put).is_err());
@@ -401,7 +596,7 @@ impl ReceiverAuthority {
         }
     }
 
-    fn check(&self, handle: &QueueManagerHandle, put: &Put) -> Result<(), Box<(Asker, Refusal)>> {
+    fn check(&self, handle: &QueueManagerHandle, put: &Put) -> Result<(), Refusal> {
         // What the channel dead-letters is the queue manager's to put, whoever may not put it where it was going.
         let Object::Named(name) = &put.object else {
             return Ok(());
@@ -409,13 +604,20 @@ impl ReceiverAuthority {
         if !put.header.is_empty() {
             return Ok(());
         }
-        let by = |asker: &Asker, checked: Result<(), Refusal>| {
-            checked.map_err(|refusal| Box::new((asker.clone(), refusal)))
-        };
         let channel = &self.channel;
         // Messages keep the context that they come with.
         let wanted = [Authority::Put, Authority::SetAll];
-        by(channel, channel.check_open(handle, name, &wanted))?;
+        channel.check_open(handle, name, &wanted)?;
+        // Reports that go back to another queue manager are checked by its receiver.
+        let reports = report_queue(&put.descriptor).filter(|queue| {
+            queue
+                .queue_manager
+                .as_ref()
+                .is_none_or(|named| named == handle.name())
+        });
+        if let Some(queue) = &reports {
+            channel.check_open(handle, queue, &[Authority::Put])?;
+        }
         if !self.by_context {
             return Ok(());
         }
@@ -424,14 +626,11 @@ impl ReceiverAuthority {
             QUEUE_MANAGER_PROFILE.to_owned(),
         )];
         let for_others = [Authority::AlternateUser];
-        by(channel, channel.check(handle, &queue_manager, &for_others))?;
-        let user = Asker {
-            user: Arc::new(User {
-                name: put.descriptor.user_identifier.trim_end().to_owned(),
-                ..User::default()
-            }),
-            application: channel.application.clone(),
-        };
-        by(&user, user.check_open(handle, name, &[Authority::Put]))
+        channel.check(handle, &queue_manager, &for_others)?;
+        let user = crate::security::user_named(put.descriptor.user_identifier.trim_end());
+        let user = Asker::new(user, String::new(), Access::default(), None);
+        std::iter::once(name)
+            .chain(&reports)
+            .try_for_each(|queue| user.check_open(handle, queue, &[Authority::Put]))
     }
 }

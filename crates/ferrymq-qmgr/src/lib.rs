@@ -4,6 +4,7 @@
 //! depends on is durable; every task is tracked and ends with its node.
 
 mod answers;
+mod audit;
 mod authorities;
 mod autoconfig;
 mod backup;
@@ -49,6 +50,7 @@ pub use join::{JoinOptions, init, join};
 pub use queue_manager::StartError;
 pub use reload::request_reload;
 pub use run::{Ready, RunError, check, check_with_warnings, run};
+pub use security::{Gateway, Interface, SignedIn};
 pub use store_check::{CheckError, StoreReport, StoredQueue, check_stores};
 
 /// Every crash point of this build, for tests; none unless it was compiled with `crash-points`.

@@ -33,6 +33,7 @@ use crate::handle::QueueManagerHandle;
 use crate::ids;
 use crate::metadata_store::CopyDefinitions;
 use crate::run::RunError;
+use crate::security::Security;
 
 use descriptors::ListenerLimits;
 use monitor::Observations;
@@ -56,6 +57,7 @@ pub(crate) struct Node {
     copy: CopyDefinitions,
     network: Arc<crate::network::Network>,
     connections: Arc<Connections>,
+    security: Arc<Security>,
     administrators: Vec<PeerPattern>,
     monitors: Vec<PeerPattern>,
     /// Whether its queue managers serve.
@@ -93,7 +95,7 @@ impl Node {
         (metadata, copy): (Metadata, CopyDefinitions),
         network: Arc<crate::network::Network>,
         connections: Arc<Connections>,
-        (administrators, monitors): (Vec<PeerPattern>, Vec<PeerPattern>),
+        (security, administrators, monitors): (Security, Vec<PeerPattern>, Vec<PeerPattern>),
         shutdown: CancellationToken,
     ) -> Arc<Self> {
         Arc::new(Self {
@@ -106,6 +108,7 @@ impl Node {
             copy,
             network,
             connections,
+            security: Arc::new(security),
             administrators,
             monitors,
             serves: AtomicBool::new(false),
@@ -161,6 +164,10 @@ impl Node {
 
     pub(crate) fn connections(&self) -> &Connections {
         &self.connections
+    }
+
+    pub(crate) fn security(&self) -> &Arc<Security> {
+        &self.security
     }
 
     pub(crate) fn administrators(&self) -> &[PeerPattern] {

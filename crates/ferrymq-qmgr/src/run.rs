@@ -25,11 +25,13 @@ use crate::metadata_store::CopyDefinitions;
 use crate::network::Network;
 use crate::node::{Node, data_directory, descriptors, health};
 use crate::queue_manager::StartError;
+use crate::security::{self, Security};
+use crate::services::admin::auth::AuthService;
 use crate::services::admin::{AdminService, Callers};
 use crate::services::channel::ChannelService;
 use crate::services::cluster::ClusterService;
 use crate::services::dlq::DlqService;
-use crate::services::messaging::routes::application_routes;
+use crate::services::messaging::routes::{application_routes, messaging_routes};
 use crate::{autoconfig, channel_tls, commands, data_permissions, metadata_store, metrics};
 
 /// Why a node does not run, or ended.
@@ -110,6 +112,7 @@ pub fn check(config: &NodeConfig) -> Result<(), RunError> {
 pub fn check_with_warnings(config: &NodeConfig) -> Result<Vec<String>, RunError> {
     let joined =
         Joined::read(&metadata_directory(config)).map_err(|error| RunError::metadata(&error))?;
+    Security::check(config).map_err(RunError::Config)?;
     let warnings = certificates::check(config, joined.as_ref())?;
     create_data_directory(config)?;
     let peer = (!config.cluster.peers.is_empty()).then_some(("listen.peer", config.listen.peer));
@@ -184,16 +187,25 @@ pub(crate) async fn run_with(
         .transpose()?
         .map(|metrics| metrics.with_http1().with_anonymous_plain_text());
     let metadata = open_metadata(&config, joined, network.clone()).await?;
+    let clock = Clock::start();
+    let security = match Security::open(&config, metadata.0.clone(), clock) {
+        Ok(security) => security,
+        Err(cause) => {
+            metadata.0.shutdown().await;
+            return Err(RunError::Config(cause));
+        }
+    };
     let node = Node::new(
         config,
-        Clock::start(),
+        clock,
         metadata,
         network,
         connections,
-        (administrators, monitors),
+        (security, administrators, monitors),
         shutdown.child_token(),
     );
     connections::supervise(&node);
+    node.tasks().spawn(security::maintain(node.clone()));
     node.listener_limits()
         .watch("listen.mq", mq.stats(), budget);
     let owner = node.clone();
@@ -394,7 +406,11 @@ fn router(node: &Node, routes: Routes) -> tonic::transport::server::Router {
 fn peer_routes(node: &Arc<Node>) -> Routes {
     let admin = AdminService::new(node.clone(), Callers::Nodes);
     let dlq = admin_v1::dlq_server::DlqServer::new(DlqService(admin.clone()));
-    Routes::new(node.metadata().service())
+    security::accept_forwarded(node, messaging_routes(node))
+        .add_service(node.metadata().service())
+        .add_service(admin_v1::auth_server::AuthServer::new(AuthService(
+            admin.clone(),
+        )))
         .add_service(admin_v1::admin_server::AdminServer::new(admin))
         .add_service(dlq)
 }
@@ -419,6 +435,7 @@ async fn mq_routes(
         .max_encoding_message_size(FRAME_BYTES_MAX);
     let admin = AdminService::new(node.clone(), Callers::Administrators);
     let dlq = admin_v1::dlq_server::DlqServer::new(DlqService(admin.clone()));
+    let auth = admin_v1::auth_server::AuthServer::new(AuthService(admin.clone()));
     let cluster = ClusterService(admin.clone());
     let cluster = admin_v1::cluster_server::ClusterServer::new(cluster);
     let admin = admin_v1::admin_server::AdminServer::new(admin);
@@ -427,7 +444,8 @@ async fn mq_routes(
         .add_service(channel)
         .add_service(admin)
         .add_service(dlq)
-        .add_service(cluster)
-        .add_service(health_service);
+        .add_service(auth)
+        .add_service(cluster);
+    let routes = security::guard(node, routes).add_service(health_service);
     Ok((health, routes))
 }

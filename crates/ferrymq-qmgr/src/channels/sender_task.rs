@@ -159,6 +159,8 @@ impl Dialer {
         &self,
         channel: &ChannelBase,
     ) -> Result<Option<ferrymq_tls::ClientTls>, DialError> {
+        ferrymq_authority::check_channel_enforceable(&self.handle.objects(), channel)
+            .map_err(|restriction| DialError::refused(restriction.to_string()))?;
         let pattern = PeerPattern::parse_attribute(&channel.ssl_peer_name)
             .map_err(|error| DialError::refused(format!("SSLPEER cannot be read: {error}")))?;
         if channel.ssl_cipher.is_empty() {

@@ -2,6 +2,7 @@
 //!
 //! Objects are no configuration: they are MQSC, and replicated.
 
+mod auth;
 mod cluster;
 mod limits;
 mod node;
@@ -12,11 +13,12 @@ use std::path::{Path, PathBuf};
 
 use ferrymq_conversion::text_file::{self, Syntax};
 
+pub use auth::{AuthConfig, JwtConfig};
 pub use cluster::{ClusterConfig, PeerConfig};
 pub use limits::LimitsSection;
 pub use node::{
-    AuthConfig, AutoconfigSection, ListenConfig, LogConfig, LogFormat, MetricsSection, NodeConfig,
-    NodeSection, SessionsSection, StorageConfig,
+    AutoconfigSection, ListenConfig, LogConfig, LogFormat, MetricsSection, NodeConfig, NodeSection,
+    SessionsSection, StorageConfig,
 };
 pub use tls::{LabelConfig, TlsConfig};
 pub use units::{ByteSize, Interval};

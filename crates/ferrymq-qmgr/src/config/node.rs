@@ -12,7 +12,8 @@ use serde::Deserialize;
 use crate::queue_manager::WRITE_SETS_IN_JOURNAL;
 
 use super::{
-    ByteSize, ClusterConfig, ConfigError, Interval, LimitsSection, TlsConfig, parse, read,
+    AuthConfig, ByteSize, ClusterConfig, ConfigError, Interval, LimitsSection, TlsConfig, parse,
+    read,
 };
 
 /// A node's whole configuration.
@@ -152,14 +153,6 @@ impl Default for ListenConfig {
     }
 }
 
-/// `[auth]`.
-#[derive(Debug, Clone, Default, Deserialize)]
-#[serde(deny_unknown_fields, default)]
-pub struct AuthConfig {
-    /// Who may administer over TLS: `SSLPEER` patterns. Empty: nobody. On a plain-text loopback listener everybody may.
-    pub admin_peers: Vec<String>,
-}
-
 /// `[storage]`.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields, default)]
@@ -272,6 +265,7 @@ impl NodeConfig {
         for script in scripts.chain(&mut config.autoconfig.first_start) {
             *script = base.join(&*script);
         }
+        config.auth.resolve_paths(base);
         config.node.data_dir = base.join(&config.node.data_dir);
         if let Some(tls) = &mut config.tls {
             tls.resolve_paths(base);
@@ -335,15 +329,10 @@ impl NodeConfig {
                 "listen.metrics is {address}, which is no loopback address, and [tls] is missing: plain text is for loopback only"
             ));
         }
-        let peers = [
-            ("auth.admin_peers", &self.auth.admin_peers),
-            ("metrics.peers", &self.metrics.peers),
-        ];
-        for (key, patterns) in peers {
-            for pattern in patterns {
-                ferrymq_authority::PeerPattern::parse(pattern)
-                    .map_err(|error| format!("{key}: {pattern:?}: {error}"))?;
-            }
+        self.auth.validate()?;
+        for pattern in &self.metrics.peers {
+            ferrymq_authority::PeerPattern::parse(pattern)
+                .map_err(|error| format!("metrics.peers: {pattern:?}: {error}"))?;
         }
         let idle = self.sessions.unit_of_work_idle.0;
         if !idle.is_zero() && idle < Duration::from_secs(1) {

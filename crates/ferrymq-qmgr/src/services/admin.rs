@@ -1,9 +1,11 @@
 //! `ferrymq.admin.v1.Admin`: MQSC, members, dump and account. A command for a queue manager of another node is passed on.
 
+pub(crate) mod auth;
+mod mqsc;
+
 use std::pin::Pin;
 use std::sync::Arc;
 
-use ferrymq_authority::records_decide;
 use ferrymq_engine::{DumpItem, Failure, Reply, Request as Ask};
 use ferrymq_metadata::{Member, PROPOSED_TOGETHER_MAX};
 use ferrymq_mqsc::Answer;
@@ -16,11 +18,11 @@ use futures::Stream;
 use tonic::metadata::{BinaryMetadataValue, MetadataMap};
 use tonic::{Request, Response, Status};
 
+use crate::audit::Actor;
 use crate::backup::{self, BackupError};
-use crate::commands;
 use crate::handle::Connection;
 use crate::node::{LocalQueueManager, Node};
-use crate::security::{self, Client};
+use crate::security::{self, AdminRequest, Operation};
 use crate::services::dlq::log::LogReader;
 use crate::services::messaging::unexpected;
 use crate::services::status;
@@ -56,20 +58,10 @@ fn asked_by(metadata: &MetadataMap) -> Option<String> {
 /// Who may call.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Callers {
-    /// Administrators, on the listener of clients.
+    /// Users and certificates with roles, on the listener of clients.
     Administrators,
     /// Other nodes, on the listener between nodes: they have checked who asked.
     Nodes,
-}
-
-impl Callers {
-    /// Who asks: a node may say that somebody asked it, and what a client says of itself does not count.
-    fn asker(self, caller: String, metadata: &MetadataMap) -> String {
-        match self {
-            Self::Administrators => caller,
-            Self::Nodes => asked_by(metadata).unwrap_or(caller),
-        }
-    }
 }
 
 /// The service of one listener.
@@ -90,63 +82,28 @@ impl AdminService {
         Self { node, callers }
     }
 
-    /// Lets the caller in, and says who asks: the caller, or who asked the node that calls.
-    pub(crate) fn admit<T>(&self, request: &Request<T>) -> Result<String, Status> {
-        let peer = request.extensions().get::<PeerInfo>();
-        match self.callers {
+    /// Authorises and audits a request. Returns the name of the caller, or of the user whose call a node forwards.
+    pub(crate) fn admit<T: AdminRequest>(&self, request: &Request<T>) -> Result<String, Status> {
+        let actor = self.authorize(request, request.get_ref().operation())?;
+        Ok(actor.name().to_owned())
+    }
+
+    fn authorize<T>(&self, request: &Request<T>, operation: Operation) -> Result<Actor, Status> {
+        let authorized = match self.callers {
             Callers::Administrators => {
-                security::authorize_administrator(self.node.administrators(), peer)
-                    .map_err(|e| e.to_status())?;
+                security::authorize_operation(&self.node, request, operation)
             }
             Callers::Nodes => {
-                let nodes = self.node.metadata().nodes();
-                if !self.node.network().is_a_node(&nodes, peer) {
-                    return Err(CallError::new(ReasonCode::NOT_AUTHORIZED, None, None).to_status());
-                }
+                let peer = request.extensions().get::<PeerInfo>();
+                security::authorize_forwarded(
+                    &self.node,
+                    peer,
+                    asked_by(request.metadata()),
+                    &operation,
+                )
             }
-        }
-        let caller = match peer {
-            Some(peer) if peer.tls => security::subject(peer),
-            // Plain text is for loopback: who has no certificate there is somebody on this machine.
-            Some(_) | None => "local".to_owned(),
         };
-        Ok(self.callers.asker(caller, request.metadata()))
-    }
-
-    /// Somebody who is no administrator may run the commands that authority records allow, on a queue manager of this node where they decide,
-    /// and comes in as an application does. `None`: it is for [`AdminService::admit`] to say.
-    fn by_records<T>(
-        &self,
-        request: &Request<T>,
-        queue_manager: &str,
-    ) -> Result<Option<Client>, Status> {
-        let Some(peer) = request.extensions().get::<PeerInfo>().filter(|p| p.tls) else {
-            return Ok(None);
-        };
-        let administrators = self.node.administrators();
-        let handle = self.node.queue_manager(queue_manager);
-        let handle = handle.ok().filter(|h| records_decide(&h.objects()));
-        let (Callers::Administrators, Some(handle)) = (self.callers, handle) else {
-            return Ok(None);
-        };
-        if security::is_administrator(administrators, peer) {
-            return Ok(None);
-        }
-        let metadata = request.metadata();
-        let client = security::authorize_client(&handle, Some(peer), administrators, metadata);
-        client.map(Some).map_err(|e| e.to_status())
-    }
-
-    /// Who runs commands, and as what if it is no administrator.
-    fn runner<T>(
-        &self,
-        request: &Request<T>,
-        queue_manager: &str,
-    ) -> Result<(String, Option<Client>), Status> {
-        match self.by_records(request, queue_manager)? {
-            Some(client) => Ok((client.asker.user.name.clone(), Some(client))),
-            None => Ok((self.admit(request)?, None)),
-        }
+        authorized.map_err(|error| error.to_status())
     }
 
     /// Runs commands to their end, though whoever asked may be gone before: one that is broken off would leave the queue closed that it
@@ -196,7 +153,10 @@ impl AdminService {
         )
     }
 
-    async fn channel_to(&self, member: &Member) -> Result<tonic::transport::Channel, Status> {
+    pub(crate) async fn channel_to(
+        &self,
+        member: &Member,
+    ) -> Result<tonic::transport::Channel, Status> {
         use ferrymq_metadata::PeerNetwork as _;
         self.node.network().connect(member).await.map_err(|error| {
             let text = format!(
@@ -248,55 +208,18 @@ impl pb::admin_server::Admin for AdminService {
         &self,
         request: Request<pb::RunMqscRequest>,
     ) -> Result<Response<pb::RunMqscResponse>, Status> {
-        let (who, client) = self.runner(&request, &request.get_ref().queue_manager)?;
-        let request = request.into_inner();
-        match self.place(&request.queue_manager)? {
-            Place::Here(local) => {
-                let node = self.node.clone();
-                let answer = self.to_the_end(async move {
-                    let asker = client.as_ref().map(|client| &client.asker);
-                    let (command, seen) = (&request.command, request.seen);
-                    Box::pin(commands::run(&node, &local, command, &who, asker, seen)).await
-                });
-                Ok(Response::new(run_response(answer.await?)))
-            }
-            Place::There(member) => {
-                let mut other = self.other(&member).await?;
-                other.run_mqsc(passed_on(request, &who)).await
-            }
-        }
+        self.run_one(request).await.map(Response::new)
     }
 
     async fn run_mqsc_commands(
         &self,
         request: Request<pb::RunMqscCommandsRequest>,
     ) -> Result<Response<pb::RunMqscCommandsResponse>, Status> {
-        let (who, client) = self.runner(&request, &request.get_ref().queue_manager)?;
-        let request = request.into_inner();
-        if request.commands.len() > PROPOSED_TOGETHER_MAX {
+        if request.get_ref().commands.len() > PROPOSED_TOGETHER_MAX {
             return Err(Status::invalid_argument("these are too many commands"));
         }
-        match self.place(&request.queue_manager)? {
-            Place::Here(local) => {
-                let node = self.node.clone();
-                let answers = self.to_the_end(async move {
-                    let asker = client.as_ref().map(|client| &client.asker);
-                    let commands = &request.commands;
-                    Box::pin(commands::run_all(
-                        &node, &local, commands, &who, asker, None,
-                    ))
-                    .await
-                });
-                let answers = answers.await?.into_iter().map(run_response);
-                Ok(Response::new(pb::RunMqscCommandsResponse {
-                    answers: answers.collect(),
-                }))
-            }
-            Place::There(member) => {
-                let mut other = self.other(&member).await?;
-                other.run_mqsc_commands(passed_on(request, &who)).await
-            }
-        }
+        let answers = self.run_several(request).await?;
+        Ok(Response::new(pb::RunMqscCommandsResponse { answers }))
     }
 
     async fn export_definitions(
@@ -405,7 +328,7 @@ impl pb::admin_server::Admin for AdminService {
         &self,
         request: Request<pb::DumpRequest>,
     ) -> Result<Response<Self::DumpStream>, Status> {
-        self.admit(&request)?;
+        let who = self.admit(&request)?;
         let request = request.into_inner();
         match self.place(&request.queue_manager)? {
             Place::Here(local) => {
@@ -420,7 +343,12 @@ impl pb::admin_server::Admin for AdminService {
                 ))))
             }
             Place::There(member) => {
-                let stream = self.other(&member).await?.dump(request).await?.into_inner();
+                let stream = self
+                    .other(&member)
+                    .await?
+                    .dump(passed_on(request, &who))
+                    .await?
+                    .into_inner();
                 Ok(Response::new(Box::pin(stream)))
             }
         }
@@ -613,17 +541,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn who_asked_is_believed_of_nodes_alone() {
+    fn a_forwarded_call_names_its_user() {
         let call = passed_on((), "CN=M\u{fc}ller,\nO=FerryMQ");
-        let asker = |callers: Callers, metadata| callers.asker("CN=QM1".to_owned(), metadata);
-        let nodes = asker(Callers::Nodes, call.metadata());
-        assert_eq!(nodes, "CN=M\u{fc}ller,O=FerryMQ");
-        assert_eq!(asker(Callers::Administrators, call.metadata()), "CN=QM1");
-        // A node that says nothing, or nothing that can be read.
-        let nothing = MetadataMap::new();
-        assert_eq!(asker(Callers::Nodes, &nothing), "CN=QM1");
+        assert_eq!(
+            asked_by(call.metadata()).unwrap(),
+            "CN=M\u{fc}ller,O=FerryMQ"
+        );
+        assert_eq!(asked_by(&MetadataMap::new()), None);
         let mut damaged = MetadataMap::new();
         damaged.insert_bin(ASKED_BY_KEY, BinaryMetadataValue::from_bytes(&[0xff]));
-        assert_eq!(asker(Callers::Nodes, &damaged), "CN=QM1");
+        assert_eq!(asked_by(&damaged), None);
     }
 }

@@ -6,18 +6,19 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use ferrymq_authority::{Identity, User};
+use ferrymq_authority::User;
 use ferrymq_channel::{Caller, Close, CloseReason, PROTOCOL_VERSION, ReceiverFrame, SenderFrame};
 use ferrymq_objects::Channel;
 use ferrymq_proto::channel_v1 as pb;
 use ferrymq_transport::PeerInfo;
-use ferrymq_types::{ChannelName, QueueManagerName, ReasonCode};
+use ferrymq_types::{ChannelName, QueueManagerName};
 use futures::{Stream, StreamExt as _};
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status, Streaming};
-use tracing::{error, warn};
+use tracing::warn;
 
+use crate::audit::Actor;
 use crate::authorities::ReceiverAuthority;
 use crate::channels::{
     self, Assembler, Bound, Call, ChannelInitiator, ConnectionStatus, Link, PING_BYTES_MAX,
@@ -47,6 +48,24 @@ impl ChannelService {
 type RunStream = Pin<Box<dyn Stream<Item = Result<pb::RunResponse, Status>> + Send>>;
 type Responses = mpsc::Sender<Result<pb::RunResponse, Status>>;
 type ServeStream = Pin<Box<dyn Stream<Item = Result<pb::RunRequest, Status>> + Send>>;
+
+/// The connection and the security context of a partner's call.
+struct Inbound {
+    peer: PeerInfo,
+    call: Arc<security::Call>,
+}
+
+impl Inbound {
+    fn of<T>(request: &Request<T>) -> Result<Self, Status> {
+        let peer = request.extensions().get::<PeerInfo>().cloned();
+        Ok(Self {
+            peer: peer.ok_or_else(|| Status::internal("the listener gave no peer"))?,
+            call: security::Call::of(request)
+                .cloned()
+                .map_err(|error| error.to_status())?,
+        })
+    }
+}
 
 /// What a partner wants to do here.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -135,13 +154,12 @@ impl pb::channel_server::Channel for ChannelService {
         &self,
         request: Request<Streaming<pb::RunRequest>>,
     ) -> Result<Response<Self::RunStream>, Status> {
-        let peer = request.extensions().get::<PeerInfo>().cloned();
-        let peer = peer.ok_or_else(|| Status::internal("the listener gave no peer"))?;
+        let inbound = Inbound::of(&request)?;
         let (responses, receiver) = mpsc::channel(FRAMES_MAX);
         let node = self.node.clone();
         let frames = request.into_inner();
         self.node.tasks().spawn(async move {
-            if let Err(close) = converse(&node, peer, frames, &responses).await {
+            if let Err(close) = converse(&node, &inbound, frames, &responses).await {
                 let frame = receiver_to_wire(ReceiverFrame::Close(close));
                 // A failure means that the caller is gone.
                 drop(responses.send(Ok(frame)).await);
@@ -156,13 +174,12 @@ impl pb::channel_server::Channel for ChannelService {
         &self,
         request: Request<Streaming<pb::RunResponse>>,
     ) -> Result<Response<Self::ServeStream>, Status> {
-        let peer = request.extensions().get::<PeerInfo>().cloned();
-        let peer = peer.ok_or_else(|| Status::internal("the listener gave no peer"))?;
+        let inbound = Inbound::of(&request)?;
         let (send, receiver) = mpsc::channel(FRAMES_MAX);
         let node = self.node.clone();
         let frames = request.into_inner();
         self.node.tasks().spawn(async move {
-            if let Err(close) = answer_call(&node, &peer, frames, send.clone()).await {
+            if let Err(close) = answer_call(&node, &inbound, frames, send.clone()).await {
                 let close = SenderFrame::Close(close);
                 for frame in sender_to_wire(close, node.clock().now(), &Packing::default()) {
                     // A failure means that the caller is gone.
@@ -180,9 +197,8 @@ impl pb::channel_server::Channel for ChannelService {
         request: Request<pb::PingRequest>,
     ) -> Result<Response<pb::PingResponse>, Status> {
         use pb::ping_response::Result as Answer;
-        let peer = request.extensions().get::<PeerInfo>().cloned();
-        let peer = peer.ok_or_else(|| Status::internal("the listener gave no peer"))?;
-        let result = match ping(&self.node, &peer, request.into_inner()) {
+        let inbound = Inbound::of(&request)?;
+        let result = match ping(&self.node, &inbound, request.into_inner()) {
             Ok(data) => Answer::Data(data),
             Err(close) => Answer::Close(close_to_wire(close)),
         };
@@ -195,7 +211,7 @@ impl pb::channel_server::Channel for ChannelService {
 /// Runs a conversation, or says why there is none.
 async fn converse(
     node: &Arc<Node>,
-    peer: PeerInfo,
+    inbound: &Inbound,
     mut frames: Streaming<pb::RunRequest>,
     responses: &Responses,
 ) -> Result<(), Close> {
@@ -219,13 +235,14 @@ async fn converse(
         queue_manager: &bind.queue_manager,
         partner: bind.partner.as_ref(),
     };
-    let (initiator, channel, user) = admit(node, &applicant, &peer)?;
+    let (initiator, channel, user, partner) = admit(node, &applicant, inbound)?;
+    let peer = &inbound.peer;
     let definition = channel.receiving().map(Cow::into_owned);
     let definition = definition.ok_or_else(|| not_valid("the channel's type"))?;
-    let (subject, status) = ConnectionStatus::accepted(&peer, &user.name);
+    let (subject, status) = ConnectionStatus::accepted(peer, &user.name);
     let bound = Bound {
         bind,
-        authority: ReceiverAuthority::new(&definition, user),
+        authority: ReceiverAuthority::new(&definition, user).audited_as(partner),
         definition,
         address: peer.address.to_string(),
         peer: subject,
@@ -242,7 +259,7 @@ async fn converse(
 /// Hands a requester's connection to the channel that it calls, or says why not.
 async fn answer_call(
     node: &Arc<Node>,
-    peer: &PeerInfo,
+    inbound: &Inbound,
     mut frames: Streaming<pb::RunResponse>,
     send: mpsc::Sender<pb::RunRequest>,
 ) -> Result<(), Close> {
@@ -261,7 +278,8 @@ async fn answer_call(
         &call.queue_manager,
         &call.partner,
     )?;
-    let (initiator, ..) = admit(node, &names.applicant(Wish::Receive), peer)?;
+    let (initiator, ..) = admit(node, &names.applicant(Wish::Receive), inbound)?;
+    let peer = &inbound.peer;
     let (subject, status) = ConnectionStatus::accepted(peer, "");
     let link = Link {
         send,
@@ -278,13 +296,13 @@ async fn answer_call(
 }
 
 /// Sends the data of a ping back, or says why a bind would be refused.
-fn ping(node: &Arc<Node>, peer: &PeerInfo, request: pb::PingRequest) -> Result<Bytes, Close> {
+fn ping(node: &Arc<Node>, inbound: &Inbound, request: pb::PingRequest) -> Result<Bytes, Close> {
     if request.data.len() > PING_BYTES_MAX {
         return Err(not_valid("the length of the data"));
     }
     let (channel, partner) = (&request.channel, &request.partner);
     let names = Names::read(request.version, channel, &request.queue_manager, partner)?;
-    admit(node, &names.applicant(Wish::Send), peer)?;
+    admit(node, &names.applicant(Wish::Send), inbound)?;
     Ok(request.data)
 }
 
@@ -292,10 +310,10 @@ fn ping(node: &Arc<Node>, peer: &PeerInfo, request: pb::PingRequest) -> Result<B
 fn admit(
     node: &Arc<Node>,
     caller: &Applicant<'_>,
-    peer: &PeerInfo,
-) -> Result<(Arc<ChannelInitiator>, Channel, User), Close> {
+    inbound: &Inbound,
+) -> Result<(Arc<ChannelInitiator>, Channel, User, Actor), Close> {
     let who = caller.wish.who();
-    let refuse = |reason| Close::new(reason, ReasonCode::NOT_AUTHORIZED.to_string());
+    let peer = &inbound.peer;
     let candidates = node.initiators_for(caller.partner);
     if let Some(wanted) = caller.partner
         && candidates.is_empty()
@@ -329,27 +347,20 @@ fn admit(
         let text = format!("a channel of this type has no {who}");
         return Err(Close::new(CloseReason::ChannelWrongType, text));
     }
-    let base = channel.base();
-    // A sender has no SSLCAUTH: it calls back whoever calls it, and must know who that is all the same.
-    let authentication = channel.client_authentication().unwrap_or_default();
-    if let Err(why) = security::check_channel_peer(base, authentication, peer) {
-        error!(
-            id = "AMQ9636E", qmgr = %qmgr, address = %peer.address, channel = %caller.channel,
-            partner = %caller.queue_manager, wanted = %base.ssl_peer_name,
-            got = %security::subject(peer), "a {who} was refused: {why}"
-        );
-        return Err(refuse(CloseReason::NotAuthorized));
-    }
     let objects = initiator.handle().objects();
-    let partner = Identity::QueueManager(caller.queue_manager.as_str());
-    let own = security::user_named(channel.mca_user().unwrap_or_default());
-    let user = security::admit_by_rules(&objects, caller.channel, peer, partner, own)
-        .map_err(|security::Blocked| refuse(CloseReason::NotAuthorized))?;
+    let (user, partner) = security::authorize_partner(
+        node.security(),
+        &objects,
+        &channel,
+        caller.queue_manager,
+        (peer, &inbound.call),
+    )
+    .map_err(|error| Close::new(CloseReason::NotAuthorized, error.to_string()))?;
     if initiator.is_stopped(caller.channel) {
         return Err(Close::new(
             CloseReason::ChannelStopped,
             "the channel is stopped",
         ));
     }
-    Ok((initiator, channel, user))
+    Ok((initiator, channel, user, partner))
 }

@@ -110,6 +110,9 @@ impl Caller {
         self.check_length(message.data.len().saturating_add(properties))
             .map_err(|reason| failed(reason, named))?;
         rfh2::fold(&mut descriptor, &mut message.data).map_err(|reason| failed(reason, named))?;
+        self.client
+            .asker
+            .may_request_reports(self.connection.queue_manager(), &descriptor)?;
         if fields == convert::ContextFields::None {
             descriptor.user_identifier.clone_from(&self.client.user);
         }

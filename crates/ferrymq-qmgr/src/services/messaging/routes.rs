@@ -15,25 +15,29 @@ use crate::node::Node;
 /// Bytes of a request beside the data of its message.
 const ENVELOPE_BYTES: usize = 64 * 1024;
 
-pub(crate) fn application_routes(
-    node: &Arc<Node>,
-) -> Result<Routes, tonic_reflection::server::Error> {
+pub(crate) fn messaging_routes(node: &Arc<Node>) -> Routes {
     let request_max = usize::try_from(node.config().storage.max_message.0)
         .unwrap_or(usize::MAX)
         .saturating_add(ENVELOPE_BYTES);
     // Responses have no limit here: one that could not be sent would lose its message. Gets check the client's limit beforehand.
     let messaging = MessagingServer::new(MessagingService::new(node.clone()))
         .max_decoding_message_size(request_max);
-    let messaging = Routes::new(messaging)
+    Routes::new(messaging)
         .into_axum_router()
-        .route_layer(axum::middleware::map_response(describe_response));
+        .route_layer(axum::middleware::map_response(describe_response))
+        .into()
+}
+
+pub(crate) fn application_routes(
+    node: &Arc<Node>,
+) -> Result<Routes, tonic_reflection::server::Error> {
     let reflection = || {
         tonic_reflection::server::Builder::configure()
             .register_encoded_file_descriptor_set(DESCRIPTOR_SET)
             .register_encoded_file_descriptor_set(ERROR_DESCRIPTOR_SET)
             .register_encoded_file_descriptor_set(tonic_health::pb::FILE_DESCRIPTOR_SET)
     };
-    Ok(Routes::from(messaging)
+    Ok(messaging_routes(node)
         .add_service(reflection().build_v1()?)
         .add_service(reflection().build_v1alpha()?))
 }

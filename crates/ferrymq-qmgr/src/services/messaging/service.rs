@@ -77,10 +77,8 @@ impl MessagingService {
                 ReasonCode::Q_MGR_NAME_ERROR => validation::not_hosted(name).to_status(),
                 _ => error.to_status(),
             })?;
-        let peer = request.extensions().get::<PeerInfo>();
-        let administrators = self.node.administrators();
-        let client = security::authorize_client(&handle, peer, administrators, request.metadata())
-            .map_err(|e| e.to_status())?;
+        let client =
+            security::authorize_client(&self.node, &handle, request).map_err(|e| e.to_status())?;
         validation::queue_manager(field, handle.name()).map_err(|e| e.to_status())?;
         Ok((handle, client))
     }
@@ -194,8 +192,7 @@ impl v1::messaging_server::Messaging for MessagingService {
         &self,
         request: Request<v1::GetChannelTableRequest>,
     ) -> Result<Response<v1::GetChannelTableResponse>, Status> {
-        let peer = request.extensions().get::<PeerInfo>();
-        if !peer.is_some_and(|peer| security::is_administrator(self.node.administrators(), peer)) {
+        if !security::has_role(&self.node, &request) {
             let field = &request.get_ref().queue_manager;
             let mut admitted = self.admit(&request, field);
             let hosted = &self.node.config().node.qmgrs;

@@ -1,0 +1,230 @@
+//! The audit log of a node: administrative actions, sign-ins, refusals and operators' reads of message bodies.
+//!
+//! An entry is written before its action starts, so it survives a crash of the process, and is synced within a second. If the disk
+//! refuses it, the action still runs, because an administrator must be able to repair a full disk; the entry goes to the node's log.
+
+mod chain;
+#[cfg(test)]
+mod tests;
+mod throttle;
+
+use std::io;
+use std::net::SocketAddr;
+use std::path::PathBuf;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use serde::{Deserialize, Serialize};
+use tracing::error;
+
+use crate::clock::Clock;
+use crate::security::shorten;
+use chain::Chain;
+pub(crate) use chain::{Entry, Snapshot};
+use throttle::Throttle;
+
+/// Bytes of a name in an entry, and of the detail of a refusal, which anybody can cause.
+const SHORT_FIELD_BYTES_MAX: usize = 512;
+/// Bytes of the detail of other entries: a whole MQSC command.
+const DETAIL_BYTES_MAX: usize = 32 * 1024;
+
+/// How a call reached the node.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum Interface {
+    /// A gRPC listener.
+    Grpc,
+    /// The REST API.
+    Rest,
+    /// The web console.
+    Console,
+    /// A message channel of another queue manager.
+    Channel,
+    /// Forwarded by another node, which has authorised it.
+    Node,
+}
+
+impl Interface {
+    pub(crate) const fn as_str(self) -> &'static str {
+        match self {
+            Self::Grpc => "grpc",
+            Self::Rest => "rest",
+            Self::Console => "console",
+            Self::Channel => "channel",
+            Self::Node => "node",
+        }
+    }
+}
+
+/// Where a call comes from.
+#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
+pub(crate) struct Origin {
+    pub(crate) address: SocketAddr,
+    pub(crate) interface: Interface,
+}
+
+/// An action to record. No field may contain a secret or a message body.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct Action<'a> {
+    pub(crate) name: &'static str,
+    pub(crate) queue_manager: &'a str,
+    pub(crate) object: &'a str,
+    pub(crate) detail: &'a str,
+}
+
+/// The audit log.
+#[derive(Debug)]
+pub(crate) struct AuditLog {
+    clock: Clock,
+    chain: Mutex<Chain>,
+    throttle: Mutex<Throttle>,
+}
+
+impl AuditLog {
+    pub(crate) fn open(directory: PathBuf, bytes_max: u64, clock: Clock) -> io::Result<Self> {
+        Ok(Self {
+            clock,
+            chain: Mutex::new(Chain::open(directory, bytes_max)?),
+            throttle: Mutex::new(Throttle::new()),
+        })
+    }
+
+    /// The log as it is now, for reading without holding up writers.
+    pub(crate) fn snapshot(&self) -> Snapshot {
+        self.chain().snapshot()
+    }
+
+    /// Records how many entries were omitted, makes all entries durable and deletes the oldest files. Blocks.
+    pub(crate) fn sync(&self, is_last: bool) {
+        let omitted = self.throttle().end_window(is_last);
+        if omitted > 0 {
+            let detail =
+                format!("{omitted} entries exceeded the rate limit or could not be written");
+            let entry = Entry {
+                action: "entries-omitted".to_owned(),
+                detail,
+                result: "failed".to_owned(),
+                ..Entry::default()
+            };
+            if !self.append(entry) {
+                self.throttle().omit(omitted);
+            }
+        }
+        let Some(unsynced) = self.chain().take_unsynced() else {
+            return;
+        };
+        if let Err(cause) = unsynced.sync() {
+            error!(id = "FMQ9303E", "cannot sync the audit log: {cause}");
+        }
+    }
+
+    fn append(&self, mut entry: Entry) -> bool {
+        entry.time_ms = self.clock.now().as_millis();
+        let appended = self.chain().append(&mut entry);
+        if let Err(cause) = &appended {
+            error!(
+                id = "FMQ9303E",
+                ?entry,
+                "cannot write to the audit log: {cause}"
+            );
+        }
+        appended.is_ok()
+    }
+
+    fn chain(&self) -> MutexGuard<'_, Chain> {
+        self.chain.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn throttle(&self) -> MutexGuard<'_, Throttle> {
+        self.throttle.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// A caller whose actions are recorded.
+#[derive(Debug, Clone)]
+pub(crate) struct Actor {
+    log: Arc<AuditLog>,
+    name: String,
+    origin: Origin,
+}
+
+impl Actor {
+    pub(crate) const fn new(log: Arc<AuditLog>, name: String, origin: Origin) -> Self {
+        Self { log, name, origin }
+    }
+
+    pub(crate) fn name(&self) -> &str {
+        &self.name
+    }
+
+    pub(crate) const fn origin(&self) -> Origin {
+        self.origin
+    }
+
+    /// Records an action that is about to start.
+    pub(crate) fn allowed(&self, action: Action<'_>) {
+        self.record(action, "allowed", DETAIL_BYTES_MAX);
+    }
+
+    /// As [`Actor::allowed`], once a minute for each connection and object.
+    pub(crate) fn allowed_repeatedly(&self, action: Action<'_>) {
+        let key = (
+            self.origin.address,
+            &self.name,
+            action.name,
+            action.queue_manager,
+            action.object,
+        );
+        let is_new = self.log.throttle().is_new(key);
+        if is_new {
+            self.allowed(action);
+        }
+    }
+
+    /// Records that an allowed action failed.
+    pub(crate) fn failed(&self, action: Action<'_>) {
+        self.record(action, "failed", DETAIL_BYTES_MAX);
+    }
+
+    /// Records a sign-in, once a minute for each IP address and interface.
+    pub(crate) fn signed_in(&self, mechanism: &str) {
+        let key = (
+            self.origin.address.ip(),
+            self.origin.interface.as_str(),
+            &self.name,
+            mechanism,
+        );
+        let is_new = self.log.throttle().is_new(key);
+        if is_new {
+            self.allowed(Action {
+                name: "sign-in",
+                detail: mechanism,
+                ..Action::default()
+            });
+        }
+    }
+
+    /// Records a refusal, or only counts it if there are too many.
+    pub(crate) fn refused(&self, action: Action<'_>) {
+        let is_admitted = self.log.throttle().admits_refusal(self.origin.address.ip());
+        if is_admitted {
+            self.record(action, "refused", SHORT_FIELD_BYTES_MAX);
+        }
+    }
+
+    fn record(&self, action: Action<'_>, result: &str, detail_bytes_max: usize) {
+        let entry = Entry {
+            user: shorten(&self.name, SHORT_FIELD_BYTES_MAX),
+            address: self.origin.address.to_string(),
+            interface: self.origin.interface.as_str().to_owned(),
+            action: action.name.to_owned(),
+            qmgr: shorten(action.queue_manager, SHORT_FIELD_BYTES_MAX),
+            object: shorten(action.object, SHORT_FIELD_BYTES_MAX),
+            detail: shorten(&action.detail.replace(['\t', '\n'], " "), detail_bytes_max),
+            result: result.to_owned(),
+            ..Entry::default()
+        };
+        if !self.log.append(entry) {
+            self.log.throttle().omit(1);
+        }
+    }
+}

@@ -1,0 +1,55 @@
+//! The opens that a session was recently allowed. A put by name opens its queue each time, and must not pay for the whole check.
+
+use std::collections::VecDeque;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+
+use ferrymq_engine::ObjectName;
+use ferrymq_objects::{Authority, QueueManager};
+
+const REMEMBERED_MAX: usize = 16;
+
+#[derive(Debug)]
+struct Open {
+    /// The version of the definitions that allowed it. The weak reference keeps the address from being reused.
+    objects: Weak<QueueManager>,
+    name: ObjectName,
+    wanted: Vec<Authority>,
+}
+
+/// Newest first.
+#[derive(Debug, Default)]
+pub(super) struct AllowedOpens(Mutex<VecDeque<Open>>);
+
+impl AllowedOpens {
+    pub(super) fn contains(
+        &self,
+        objects: &Arc<QueueManager>,
+        name: &ObjectName,
+        wanted: &[Authority],
+    ) -> bool {
+        self.opens().iter().any(|open| {
+            std::ptr::eq(open.objects.as_ptr(), Arc::as_ptr(objects))
+                && open.name == *name
+                && open.wanted == wanted
+        })
+    }
+
+    pub(super) fn insert(
+        &self,
+        objects: &Arc<QueueManager>,
+        name: &ObjectName,
+        wanted: &[Authority],
+    ) {
+        let mut opens = self.opens();
+        opens.truncate(REMEMBERED_MAX - 1);
+        opens.push_front(Open {
+            objects: Arc::downgrade(objects),
+            name: name.clone(),
+            wanted: wanted.to_vec(),
+        });
+    }
+
+    fn opens(&self) -> MutexGuard<'_, VecDeque<Open>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}

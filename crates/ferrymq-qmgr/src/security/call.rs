@@ -1,0 +1,170 @@
+//! The middleware in front of all services. It verifies credentials, which takes time, so that the services can decide without waiting.
+
+use std::pin::Pin;
+use std::sync::{Arc, OnceLock};
+use std::task::{Context, Poll};
+use std::time::Duration;
+
+use axum::body::Body;
+use axum::extract::{Request, State};
+use axum::middleware::{Next, from_fn_with_state};
+use axum::response::Response;
+use bytes::Bytes;
+use ferrymq_proto::status::CallError;
+use ferrymq_transport::{Condition, PeerInfo};
+use http_body::{Frame, SizeHint};
+use tonic::service::Routes;
+use tonic::{Code, Status};
+
+use super::principal::Credentials;
+use super::{Operation, Security, SignedIn, refused};
+use crate::audit::{Action, Actor, Interface, Origin};
+use crate::node::Node;
+
+/// The security context of one call, in the request's extensions. It lives until the response has been sent.
+#[derive(Debug)]
+pub(crate) struct Call {
+    origin: Origin,
+    credentials: Credentials,
+    failure_delay: OnceLock<Duration>,
+    audited: OnceLock<(Actor, Operation)>,
+    condition: OnceLock<Condition>,
+}
+
+impl Call {
+    /// Fails with 2035 for a request that has not passed [`guard`].
+    pub(crate) fn of<T>(request: &tonic::Request<T>) -> Result<&Arc<Self>, CallError> {
+        request.extensions().get().ok_or_else(refused)
+    }
+
+    pub(super) const fn origin(&self) -> Origin {
+        self.origin
+    }
+
+    pub(super) const fn credentials(&self) -> &Credentials {
+        &self.credentials
+    }
+
+    /// Holds the response back, to slow down password guessing.
+    pub(super) fn delay_response(&self, delay: Duration) {
+        self.failure_delay.get_or_init(|| delay);
+    }
+
+    /// Adds an audit entry if the service answers with an error.
+    pub(super) fn audit_failure(&self, actor: Actor, operation: Operation) {
+        self.audited.get_or_init(|| (actor, operation));
+    }
+
+    /// Keeps a condition on the connection in force until the call ends.
+    pub(super) fn keep(&self, condition: Condition) {
+        self.condition.get_or_init(|| condition);
+    }
+
+    /// Looks for an error status in the headers or trailers of the response.
+    fn observe(&self, headers: &http::HeaderMap) {
+        if let Some((actor, operation)) = self.audited.get()
+            && let Some(status) =
+                Status::from_header_map(headers).filter(|status| status.code() != Code::Ok)
+        {
+            let detail = CallError::from_status(&status).reason.to_string();
+            actor.failed(Action {
+                detail: &detail,
+                ..operation.to_action()
+            });
+        }
+    }
+}
+
+/// Gives every call to `routes` its [`Call`].
+pub(crate) fn guard(node: &Node, routes: Routes) -> Routes {
+    let layer = from_fn_with_state(Arc::clone(node.security()), serve);
+    routes.into_axum_router().route_layer(layer).into()
+}
+
+async fn serve(State(security): State<Arc<Security>>, request: Request, next: Next) -> Response {
+    let (mut head, body) = request.into_parts();
+    let (origin, credentials) = match authenticate(&security, &head).await {
+        Ok(caller) => caller,
+        Err(error) => return error.to_status().into_http(),
+    };
+    let call = Arc::new(Call {
+        origin,
+        credentials,
+        failure_delay: OnceLock::new(),
+        audited: OnceLock::new(),
+        condition: OnceLock::new(),
+    });
+    head.headers.remove(http::header::AUTHORIZATION);
+    head.extensions.insert(Arc::clone(&call));
+    let response = next.run(Request::from_parts(head, body)).await;
+    call.observe(response.headers());
+    if let Some(delay) = call.failure_delay.get() {
+        tokio::time::sleep(*delay).await;
+    }
+    response.map(|body| Body::new(CallBody { body, call }))
+}
+
+async fn authenticate(
+    security: &Security,
+    head: &http::request::Parts,
+) -> Result<(Origin, Credentials), CallError> {
+    if let Some(user) = head.extensions.get::<SignedIn>() {
+        return Ok((user.origin(), user.credentials(security)));
+    }
+    let address = head
+        .extensions
+        .get::<PeerInfo>()
+        .ok_or_else(refused)?
+        .address;
+    let origin = Origin {
+        address,
+        interface: Interface::Grpc,
+    };
+    let Some(header) = head.headers.get(http::header::AUTHORIZATION) else {
+        return Ok((origin, Credentials::Absent));
+    };
+    let credentials = Box::pin(
+        security
+            .authenticator
+            .authenticate(header.to_str().unwrap_or_default(), address),
+    )
+    .await?;
+    if let Credentials::Valid(principal) = &credentials {
+        security
+            .actor(&principal.name, origin)
+            .signed_in(principal.mechanism.as_str());
+    }
+    Ok((origin, credentials))
+}
+
+/// A response body that keeps its [`Call`] alive.
+struct CallBody {
+    body: Body,
+    call: Arc<Call>,
+}
+
+impl http_body::Body for CallBody {
+    type Data = Bytes;
+    type Error = axum::Error;
+
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
+        let polled = Pin::new(&mut self.body).poll_frame(context);
+        if let Poll::Ready(Some(Ok(frame))) = &polled
+            && let Some(trailers) = frame.trailers_ref()
+        {
+            self.call.observe(trailers);
+        }
+        polled
+    }
+
+    fn is_end_stream(&self) -> bool {
+        self.body.is_end_stream()
+    }
+
+    fn size_hint(&self) -> SizeHint {
+        self.body.size_hint()
+    }
+}

@@ -1,0 +1,285 @@
+//! Admission of an application to a queue manager.
+
+use std::sync::Arc;
+
+use ferrymq_authority::User;
+use ferrymq_objects::{
+    Authority, AuthorityObject, CredentialCheck, QUEUE_MANAGER_PROFILE, QueueManager,
+    ServerConnectionChannel,
+};
+use ferrymq_proto::status::CallError;
+use ferrymq_transport::{Condition, PeerInfo};
+use ferrymq_types::{ChannelName, QueueManagerName, ReasonCode};
+use tonic::Request;
+use tonic::metadata::MetadataMap;
+use tracing::warn;
+
+use super::admission::{
+    Admitted, Applicant, Denial, check_address, check_cipher_spec, check_label,
+};
+use super::principal::{Credentials, Principal};
+use super::{Call, Security, refused, shorten, subject};
+use crate::audit::{Action, Actor, Interface};
+use crate::authorities::{Access, Asker, Attempt};
+use crate::handle::QueueManagerHandle;
+use crate::instances::{Connected, Instance, Limits, Traffic, Unavailable};
+use crate::node::Node;
+
+/// Metadata key of the server-connection channel that a client uses.
+const CHANNEL_KEY: &str = "ferrymq-channel";
+/// Metadata key of the application's name.
+const APPLICATION_KEY: &str = "ferrymq-app-name";
+/// Bytes of `UserIdentifier`.
+const USER_LENGTH_MAX: usize = 12;
+/// Bytes of `PutApplName`.
+const APPLICATION_LENGTH_MAX: usize = 28;
+
+/// An application that was let in.
+#[derive(Debug)]
+pub(crate) struct Client {
+    /// What its messages carry as `UserIdentifier`.
+    pub(crate) user: String,
+    /// Who it is, for what it may do; its messages carry the name of its application as `PutApplName`.
+    pub(crate) asker: Asker,
+    /// Bytes of the longest message that its channel takes, properties included; `None` is as the queue manager does.
+    pub(crate) message_length_max: Option<u32>,
+    /// Its place among those that use the channel.
+    instance: Option<Instance>,
+}
+
+impl Client {
+    /// Checks the `CONNECT` authority.
+    fn connect(handle: &QueueManagerHandle, asker: Asker) -> Result<Self, CallError> {
+        let queue_manager = (AuthorityObject::QueueManager, QUEUE_MANAGER_PROFILE);
+        asker
+            .may(
+                handle,
+                Attempt::Connect,
+                queue_manager,
+                &[Authority::Connect],
+            )
+            .map_err(|_| refused())?;
+        Ok(Self {
+            user: shorten(&asker.user.name, USER_LENGTH_MAX),
+            asker,
+            message_length_max: None,
+            instance: None,
+        })
+    }
+
+    /// Whether a request names a channel, or comes from REST or the console and needs none.
+    pub(crate) fn can_connect<T>(request: &Request<T>) -> bool {
+        request.metadata().contains_key(CHANNEL_KEY)
+            || Call::of(request).is_ok_and(|call| call.origin().interface != Interface::Grpc)
+    }
+
+    /// The server-connection channel that it uses; on loopback without TLS it needs none.
+    pub(crate) fn channel(&self) -> Option<&ChannelName> {
+        self.instance.as_ref().map(Instance::channel)
+    }
+
+    /// Where what goes over its connection is counted, if it uses a channel.
+    pub(crate) fn traffic(&self) -> Option<&Traffic> {
+        self.instance.as_ref().map(Instance::traffic)
+    }
+}
+
+/// Admits an application, and ends its connection if a later change of the definitions or of its user would refuse it. The
+/// bindings listener puts the operating-system [`User`] into the request's extensions.
+///
+/// # Errors
+/// 2035; 2537 if the channel is full or stopped.
+pub(crate) fn authorize_client<T>(
+    node: &Node,
+    handle: &QueueManagerHandle,
+    request: &Request<T>,
+) -> Result<Client, CallError> {
+    let (security, call) = (node.security(), Call::of(request)?);
+    let application = shorten(
+        text(request.metadata(), APPLICATION_KEY),
+        APPLICATION_LENGTH_MAX,
+    );
+    if call.origin().interface != Interface::Grpc {
+        return admit_signed_in(security, handle, call, application);
+    }
+    let peer = request.extensions().get::<PeerInfo>().ok_or_else(refused)?;
+    let own = match peer.os_credentials {
+        Some(_) => Principal::of_os_user(request.extensions().get::<User>().ok_or_else(refused)?),
+        None => Principal::of_peer(peer, &security.certificate_roles),
+    };
+    let applicant = Applicant {
+        peer: peer.clone(),
+        // One byte more than a name can have, so that a longer name matches no channel.
+        channel: shorten(
+            text(request.metadata(), CHANNEL_KEY),
+            ChannelName::LENGTH_MAX + 1,
+        ),
+        own: Arc::new(own),
+        credentials: call.credentials().clone(),
+    };
+    admit_connection(security, handle, call, applicant, application)
+}
+
+/// No channel has vetted a user of REST or the console, so only roles and authority records grant anything.
+fn admit_signed_in(
+    security: &Security,
+    handle: &QueueManagerHandle,
+    call: &Call,
+    application: String,
+) -> Result<Client, CallError> {
+    let Credentials::Valid(principal) = call.credentials() else {
+        return Err(refused());
+    };
+    let actor = security.actor(&principal.name, call.origin());
+    let action = Action {
+        name: "connect",
+        queue_manager: handle.name().as_str(),
+        ..Action::default()
+    };
+    check_address(&handle.objects(), call.origin().address.ip())
+        .map_err(|denial| denial.report(&actor, action))?;
+    let access = Access::granted_only(principal.roles.clone());
+    Client::connect(
+        handle,
+        Asker::new(principal.to_user(), application, access, Some(actor)),
+    )
+}
+
+fn admit_connection(
+    security: &Arc<Security>,
+    handle: &QueueManagerHandle,
+    call: &Call,
+    applicant: Applicant,
+    application: String,
+) -> Result<Client, CallError> {
+    let (objects, peer) = (handle.objects(), &applicant.peer);
+    let action = Action {
+        name: "connect",
+        queue_manager: handle.name().as_str(),
+        object: &applicant.channel,
+        detail: "",
+    };
+    let own_name = || {
+        if peer.tls {
+            subject(peer)
+        } else {
+            applicant.own.name.clone()
+        }
+    };
+    let deny = |denial: Denial| {
+        if matches!(applicant.credentials, Credentials::Invalid { .. }) {
+            call.delay_response(super::operator::failure_delay_of(&objects));
+        }
+        let name = applicant
+            .credentials
+            .user()
+            .map_or_else(own_name, str::to_owned);
+        denial.report(&security.actor(&name, call.origin()), action)
+    };
+    let admitted = admit(&applicant, &objects).map_err(deny)?;
+    if let Some(channel) = admitted.channel {
+        check_label(&objects, &channel.base, peer).map_err(deny)?;
+    }
+    admitted.mapping.log_warnings(action, peer);
+
+    let name = authenticated(&applicant, &admitted).map_or_else(own_name, |user| user.name.clone());
+    let actor = security.actor(&name, call.origin());
+    let user = &admitted.mapping.user;
+    let access = Access::through_channel(user.roles.clone());
+    let mut client = Client::connect(
+        handle,
+        Asker::new(user.to_user(), application, access, Some(actor.clone())),
+    )?;
+    if let Some(channel) = admitted.channel {
+        client.instance = Some(take_instance(handle, channel, peer, &client.asker)?);
+        client.message_length_max = Some(channel.base.max_message_length).filter(|max| *max != 0);
+    }
+    call.keep(require_admission(
+        Arc::clone(security),
+        handle.name().clone(),
+        applicant,
+        actor,
+    ));
+    Ok(client)
+}
+
+fn admit<'a>(applicant: &Applicant, objects: &'a QueueManager) -> Result<Admitted<'a>, Denial> {
+    let admitted = applicant.admit(objects)?;
+    if let Some(channel) = admitted.channel {
+        check_cipher_spec(&channel.base, &applicant.peer)?;
+    }
+    Ok(admitted)
+}
+
+/// The user whose credentials counted in the admission.
+fn authenticated<'a>(applicant: &'a Applicant, admitted: &Admitted<'_>) -> Option<&'a Principal> {
+    match &applicant.credentials {
+        Credentials::Valid(user) if admitted.credential_check != CredentialCheck::None => {
+            Some(user)
+        }
+        _ => None,
+    }
+}
+
+fn require_admission(
+    security: Arc<Security>,
+    queue_manager: QueueManagerName,
+    applicant: Applicant,
+    actor: Actor,
+) -> Condition {
+    applicant.peer.clone().require(move || {
+        let objects = security
+            .objects(&queue_manager)
+            .ok_or("the queue manager was deleted")?;
+        let admitted = admit(&applicant, &objects).map_err(|denial| denial.cause);
+        let checked = admitted.and_then(|admitted| {
+            authenticated(&applicant, &admitted)
+                .map_or(Ok(()), |user| security.authenticator.check_account(user))
+        });
+        checked.inspect_err(|cause| {
+            actor.refused(Action {
+                name: "disconnect",
+                queue_manager: queue_manager.as_str(),
+                object: &applicant.channel,
+                detail: cause,
+            });
+        })
+    })
+}
+
+/// Counts the connection against `MAXINST` and `MAXINSTC`.
+fn take_instance(
+    handle: &QueueManagerHandle,
+    channel: &ServerConnectionChannel,
+    peer: &PeerInfo,
+    asker: &Asker,
+) -> Result<Instance, CallError> {
+    let name = &channel.base.name;
+    let (total, per_client) = (channel.max_instances, channel.max_instances_per_client);
+    let who = || Connected {
+        peer: peer.clone(),
+        user: asker.user.name.clone(),
+        application: asker.application.clone(),
+        since: handle.clock().now(),
+        traffic: Traffic::default(),
+    };
+    let taken = handle
+        .instances()
+        .take(name, peer.address, Limits { total, per_client }, who);
+    taken.map_err(|why| {
+        let (id, why) = match why {
+            Unavailable::Total => ("AMQ9489E", format!("MAXINST({total}) of the channel is reached")),
+            Unavailable::PerClient => ("AMQ9490E", format!("MAXINSTC({per_client}) of the channel is reached")),
+            Unavailable::Stopped => ("AMQ9558E", "the channel was stopped".to_owned()),
+        };
+        warn!(id, qmgr = %handle.name(), address = %peer.address, channel = %name, "client refused: {why}");
+        CallError::new(ReasonCode::CHANNEL_NOT_AVAILABLE, Some(name.to_string()), None)
+    })
+}
+
+fn text<'a>(metadata: &'a MetadataMap, key: &str) -> &'a str {
+    metadata
+        .get(key)
+        .and_then(|v| v.to_str().ok())
+        .unwrap_or_default()
+}

@@ -1,0 +1,498 @@
+//! `auth explain`: runs the admission checks for a hypothetical client, and finds the command that would let a failed check pass.
+
+use std::collections::BTreeSet;
+use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
+
+use ferrymq_authority::{AddressPattern, PeerPattern, parse_distinguished_name};
+use ferrymq_objects::{
+    Authority, AuthorityObject, ChannelRule, ChannelRuleType, QUEUE_MANAGER_PROFILE,
+};
+use ferrymq_proto::admin_v1 as pb;
+use ferrymq_proto::status::CallError;
+use ferrymq_tls::PeerCertificate;
+use ferrymq_transport::PeerInfo;
+use ferrymq_types::{ChannelName, ReasonCode, Timestamp};
+use tokio_util::sync::CancellationToken;
+
+use super::admission::{Admitted, Applicant, Check, Denial, assigned, rule_name};
+use super::principal::{Credentials, Principal};
+use super::{error, subject};
+use crate::authorities::{Access, Asker};
+use crate::handle::QueueManagerHandle;
+use crate::node::Node;
+
+/// Evaluates a request step by step, up to the first admission check that fails.
+///
+/// # Errors
+/// 2046 for a field that cannot be parsed.
+pub(crate) fn explain(
+    node: &Node,
+    handle: &QueueManagerHandle,
+    request: &pb::ExplainAccessRequest,
+) -> Result<pb::ExplainAccessResponse, CallError> {
+    let mut explanation = Explanation {
+        node,
+        handle,
+        request,
+        steps: Vec::new(),
+    };
+    let user = explanation
+        .run()
+        .map_err(|text| error(ReasonCode::OPTIONS_ERROR, text))?;
+    Ok(pb::ExplainAccessResponse {
+        allowed: explanation.steps.iter().all(|step| step.passed),
+        effective_user: user.unwrap_or_default(),
+        steps: explanation.steps,
+    })
+}
+
+struct Explanation<'a> {
+    node: &'a Node,
+    handle: &'a QueueManagerHandle,
+    request: &'a pb::ExplainAccessRequest,
+    steps: Vec<pb::AccessStep>,
+}
+
+impl Explanation<'_> {
+    /// Returns the effective user, if the client gets that far.
+    fn run(&mut self) -> Result<Option<String>, String> {
+        let request = self.request;
+        let (kind, name, wanted) = wanted(request)?;
+        let applicant = self.applicant()?;
+        if !self.check_certificate(&applicant.peer) {
+            return Ok(None);
+        }
+        let principal = match &applicant.credentials {
+            _ if !request.channel.is_empty() => self.admit(&applicant),
+            Credentials::Valid(principal) => Some(Arc::clone(principal)),
+            Credentials::Invalid { .. } => Some(assigned(&request.user)),
+            Credentials::Absent => Some(Arc::clone(&applicant.own)),
+        };
+        let Some(principal) = principal else {
+            return Ok(None);
+        };
+        let mut user = principal.to_user();
+        user.groups.extend(request.groups.iter().cloned());
+        let asker = Asker::new(
+            user,
+            String::new(),
+            Access::through_channel(principal.roles.clone()),
+            None,
+        );
+        self.check_authority(
+            &asker,
+            AuthorityObject::QueueManager,
+            QUEUE_MANAGER_PROFILE,
+            &[Authority::Connect],
+        );
+        if kind != AuthorityObject::QueueManager || !wanted.is_empty() {
+            self.check_authority(&asker, kind, name, &wanted);
+        }
+        Ok(Some(principal.name.clone()))
+    }
+
+    fn applicant(&self) -> Result<Applicant, String> {
+        let (request, security) = (self.request, self.node.security());
+        let address = match request.address.as_str() {
+            "" => IpAddr::from([127, 0, 0, 1]),
+            text => text
+                .parse()
+                .map_err(|_| "the address is not an IPv4 or IPv6 address")?,
+        };
+        if !request.channel.is_empty() {
+            ChannelName::new(&request.channel)
+                .map_err(|cause| format!("invalid channel name: {cause}"))?;
+        }
+        let mut peer = PeerInfo::new(SocketAddr::new(address, 0), None, CancellationToken::new());
+        peer.certificate = certificate(request)?.map(Arc::new);
+        peer.chain = request
+            .certificates
+            .iter()
+            .map(|der| der.to_vec().into())
+            .collect();
+        peer.tls = self.node.tls().is_some() || peer.certificate.is_some();
+        Ok(Applicant {
+            own: Arc::new(Principal::of_peer(&peer, &security.certificate_roles)),
+            peer,
+            channel: request.channel.clone(),
+            credentials: match request.user.as_str() {
+                "" => Credentials::Absent,
+                user => security.authenticator.assume(user),
+            },
+        })
+    }
+
+    fn check_certificate(&mut self, peer: &PeerInfo) -> bool {
+        let name = subject(peer);
+        let verified = self
+            .node
+            .tls()
+            .filter(|_| !peer.chain.is_empty())
+            .map(|tls| tls.current().verify_client_again(&peer.chain));
+        match verified {
+            None if peer.certificate.is_none() => {
+                self.pass("certificate", "the client sends none".to_owned())
+            }
+            None => self.pass("certificate", format!("{name} is assumed to be valid")),
+            Some(Ok(())) => self.pass(
+                "certificate",
+                format!("{name} is trusted, valid now and not revoked"),
+            ),
+            Some(Err(cause)) => {
+                let remedy = format!(
+                    "ferrymq cert client '{}' --dir CA_DIRECTORY --out client",
+                    name.replace('\'', "'\\''")
+                );
+                self.fail("certificate", format!("{name}: {cause}; the client needs a current certificate from an authority in tls.ca"), remedy);
+                return false;
+            }
+        }
+        true
+    }
+
+    fn admit(&mut self, applicant: &Applicant) -> Option<Arc<Principal>> {
+        let objects = self.handle.objects();
+        match applicant.admit(&objects) {
+            Ok(admitted) => {
+                self.describe(applicant, &admitted);
+                Some(admitted.mapping.user)
+            }
+            Err(denial) => {
+                self.describe_denial(applicant, denial);
+                None
+            }
+        }
+    }
+
+    fn describe(&mut self, applicant: &Applicant, admitted: &Admitted<'_>) {
+        if let Some(channel) = admitted.channel {
+            let base = &channel.base;
+            let (name, alter) = (
+                quoted(base.name.as_str()),
+                format!("ALTER CHANNEL('{}') CHLTYPE(SVRCONN)", base.name),
+            );
+            if self
+                .node
+                .local(self.handle.name())
+                .is_some_and(|local| local.channels.is_stopped(&base.name))
+            {
+                self.fail(
+                    "channel",
+                    "the channel is stopped".to_owned(),
+                    format!("START CHANNEL({name})"),
+                );
+            } else if channel.max_instances == 0 || channel.max_instances_per_client == 0 {
+                self.fail(
+                    "channel",
+                    "MAXINST or MAXINSTC is 0".to_owned(),
+                    format!("{alter} MAXINST(100) MAXINSTC(100)"),
+                );
+            } else if base.ssl_cipher.is_empty() {
+                self.pass("channel", format!("{} is defined", base.name));
+            } else if applicant.peer.tls {
+                self.pass(
+                    "channel",
+                    format!(
+                        "{} is defined; the client must negotiate SSLCIPH({})",
+                        base.name, base.ssl_cipher
+                    ),
+                );
+            } else {
+                self.fail(
+                    "channel",
+                    "SSLCIPH requires TLS, and the node has no [tls]".to_owned(),
+                    format!("{alter} SSLCIPH(' ')"),
+                );
+            }
+            self.pass(
+                "SSLPEER",
+                format!(
+                    "SSLCAUTH and SSLPEER({}) are satisfied",
+                    quoted(&base.ssl_peer_name)
+                ),
+            );
+            let rule = admitted
+                .mapping
+                .rule
+                .map_or_else(|| "no record".to_owned(), rule_name);
+            self.pass("CHLAUTH", format!("{rule} matches"));
+        } else {
+            self.pass(
+                "channel",
+                "not defined; loopback connections without TLS need none".to_owned(),
+            );
+        }
+        let (check, user) = (
+            admitted.credential_check.as_str(),
+            &admitted.mapping.user.name,
+        );
+        self.pass(
+            "CONNAUTH",
+            format!("the credential check is {check}; the connection runs as '{user}'"),
+        );
+    }
+
+    fn describe_denial(&mut self, applicant: &Applicant, denial: Denial) {
+        let channel = format!("CHANNEL({}) CHLTYPE(SVRCONN)", quoted(&applicant.channel));
+        let user = format!("'{}'", self.request.user.replace('\'', "'\\''"));
+        let exists = self
+            .node
+            .metadata()
+            .users()
+            .contains_key(&self.request.user);
+        let (check, remedy) = match denial.check {
+            Check::ChannelNamed | Check::ChannelDefined => ("channel", format!("DEFINE {channel}")),
+            Check::Enforceable { remedy } => ("channel", remedy),
+            Check::CipherSpec | Check::CertificateLabel | Check::Role => ("channel", String::new()),
+            Check::PeerName => match exact_pattern(&applicant.peer) {
+                Some(pattern) => ("SSLPEER", format!("ALTER {channel} SSLPEER({pattern})")),
+                None => (
+                    "SSLPEER",
+                    format!("ALTER {channel} SSLCAUTH(OPTIONAL) SSLPEER(' ')"),
+                ),
+            },
+            Check::Rule(rule) => ("CHLAUTH", unblock(&rule, applicant)),
+            Check::BlockedUser { profile, entries } => (
+                "CHLAUTH",
+                format!(
+                    "SET CHLAUTH({}) TYPE(BLOCKUSER) USERLIST({}) ACTION(REMOVE)",
+                    quoted(&profile),
+                    quoted_list(&entries)
+                ),
+            ),
+            Check::AuthInfo => (
+                "channel",
+                "ALTER QMGR CONNAUTH(SYSTEM.DEFAULT.AUTHINFO.IDPWOS)".to_owned(),
+            ),
+            Check::CredentialsSent => (
+                "CONNAUTH",
+                "ferrymq auth user add NAME  # then connect with --user NAME".to_owned(),
+            ),
+            Check::CredentialsValid if exists => {
+                ("CONNAUTH", format!("ferrymq auth user enable {user}"))
+            }
+            Check::CredentialsValid => ("CONNAUTH", format!("ferrymq auth user add {user}")),
+        };
+        for earlier in ["channel", "SSLPEER", "CHLAUTH"]
+            .into_iter()
+            .take_while(|earlier| *earlier != check)
+        {
+            self.pass(earlier, "passed".to_owned());
+        }
+        self.fail(check, denial.cause, remedy);
+    }
+
+    fn check_authority(
+        &mut self,
+        asker: &Asker,
+        kind: AuthorityObject,
+        name: &str,
+        wanted: &[Authority],
+    ) {
+        let objects = self.handle.objects();
+        let queue = ferrymq_engine::ObjectName::parse(name, "")
+            .ok()
+            .filter(|_| kind == AuthorityObject::Queue);
+        if let Some(Err(policy)) = queue
+            .as_ref()
+            .map(|queue| crate::authorities::check_policies(&objects, queue, wanted))
+        {
+            self.fail("AUTHREC", policy.cause, policy.remedy);
+        }
+        let checked = match &queue {
+            Some(queue) => asker.check_open(self.handle, queue, wanted),
+            None => asker.check(self.handle, &[(kind, name.to_owned())], wanted),
+        };
+        let Err(refusal) = checked else {
+            let asked = if wanted.is_empty() {
+                "authority".to_owned()
+            } else {
+                words(wanted)
+            };
+            let basis = asker.basis(&objects, kind, name);
+            return self.pass(
+                "AUTHREC",
+                format!("{asked} for {} '{name}': {basis}", kind.type_word()),
+            );
+        };
+        let (kind, name) = &refusal.object;
+        let profile = if *kind == AuthorityObject::QueueManager {
+            String::new()
+        } else {
+            format!("PROFILE({}) ", quoted(name))
+        };
+        // The new record hides the user's generic ones for this object, so it repeats what they grant.
+        let grants = ferrymq_authority::grants(&objects, &asker.user, *kind, name);
+        let own = grants
+            .iter()
+            .filter(|grant| matches!(grant.entity, ferrymq_objects::Entity::Principal(_)));
+        let all: BTreeSet<&Authority> = own
+            .flat_map(|grant| grant.authorities)
+            .chain(&refusal.missing)
+            .collect();
+        let remedy = match refusal.user.as_str() {
+            "" => format!(
+                "ALTER CHANNEL({}) CHLTYPE(SVRCONN) MCAUSER('guest')",
+                quoted(&self.request.channel)
+            ),
+            user => format!(
+                "SET AUTHREC {profile}OBJTYPE({}) PRINCIPAL({}) AUTHADD({})",
+                kind.type_word(),
+                quoted(user),
+                words(all)
+            ),
+        };
+        self.fail("AUTHREC", refusal.to_string(), remedy);
+    }
+
+    fn pass(&mut self, check: &str, detail: String) {
+        self.steps.push(pb::AccessStep {
+            check: check.to_owned(),
+            passed: true,
+            detail,
+            remedy: String::new(),
+        });
+    }
+
+    fn fail(&mut self, check: &str, detail: String, remedy: String) {
+        self.steps.push(pb::AccessStep {
+            check: check.to_owned(),
+            passed: false,
+            detail,
+            remedy,
+        });
+    }
+}
+
+/// The command that admits this client past a record. It adds a narrower record where it can, so that others stay blocked.
+fn unblock(rule: &ChannelRule, applicant: &Applicant) -> String {
+    let address = applicant.peer.address.ip();
+    if rule.rule_type == ChannelRuleType::BlockAddress {
+        let matching = rule.addresses.iter().filter(|text| {
+            AddressPattern::parse(text)
+                .ok()
+                .is_none_or(|pattern| pattern.matches(address))
+        });
+        return format!(
+            "SET {} ADDRLIST({}) ACTION(REMOVE)",
+            rule_name(rule),
+            quoted_list(matching)
+        );
+    }
+    let optional = |keyword: &str, value: &str| {
+        if value.is_empty() {
+            String::new()
+        } else {
+            format!(" {keyword}({})", quoted(value))
+        }
+    };
+    let keys = [
+        ("SSLPEER", &rule.peer_name),
+        ("SSLCERTI", &rule.issuer_name),
+        ("CLNTUSER", &rule.client_user),
+        ("ADDRESS", &rule.address),
+    ];
+    let same: String = keys
+        .map(|(keyword, value)| optional(keyword, value))
+        .concat();
+    let exact = exact_pattern(&applicant.peer).filter(|exact| {
+        PeerPattern::parse(&rule.peer_name)
+            .ok()
+            .is_none_or(|blocked| {
+                quoted(&blocked.to_string()) != *exact && !rule.peer_name.contains("SERIALNUMBER")
+            })
+    });
+    let matcher = match (exact, rule.rule_type) {
+        (Some(pattern), _) => format!(
+            "TYPE(SSLPEERMAP) SSLPEER({pattern}){}",
+            optional("SSLCERTI", &rule.issuer_name)
+        ),
+        (None, ChannelRuleType::Address) => format!("TYPE(ADDRESSMAP) ADDRESS('{address}')"),
+        (None, other) => format!("TYPE({}){same}", other.type_word()),
+    };
+    format!(
+        "SET CHLAUTH({}) {matcher} USERSRC(CHANNEL) ACTION(REPLACE)",
+        quoted(&applicant.channel)
+    )
+}
+
+fn certificate(request: &pb::ExplainAccessRequest) -> Result<Option<PeerCertificate>, String> {
+    if let Some(der) = request.certificates.first() {
+        return PeerCertificate::from_der(der)
+            .map(Some)
+            .map_err(|cause| format!("invalid certificate: {cause}"));
+    }
+    if request.subject.is_empty() {
+        return Ok(None);
+    }
+    let name = |field: &str, text: &str| {
+        parse_distinguished_name(text).map_err(|cause| format!("invalid {field}: {cause}"))
+    };
+    Ok(Some(PeerCertificate {
+        subject: name("subject", &request.subject)?,
+        issuer: if request.issuer.is_empty() {
+            Default::default()
+        } else {
+            name("issuer", &request.issuer)?
+        },
+        serial: Vec::new(),
+        not_before: Timestamp::ZERO,
+        not_after: Timestamp::ZERO,
+        der: Vec::new(),
+    }))
+}
+
+/// The object and the authorities that the request asks about.
+fn wanted(
+    request: &pb::ExplainAccessRequest,
+) -> Result<(AuthorityObject, &str, Vec<Authority>), String> {
+    let (kind, name) = match (
+        request.object.as_str(),
+        request.object_type.to_ascii_uppercase().as_str(),
+    ) {
+        ("", _) | (_, "QMGR") => (AuthorityObject::QueueManager, QUEUE_MANAGER_PROFILE),
+        (name, "") => (AuthorityObject::Queue, name),
+        (name, word) => (
+            AuthorityObject::from_type_word(word)
+                .ok_or("the object type is not an OBJTYPE of SET AUTHREC")?,
+            name,
+        ),
+    };
+    let mut wanted = Vec::new();
+    for word in &request.authorities {
+        let word = super::shorten(word, 32).to_ascii_uppercase();
+        wanted.extend(
+            kind.authorities(&word).ok_or_else(|| {
+                format!("'{word}' is not an authority for a {}", kind.type_word())
+            })?,
+        );
+    }
+    Ok((kind, name, wanted))
+}
+
+fn exact_pattern(peer: &PeerInfo) -> Option<String> {
+    Some(quoted(
+        &PeerPattern::of_subject(&peer.certificate.as_ref()?.subject)?.to_string(),
+    ))
+}
+
+fn quoted(text: &str) -> String {
+    format!("'{}'", text.replace('\'', "''"))
+}
+
+fn quoted_list<'a>(items: impl IntoIterator<Item = &'a String>) -> String {
+    items
+        .into_iter()
+        .map(|item| quoted(item))
+        .collect::<Vec<_>>()
+        .join(",")
+}
+
+fn words<'a>(authorities: impl IntoIterator<Item = &'a Authority>) -> String {
+    authorities
+        .into_iter()
+        .map(|authority| authority.type_word())
+        .collect::<Vec<_>>()
+        .join(",")
+}

@@ -1,0 +1,306 @@
+//! In-process access to the gRPC services for REST and the console, so that all three share one authorisation path.
+
+use std::collections::BTreeSet;
+use std::convert::Infallible;
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use axum::body::Body;
+use axum::extract::{Request, State};
+use axum::middleware::{Next, from_fn_with_state};
+use axum::response::Response;
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use ferrymq_authority::{Permission, Role};
+use ferrymq_proto::admin_v1 as pb;
+use ferrymq_transport::PeerInfo;
+use http::HeaderValue;
+use serde::{Deserialize, Serialize};
+use tonic::Status;
+use tonic::service::Routes;
+use tower::{ServiceExt as _, service_fn};
+
+use super::admission::Denial;
+use super::operator::failure_delay;
+use super::principal::{Credentials, Mechanism, Principal};
+use super::{Security, guard, refused, users};
+use crate::audit::{Action, Interface, Origin};
+use crate::node::Node;
+use crate::services::admin::{AdminService, Callers, Place};
+
+/// The header in which a node names the user of a messaging call that it forwards.
+const FORWARDED_USER: &str = "ferrymq-forwarded-user";
+
+/// A user who has signed in to REST or the console.
+#[derive(Debug, Clone)]
+pub struct SignedIn {
+    principal: Arc<Principal>,
+    origin: Origin,
+}
+
+#[derive(Serialize, Deserialize)]
+struct ForwardedUser {
+    name: String,
+    groups: BTreeSet<String>,
+    roles: Vec<String>,
+    origin: Origin,
+}
+
+impl SignedIn {
+    /// The user name.
+    pub fn name(&self) -> &str {
+        &self.principal.name
+    }
+
+    /// The user's roles.
+    pub fn roles(&self) -> &BTreeSet<Role> {
+        &self.principal.roles
+    }
+
+    /// Whether a role of the user grants a permission. The services check this themselves.
+    pub fn may(&self, permission: Permission) -> bool {
+        self.principal.may(permission)
+    }
+
+    pub(super) const fn origin(&self) -> Origin {
+        self.origin
+    }
+
+    pub(super) fn credentials(&self, security: &Security) -> Credentials {
+        // The forwarding node has checked the account, and may have a newer one than this node. The monitor has none.
+        let is_forwarded = self.principal.mechanism == Mechanism::Assigned;
+        if is_forwarded || security.authenticator.is_current(&self.principal) {
+            Credentials::Valid(Arc::clone(&self.principal))
+        } else {
+            Credentials::invalid(
+                self.name(),
+                "the user has changed or the token has expired since sign-in",
+            )
+        }
+    }
+
+    fn to_header(&self) -> Option<HeaderValue> {
+        let user = ForwardedUser {
+            name: self.principal.name.clone(),
+            groups: self.principal.groups.clone(),
+            roles: self.principal.role_names(),
+            origin: self.origin,
+        };
+        STANDARD
+            .encode(serde_json::to_vec(&user).ok()?)
+            .try_into()
+            .ok()
+    }
+
+    fn from_header(header: &HeaderValue) -> Option<Self> {
+        let user: ForwardedUser = serde_json::from_slice(&STANDARD.decode(header).ok()?).ok()?;
+        let principal = Principal {
+            groups: user.groups,
+            roles: user
+                .roles
+                .iter()
+                .filter_map(|name| Role::parse(name))
+                .collect(),
+            ..Principal::new(&user.name, Mechanism::Assigned)
+        };
+        Some(Self {
+            principal: Arc::new(principal),
+            origin: user.origin,
+        })
+    }
+}
+
+/// Signs users in and calls the node's services on their behalf.
+#[derive(Debug, Clone)]
+pub struct Gateway {
+    node: Arc<Node>,
+    routes: Routes,
+}
+
+impl Gateway {
+    /// `routes` are the guarded services of the client listener.
+    pub(crate) fn new(node: Arc<Node>, routes: Routes) -> Self {
+        Self {
+            node,
+            routes: routes.prepare(),
+        }
+    }
+
+    /// Verifies the value of an `Authorization` header.
+    ///
+    /// # Errors
+    /// 2035 after the failure delay, or 2537 at once if too many checks are pending.
+    pub async fn sign_in(
+        &self,
+        authorization: &str,
+        from: SocketAddr,
+        interface: Interface,
+    ) -> Result<SignedIn, Status> {
+        let verified = self
+            .node
+            .security()
+            .authenticator
+            .authenticate(authorization, from)
+            .await;
+        let signed_in = self.accept(
+            verified.map_err(|error| error.to_status())?,
+            Origin {
+                address: from,
+                interface,
+            },
+        );
+        if signed_in.is_err() {
+            tokio::time::sleep(failure_delay(&self.node)).await;
+        }
+        signed_in
+    }
+
+    /// Signs an existing user in without a password. The caller must have established the identity itself.
+    ///
+    /// # Errors
+    /// 2035 if the user is unknown or disabled.
+    pub fn sign_in_trusted(
+        &self,
+        user: &str,
+        from: SocketAddr,
+        interface: Interface,
+    ) -> Result<SignedIn, Status> {
+        self.accept(
+            self.node.security().authenticator.assume(user),
+            Origin {
+                address: from,
+                interface,
+            },
+        )
+    }
+
+    fn accept(&self, credentials: Credentials, origin: Origin) -> Result<SignedIn, Status> {
+        let actor = self
+            .node
+            .security()
+            .actor(credentials.user().unwrap_or_default(), origin);
+        match credentials {
+            Credentials::Valid(principal) => {
+                actor.signed_in(principal.mechanism.as_str());
+                Ok(SignedIn { principal, origin })
+            }
+            Credentials::Invalid { user, cause } => {
+                let action = Action {
+                    name: "sign-in",
+                    ..Action::default()
+                };
+                Err(Denial::invalid_credentials(&user, &cause)
+                    .report(&actor, action)
+                    .to_status())
+            }
+            Credentials::Absent => Err(refused().to_status()),
+        }
+    }
+
+    /// Creates or updates `user` as an enabled administrator. Without a password, an existing one is kept.
+    ///
+    /// # Errors
+    /// 4005 for an invalid name or password; 9001 without a quorum.
+    pub async fn ensure_administrator(
+        &self,
+        user: &str,
+        password: Option<&str>,
+    ) -> Result<(), Status> {
+        let change = pb::UpdateUserRequest {
+            name: user.to_owned(),
+            password: password.map(str::to_owned),
+            disabled: Some(false),
+            grant_roles: vec![Role::Administrator.as_str().to_owned()],
+            ..pb::UpdateUserRequest::default()
+        };
+        let stored = Box::pin(users::store(&self.node, change, users::Mode::AddOrUpdate)).await;
+        stored.map(drop).map_err(|error| error.to_status())
+    }
+
+    /// False once the user's account has changed or the token has expired.
+    pub fn is_current(&self, user: &SignedIn) -> bool {
+        self.node
+            .security()
+            .authenticator
+            .is_current(&user.principal)
+    }
+
+    /// A transport for the generated gRPC clients. Administrative calls reach the queue managers of all nodes.
+    pub fn services(&self, user: &SignedIn) -> Routes {
+        let (routes, user) = (self.routes.clone(), user.clone());
+        let service = service_fn(move |mut request: Request| {
+            request.extensions_mut().insert(user.clone());
+            routes.clone().oneshot(request)
+        });
+        axum::Router::new().fallback_service(service).into()
+    }
+
+    /// As [`Gateway::services`], for the node's own status sampling. It can neither change anything nor read message bodies.
+    pub fn monitor(&self) -> Routes {
+        let principal = Principal {
+            roles: [Role::Auditor].into(),
+            ..Principal::new("(monitor)", Mechanism::Assigned)
+        };
+        let origin = Origin {
+            address: ([0; 4], 0).into(),
+            interface: Interface::Console,
+        };
+        self.services(&SignedIn {
+            principal: Arc::new(principal),
+            origin,
+        })
+    }
+
+    /// A transport for the messaging client of a queue manager on any node.
+    ///
+    /// # Errors
+    /// 2058 for an unknown queue manager, 2059 if its node is unreachable, 2035 if the user is not current.
+    pub async fn messaging(&self, user: &SignedIn, queue_manager: &str) -> Result<Routes, Status> {
+        let admin = AdminService::new(Arc::clone(&self.node), Callers::Administrators);
+        let Place::There(member) = admin.place(queue_manager)? else {
+            return Ok(self.services(user));
+        };
+        let header = user
+            .to_header()
+            .filter(|_| self.is_current(user))
+            .ok_or_else(|| refused().to_status())?;
+        let channel = admin.channel_to(&member).await?;
+        let service = service_fn(move |mut request: Request| {
+            request.headers_mut().insert(FORWARDED_USER, header.clone());
+            let response = channel.clone().oneshot(request.map(tonic::body::Body::new));
+            async move {
+                Ok::<Response, Infallible>(match response.await {
+                    Ok(response) => response.map(Body::new),
+                    Err(error) => Status::from_error(error.into()).into_http(),
+                })
+            }
+        });
+        Ok(axum::Router::new().fallback_service(service).into())
+    }
+}
+
+/// Serves `routes` on the peer listener, for the users of another node's [`Gateway`].
+pub(crate) fn accept_forwarded(node: &Arc<Node>, routes: Routes) -> Routes {
+    let layer = from_fn_with_state(Arc::clone(node), serve_forwarded);
+    guard(node, routes)
+        .into_axum_router()
+        .route_layer(layer)
+        .into()
+}
+
+async fn serve_forwarded(
+    State(node): State<Arc<Node>>,
+    mut request: Request,
+    next: Next,
+) -> Response {
+    let is_node = node.network().is_a_node(
+        &node.metadata().nodes(),
+        request.extensions().get::<PeerInfo>(),
+    );
+    let header = request.headers().get(FORWARDED_USER).filter(|_| is_node);
+    let Some(user) = header.and_then(SignedIn::from_header) else {
+        return refused().to_status().into_http();
+    };
+    request.extensions_mut().insert(user);
+    next.run(request).await
+}

@@ -1,0 +1,261 @@
+//! Authorisation of administrative calls by role.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use ferrymq_authority::{Permission, Role};
+use ferrymq_engine::{ObjectName, REMOVED_QUEUE};
+use ferrymq_objects::{Authority, ConnectionAuthentication, CredentialCheck, QueueManager};
+use ferrymq_proto::status::CallError;
+use ferrymq_transport::PeerInfo;
+use ferrymq_types::QueueManagerName;
+use tonic::Request;
+
+use super::admission::{Check, Denial, check_address};
+use super::operations::{Operation, Target};
+use super::principal::{Credentials, Mechanism, Principal};
+use super::{Call, refused, subject};
+use crate::audit::{Action, Actor, Interface, Origin};
+use crate::authorities::is_dead_letter_queue;
+use crate::node::Node;
+
+/// Establishes who makes an administrative call: the user of its credentials, else its certificate, else the local administrator.
+/// Credentials are checked whatever `CONNAUTH` says.
+pub(crate) fn identify<T>(
+    node: &Node,
+    request: &Request<T>,
+) -> Result<(Arc<Principal>, Actor), CallError> {
+    let (security, call) = (node.security(), Call::of(request)?);
+    let actor = |name: &str| security.actor(name, call.origin());
+    let sign_in = Action {
+        name: "sign-in",
+        ..Action::default()
+    };
+    match call.credentials() {
+        Credentials::Valid(principal) => {
+            return Ok((Arc::clone(principal), actor(&principal.name)));
+        }
+        Credentials::Invalid { user, cause } => {
+            call.delay_response(failure_delay(node));
+            return Err(Denial::invalid_credentials(user, cause).report(&actor(user), sign_in));
+        }
+        Credentials::Absent => {}
+    }
+    let peer = request.extensions().get::<PeerInfo>().ok_or_else(refused)?;
+    let principal = Principal::of_peer(peer, &security.certificate_roles);
+    if principal.mechanism == Mechanism::Local {
+        let actor = actor(&principal.name);
+        check_local(node).map_err(|denial| denial.report(&actor, sign_in))?;
+        return Ok((Arc::new(principal), actor));
+    }
+    let actor = actor(&subject(peer));
+    if !principal.roles.is_empty() {
+        actor.signed_in(principal.mechanism.as_str());
+    }
+    Ok((Arc::new(principal), actor))
+}
+
+/// Whether the caller's credentials or certificate carry any role. Records nothing.
+pub(crate) fn has_role<T>(node: &Node, request: &Request<T>) -> bool {
+    let peer = request
+        .extensions()
+        .get::<PeerInfo>()
+        .filter(|peer| peer.tls);
+    Call::of(request).is_ok_and(|call| match call.credentials() {
+        Credentials::Valid(principal) => !principal.roles.is_empty(),
+        Credentials::Invalid { .. } => false,
+        Credentials::Absent => peer.is_some_and(|peer| {
+            !Principal::of_peer(peer, &node.security().certificate_roles)
+                .roles
+                .is_empty()
+        }),
+    })
+}
+
+/// Checks that the caller's roles allow an operation, and records it in the audit log.
+pub(crate) fn authorize_operation<T>(
+    node: &Node,
+    request: &Request<T>,
+    mut operation: Operation,
+) -> Result<Actor, CallError> {
+    let (call, (principal, actor)) = (Call::of(request)?, identify(node, request)?);
+    let objects = resolve(node, &mut operation);
+    let has_credentials = matches!(call.credentials(), Credentials::Valid(_));
+    let mut checked = check_roles(&principal, &operation, objects.as_deref());
+    // `admin_peers` and the local administrator are exempt, so that a wrong record can be removed.
+    if let Some(objects) =
+        objects.filter(|_| has_credentials || !principal.may(Permission::Administer))
+    {
+        checked = check_address(&objects, call.origin().address.ip()).and(checked);
+    }
+    checked.map_err(|denial| denial.report(&actor, operation.to_action()))?;
+
+    if has_credentials
+        && !operation.changes_user
+        && let Some(peer) = request.extensions().get::<PeerInfo>()
+    {
+        let security = Arc::clone(node.security());
+        call.keep(peer.require(move || security.authenticator.check_account(&principal)));
+    }
+    if operation.is_audited {
+        actor.allowed(operation.to_action());
+        call.audit_failure(actor.clone(), operation);
+    }
+    Ok(actor)
+}
+
+/// Accepts an operation that another node has authorised for the user `asked_by`.
+pub(crate) fn authorize_forwarded(
+    node: &Node,
+    peer: Option<&PeerInfo>,
+    asked_by: Option<String>,
+    operation: &Operation,
+) -> Result<Actor, CallError> {
+    let is_node = node.network().is_a_node(&node.metadata().nodes(), peer);
+    let peer = peer.ok_or_else(refused)?;
+    let name = asked_by
+        .filter(|_| is_node)
+        .unwrap_or_else(|| subject(peer));
+    let actor = node.security().actor(
+        &name,
+        Origin {
+            address: peer.address,
+            interface: Interface::Node,
+        },
+    );
+    if !is_node {
+        let denial = Denial::new(
+            Check::Role,
+            "this port serves only the nodes of the cluster",
+        );
+        return Err(denial.report(&actor, operation.to_action()));
+    }
+    if operation.is_audited {
+        actor.allowed(operation.to_action());
+    }
+    Ok(actor)
+}
+
+/// The longest `FAILDLAY` of the node's queue managers.
+pub(super) fn failure_delay(node: &Node) -> Duration {
+    let delays = node
+        .all_local()
+        .into_iter()
+        .map(|local| failure_delay_of(&local.handle.objects()));
+    delays
+        .max()
+        .unwrap_or(ConnectionAuthentication::OFF.failure_delay)
+}
+
+pub(super) fn failure_delay_of(objects: &QueueManager) -> Duration {
+    objects
+        .connection_authentication()
+        .unwrap_or(ConnectionAuthentication::OFF)
+        .failure_delay
+}
+
+/// `CHCKLOCL` closes local administration once some administrator has a password. Before that, nobody could create one.
+fn check_local(node: &Node) -> Result<(), Denial> {
+    // A node without TLS is alone, so all queue managers are its own.
+    let definitions = node.metadata().definitions();
+    let mut settings = definitions
+        .queue_managers
+        .values()
+        .filter_map(|objects| objects.connection_authentication().ok());
+    let has_administrator = || {
+        node.metadata().users().values().any(|user| {
+            !user.disabled
+                && user.password_hash.is_some()
+                && user.roles.contains(Role::Administrator.as_str())
+        })
+    };
+    if settings.any(|settings| settings.local >= CredentialCheck::Administrators)
+        && has_administrator()
+    {
+        return Err(Denial::new(
+            Check::CredentialsSent,
+            "CHCKLOCL requires a user and password, or a token",
+        ));
+    }
+    Ok(())
+}
+
+/// The definitions of the operation's queue manager. Fills in its name if the caller left it out.
+fn resolve(node: &Node, operation: &mut Operation) -> Option<Arc<QueueManager>> {
+    let name = match operation.queue_manager.as_str() {
+        "" => node.queue_manager("").ok()?.name().clone(),
+        name => QueueManagerName::new(name).ok()?,
+    };
+    operation.queue_manager = name.to_string();
+    node.security().objects(&name)
+}
+
+fn check_roles(
+    principal: &Principal,
+    operation: &Operation,
+    objects: Option<&QueueManager>,
+) -> Result<(), Denial> {
+    let require = |permission: Permission, what: &str| {
+        if principal.may(permission) {
+            return Ok(());
+        }
+        let roles = Role::ALL.into_iter().filter(|role| role.allows(permission));
+        let roles: Vec<&str> = roles.map(Role::as_str).collect();
+        Err(Denial::new(
+            Check::Role,
+            format!("{what} needs the role {}", roles.join(" or ")),
+        ))
+    };
+    let Some(permission) = operation.permission else {
+        return match principal.mechanism {
+            Mechanism::Assigned => Err(Denial::new(
+                Check::CredentialsSent,
+                "send a certificate, a user and password, or a token",
+            )),
+            _ => Ok(()),
+        };
+    };
+    require(permission, "this operation")?;
+    let Some(target) = &operation.messages_to else {
+        return Ok(());
+    };
+    let on_any_queue = if permission == Permission::ReadDeadLetters {
+        Permission::ReadMessages
+    } else {
+        Permission::Administer
+    };
+    if principal.may(on_any_queue)
+        || (*target == Target::Restored && operation.object == REMOVED_QUEUE)
+    {
+        return Ok(());
+    }
+    match objects.filter(|objects| is_dead_letter_queue(objects, &operation.object)) {
+        None => require(on_any_queue, "a queue that is not a dead-letter queue"),
+        Some(objects) if may_put(principal, objects, target) => Ok(()),
+        Some(_) => require(on_any_queue, "a target queue without PUT authority"),
+    }
+}
+
+/// A dead-letter operator may send messages to their origin and to dead-letter queues. Other targets need an authority record.
+fn may_put(principal: &Principal, objects: &QueueManager, target: &Target) -> bool {
+    let Target::Queue {
+        queue,
+        queue_manager,
+    } = target
+    else {
+        return true;
+    };
+    if queue_manager.is_empty() && is_dead_letter_queue(objects, queue) {
+        return true;
+    }
+    ObjectName::parse(queue, queue_manager).is_ok_and(|name| {
+        let names = ferrymq_authority::opened(objects, &name.queue, name.queue_manager.as_ref());
+        ferrymq_authority::check(
+            objects,
+            &principal.to_user(),
+            &names,
+            &[Authority::Put].into(),
+        )
+        .is_ok()
+    })
+}

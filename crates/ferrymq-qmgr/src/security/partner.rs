@@ -1,0 +1,93 @@
+//! Admission of another queue manager to a message channel.
+
+use std::sync::Arc;
+
+use ferrymq_authority::{Identity, User};
+use ferrymq_objects::{Channel, QueueManager};
+use ferrymq_proto::status::CallError;
+use ferrymq_transport::PeerInfo;
+use ferrymq_types::QueueManagerName;
+
+use super::admission::{
+    Denial, Mapping, apply_rules, assigned, check_channel, check_cipher_spec, check_label,
+};
+use super::{Call, Security, subject};
+use crate::audit::{Action, Actor, Interface, Origin};
+
+/// Admits a partner, and ends its connection if a later change of the definitions would refuse it. Returns the user that the
+/// channel runs as.
+pub(crate) fn authorize_partner(
+    security: &Arc<Security>,
+    objects: &QueueManager,
+    channel: &Channel,
+    partner: &QueueManagerName,
+    (peer, call): (&PeerInfo, &Call),
+) -> Result<(User, Actor), CallError> {
+    let (queue_manager, name) = (objects.attributes.name.clone(), channel.base().name.clone());
+    let actor = security.actor(
+        &subject(peer),
+        Origin {
+            address: peer.address,
+            interface: Interface::Channel,
+        },
+    );
+    let action = Action {
+        name: "connect",
+        queue_manager: queue_manager.as_str(),
+        object: name.as_str(),
+        detail: partner.as_str(),
+    };
+    let admitted = check_label(objects, channel.base(), peer)
+        .and_then(|()| admit(objects, channel, partner, peer));
+    let mapping = admitted.map_err(|denial| denial.report(&actor, action))?;
+    mapping.log_warnings(action, peer);
+    let admitted = (mapping.user.to_user(), actor.clone());
+
+    let (security, partner, connection) = (Arc::clone(security), partner.clone(), peer.clone());
+    call.keep(peer.require(move || {
+        let objects = security
+            .objects(&queue_manager)
+            .ok_or("the queue manager was deleted")?;
+        let channel = objects
+            .channels
+            .get(&name)
+            .ok_or("the channel was deleted")?;
+        admit(&objects, channel, &partner, &connection)
+            .map(drop)
+            .map_err(|denial| {
+                actor.refused(Action {
+                    name: "disconnect",
+                    queue_manager: queue_manager.as_str(),
+                    object: name.as_str(),
+                    detail: &denial.cause,
+                });
+                denial.cause
+            })
+    }));
+    Ok(admitted)
+}
+
+fn admit<'a>(
+    objects: &'a QueueManager,
+    channel: &Channel,
+    partner: &QueueManagerName,
+    peer: &PeerInfo,
+) -> Result<Mapping<'a>, Denial> {
+    let base = channel.base();
+    check_cipher_spec(base, peer)?;
+    // A sender has no SSLCAUTH, but it must know who asks it to call back.
+    check_channel(
+        objects,
+        base,
+        channel.client_authentication().unwrap_or_default(),
+        peer,
+    )?;
+    let unmapped = assigned(channel.mca_user().unwrap_or_default());
+    apply_rules(
+        objects,
+        &base.name,
+        peer,
+        Identity::QueueManager(partner.as_str()),
+        unmapped,
+    )
+}

@@ -1,0 +1,197 @@
+//! Adding, changing and removing the cluster's users.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use ferrymq_authority::Role;
+use ferrymq_metadata::{UserAccount, Users};
+use ferrymq_objects::Command;
+use ferrymq_proto::admin_v1 as pb;
+use ferrymq_proto::status::CallError;
+use ferrymq_types::ReasonCode;
+
+use super::principal::LOCAL;
+use super::{error, shorten};
+use crate::ids;
+use crate::node::Node;
+
+/// Bytes of a user or group name.
+pub(super) const NAME_LENGTH_MAX: usize = 64;
+const PASSWORD_BYTES_MAX: usize = 1024;
+const GROUPS_MAX: usize = 64;
+const USERS_MAX: usize = 10_000;
+/// How long a change waits for the nodes of a new cluster to agree on a command version.
+const VERSION_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// `MQRCCF_OBJECT_ALREADY_EXISTS`.
+const ALREADY_EXISTS: ReasonCode = ReasonCode::new(4001);
+/// `MQRCCF_ATTR_VALUE_ERROR`.
+const INVALID_VALUE: ReasonCode = ReasonCode::new(4005);
+
+/// Whether the user must exist beforehand.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Mode {
+    Add,
+    Update,
+    AddOrUpdate,
+}
+
+/// Applies a change to a user's account on all nodes.
+pub(crate) async fn store(
+    node: &Node,
+    change: pb::UpdateUserRequest,
+    mode: Mode,
+) -> Result<pb::User, CallError> {
+    validate(&change).map_err(|text| error(INVALID_VALUE, text))?;
+    let name = change.name.as_str();
+    let hash = match change.password {
+        Some(password) => Some(node.security().authenticator.hash(password).await?),
+        None => None,
+    };
+    let users = current(node).await?;
+    let before = users.get(name).map(Arc::as_ref);
+    match (before, mode) {
+        (Some(_), Mode::Add) => {
+            return Err(error(
+                ALREADY_EXISTS,
+                format!("user '{name}' already exists"),
+            ));
+        }
+        (None, Mode::Update) => return Err(not_found(name)),
+        (None, _) if users.len() >= USERS_MAX => {
+            return Err(error(
+                ReasonCode::LIMIT_EXCEEDED,
+                format!("the cluster has {USERS_MAX} users; remove one first"),
+            ));
+        }
+        _ => {}
+    }
+    let mut account = before.cloned().unwrap_or_default();
+    account.password_hash = hash.or(account.password_hash);
+    account.disabled = change.disabled.unwrap_or(account.disabled);
+    account.roles.extend(change.grant_roles);
+    account
+        .roles
+        .retain(|role| !change.revoke_roles.contains(role));
+    account.groups.extend(change.add_groups);
+    account
+        .groups
+        .retain(|group| !change.remove_groups.contains(group));
+    if account.groups.len() > GROUPS_MAX {
+        return Err(error(
+            ReasonCode::LIMIT_EXCEEDED,
+            format!("user '{name}' would be in more than {GROUPS_MAX} groups"),
+        ));
+    }
+    // A new revision ends the user's connections, so repeating a command must not make one.
+    if before != Some(&account) {
+        let random = ids::random().map_err(|failure| CallError::new(failure.reason, None, None))?;
+        account.revision = u64::from_le_bytes(random);
+        account.altered = node.clock().now();
+        replace(node, name, before, Some(&account)).await?;
+    }
+    Ok(describe(name, &account))
+}
+
+pub(crate) async fn remove(node: &Node, name: &str) -> Result<(), CallError> {
+    let users = current(node).await?;
+    let before = users.get(name).ok_or_else(|| not_found(name))?;
+    replace(node, name, Some(before), None).await
+}
+
+/// An account without its password hash.
+pub(crate) fn describe(name: &str, account: &UserAccount) -> pb::User {
+    pb::User {
+        name: name.to_owned(),
+        roles: account.roles.iter().cloned().collect(),
+        groups: account.groups.iter().cloned().collect(),
+        disabled: account.disabled,
+        has_password: account.password_hash.is_some(),
+        altered_ms: account.altered.as_millis(),
+    }
+}
+
+/// The users with every change that was acknowledged before this call.
+async fn current(node: &Node) -> Result<Arc<Users>, CallError> {
+    let mut applied = node.metadata().watch();
+    let supported = applied
+        .wait_for(|applied| applied.definitions.command_version >= Command::VERSION_OF_USERS);
+    // After a timeout, the proposal reports that some node is too old.
+    drop(tokio::time::timeout(VERSION_TIMEOUT, supported).await);
+    let read = node.metadata().current().await;
+    read.map_err(|cause| {
+        error(
+            ReasonCode::NO_QUORUM,
+            format!("users cannot be changed now: {cause}"),
+        )
+    })?;
+    Ok(node.metadata().users())
+}
+
+async fn replace(
+    node: &Node,
+    name: &str,
+    before: Option<&UserAccount>,
+    after: Option<&UserAccount>,
+) -> Result<(), CallError> {
+    match node
+        .metadata()
+        .replace_user(name, before.map(|account| account.revision), after)
+        .await
+    {
+        Ok(true) => Ok(()),
+        Ok(false) => Err(error(
+            ReasonCode::CHANGED_MEANWHILE,
+            format!("user '{name}' was changed by another command; check it and try again"),
+        )),
+        Err(cause) => Err(error(cause.reason(), cause.to_string())),
+    }
+}
+
+fn not_found(name: &str) -> CallError {
+    let name = shorten(name, NAME_LENGTH_MAX);
+    error(
+        ReasonCode::UNKNOWN_OBJECT_NAME,
+        format!("there is no user '{name}'; see `ferrymq auth user list`"),
+    )
+}
+
+fn validate(change: &pb::UpdateUserRequest) -> Result<(), String> {
+    let fits = |name: &str| (1..=NAME_LENGTH_MAX).contains(&name.len());
+    let is_allowed = |c: char| c.is_ascii_alphanumeric() || "._-@+".contains(c);
+    if !fits(&change.name) || !change.name.chars().all(is_allowed) {
+        return Err(format!(
+            "a user name has 1 to {NAME_LENGTH_MAX} characters of A-Z a-z 0-9 . _ - @ +"
+        ));
+    }
+    if change.name == LOCAL {
+        return Err(format!(
+            "the user name '{LOCAL}' is reserved for loopback connections"
+        ));
+    }
+    if change
+        .password
+        .as_ref()
+        .is_some_and(|password| !(1..=PASSWORD_BYTES_MAX).contains(&password.len()))
+    {
+        return Err(format!("a password has 1 to {PASSWORD_BYTES_MAX} bytes"));
+    }
+    if change
+        .add_groups
+        .iter()
+        .any(|group| !fits(group) || group.contains(char::is_control))
+    {
+        return Err(format!(
+            "a group name has 1 to {NAME_LENGTH_MAX} bytes and no control characters"
+        ));
+    }
+    let mut roles = change.grant_roles.iter().chain(&change.revoke_roles);
+    match roles.find(|role| Role::parse(role).is_none()) {
+        Some(role) => Err(format!(
+            "'{}' is not a role; use {}",
+            shorten(role, NAME_LENGTH_MAX),
+            Role::ALL.map(Role::as_str).join(", ")
+        )),
+        None => Ok(()),
+    }
+}

@@ -1,0 +1,229 @@
+//! Authorises, audits and runs the MQSC commands of one call.
+
+use ferrymq_authority::{Permission, records_decide};
+use ferrymq_mqsc::{Answer, without_secrets};
+use ferrymq_proto::admin_v1 as pb;
+use tonic::{Request, Status};
+
+use super::{AdminService, Callers, Place, passed_on, run_response};
+use crate::audit::{Action, Actor};
+use crate::commands;
+use crate::security::{self, Client, Operation, is_display};
+
+/// A caller who may run commands.
+struct Runner {
+    actor: Actor,
+    /// Set if authority records decide each command, because no role allows them all.
+    client: Option<Client>,
+    queue_manager: String,
+    /// For each command, its text for the audit log; `None` for a display.
+    changes: Vec<Option<String>>,
+}
+
+impl Runner {
+    fn action<'a>(&'a self, detail: &'a str) -> Action<'a> {
+        Action {
+            name: "mqsc",
+            queue_manager: &self.queue_manager,
+            object: "",
+            detail,
+        }
+    }
+
+    /// Commands that a role allows were recorded beforehand. Whether authority records allow one is known only now.
+    fn audit_results(&self, answers: Result<&[pb::RunMqscResponse], &Status>) {
+        for (index, command) in self.changes.iter().enumerate() {
+            let cause = match answers {
+                Ok(answers) => answers
+                    .get(index)
+                    .filter(|answer| answer.reason != 0)
+                    .map(|answer| format!("reason {}", answer.reason)),
+                Err(status) => Some(status.message().to_owned()),
+            };
+            let Some(command) = command else { continue };
+            match (cause, &self.client) {
+                (None, None) => {}
+                (None, Some(_)) => self.actor.allowed(self.action(command)),
+                (Some(cause), None) => self
+                    .actor
+                    .failed(self.action(&format!("{cause}: {command}"))),
+                (Some(cause), Some(_)) => self
+                    .actor
+                    .refused(self.action(&format!("{cause}: {command}"))),
+            }
+        }
+    }
+}
+
+impl AdminService {
+    pub(super) async fn run_one(
+        &self,
+        request: Request<pb::RunMqscRequest>,
+    ) -> Result<pb::RunMqscResponse, Status> {
+        let pb::RunMqscRequest {
+            queue_manager,
+            command,
+            ..
+        } = request.get_ref();
+        // A read-only user who mistypes a DISPLAY needs the syntax error, not 2035.
+        if self.has(&request, Permission::Display)?
+            && !self.has(&request, Permission::Administer)?
+            && let Err(error) = ferrymq_mqsc::parse(command)
+        {
+            return Ok(run_response(Answer::syntax(command, &error)));
+        }
+        let runner = self.runner(&request, queue_manager, std::slice::from_ref(command))?;
+        let (service, request) = (self.clone(), request.into_inner());
+        self.to_the_end(async move {
+            let answer = Box::pin(service.dispatch_one(&runner, request)).await;
+            runner.audit_results(answer.as_ref().map(std::slice::from_ref));
+            answer
+        })
+        .await?
+    }
+
+    pub(super) async fn run_several(
+        &self,
+        request: Request<pb::RunMqscCommandsRequest>,
+    ) -> Result<Vec<pb::RunMqscResponse>, Status> {
+        let runner = self.runner(
+            &request,
+            &request.get_ref().queue_manager,
+            &request.get_ref().commands,
+        )?;
+        let (service, request) = (self.clone(), request.into_inner());
+        self.to_the_end(async move {
+            let answers = Box::pin(service.dispatch_several(&runner, request)).await;
+            runner.audit_results(answers.as_deref());
+            answers
+        })
+        .await?
+    }
+
+    async fn dispatch_one(
+        &self,
+        runner: &Runner,
+        request: pb::RunMqscRequest,
+    ) -> Result<pb::RunMqscResponse, Status> {
+        let (who, asker) = (
+            runner.actor.name(),
+            runner.client.as_ref().map(|client| &client.asker),
+        );
+        match self.place(&request.queue_manager)? {
+            Place::Here(local) => {
+                let answer = commands::run(
+                    &self.node,
+                    &local,
+                    &request.command,
+                    who,
+                    asker,
+                    request.seen,
+                );
+                Ok(run_response(Box::pin(answer).await))
+            }
+            Place::There(member) => Ok(self
+                .other(&member)
+                .await?
+                .run_mqsc(passed_on(request, who))
+                .await?
+                .into_inner()),
+        }
+    }
+
+    async fn dispatch_several(
+        &self,
+        runner: &Runner,
+        request: pb::RunMqscCommandsRequest,
+    ) -> Result<Vec<pb::RunMqscResponse>, Status> {
+        let (who, asker) = (
+            runner.actor.name(),
+            runner.client.as_ref().map(|client| &client.asker),
+        );
+        match self.place(&request.queue_manager)? {
+            Place::Here(local) => {
+                let answers =
+                    commands::run_all(&self.node, &local, &request.commands, who, asker, None);
+                Ok(Box::pin(answers)
+                    .await
+                    .into_iter()
+                    .map(run_response)
+                    .collect())
+            }
+            Place::There(member) => Ok(self
+                .other(&member)
+                .await?
+                .run_mqsc_commands(passed_on(request, who))
+                .await?
+                .into_inner()
+                .answers),
+        }
+    }
+
+    /// Authorises the commands by role. Failing that, the caller connects as an application does, if the queue manager is on this
+    /// node and has authority records enabled.
+    fn runner<T>(
+        &self,
+        request: &Request<T>,
+        queue_manager: &str,
+        commands: &[String],
+    ) -> Result<Runner, Status> {
+        let changes: Vec<Option<String>> = commands
+            .iter()
+            .map(|command| (!is_display(command)).then(|| without_secrets(command).0))
+            .collect();
+        let change = changes.iter().find_map(Option::as_deref);
+        let by_role = self.has(
+            request,
+            change.map_or(Permission::Display, |_| Permission::Administer),
+        )?;
+        let handle = self.node.queue_manager(queue_manager).ok();
+        let (actor, client) = match &handle {
+            Some(handle)
+                if !by_role
+                    && Client::can_connect(request)
+                    && records_decide(&handle.objects()) =>
+            {
+                let client = security::authorize_client(&self.node, handle, request)
+                    .map_err(|error| error.to_status())?;
+                let (_, caller) =
+                    security::identify(&self.node, request).map_err(|error| error.to_status())?;
+                (
+                    self.node
+                        .security()
+                        .actor(&client.asker.user.name, caller.origin()),
+                    Some(client),
+                )
+            }
+            _ => (
+                self.authorize(request, Operation::mqsc(queue_manager, change))?,
+                None,
+            ),
+        };
+        let queue_manager = handle.map_or_else(
+            || queue_manager.to_owned(),
+            |handle| handle.name().to_string(),
+        );
+        let runner = Runner {
+            actor,
+            client,
+            queue_manager,
+            changes,
+        };
+        if runner.client.is_none() {
+            for command in runner.changes.iter().flatten() {
+                runner.actor.allowed(runner.action(command));
+            }
+        }
+        Ok(runner)
+    }
+
+    /// Whether the caller's roles grant a permission. A node has checked the user whose call it forwards.
+    fn has<T>(&self, request: &Request<T>, permission: Permission) -> Result<bool, Status> {
+        if self.callers == Callers::Nodes {
+            return Ok(true);
+        }
+        let (principal, _) =
+            security::identify(&self.node, request).map_err(|error| error.to_status())?;
+        Ok(principal.may(permission))
+    }
+}
