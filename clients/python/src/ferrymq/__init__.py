@@ -1,0 +1,38 @@
+"""Client for FerryMQ queue managers. Start with `connect`."""
+
+from .connection import Connection, connect
+from .consumer import Consumer, Delivery, Subscription
+from .errors import (
+    BackedOutError,
+    CcdtError,
+    ConnectError,
+    ConnectionLostError,
+    InDoubtError,
+    MQError,
+    Reason,
+)
+from .message import Message, MessageType
+from .queue import Queue
+from .requester import Requester
+from .transaction import Backout, Transaction
+
+__all__ = [
+    "BackedOutError",
+    "Backout",
+    "CcdtError",
+    "ConnectError",
+    "Connection",
+    "ConnectionLostError",
+    "Consumer",
+    "Delivery",
+    "InDoubtError",
+    "MQError",
+    "Message",
+    "MessageType",
+    "Queue",
+    "Reason",
+    "Requester",
+    "Subscription",
+    "Transaction",
+    "connect",
+]

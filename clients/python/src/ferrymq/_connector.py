@@ -1,0 +1,97 @@
+"""Finds the channel definitions, and tries their addresses in order."""
+
+from __future__ import annotations
+
+import itertools
+import os
+from collections.abc import Iterator
+
+from ._endpoint import Address, Channel, UnixAddress, parse_mqserver, parse_url
+from ._retry import Deadline
+from ._settings import Settings, setting
+from ._tls import TlsFiles
+from ._transport import Transport
+from .ccdt.selection import required_name
+from .ccdt.source import Source, shared_source
+from .errors import ConnectError, MQError, Reason
+
+_FAILOVER_SILENCE_SECONDS = 2.0
+_SOLE_ADDRESS_SILENCE_SECONDS = 20.0
+_DEV_URL = "http://127.0.0.1:1414"
+
+
+def locate(url: str, ccdt: str, channel: str | None, tls: TlsFiles) -> Channel | Source:
+    """Apply the order of precedence: arguments, FERRYMQ_URL, MQSERVER, MQCCDTURL, MQCHLLIB."""
+    if url and ccdt:
+        raise ValueError("pass either url or ccdt, not both")
+    mqserver = ""
+    if not url and not ccdt:
+        url, mqserver = os.environ.get("FERRYMQ_URL", ""), os.environ.get("MQSERVER", "")
+        ccdt = _ccdt_from_environment()
+    if url or not (mqserver or ccdt):
+        return parse_url(url or _DEV_URL, setting(channel, "FERRYMQ_CHANNEL"))
+    if channel:
+        raise ValueError("channel goes with url; a CCDT or MQSERVER names its own channel")
+    return parse_mqserver(mqserver, bool(tls.ca)) if mqserver else shared_source(ccdt, tls)
+
+
+def _ccdt_from_environment() -> str:
+    directory, name = os.environ.get("MQCHLLIB", ""), os.environ.get("MQCHLTAB", "")
+    table = os.path.join(directory, name or "AMQCLCHL.TAB") if directory or name else ""
+    return os.environ.get("MQCCDTURL") or table
+
+
+class Connector:
+    def __init__(self, settings: Settings, definitions: Channel | Source) -> None:
+        self._settings = settings
+        self._definitions = definitions
+
+    def connect(
+        self, deadline: Deadline, lost: Transport | None = None, *, same: bool = False
+    ) -> Transport:
+        """Try each address once. With `same`, accept only the queue manager of `lost`."""
+        wanted = lost.identity if lost and same else None
+        name = wanted.queue_manager if wanted else required_name(self._settings.queue_manager)
+        attempts: list[tuple[str, MQError]] = []
+        candidates = self._candidates(lost, same)
+        first_two = list(itertools.islice(candidates, 2))
+        silence_max = self._settings.heartbeat_timeout or (
+            _FAILOVER_SILENCE_SECONDS if len(first_two) > 1 else _SOLE_ADDRESS_SILENCE_SECONDS
+        )
+        for channel, address in itertools.chain(first_two, candidates):
+            timeout = deadline.remaining(self._settings.connect_timeout)
+            if attempts and not timeout:
+                break
+            try:
+                if address is None:
+                    raise MQError(Reason.CLIENT_CONN_ERROR, channel.unusable)
+                transport = Transport(self._settings, channel, address, name, timeout, silence_max)
+                if not wanted or transport.identity.queue_manager_id == wanted.queue_manager_id:
+                    return transport
+                transport.close()
+                text = "this is another queue manager with the same name"
+                raise MQError(Reason.RECONNECT_QMID_MISMATCH, text, name)
+            except MQError as error:
+                attempts.append((str(address or channel.name), error))
+                is_last = address is None or address == channel.addresses[-1]
+                if is_last and not same and isinstance(self._definitions, Source):
+                    self._definitions.report_failure(channel)
+        target = name or self._settings.queue_manager or "a queue manager"
+        raise ConnectError(attempts[-1][1].reason, f"cannot connect to {target}", attempts)
+
+    def _candidates(
+        self, lost: Transport | None, same: bool
+    ) -> Iterator[tuple[Channel, Address | UnixAddress | None]]:
+        """The lost address may be frozen: it goes last, unless its queue manager is needed."""
+        if isinstance(self._definitions, Channel):
+            channels = iter([self._definitions])
+        else:
+            channels = self._definitions.order(self._settings.queue_manager)
+        last = []
+        for channel in channels:
+            for address in [None] if channel.unusable else channel.addresses:
+                if not lost or (address == lost.address) == same:
+                    yield channel, address
+                else:
+                    last.append((channel, address))
+        yield from last

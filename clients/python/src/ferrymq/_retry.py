@@ -1,0 +1,60 @@
+"""Deadlines, backoff, and which errors are worth another attempt."""
+
+from __future__ import annotations
+
+import math
+import random
+import threading
+import time
+
+from .errors import ConnectError, MQError, Reason
+
+_FIRST_DELAY_SECONDS = 0.05
+_DELAY_SECONDS_MAX = 5.0
+_TRANSIENT = (
+    Reason.CONNECTION_BROKEN,
+    Reason.Q_MGR_NOT_AVAILABLE,
+    Reason.RESOURCE_PROBLEM,
+    Reason.Q_MGR_QUIESCING,
+    Reason.Q_MGR_STOPPING,
+    Reason.STORAGE_MEDIUM_FULL,
+    Reason.CHANNEL_NOT_AVAILABLE,
+    Reason.HOST_NOT_AVAILABLE,
+    Reason.IN_DOUBT,
+    Reason.LIMIT_EXCEEDED,
+    Reason.STOPPING,
+)
+
+
+def is_transient(error: MQError) -> bool:
+    if isinstance(error, ConnectError):
+        return any(is_transient(cause) for _, cause in error.attempts)
+    return error.reason in _TRANSIENT
+
+
+class Deadline:
+    """A point `seconds` from now; None is never."""
+
+    def __init__(self, seconds: float | None) -> None:
+        if seconds is not None and not seconds >= 0:
+            raise ValueError(f"a timeout must be 0 or more seconds, or None, not {seconds}")
+        self._at = math.inf if seconds is None else time.monotonic() + seconds
+
+    def remaining(self, at_most: float = 3600.0) -> float:
+        return min(max(self._at - time.monotonic(), 0.0), at_most)
+
+
+class Backoff(Deadline):
+    """Exponential delays with jitter, until a deadline or until `stop` is set."""
+
+    def __init__(self, seconds: float, stop: threading.Event) -> None:
+        super().__init__(seconds)
+        self._stop = stop
+        self._delay = _FIRST_DELAY_SECONDS
+
+    def pause(self) -> bool:
+        """Wait before the next attempt. Return False if there is to be none."""
+        # The module's shared generator may be seeded alike in every process.
+        delay = random.SystemRandom().uniform(self._delay / 2, self._delay)
+        self._delay = min(self._delay * 2, _DELAY_SECONDS_MAX)
+        return not self._stop.wait(self.remaining(delay)) and self.remaining() > 0

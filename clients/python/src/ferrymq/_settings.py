@@ -1,0 +1,103 @@
+"""Connection settings and credentials."""
+
+from __future__ import annotations
+
+import base64
+import json
+import math
+import os
+import re
+from collections.abc import Callable
+from dataclasses import dataclass
+from pathlib import Path
+from typing import get_args
+
+from ._endpoint import QUEUE_MANAGER_NAME, Reconnect
+from ._tls import TlsFiles
+from .errors import MQError, Reason
+
+Secret = str | Path | Callable[[], str]
+"""The secret itself, a file that holds it, or a function that returns it."""
+
+_SECRET_BYTES_MAX = 16 * 1024
+
+
+class Credentials:
+    """A password or a token. Files and functions are read again for each connection."""
+
+    def __init__(self, user: str | None, password: Secret | None, token: Secret | None) -> None:
+        if user is None and password is None and token is None:
+            token = secret_file("FERRYMQ_TOKEN_FILE")
+        if token is None:
+            user = setting(user, "FERRYMQ_USER")
+            password = secret_file("FERRYMQ_PASSWORD_FILE") if password is None else password
+        elif user or password:
+            raise ValueError("pass either a token or a user and password, not both")
+        if bool(user) != bool(password):
+            raise ValueError(
+                "user (FERRYMQ_USER) and password (FERRYMQ_PASSWORD_FILE) are needed together"
+            )
+        if user and ":" in user:
+            raise ValueError("a user name cannot contain a colon")
+        self._user, self._password, self._token = user, password, token
+
+    def authorization(self) -> str:
+        if self._token is not None:
+            token = read_secret(self._token).strip()
+            if not re.fullmatch(r"[!-~]+", token):
+                raise MQError(Reason.NOT_AUTHORIZED, "the token must be one line of ASCII text")
+            return f"Bearer {token}"
+        if self._password:
+            pair = f"{self._user}:{read_secret(self._password)}"
+            return f"Basic {base64.b64encode(pair.encode()).decode()}"
+        return ""
+
+
+@dataclass(frozen=True, kw_only=True)
+class Settings:
+    """The validated arguments of `connect`."""
+
+    queue_manager: str
+    application: str
+    tls: TlsFiles
+    credentials: Credentials
+    reconnect: Reconnect | None
+    connect_timeout: float
+    heartbeat_timeout: float | None
+    call_timeout: float
+    reconnect_timeout: float
+    in_doubt_timeout: float | None
+
+    def __post_init__(self) -> None:
+        if not QUEUE_MANAGER_NAME.fullmatch(self.queue_manager.removeprefix("*")):
+            text = "not a queue manager name or *GROUP; pass an address as url=..."
+            raise MQError(Reason.Q_MGR_NAME_ERROR, text, self.queue_manager)
+        if self.reconnect not in (None, *get_args(Reconnect)):
+            raise ValueError(f"reconnect must be one of {get_args(Reconnect)}")
+        for name, value in vars(self).items():
+            if name.endswith("_timeout") and value is not None and not 0 < value < math.inf:
+                raise ValueError(f"{name} must be a positive number of seconds, not {value}")
+
+
+def setting(argument: str | os.PathLike[str] | None, variable: str) -> str:
+    return os.environ.get(variable, "") if argument is None else os.fspath(argument)
+
+
+def secret_file(variable: str) -> Path | None:
+    return Path(path) if (path := os.environ.get(variable)) else None
+
+
+def read_secret(secret: Secret) -> str:
+    if not isinstance(secret, Path):
+        return secret if isinstance(secret, str) else secret()
+    try:
+        with secret.open("rb") as file:
+            data = file.read(_SECRET_BYTES_MAX + 1)
+        if len(data) <= _SECRET_BYTES_MAX:
+            return data.decode(json.detect_encoding(data)).rstrip("\r\n")
+        cause = f"it is longer than {_SECRET_BYTES_MAX} bytes"
+    except OSError as error:
+        cause = str(error.strerror)
+    except UnicodeError:
+        cause = "save it as UTF-8"
+    raise MQError(Reason.NOT_AUTHORIZED, f"cannot read the secret: {cause}", str(secret))

@@ -1,0 +1,1 @@
+"""Client channel definition tables in IBM MQ's JSON format."""

@@ -1,0 +1,120 @@
+"""Turns a JSON CCDT into channel definitions."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import dataclass
+from typing import Any, NamedTuple
+
+from .._endpoint import CHANNEL_NAME, DEFAULT_PORT, QUEUE_MANAGER_NAME, Address, Channel, is_host
+from .._peer_name import PeerPattern
+from .._tls import CIPHER_SPECS
+from ..errors import CcdtError
+from . import schema
+
+_NO_EFFECT = {
+    ("clientConnection", "queueManagerName"): "the key is called queueManager",
+    ("compression", "header"): "nothing is compressed",
+    ("compression", "message"): "nothing is compressed",
+    ("connectionManagement", "disconnectInterval"): "idle connections stay open",
+    ("connectionManagement", "heartbeatInterval"): "use heartbeat_timeout",
+    ("connectionManagement", "keepAliveInterval"): "use heartbeat_timeout",
+    ("connectionManagement", "localAddress"): "the operating system chooses the local address",
+    ("connectionManagement", "sharingConversations"): "each connection has its own socket",
+    ("transmissionSecurity", "certificateLabel"): "use cert and key",
+}
+
+
+class Finding(NamedTuple):
+    path: str
+    text: str
+
+    def __str__(self) -> str:
+        return f"{self.path}: {self.text}"
+
+
+@dataclass(frozen=True)
+class Table:
+    channels: list[Channel]
+    warnings: list[Finding]
+
+
+def parse(data: bytes) -> Table:
+    """Parse a table, or raise `CcdtError` with the JSON path or the line."""
+    table = Table([], [])
+    for index, entry in enumerate(_required(schema.load(data), "channel", "$")):
+        path = f"$.channel[{index}]"
+        obstacles = [Finding(f"{path}.{key}", text) for key, text in _obstacles(entry, path)]
+        table.channels.append(_channel(entry, path, "; ".join(map(str, obstacles))))
+        table.warnings.extend(obstacles)
+        for (section, key), advice in _NO_EFFECT.items():
+            if entry.get(section, {}).get(key, "") not in ("", [], ["none"]):
+                table.warnings.append(Finding(f"{path}.{section}.{key}", f"no effect; {advice}"))
+    return table
+
+
+def _required(members: dict[str, Any], key: str, path: str) -> Any:
+    if key not in members:
+        raise CcdtError("this key is required", f"{path}.{key}")
+    return members[key]
+
+
+def _channel(entry: dict[str, Any], path: str, unusable: str) -> Channel:
+    name = _required(entry, "name", path)
+    _required(entry, "type", path)
+    queue_manager = entry.get("clientConnection", {}).get("queueManager", "")
+    if not CHANNEL_NAME.fullmatch(name):
+        raise CcdtError("expected 1 to 20 letters, digits or . _ / %", f"{path}.name")
+    if not QUEUE_MANAGER_NAME.fullmatch(queue_manager):
+        text = "expected up to 48 letters, digits or . _ / %"
+        raise CcdtError(text, f"{path}.clientConnection.queueManager")
+    management = entry.get("connectionManagement", {})
+    security = entry.get("transmissionSecurity", {})
+    reconnect = management.get("defaultReconnect", "yes")
+    return Channel(
+        name=name,
+        addresses=tuple(_addresses(entry, path)),
+        queue_manager=queue_manager,
+        weight=management.get("clientWeight", 0),
+        preferred=management.get("affinity") != "none",
+        reconnect="queue_manager" if reconnect in ("queueManager", "qmgr") else reconnect,
+        cipher_spec=security.get("cipherSpecification", "").upper(),
+        peer_name=security.get("certificatePeerName", ""),
+        max_message_length=entry.get("general", {}).get("maximumMessageLength", 0),
+        unusable=unusable,
+    )
+
+
+def _addresses(entry: dict[str, Any], path: str) -> Iterator[Address]:
+    for index, item in enumerate(entry.get("clientConnection", {}).get("connection", [])):
+        host = _required(item, "host", f"{path}.clientConnection.connection[{index}]")
+        yield Address(host.strip("[]"), item.get("port", DEFAULT_PORT))
+
+
+def _obstacles(entry: dict[str, Any], path: str) -> Iterator[tuple[str, str]]:
+    """Yield the key and cause of each setting that makes this one entry unusable."""
+    addresses = list(_addresses(entry, path))
+    if not addresses:
+        yield "clientConnection.connection", "the entry has no address"
+    for index, address in enumerate(addresses):
+        if not is_host(address.host):
+            text = f"{address.host[:60]!r} is not a host name or IP address"
+            yield f"clientConnection.connection[{index}].host", text
+    for kind, exits in entry.get("exits", {}).items():
+        for index, item in enumerate([exits] if kind == "security" else exits):
+            if item.get("name"):
+                key = kind if kind == "security" else f"{kind}[{index}]"
+                yield f"exits.{key}.name", "exits are not supported; remove it to use this entry"
+    security = entry.get("transmissionSecurity", {})
+    cipher_spec = security.get("cipherSpecification")
+    if cipher_spec and cipher_spec.upper() not in CIPHER_SPECS:
+        text = f"unsupported cipher spec {cipher_spec[:60]!r}; use ANY_TLS12_OR_HIGHER"
+        yield "transmissionSecurity.cipherSpecification", text
+    if peer_name := security.get("certificatePeerName"):
+        key = "transmissionSecurity.certificatePeerName"
+        if not cipher_spec:
+            yield key, "a peer name needs TLS; set a cipherSpecification"
+        try:
+            PeerPattern(peer_name)
+        except ValueError as error:
+            yield key, str(error)

@@ -1,0 +1,1 @@
+"""Messages generated from proto/ferrymq/v1/messaging.proto."""
