@@ -274,3 +274,52 @@ async fn regression_both_versions_of_reflection_describe_error_details() {
         }
     }
 }
+
+#[tokio::test]
+async fn regression_a_selector_error_says_where_and_why() {
+    let (nodes, mut stub) = node(&[]).await;
+    let selector = r#"boat = "Ada""#;
+    let explains = |text: &str| {
+        assert!(
+            text.contains(" 8") && text.contains("single quotes"),
+            "{text}"
+        )
+    };
+    let output = nodes.run(
+        1,
+        &[
+            "browse",
+            "A",
+            "--where",
+            selector,
+            "--channel",
+            "APP.SVRCONN",
+        ],
+    );
+    explains(&String::from_utf8_lossy(&output.stderr));
+    let get = v1::GetRequest {
+        selector: selector.into(),
+        ..get_from("A")
+    };
+    explains(stub.get(get).await.unwrap_err().message());
+    let mut session = Session::open(&mut stub).await;
+    for call in [
+        Call::Open(v1::OpenCall {
+            queue: "A".into(),
+            browse: true,
+            selector: selector.into(),
+            ..Default::default()
+        }),
+        Call::Subscribe(v1::SubscribeCall {
+            topic_string: "news".into(),
+            create: true,
+            selector: selector.into(),
+            ..Default::default()
+        }),
+    ] {
+        let Answer::Error(error) = session.call(call).await else {
+            panic!("accepted")
+        };
+        explains(&error.message);
+    }
+}

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use ferrymq_proto::v1::{self, session_answer::Answer};
 use ferrymq_tests::traffic::{get_from, put_to};
+use nix::sys::signal::Signal;
 
 use crate::support::*;
 
@@ -162,4 +163,28 @@ async fn a_backout_says_what_happened() {
         ),
         (v1::BackoutAction::Redeliver, 1, 7, 8000)
     );
+}
+
+#[tokio::test]
+async fn regression_gets_that_time_out_during_a_pause_cost_neither_connection_nor_messages() {
+    let (nodes, mut stub) = node(&[]).await;
+    let mut session = Session::open(&mut stub).await;
+    assert_eq!(session.reasons(vec![put("A", 0); 60]).await, [0; 60]);
+    nodes.signal(1, Signal::SIGSTOP);
+    let gets = (0..60).map(|_| {
+        let mut stub = stub.clone();
+        async move { stub.get(waiting_get(Duration::from_millis(300))).await }
+    });
+    let results = futures::future::join_all(gets).await;
+    // Lets the connection's task send the resets.
+    tokio::task::yield_now().await;
+    nodes.signal(1, Signal::SIGCONT);
+    assert_eq!(session.reasons(vec![put("B", 0)]).await, [0]);
+    for _ in results.iter().filter(|result| result.is_err()) {
+        let got = stub
+            .get(waiting_get(Duration::from_secs(90)))
+            .await
+            .unwrap();
+        assert_eq!(data(got.into_inner()).unwrap(), "x");
+    }
 }

@@ -18,11 +18,25 @@ use tonic::Status;
 
 /// A failure of the engine, as a caller sees it.
 pub(crate) fn call_error(failure: Failure, queue_manager: &QueueManagerName) -> CallError {
-    CallError::new(
+    let mut error = CallError::new(
         failure.reason,
         failure.object,
         Some(queue_manager.to_string()),
-    )
+    );
+    let of_selector = [
+        ReasonCode::SELECTOR_SYNTAX_ERROR,
+        ReasonCode::SELECTOR_ALWAYS_FALSE,
+        ReasonCode::SELECTION_STRING_ERROR,
+    ];
+    // The object of these is the parser's explanation, and clients show the text.
+    if let Some(explanation) = &error.object
+        && of_selector.contains(&error.reason)
+    {
+        error.text = format!("{}: {explanation}", error.text);
+    } else if error.reason == ReasonCode::DATA_LENGTH_ERROR {
+        "the message is longer than MAXMSGL of the server-connection channel, or its chunks exceed data_length".clone_into(&mut error.text);
+    }
+    error
 }
 
 /// Why a get or a browse has no message, where its reply says so.

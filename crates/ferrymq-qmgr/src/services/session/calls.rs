@@ -245,6 +245,7 @@ impl Session {
             }
             session_call::Call::Subscribe(call) => {
                 self.caller.may_subscribe(&call)?;
+                selector(&call.selector)?;
                 let wanted = Box::new(topics::wanted(call)?);
                 (Kind::Subscribe, Request::Subscribe(wanted))
             }

@@ -14,6 +14,7 @@ use ferrymq_proto::v1::{self, get_response, session_answer};
 use ferrymq_types::{QueueName, ReasonCode};
 use futures::Stream;
 use prost::Message as _;
+use tokio_util::sync::WaitForCancellationFutureOwned;
 use tonic::Status;
 
 use super::{Session, weight};
@@ -46,6 +47,8 @@ pub(super) struct Responses {
     session: Arc<Session>,
     ready: VecDeque<Answered>,
     taken: Vec<Answered>,
+    /// Ready when the queue manager has ended, so that no more answers come.
+    ended: Pin<Box<WaitForCancellationFutureOwned>>,
     /// Data that leaves in chunks, in turn.
     chunks: VecDeque<Chunks>,
     /// The parts of a frame that was too large for the client: each leaves in a frame of its own.
@@ -108,7 +111,14 @@ impl Frame {
 
 impl Responses {
     pub(super) fn new(session: Arc<Session>) -> Self {
+        let ended = session
+            .caller
+            .connection
+            .queue_manager()
+            .ended()
+            .child_token();
         Self {
+            ended: Box::pin(ended.cancelled_owned()),
             session,
             ready: VecDeque::new(),
             taken: Vec::new(),
@@ -423,6 +433,7 @@ impl Stream for Responses {
     type Item = Result<v1::SessionResponse, Status>;
 
     fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
+        let has_ended = self.ended.as_mut().poll(cx).is_ready();
         loop {
             if let Some(part) = self.parts.pop_front() {
                 return Poll::Ready(Some(Ok(v1::SessionResponse {
@@ -439,6 +450,10 @@ impl Stream for Responses {
                     && self.session.calls().under_way == 0;
                 return if over {
                     Poll::Ready(self.session.calls().read_error.take().map(Err))
+                } else if has_ended {
+                    Poll::Ready(Some(Err(Status::unavailable(
+                        "the queue manager has stopped",
+                    ))))
                 } else {
                     Poll::Pending
                 };
