@@ -293,7 +293,7 @@ kept_rows! {
 }
 
 const CLIENTS: NoEffect = NoEffect::missed(
-    "applications read how to connect from a client channel definition table in JSON, which is a file",
+    "it is left out of the client channel definition table, because no FerryMQ client uses it",
 );
 
 /// It shares its noun with the other channels, but not their name space.
@@ -310,7 +310,7 @@ static CLIENT_CONNECTION: KindTable = KindTable {
         deleted: ("AMQ8015I", "FerryMQ channel deleted."),
         displayed: "AMQ8414I: Display Channel details.",
     },
-    no_effect: CLIENTS,
+    no_effect: NoEffect::HAS_ONE,
 };
 
 const N: &[ObjectKind] = &[ObjectKind::Kept(KeptKind::ClientConnection)];
@@ -318,21 +318,21 @@ const RECONNECTION: AttributeForm = words(&["NO", "YES", "QMGR", "DISABLED"]);
 
 kept_rows! {
     CLIENT_CONNECTION_ROWS;
-    "AFFINITY", N, words(&["PREFERRED", "NONE"]), "PREFERRED", CLIENTS;
-    "CERTLABL", N, text(64), "", CLIENTS;
-    "CLNTWGHT", N, number(0, 99), "0", CLIENTS;
+    "AFFINITY", N, words(&["PREFERRED", "NONE"]), "PREFERRED", USED;
+    "CERTLABL", N, text(64), "", USED;
+    "CLNTWGHT", N, number(0, 99), "0", USED;
     "COMPHDR", N, HEADERS, "NONE", CLIENTS;
     "COMPMSG", N, MESSAGES, "NONE", CLIENTS;
-    "CONNAME", N, AttributeForm::ConnectionName, "", CLIENTS;
-    "DEFRECON", N, RECONNECTION, "NO", CLIENTS;
-    "DESCR", N, DESCRIPTION, "", CLIENTS;
+    "CONNAME", N, AttributeForm::ConnectionName, "", USED;
+    "DEFRECON", N, RECONNECTION, "NO", USED;
+    "DESCR", N, DESCRIPTION, "", USED;
     "HBINT", N, number(0, 999_999), "300", CLIENTS;
     "KAINT", N, number_or("AUTO", 0, 99_999), "AUTO", CLIENTS;
     "LOCLADDR", N, text(48), "", CLIENTS;
-    "MAXMSGL", N, number(0, MESSAGE_LENGTH_MAX as u64), "4194304", CLIENTS;
+    "MAXMSGL", N, number(0, MESSAGE_LENGTH_MAX as u64), "4194304", USED;
     "MODENAME", N, text(8), "", CLIENTS;
     "PASSWORD", N, AttributeForm::Secret, "", CLIENTS;
-    "QMNAME", N, text(48), "", CLIENTS;
+    "QMNAME", N, text(48), "", USED;
     "RCVDATA", N, EXIT, "", CLIENTS;
     "RCVEXIT", N, EXIT, "", CLIENTS;
     "SCYDATA", N, text(32), "", CLIENTS;
@@ -340,9 +340,9 @@ kept_rows! {
     "SENDDATA", N, EXIT, "", CLIENTS;
     "SENDEXIT", N, EXIT, "", CLIENTS;
     "SHARECNV", N, NINES, "10", CLIENTS;
-    "SSLCIPH", N, text(64), "", CLIENTS;
-    "SSLPEER", N, text(1024), "", CLIENTS;
+    "SSLCIPH", N, text(64), "", USED;
+    "SSLPEER", N, text(1024), "", USED;
     "TPNAME", N, text(64), "", CLIENTS;
-    "TRPTYPE", N, words(&["TCP"]), "TCP", CLIENTS;
+    "TRPTYPE", N, words(&["TCP"]), "TCP", USED;
     "USERID", N, text(12), "", CLIENTS;
 }
