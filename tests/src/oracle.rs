@@ -65,6 +65,8 @@ pub(crate) struct Shown {
     pub(crate) fate: Fate,
     /// Whether the answer left the node.
     pub(crate) left: bool,
+    /// Its backout count on its queue at the time.
+    pub(crate) backout_count: u32,
 }
 
 /// A message's place in a group.
@@ -472,6 +474,7 @@ impl Oracle {
                 unit,
                 fate: Fate::Asked,
                 left: false,
+                backout_count: sight.backout_count,
             });
         }
         Ok((uid, which))

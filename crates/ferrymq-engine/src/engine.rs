@@ -310,7 +310,7 @@ impl Engine {
             }
             Input::Stopping => {
                 self.discard_non_persistent_dead(&mut step);
-                self.report_stopping(&mut step);
+                self.stop(&mut step);
             }
             Input::Cancelled { id } => self.cancel(id),
             Input::Shown {

@@ -20,7 +20,7 @@ use crate::reading::envelope_bytes;
 use crate::report::{Report, report_bytes_max};
 use crate::selection::{Walk, Walked};
 use crate::trigger::Cause;
-use crate::unit_of_work::CommitRecord;
+use crate::unit_of_work::{CommitRecord, DELIVERED_MARK};
 use crate::{ConnectionId, Cursor, Engine, Failure, FetchId, Get, Got, Reply, RequestId, Source};
 
 /// A get that looks for a message, waits for one, or waits for the store.
@@ -249,6 +249,14 @@ impl Engine {
                 let reason = ReasonCode::INVALID_MSG_UNDER_CURSOR;
                 return self.refuse(step, id, p, entry.position, Err(reason.into()));
             }
+            if self.breaks_isolation(&p.get, p.queue, sequence, &entry) {
+                match (p.get.many, self.queue(p.queue)) {
+                    (Some(_), Some(q)) => q.suspects.note_waiting_consumer(),
+                    // Waiting is pointless: only the application can end its unit of work.
+                    (_, _) => p.get.wait_until = None,
+                }
+                return self.not_found(step, id, p, last_change);
+            }
             let Some(message) = self.memory.get(sequence).cloned() else {
                 if !p.taken.is_empty() {
                     return self.reply_many(step, id, p);
@@ -360,6 +368,11 @@ impl Engine {
         let entry = q.entry(sequence)?;
         if entry.is_expired(step.now) && !q.keeps_expired {
             // It expired while it was read.
+            self.unlock(queue, sequence);
+            return Some(p);
+        }
+        if found.row.is_some() && self.breaks_isolation(&p.get, queue, sequence, &entry) {
+            // Its unit of work got another message while this one was read.
             self.unlock(queue, sequence);
             return Some(p);
         }
@@ -516,6 +529,7 @@ impl Engine {
             Some(unit) => {
                 self.forget_marks(queue, sequence);
                 self.hide(queue, sequence, State::Locked);
+                self.note_locked(&p.get, unit, (queue, sequence), backout_count);
                 let noted = self.note_delivery(step, queue, sequence, entry);
                 after = after.max(noted);
                 // One that was read for this get is kept as well: its message may not be in memory when it fails.
@@ -607,12 +621,21 @@ impl Engine {
             self.notes.push_back((due, queue, sequence));
             return Position::ZERO;
         }
+        let mut delivery = DeliveryCount::of(count);
+        if self.is_last_attempt(queue, entry.backout_count) && !self.is_suspect(queue, sequence) {
+            // A crash now must not use up its last attempt, but make it a suspect.
+            if entry.backout_count > 0 {
+                return entry.position;
+            }
+            delivery = DELIVERED_MARK;
+        }
+        let count = delivery.count;
         let position = self.write(
             step,
             vec![Change::SetDeliveryCount {
                 queue,
                 sequence,
-                delivery: DeliveryCount::of(count),
+                delivery,
             }],
         );
         self.counted(queue, sequence, count, position);
@@ -674,7 +697,7 @@ impl Engine {
             self.release(step);
             self.serve_browses_again(step);
             let Some(woken) = self.woken.pop_front() else {
-                if self.trigger_checks.is_empty() {
+                if self.trigger_checks.is_empty() && self.released.is_empty() {
                     return;
                 }
                 self.fire_checks(step);

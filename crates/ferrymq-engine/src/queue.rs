@@ -20,6 +20,7 @@ use crate::read_ahead::ReadAhead;
 use crate::resting::RestingMessages;
 use crate::service::Attended;
 use crate::trigger::Trigger;
+use crate::unit_of_work::Suspects;
 use crate::waiters::Waiters;
 pub(crate) use crate::wanted::Wanted;
 use crate::{Cursor, Engine, InputUse, RequestId};
@@ -168,6 +169,7 @@ pub(crate) struct QueueState {
     pub(crate) poison_tried: Sequence,
     /// How often messages were given back without a failure.
     pub(crate) releases: BTreeMap<Sequence, u32>,
+    pub(crate) suspects: Suspects,
     /// Messages in [`State::Delayed`], by [`QueueState::delayed_key`].
     delayed: BTreeSet<(bool, Key)>,
     /// Its dead messages by groups, if it has some.
@@ -224,6 +226,7 @@ impl QueueState {
             poison: BTreeMap::new(),
             poison_tried: Sequence::ZERO,
             releases: BTreeMap::new(),
+            suspects: Suspects::default(),
             delayed: BTreeSet::new(),
             dead: None,
             deaths: Deaths::default(),
@@ -513,6 +516,7 @@ impl QueueState {
             None => self.remove_resting(sequence)?,
         };
         self.tally(Some(entry.state), None);
+        self.suspects.remove(sequence);
         if !self.releases.is_empty() {
             self.releases.remove(&sequence);
         }

@@ -17,6 +17,7 @@ use crate::failure::Failed;
 use crate::limits::BACKOUT_THRESHOLD_REACHED;
 use crate::messages::{entry_of, length_of};
 use crate::queue::{QueueState, State};
+use crate::unit_of_work::DELIVERED_MARK;
 use crate::{Effect, Engine, Limits};
 
 /// Builds an engine from the rows of a store, in any order and without bodies; a new queue manager has none.
@@ -273,6 +274,9 @@ impl Engine {
                 let failed = Failed::new(BACKOUT_THRESHOLD_REACHED, cause, "");
                 self.hold_recovered(queue, sequence, failed, false);
                 continue;
+            }
+            if delivery.count > 0 || delivery.due == DELIVERED_MARK.due {
+                self.suspect(queue, sequence, delivery.count);
             }
             let longest = self
                 .queues

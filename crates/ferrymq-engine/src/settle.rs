@@ -108,6 +108,7 @@ impl Engine {
             let LockedMessage {
                 queue, row, report, ..
             } = message;
+            self.wake_isolated(queue);
             self.add_get(to, queue, sequence, row, report);
         }
     }

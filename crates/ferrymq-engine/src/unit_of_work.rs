@@ -1,5 +1,7 @@
 //! Units of work: in memory until they are committed, then one write set.
 
+mod isolation;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use ferrymq_types::{
@@ -20,6 +22,8 @@ use crate::queue::State;
 use crate::report::PendingReport;
 use crate::trigger::{Cause, PendingTrigger};
 use crate::{BackOutCause, ConnectionId, Engine, Failure, HandleId, Reply};
+pub(crate) use isolation::{DELIVERED_MARK, Suspects};
+use isolation::{Deliveries, Seen};
 
 /// A unit of work that is open.
 #[derive(Debug)]
@@ -46,6 +50,7 @@ pub(crate) struct UnitOfWork {
     pub(crate) shown: Option<u64>,
     /// For how long nothing has happened in it.
     pub(crate) idleness: Idleness,
+    deliveries: Deliveries,
     /// Puts and joins that were refused.
     pub(crate) failed_calls: u32,
     /// When its puts with a delivery delay are due.
@@ -83,6 +88,7 @@ impl UnitOfWork {
             got: 0,
             shown: None,
             idleness: Idleness::default(),
+            deliveries: Deliveries::default(),
             failed_calls: 0,
             delays: BTreeMap::new(),
         }
@@ -291,6 +297,9 @@ impl Engine {
         let unit = self.units.remove(&id)?;
         self.units_by_connection.remove(&(unit.connection, id));
         self.unit_of_work_bytes = self.unit_of_work_bytes.saturating_sub(unit.bytes);
+        for locked in unit.gets.values() {
+            self.wake_isolated(locked.queue);
+        }
         Some(unit)
     }
 
@@ -531,11 +540,12 @@ impl Engine {
         id: UnitOfWorkId,
         cause: &BackOutCause,
     ) -> Position {
-        let Some(unit) = self.close_unit(id) else {
+        let Some(mut unit) = self.close_unit(id) else {
             return Position::ZERO;
         };
         self.moved_handles_of(&unit, id, false);
-        for (queue, sequence) in unit.puts {
+        let evidence = self.evidence(&unit);
+        for &(queue, sequence) in &unit.puts {
             if let Some(removed) = self.remove(queue, sequence) {
                 self.shared_bodies.let_go(removed.entry.body);
             }
@@ -543,16 +553,19 @@ impl Engine {
         let mut plan = Plan::default();
         let mut returned = Vec::new();
         let mut failure: Option<Failed> = None;
-        for (sequence, locked) in unit.gets {
+        for (sequence, locked) in std::mem::take(&mut unit.gets) {
             let queue = locked.queue;
             if let Some(report) = locked.report {
                 self.remove(report.queue, report.sequence);
             }
-            let was_shown = unit.shown.is_none_or(|shown| locked.number <= shown)
-                && !(cause.released && self.may_release(queue, sequence));
+            let seen = unit.seen(&locked);
+            let attempted =
+                seen != Seen::No && !(cause.released && self.may_release(queue, sequence));
+            let counts =
+                attempted && (cause.rejected || self.blame(queue, sequence, seen, evidence));
             let entry = self.queues.get_mut(&queue).and_then(|q| {
                 q.change(sequence, |entry| {
-                    let failures = u32::from(was_shown);
+                    let failures = u32::from(counts);
                     entry.backout_count = entry.backout_count.saturating_add(failures);
                 })
             });
@@ -560,10 +573,10 @@ impl Engine {
                 continue;
             };
             let count = entry.backout_count;
-            if was_shown {
+            if counts {
                 self.remember_cause(sequence, cause, unit.connection);
             }
-            let reason = if !was_shown {
+            let reason = if !counts {
                 None
             } else if cause.rejected && !self.is_last(queue) {
                 Some(ReasonCode::MESSAGE_REJECTED)
@@ -602,7 +615,7 @@ impl Engine {
                 count,
                 due: match failed {
                     Some(_) => None,
-                    None if !was_shown => None,
+                    None if !attempted || count == 0 => None,
                     None => self
                         .redelivery_delay(queue, &entry.message_id, count)
                         .map(|delay| step.now.saturating_add(delay)),
@@ -660,21 +673,41 @@ impl Engine {
         *releases <= RELEASES_MAX
     }
 
-    /// Backs out everything that a connection has open. The last word on what the application was given may be lost with the
-    /// connection, and what it was given last may be why: so one message more counts as given.
-    pub(crate) fn back_out_all(&mut self, step: &mut Step<'_>, connection: ConnectionId) {
+    /// The open units of work of a connection.
+    pub(crate) fn units_of(&self, connection: ConnectionId) -> Vec<UnitOfWorkId> {
         let (first, last) = (UnitOfWorkId::NONE, UnitOfWorkId::new([u8::MAX; 16]));
-        let open: Vec<UnitOfWorkId> = self
+        let open = self
             .units_by_connection
-            .range((connection, first)..=(connection, last))
-            .map(|(_, id)| *id)
-            .collect();
+            .range((connection, first)..=(connection, last));
+        open.map(|(_, id)| *id).collect()
+    }
+
+    /// Backs out everything that a connection has open.
+    pub(crate) fn back_out_all(&mut self, step: &mut Step<'_>, connection: ConnectionId) {
+        let open = self.units_of(connection);
+        self.note_disconnect(&open);
         for id in open {
-            if let Some(unit) = self.units.get_mut(&id) {
-                unit.shown = unit.shown.map(|shown| shown.saturating_add(1));
-            }
             self.back_out_unit(step, id, &BackOutCause::connection_lost());
         }
+    }
+
+    /// An orderly stop: returns the messages of sessions that have not ended yet, so that the next start does not take it for a crash.
+    pub(crate) fn stop(&mut self, step: &mut Step<'_>) {
+        self.quiescing = true;
+        // No waiting get may take what returns now.
+        let gets = self
+            .pending
+            .iter()
+            .filter(|(_, pending)| pending.reader().is_some());
+        let gets = gets
+            .map(|(id, _)| (*id, ReasonCode::STOPPING.into()))
+            .collect();
+        self.fail_reads(step, gets);
+        let holders = self.units.values().filter(|unit| !unit.gets.is_empty());
+        for connection in holders.map(|unit| unit.connection).collect::<BTreeSet<_>>() {
+            self.back_out_all(step, connection);
+        }
+        self.report_stopping(step);
     }
 
     pub(crate) fn get_unit_of_work(&self, id: UnitOfWorkId) -> (Position, Reply) {

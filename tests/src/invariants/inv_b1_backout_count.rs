@@ -1,5 +1,6 @@
 //! B1: the backout count is the number of times that a message was got in a unit of work and backed out; it never falls.
 //! B2: with `BOTHRESH` n a message is delivered at most n times.
+//! Both leave out a last attempt whose failure may have had another cause: that one is repeated alone.
 
 use crate::invariants::{Check, violated};
 use crate::oracle::{Oracle, Put, Sight, UnitState};
@@ -21,6 +22,10 @@ pub(crate) fn got(oracle: &Oracle, put: &Put, sight: &Sight<'_>, threshold: Opti
             ),
         );
     }
+    let limit = threshold.or((put.target.1 == WORK_QUEUE).then_some(WORK_MAX));
+    let is_binding = |s: &&crate::oracle::Shown| {
+        limit != Some(s.backout_count + 1) || units(s).is_none_or(|unit| unit.gets.len() == 1)
+    };
     // On a queue with a threshold the count is durable before the message is shown (rule U14); else when the backout is answered.
     let counted = |s: &&crate::oracle::Shown| {
         units(s).is_some_and(|unit| {
@@ -28,7 +33,7 @@ pub(crate) fn got(oracle: &Oracle, put: &Put, sight: &Sight<'_>, threshold: Opti
                 || (threshold.is_some() && s.left && unit.state == UnitState::BackedOut)
         })
     };
-    let least = put.shown.iter().filter(counted).count();
+    let least = put.shown.iter().filter(is_binding).filter(counted).count();
     if put.is_persistent() && count < least {
         return violated(
             "inv_b1_backout_count",
@@ -49,8 +54,13 @@ pub(crate) fn got(oracle: &Oracle, put: &Put, sight: &Sight<'_>, threshold: Opti
         );
     }
     if let Some(threshold) = threshold {
-        let delivered = put.shown.iter().filter(|s| s.left).count();
-        if delivered >= threshold as usize {
+        let delivered = put
+            .shown
+            .iter()
+            .filter(is_binding)
+            .filter(|s| s.left)
+            .count();
+        if delivered >= threshold as usize || sight.backout_count >= threshold {
             return violated(
                 "inv_b2_threshold",
                 format!("{} is delivered again after {delivered} times", put.name()),

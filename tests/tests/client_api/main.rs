@@ -2,5 +2,6 @@
 
 mod connecting;
 mod delivery;
+mod isolation;
 mod outcomes;
 mod support;

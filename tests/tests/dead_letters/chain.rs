@@ -121,22 +121,27 @@ async fn only_the_poison_of_a_unit_of_work_dies() {
         .define(1, "DEFINE REDELIVERY(A) MAXFAIL(3) DLQMODE(INDIVIDUAL)")
         .await;
     let session = client.session().await.expect("session");
-    client.put(put_to("A", "poison")).await.expect("put");
-    for _ in 0..2 {
-        fail_next(&session, "A").await;
+    for n in 1..=10 {
+        let text = if n == 5 { "poison" } else { "good" };
+        client.put(put_to("A", text)).await.expect("put");
     }
-    for n in 0..9 {
-        let put = put_to("A", format!("good {n}"));
-        client.put(put).await.expect("put");
+    let (mut consumed, mut failed) = (0, 0);
+    for _ in 0..20 {
+        let unit = session.begin(None).await.expect("begun");
+        let mut batch = Vec::new();
+        while let Some(message) = session.get(get_from("A"), Some(unit)).await.expect("got") {
+            batch.push(message.data);
+        }
+        if batch.iter().any(|data| data == "poison") {
+            failed += 1;
+            session.back(unit).await.expect("backed out");
+        } else {
+            consumed += batch.len();
+            session.commit(unit).await.expect("committed");
+        }
     }
-    let unit = session.begin(None).await.expect("begun");
-    for _ in 0..10 {
-        let got = session.get(get_from("A"), Some(unit)).await.expect("got");
-        assert!(got.is_some());
-    }
-    session.back(unit).await.expect("backed out");
+    assert_eq!((consumed, failed), (9, 3));
     assert_eq!(texts(&client, "DLQ.A").await, ["poison"]);
-    assert_eq!(texts(&client, "A").await.len(), 9);
 }
 
 /// Acceptance check 7: who reads a dead-letter queue may fail as often as he likes.

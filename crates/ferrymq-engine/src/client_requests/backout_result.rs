@@ -9,7 +9,7 @@ use ferrymq_types::{MessageId, ObjectId, Sequence, UnitOfWorkId};
 use super::ClientReply;
 use crate::engine::Step;
 use crate::queue::{Entry, State};
-use crate::{Effect, Engine, Event, Reply};
+use crate::{BackOutCause, Effect, Engine, Event, Reply};
 
 /// Results in one reply, which must fit in a frame.
 const RESULTS_MAX: usize = 1_000;
@@ -78,6 +78,7 @@ impl fmt::Display for BackoutResult {
 pub(super) struct Before {
     messages: Vec<(ObjectId, Sequence, Entry)>,
     first_effect: usize,
+    released: bool,
 }
 
 impl Engine {
@@ -87,6 +88,7 @@ impl Engine {
         step: &Step<'_>,
         id: UnitOfWorkId,
         only: Option<&[Sequence]>,
+        cause: &BackOutCause,
     ) -> Before {
         let messages = self.units.get(&id).map_or_else(Vec::new, |unit| {
             let locked = |sequence: &Sequence| {
@@ -106,6 +108,7 @@ impl Engine {
         Before {
             messages,
             first_effect: step.effects.len(),
+            released: cause.released,
         }
     }
 
@@ -137,7 +140,13 @@ impl Engine {
                     Some(new) if matches!(new.state, State::Poison | State::Fetching) => {
                         BackoutAction::Held
                     }
-                    Some(new) if new.backout_count == old.backout_count => BackoutAction::Released,
+                    Some(new) if new.backout_count == old.backout_count => {
+                        if !before.released && q.suspects.contains(sequence) {
+                            BackoutAction::Isolated
+                        } else {
+                            BackoutAction::Released
+                        }
+                    }
                     Some(new) => {
                         let due = new.due.unwrap_or(step.now).as_millis();
                         BackoutAction::Redeliver(Duration::from_millis(

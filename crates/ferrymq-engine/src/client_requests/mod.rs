@@ -67,6 +67,8 @@ pub enum ClientRequest {
         /// Time since the client first sent the request whose answer it lost.
         age: Duration,
     },
+    /// The client closes in good order: it has reported every message that the application was shown. Reply: [`Reply::Done`].
+    Closing,
     /// List the stored outcomes whose ids are not a [`crate::ScopedId`]. Reply: [`ClientReply::UnscopedIds`].
     UnscopedIds,
     /// Return a message that was got outside a unit of work and never sent. It goes to the end of its queue, whatever `MAXDEPTH` and
@@ -117,8 +119,9 @@ impl Engine {
                 self.commit(step, connection, id)
             }
             ClientRequest::BackOut { id, cause } => {
-                let before = self.before_backout(step, id, None);
-                let (after, _) = self.back_out(step, connection, id, &BackOutCause::said(cause))?;
+                let cause = BackOutCause::said(cause);
+                let before = self.before_backout(step, id, None, &cause);
+                let (after, _) = self.back_out(step, connection, id, &cause)?;
                 Ok((after, self.backout_reply(step, before)))
             }
             ClientRequest::BackOutDeliveries {
@@ -127,8 +130,8 @@ impl Engine {
                 id,
                 cause,
             } => {
-                let before = self.before_backout(step, of, Some(&messages));
                 let (settlement, cause) = (Settlement::BackOut(id), BackOutCause::said(cause));
+                let before = self.before_backout(step, of, Some(&messages), &cause);
                 let (after, _) =
                     self.settle(step, connection, of, &messages, settlement, &cause)?;
                 Ok((after, self.backout_reply(step, before)))
@@ -140,6 +143,14 @@ impl Engine {
             ClientRequest::Resolve { id, age } => {
                 self.fence(step, id, age);
                 Ok(self.get_unit_of_work(id))
+            }
+            ClientRequest::Closing => {
+                for id in self.units_of(connection) {
+                    if let Some(unit) = self.unit(id) {
+                        unit.note_orderly_close();
+                    }
+                }
+                Ok((Position::ZERO, Reply::Done))
             }
             ClientRequest::UnscopedIds => {
                 let ids = ClientReply::UnscopedIds(self.outcomes.unscoped());

@@ -29,6 +29,7 @@ mod group_handles;
 mod groups;
 mod idle_units;
 mod inquire;
+mod isolation;
 mod marks;
 mod presentation;
 mod put;

@@ -195,7 +195,7 @@ fn outcomes_have_a_number_limit() {
     assert_eq!(outcome(&mut w, 2), None);
     assert_eq!(outcome(&mut w, 3), Some(UnitOfWorkOutcome::Committed));
     w.put(put("A", "y"));
-    assert_eq!(w.rows.units.len(), 2, "rows go with the next write sets");
+    assert_eq!(w.rows.units.len(), 3, "two outcomes and the horizon remain");
     let deletes = w.journal.iter().flat_map(|s| &s.changes);
     assert_eq!(
         deletes

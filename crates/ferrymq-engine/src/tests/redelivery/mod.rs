@@ -403,39 +403,6 @@ fn the_record_says_what_happened_and_to_whom() {
     assert_eq!(record.deaths.len(), 1);
 }
 
-/// Acceptance check 5: each message is judged by itself.
-#[test]
-fn dl_i3_of_ten_messages_in_one_unit_of_work_only_the_poison_dies() {
-    let mut w = world("A", |p| {
-        p.max_failures = times(3);
-        p.dead_letter_mode = Some(DeadLetterMode::Individual);
-    });
-    w.put(put("A", "poison"));
-    for round in 1..=3 {
-        for n in 0..9 {
-            w.put(put("A", &format!("good {round} {n}")));
-        }
-        w.begin(C1, unit(round));
-        for _ in 0..10 {
-            w.get_in("A", unit(round));
-        }
-        w.back_out(C1, unit(round));
-        // The good ones are taken by somebody else.
-        let texts = w.browse_texts("A");
-        for text in texts.iter().filter(|t| *t != "poison") {
-            let found = w
-                .browse("A")
-                .into_iter()
-                .find(|b| b.message.body == text.as_bytes());
-            let mut one = get("A");
-            one.matching.message_id = Some(found.unwrap().message.descriptor.message_id);
-            w.get(one);
-        }
-    }
-    assert_eq!(w.browse_texts("DLQ.A"), ["poison"]);
-    assert!(w.is_empty("A"));
-}
-
 /// Acceptance check 7, G1: what is on a dead-letter queue stays there however often somebody backs it out.
 #[test]
 fn row_33_g1_a_consumer_on_a_dead_letter_queue_may_fail_for_ever() {

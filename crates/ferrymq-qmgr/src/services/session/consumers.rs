@@ -190,7 +190,12 @@ impl Session {
             .map(Some)
     }
 
-    fn send_one(&self, call_id: u64, kind: Kind, request: Request) -> Result<RequestId, Failure> {
+    pub(super) fn send_one(
+        &self,
+        call_id: u64,
+        kind: Kind,
+        request: Request,
+    ) -> Result<RequestId, Failure> {
         let connection = &self.caller.connection;
         let id = connection.request_ids(1);
         let tag = CallTag {

@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
-use ferrymq_engine::{Failure, Reply, Request, RequestId};
+use ferrymq_engine::{ClientRequest, Failure, Reply, Request, RequestId};
 use ferrymq_objects::Action;
 use ferrymq_proto::status::CallError;
 use ferrymq_proto::v1::{self, session_call};
@@ -393,6 +393,16 @@ impl Session {
             self.caller.connection.cancel(*id);
         }
         self.end_consumer(&mut calls, call_id);
+    }
+
+    /// All calls are answered. Returns the error with which the stream ends, unless the client closed it in good order.
+    fn finish(&self) -> Option<Status> {
+        let error = self.calls().read_error.clone();
+        if error.is_none() {
+            // A failure means that the queue manager has stopped.
+            drop(self.send_one(0, Kind::Silent, Request::Client(ClientRequest::Closing)));
+        }
+        error
     }
 
     /// No more calls come: what waits for a message waits for nobody.

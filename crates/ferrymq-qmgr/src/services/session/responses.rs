@@ -449,7 +449,7 @@ impl Stream for Responses {
                 let over = self.session.read_to_end.load(Ordering::Acquire)
                     && self.session.calls().under_way == 0;
                 return if over {
-                    Poll::Ready(self.session.calls().read_error.take().map(Err))
+                    Poll::Ready(self.session.finish().map(Err))
                 } else if has_ended {
                     Poll::Ready(Some(Err(Status::unavailable(
                         "the queue manager has stopped",
