@@ -1,0 +1,299 @@
+//! Typed calls to the node's gRPC services, in process.
+
+use std::time::Duration;
+
+use ferrymq_proto::admin_v1 as pb;
+use ferrymq_proto::v1::messaging_client::MessagingClient;
+use ferrymq_types::{MESSAGE_LENGTH_MAX, ReasonCode};
+use futures::TryStreamExt as _;
+use futures::future::BoxFuture;
+use tonic::service::Routes;
+use tonic::{Response, Status};
+
+use crate::Principal;
+use crate::error::{Error, Result};
+use crate::message::Message;
+use crate::mqsc::{self, Command, Object};
+
+const CALL_TIMEOUT: Duration = Duration::from_secs(30);
+const RESPONSE_BYTES_MAX: usize = MESSAGE_LENGTH_MAX as usize + (1 << 20);
+/// How long one page of a browse searches before it returns what it has found.
+const SCAN_MS: u32 = 100;
+
+/// Awaits a call, so that a node that hangs does not hold the request for ever.
+pub(crate) fn call<'a, T: 'a>(
+    call: impl Future<Output = Result<Response<T>, Status>> + Send + 'a,
+) -> BoxFuture<'a, Result<T>> {
+    Box::pin(async {
+        let response = tokio::time::timeout(CALL_TIMEOUT, call).await;
+        let late =
+            "the queue manager did not answer in time; check whether the request took effect";
+        Ok(response
+            .map_err(|_| Error::unavailable(late))??
+            .into_inner())
+    })
+}
+
+pub(crate) async fn messaging(user: &dyn Principal, qmgr: &str) -> Result<MessagingClient<Routes>> {
+    Ok(MessagingClient::new(user.messaging(qmgr).await?)
+        .max_decoding_message_size(RESPONSE_BYTES_MAX))
+}
+
+/// One page of a queue's messages.
+#[derive(Debug, Default)]
+pub(crate) struct MessagePage {
+    pub(crate) messages: Vec<Message>,
+    pub(crate) examined: u64,
+    pub(crate) depth: u64,
+    /// The position after which the next page starts; `None` at the end of the queue.
+    pub(crate) next: Option<u64>,
+}
+
+/// The administration services, with one caller's identity.
+#[derive(Debug, Clone)]
+pub(crate) struct Client(Routes);
+
+impl Client {
+    pub(crate) const fn new(services: Routes) -> Self {
+        Self(services)
+    }
+
+    pub(crate) fn admin(&self) -> pb::admin_client::AdminClient<Routes> {
+        pb::admin_client::AdminClient::new(self.0.clone())
+            .max_decoding_message_size(RESPONSE_BYTES_MAX)
+    }
+
+    pub(crate) fn dlq(&self) -> pb::dlq_client::DlqClient<Routes> {
+        pb::dlq_client::DlqClient::new(self.0.clone()).max_decoding_message_size(RESPONSE_BYTES_MAX)
+    }
+
+    pub(crate) fn monitor(&self) -> pb::monitor_client::MonitorClient<Routes> {
+        pb::monitor_client::MonitorClient::new(self.0.clone())
+            .max_decoding_message_size(RESPONSE_BYTES_MAX)
+    }
+
+    pub(crate) fn auth(&self) -> pb::auth_client::AuthClient<Routes> {
+        pb::auth_client::AuthClient::new(self.0.clone())
+    }
+
+    /// Runs an MQSC command and returns its report, even if the command failed.
+    pub(crate) async fn mqsc(
+        &self,
+        qmgr: &str,
+        command: String,
+        seen: Option<u64>,
+    ) -> Result<pb::RunMqscResponse> {
+        let request = pb::RunMqscRequest {
+            queue_manager: qmgr.to_owned(),
+            command,
+            seen,
+        };
+        call(self.admin().run_mqsc(request)).await
+    }
+
+    /// Runs an MQSC command that must succeed.
+    pub(crate) async fn execute(
+        &self,
+        qmgr: &str,
+        command: Command,
+    ) -> Result<pb::RunMqscResponse> {
+        let (text, seen) = command.into_parts();
+        mqsc::succeeded(self.mqsc(qmgr, text, seen).await?)
+    }
+
+    /// Runs a DISPLAY command. It is no error if nothing matches.
+    pub(crate) async fn display(&self, qmgr: &str, command: Command) -> Result<Vec<Object>> {
+        match self.execute(qmgr, command).await {
+            Ok(report) => Ok(Object::all(report)),
+            Err(error) if error.reason.is_some_and(mqsc::means_no_match) => Ok(Vec::new()),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// All attributes of the object with exactly this name.
+    pub(crate) async fn object(
+        &self,
+        qmgr: &str,
+        noun: &'static str,
+        name: &str,
+    ) -> Result<Object> {
+        let found = self
+            .display(qmgr, Command::new("DISPLAY", noun, name).flag("ALL"))
+            .await?;
+        let found = found.into_iter().find(|object| object.get(noun) == name);
+        found.ok_or_else(|| {
+            Error::of(
+                ReasonCode::UNKNOWN_OBJECT_NAME,
+                format!("{noun}({name}) does not exist on {qmgr}"),
+            )
+        })
+    }
+
+    pub(crate) async fn members(&self) -> Result<pb::ListMembersResponse> {
+        call(self.admin().list_members(pb::ListMembersRequest {})).await
+    }
+
+    pub(crate) async fn transfer_leadership(&self, member: String) -> Result<()> {
+        let mut cluster = pb::cluster_client::ClusterClient::new(self.0.clone());
+        call(cluster.move_leadership(pb::MoveLeadershipRequest { member }))
+            .await
+            .map(drop)
+    }
+
+    pub(crate) async fn status(
+        &self,
+        qmgr: &str,
+        queue_prefix: &str,
+    ) -> Result<pb::GetStatusResponse> {
+        let request = pb::GetStatusRequest {
+            queue_manager: qmgr.to_owned(),
+            queue_prefix: queue_prefix.to_owned(),
+        };
+        call(self.monitor().get_status(request)).await
+    }
+
+    pub(crate) async fn groups(&self, qmgr: &str) -> Result<Vec<pb::DeadGroup>> {
+        let request = pb::ListGroupsRequest {
+            queue_manager: qmgr.to_owned(),
+        };
+        let pages = call(self.dlq().list_groups(request)).await?;
+        Ok(pages.map_ok(|page| page.groups).try_concat().await?)
+    }
+
+    pub(crate) async fn alerts(&self, qmgr: &str) -> Result<Vec<pb::Alert>> {
+        let request = pb::ListAlertsRequest {
+            queue_manager: qmgr.to_owned(),
+        };
+        Ok(call(self.dlq().list_alerts(request)).await?.alerts)
+    }
+
+    pub(crate) async fn jobs(&self, qmgr: &str) -> Result<Vec<pb::Job>> {
+        let request = pb::ListJobsRequest {
+            queue_manager: qmgr.to_owned(),
+        };
+        Ok(call(self.dlq().list_jobs(request)).await?.jobs)
+    }
+
+    pub(crate) async fn job(&self, qmgr: &str, id: u32) -> Result<pb::Job> {
+        let job = self.jobs(qmgr).await?.into_iter().find(|job| job.id == id);
+        job.ok_or_else(|| Error::not_found(format!("{qmgr} has no job {id}")))
+    }
+
+    /// Creates a redrive job and starts it.
+    pub(crate) async fn start_job(&self, plan: pb::PlanJobRequest) -> Result<pb::Job> {
+        let qmgr = plan.queue_manager.clone();
+        let id = call(self.dlq().plan_job(plan))
+            .await?
+            .job
+            .unwrap_or_default()
+            .id;
+        let started = self.control_job(&qmgr, id, "resume").await;
+        if started
+            .as_ref()
+            .is_err_and(|error| error.status.is_client_error())
+        {
+            self.control_job(&qmgr, id, "cancel").await?;
+        }
+        started
+    }
+
+    pub(crate) async fn control_job(&self, qmgr: &str, id: u32, verb: &str) -> Result<pb::Job> {
+        let control = match verb {
+            "resume" => pb::JobControl::Start,
+            "pause" => pb::JobControl::Pause,
+            "cancel" => pb::JobControl::Cancel,
+            "undo" => pb::JobControl::Undo,
+            _ => {
+                return Err(Error::invalid(
+                    "the action must be pause, resume, cancel or undo",
+                ));
+            }
+        };
+        let request = pb::ControlJobRequest {
+            queue_manager: qmgr.to_owned(),
+            id,
+            control: control.into(),
+        };
+        Ok(call(self.dlq().control_job(request))
+            .await?
+            .job
+            .unwrap_or_default())
+    }
+
+    /// Entries of the message log, newest first.
+    pub(crate) async fn log(
+        &self,
+        request: pb::ListAccountRequest,
+    ) -> Result<Vec<pb::ListAccountResponse>> {
+        let mut entries: Vec<_> = call(self.admin().list_account(request))
+            .await?
+            .try_collect()
+            .await?;
+        entries.sort_by_key(|entry| std::cmp::Reverse(entry.number));
+        Ok(entries)
+    }
+
+    /// Up to `limit` messages, each cut to `data_max` bytes. A search that takes long returns a short page with a cursor.
+    pub(crate) async fn browse(
+        &self,
+        qmgr: &str,
+        queue: &str,
+        filter: pb::MoveFilter,
+        limit: u64,
+        data_max: u32,
+    ) -> Result<MessagePage> {
+        self.collect(pb::BrowseMessagesRequest {
+            limit: Some(limit),
+            data_max: Some(data_max),
+            scan_ms: SCAN_MS,
+            ..browse_request(qmgr, queue, filter)
+        })
+        .await
+    }
+
+    /// The first message that matches.
+    pub(crate) async fn message(
+        &self,
+        qmgr: &str,
+        queue: &str,
+        filter: pb::MoveFilter,
+        data_max: Option<u32>,
+    ) -> Result<Message> {
+        let request = pb::BrowseMessagesRequest {
+            limit: Some(1),
+            data_max,
+            ..browse_request(qmgr, queue, filter)
+        };
+        let found = self.collect(request).await?.messages.pop();
+        found.ok_or_else(|| {
+            Error::of(
+                ReasonCode::NO_MSG_AVAILABLE,
+                format!("the message is not on {queue}, or an application has locked it"),
+            )
+        })
+    }
+
+    async fn collect(&self, request: pb::BrowseMessagesRequest) -> Result<MessagePage> {
+        let mut stream = call(self.dlq().browse_messages(request)).await?;
+        let mut page = MessagePage::default();
+        while let Some(part) = stream.message().await? {
+            page.messages.extend(part.found.map(Message::stored));
+            (page.examined, page.depth) = (part.examined, part.depth);
+            page.next = Some(part.next_position).filter(|position| *position != 0);
+        }
+        Ok(page)
+    }
+}
+
+pub(crate) fn browse_request(
+    qmgr: &str,
+    queue: &str,
+    filter: pb::MoveFilter,
+) -> pb::BrowseMessagesRequest {
+    pb::BrowseMessagesRequest {
+        queue_manager: qmgr.to_owned(),
+        queue: queue.to_owned(),
+        filter: Some(filter),
+        ..Default::default()
+    }
+}

@@ -1,0 +1,241 @@
+//! The "needs attention" list: each problem with the action that fixes it.
+
+use std::collections::BTreeMap;
+
+use ferrymq_proto::admin_v1 as pb;
+
+use super::params::{queue_url, url};
+use super::ui::{self, Html, Table, Tone, cells, format};
+use super::{Visit, channels, dead_letters, jobs, queue, queues};
+use crate::monitor::{Sample, Snapshot, is_system};
+
+/// Problems shown, unless the user asks for more.
+const SHOWN: usize = 8;
+const SHOWN_MAX: usize = 200;
+
+enum Problem<'a> {
+    Down,
+    Channel(&'a pb::ChannelSummary, u64),
+    Filling(&'a pb::QueueSummary),
+    Alert(&'a pb::Alert),
+    /// The largest group of a queue, and the queue's total.
+    DeadLetters(&'a pb::DeadGroup, u64),
+    Job(&'a pb::Job),
+}
+
+struct Description {
+    title: String,
+    detail: String,
+    since_ms: u64,
+    action: Html,
+}
+
+pub(super) fn card(visit: &Visit, snapshot: &Snapshot) -> Html {
+    let mut problems: Vec<_> = snapshot
+        .unavailable()
+        .map(|(qmgr, _)| (Tone::Bad, qmgr, Problem::Down))
+        .collect();
+    for (qmgr, sample) in snapshot.available() {
+        problems.extend(find(sample).map(|(tone, problem)| (tone, qmgr, problem)));
+    }
+    problems.retain(|(_, qmgr, _)| visit.includes(qmgr));
+    problems.sort_by_key(|(tone, ..)| *tone);
+    let shown = if visit.params.has("more") {
+        SHOWN_MAX
+    } else {
+        SHOWN
+    };
+    let rows = problems.iter().take(shown).map(|(tone, qmgr, problem)| {
+        let Description {
+            title,
+            detail,
+            since_ms,
+            action,
+        } = describe(visit, qmgr, problem);
+        let severity = ui::badge(
+            *tone,
+            if *tone == Tone::Bad {
+                "Critical"
+            } else {
+                "Warning"
+            },
+        );
+        cells![
+            severity,
+            ui::tag("strong", "", title) + ui::detail(format::shorten(&detail, 200)),
+            *qmgr,
+            format::age(since_ms),
+            action
+        ]
+    });
+    let table = Table::new(
+        "Problems",
+        ["Severity", "Problem", "Queue manager", "Age", "Action"],
+        rows,
+    )
+    .prose(&["Problem"])
+    .controls("Action");
+    let more = ui::note(format!("{shown} of {}", problems.len()))
+        + ui::button(&visit.url_with("more", "yes"), "Show more").only_if(shown == SHOWN);
+    ui::card_with(
+        "Needs attention",
+        more.only_if(problems.len() > shown),
+        table.or_empty(
+            "Nothing needs attention",
+            "No dead letters, no full queues and no failing channels.",
+        ),
+    )
+}
+
+fn find(sample: &Sample) -> impl Iterator<Item = (Tone, Problem<'_>)> {
+    let channels = sample.channels.iter().filter_map(|channel| {
+        let waiting = sample.depth_of(&channel.transmission_queue);
+        let tone = match (channel.state.as_str(), waiting) {
+            _ if channel.in_doubt => Tone::Bad,
+            ("RETRYING" | "STOPPED", 1..) => Tone::Bad,
+            ("RETRYING" | "STOPPED", 0) | ("INACTIVE", 1..) => Tone::Warn,
+            _ => return None,
+        };
+        Some((tone, Problem::Channel(channel, waiting)))
+    });
+    // Event queues that nobody reads fill up by design.
+    let queues = sample
+        .queues
+        .iter()
+        .filter(|(queue, _)| queue.depth > 0 && !(queue.kind == "local" && is_system(&queue.name)));
+    let queues = queues
+        .map(|(queue, _)| (queues::fill_tone(queue), Problem::Filling(queue)))
+        .filter(|(tone, _)| *tone <= Tone::Warn);
+    // Every queue with dead letters is listed anyway.
+    let alerts = sample
+        .alerts
+        .iter()
+        .filter(|alert| alert.alert != "unattended")
+        .map(|alert| (Tone::Bad, Problem::Alert(alert)));
+    let jobs = sample
+        .jobs
+        .iter()
+        .filter(|job| job.state == "stopped")
+        .map(|job| (Tone::Warn, Problem::Job(job)));
+    let mut dead = BTreeMap::new();
+    for group in &sample.groups {
+        dead.entry(&group.queue).or_insert((group, 0)).1 += group.count;
+    }
+    let dead = dead
+        .into_values()
+        .map(|(group, total)| (Tone::Warn, Problem::DeadLetters(group, total)));
+    channels.chain(alerts).chain(queues).chain(jobs).chain(dead)
+}
+
+fn describe(visit: &Visit, qmgr: &str, problem: &Problem<'_>) -> Description {
+    match *problem {
+        Problem::Down => Description {
+            title: format!("{qmgr} is down or unreachable"),
+            detail:
+                "Start its node or repair the network. Messages for it wait on transmission queues."
+                    .to_owned(),
+            since_ms: 0,
+            action: ui::button("/console/cluster", "View nodes"),
+        },
+        Problem::Channel(channel, waiting) => Description {
+            title: format!(
+                "Channel {} is {}",
+                channel.name,
+                if channel.in_doubt {
+                    "in doubt".to_owned()
+                } else {
+                    channel.state.to_lowercase()
+                }
+            ),
+            detail: format!(
+                "{} waiting. {}",
+                format::plural(waiting, "message"),
+                channel.last_error
+            ),
+            since_ms: 0,
+            action: if channel.state != "RETRYING" && !channel.in_doubt && visit.is_administrator()
+            {
+                channels::form(visit, qmgr, channel)
+                    .button("Start channel", "start")
+                    .into()
+            } else {
+                ui::button(&channels::address(qmgr, &channel.name), "Diagnose")
+            },
+        },
+        Problem::Filling(queue) => Description {
+            title: format!(
+                "{} is {} % full",
+                queue.name,
+                queue.depth * 100 / queue.max_depth.max(1)
+            ),
+            detail: format!(
+                "{} and {}. Puts fail at {}.",
+                format::plural(queue.depth, "message"),
+                format::plural(queue.input_handles.into(), "consumer"),
+                format::count(queue.max_depth)
+            ),
+            since_ms: queue.oldest_ms,
+            action: ui::button(
+                &queue_url("queues/settings", qmgr, &queue.name),
+                "Raise the limit",
+            ),
+        },
+        Problem::Alert(alert) => describe_alert(visit, qmgr, alert),
+        Problem::DeadLetters(group, total) => Description {
+            title: format!(
+                "{} on {}",
+                format::plural(total, "dead letter"),
+                group.queue
+            ),
+            detail: format!("Main cause: {}", dead_letters::cause(group)),
+            since_ms: group.oldest_ms,
+            action: ui::button(
+                &url("dead-letters", &[("qmgr", qmgr), ("search", &group.queue)]),
+                "Review and retry",
+            ),
+        },
+        Problem::Job(job) => Description {
+            title: format!("Retry job {} on {} has stopped", job.id, job.queue),
+            detail: format!(
+                "{} of {} failed again.",
+                job.died,
+                format::plural(job.moved, "message")
+            ),
+            since_ms: job.started_ms,
+            action: ui::button(&jobs::address(qmgr, job.id), "Resume or cancel"),
+        },
+    }
+}
+
+fn describe_alert(visit: &Visit, qmgr: &str, alert: &pb::Alert) -> Description {
+    let open = |page, label| ui::button(&queue_url(page, qmgr, &alert.queue), label);
+    let review = open("queues/messages", "Review messages");
+    let (detail, action) = match alert.alert.as_str() {
+        "faulted" => (
+            "A poison message stopped the queue.",
+            ui::row(
+                review
+                    + queue::form(visit, qmgr, &alert.queue)
+                        .map(|form| form.button("Allow gets", "allow-get")),
+            ),
+        ),
+        "held" | "refused" => (
+            "A backout or dead-letter queue refused a failed message.",
+            open("dead-letters/log", "See why"),
+        ),
+        "looping" => (
+            "Backout queues form a loop.",
+            open("queues/settings", "Change backout queue"),
+        ),
+        "growing" => ("Dead letters arrive faster than they leave.", review),
+        "urgent" => ("A dead letter matched a rule with ALERT(YES).", review),
+        "lapsing" => ("Dead letters are about to be deleted by DLQEXPIRY.", review),
+        _ => ("", review),
+    };
+    Description {
+        title: format!("Alert on {}: {}", alert.queue, alert.alert),
+        detail: detail.to_owned(),
+        since_ms: alert.since_ms,
+        action,
+    }
+}

@@ -1,0 +1,196 @@
+//! The map: queue managers on an ellipse, and an arrow for each channel.
+
+use std::collections::BTreeMap;
+use std::f64::consts::{PI, TAU};
+use std::fmt;
+
+use askama::Template;
+use ferrymq_proto::admin_v1 as pb;
+
+use super::channels::{address, partner, sends, tone};
+use super::ui::{Html, Tone, format};
+use crate::monitor::{Sample, Snapshot};
+
+/// The distance of an arrow's ends from the centres of the circles.
+const CLEARANCE: f64 = 54.0;
+/// How far an arrow bends to its left, so that it clears the arrow in the opposite direction.
+const BEND: f64 = 52.0;
+
+#[derive(Debug, Clone, Copy)]
+struct Position(f64, f64);
+
+impl Position {
+    fn angle_to(self, other: Self) -> f64 {
+        (other.1 - self.1).atan2(other.0 - self.0)
+    }
+
+    fn moved(self, angle: f64, distance: f64) -> Self {
+        Self(
+            self.0 + distance * angle.cos(),
+            self.1 + distance * angle.sin(),
+        )
+    }
+
+    fn towards(self, other: Self, share: f64) -> Self {
+        Self(
+            self.0 + (other.0 - self.0) * share,
+            self.1 + (other.1 - self.1) * share,
+        )
+    }
+}
+
+impl fmt::Display for Position {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:.0} {:.0}", self.0, self.1)
+    }
+}
+
+struct Vertex {
+    name: String,
+    status: String,
+    tone: Tone,
+    at: Position,
+}
+
+struct Edge<'a> {
+    name: &'a str,
+    href: String,
+    status: String,
+    details: String,
+    tone: Tone,
+    path: String,
+    arrow: String,
+    label_at: Position,
+}
+
+#[derive(Template)]
+#[template(path = "map.html")]
+struct Map<'a> {
+    height: f64,
+    vertices: Vec<Vertex>,
+    edges: Vec<Edge<'a>>,
+}
+
+pub(super) fn render(
+    snapshot: &Snapshot,
+    channels: &[(&str, &Sample, &pb::ChannelSummary)],
+) -> Html {
+    // A channel is drawn from its sending end, or from its receiving end if the sender is outside the cluster or down.
+    let links = channels
+        .iter()
+        .map(|&(qmgr, sample, channel)| (qmgr, partner(snapshot, channel), sample, channel));
+    let links: Vec<_> = links
+        .filter(|(_, partner, _, channel)| {
+            !partner.is_empty() && (sends(channel) || snapshot.get(partner).is_none())
+        })
+        .collect();
+    let mut names: Vec<_> = snapshot
+        .names()
+        .chain(links.iter().map(|(_, partner, ..)| *partner))
+        .collect();
+    names.sort_unstable();
+    names.dedup();
+    let (positions, height) = layout(names.len());
+    let positions: BTreeMap<_, _> = names.into_iter().zip(positions).collect();
+    let mut parallel = BTreeMap::new();
+    let edges = links.iter().map(|&(qmgr, partner, sample, channel)| {
+        let (from, to) = if sends(channel) {
+            (qmgr, partner)
+        } else {
+            (partner, qmgr)
+        };
+        let bend = *parallel
+            .entry((from, to))
+            .and_modify(|bend| *bend += 2.0 * BEND)
+            .or_insert(BEND);
+        let (path, arrow, label_at) = curve(positions[from], positions[to], bend);
+        let mut status = channel.state.to_lowercase();
+        if sends(channel) {
+            status += &format!(
+                " · {} waiting",
+                format::compact(sample.depth_of(&channel.transmission_queue) as f64)
+            );
+        }
+        let details = format!(
+            "{}: {from} to {to}, {status}\n{}\n{}",
+            channel.name, channel.peer_name, channel.last_error
+        );
+        Edge {
+            name: &channel.name,
+            href: address(qmgr, &channel.name),
+            status,
+            details,
+            tone: tone(channel),
+            path,
+            arrow,
+            label_at,
+        }
+    });
+    let vertices = positions.iter().map(|(name, at)| {
+        let (tone, status) = match snapshot.get(name) {
+            Some(sample) => (
+                Tone::Info,
+                format!("{} queued", format::compact(sample.depth as f64)),
+            ),
+            None if snapshot.names().any(|member| member == *name) => {
+                (Tone::Bad, "down".to_owned())
+            }
+            None => (Tone::Neutral, "partner".to_owned()),
+        };
+        Vertex {
+            name: format::shorten(name, 20),
+            status,
+            tone,
+            at: *at,
+        }
+    });
+    Html::render(&Map {
+        height,
+        vertices: vertices.collect(),
+        edges: edges.collect(),
+    })
+}
+
+/// The positions of the vertices in a box 1000 units wide, and the box's height.
+fn layout(count: usize) -> (Vec<Position>, f64) {
+    const MARGIN: f64 = 70.0;
+    if count <= 2 {
+        return (vec![Position(220.0, 110.0), Position(780.0, 110.0)], 220.0);
+    }
+    let radius = 55.0 * count.min(8) as f64;
+    let angles = (0..count).map(|index| TAU * index as f64 / count as f64);
+    let positions: Vec<_> = angles
+        .map(|angle| {
+            Position(
+                500.0 + 430.0 * angle.sin(),
+                MARGIN + radius * (1.0 - angle.cos()),
+            )
+        })
+        .collect();
+    let bottom = positions
+        .iter()
+        .map(|position| position.1)
+        .fold(0.0, f64::max);
+    (positions, (bottom + MARGIN).round())
+}
+
+/// A quadratic Bézier curve: its path, the transform of its arrowhead, and the place for its label.
+fn curve(from: Position, to: Position, bend: f64) -> (String, String, Position) {
+    // Off centre, so that the labels of opposite and crossing arrows do not meet.
+    const LABEL_AT: f64 = 0.36;
+    let control = from
+        .towards(to, 0.5)
+        .moved(from.angle_to(to) - PI / 2.0, bend);
+    let [start, end] = [from, to].map(|centre| centre.moved(centre.angle_to(control), CLEARANCE));
+    let arrow = format!(
+        "translate({end}) rotate({:.0})",
+        control.angle_to(end).to_degrees()
+    );
+    (
+        format!("M{start}Q{control} {end}"),
+        arrow,
+        start
+            .towards(control, LABEL_AT)
+            .towards(control.towards(end, LABEL_AT), LABEL_AT),
+    )
+}

@@ -1,0 +1,262 @@
+//! Message channels: status, and start, stop, ping and resolve.
+
+use axum::response::Redirect;
+use ferrymq_proto::admin_v1 as pb;
+
+use super::params::{queue_url, url};
+use super::ui::{self, Field, Form, Html, Table, Tone, cells, labelled};
+use super::{Page, Visit, channel_map, queue};
+use crate::error::{Error, Result};
+use crate::monitor::{Sample, Snapshot};
+use crate::mqsc::Command;
+
+pub(super) fn address(qmgr: &str, channel: &str) -> String {
+    url("channels/channel", &[("qmgr", qmgr), ("name", channel)])
+}
+
+pub(super) fn tone(channel: &pb::ChannelSummary) -> Tone {
+    match channel.state.as_str() {
+        "RUNNING" => Tone::Good,
+        "INACTIVE" => Tone::Neutral,
+        "RETRYING" | "STOPPED" => Tone::Bad,
+        _ => Tone::Warn,
+    }
+}
+
+pub(super) fn sends(channel: &pb::ChannelSummary) -> bool {
+    !channel.transmission_queue.is_empty()
+}
+
+/// The queue manager at the other end. Before the channel has connected, that is the only one that defines the opposite end.
+pub(super) fn partner<'a>(snapshot: &'a Snapshot, channel: &'a pb::ChannelSummary) -> &'a str {
+    if !channel.partner.is_empty() {
+        return &channel.partner;
+    }
+    let mut candidates = snapshot.available().filter(|(_, sample)| {
+        sample
+            .channels
+            .iter()
+            .any(|other| other.name == channel.name && sends(other) != sends(channel))
+    });
+    match (candidates.next(), candidates.next()) {
+        (Some((qmgr, _)), None) => qmgr,
+        _ => &channel.connection_name,
+    }
+}
+
+fn state(channel: &pb::ChannelSummary) -> Html {
+    ui::row(
+        ui::badge(tone(channel), &channel.state.to_lowercase())
+            + ui::badge(Tone::Bad, "in doubt").only_if(channel.in_doubt),
+    )
+}
+
+/// A form for [`control`].
+pub(super) fn form(visit: &Visit, qmgr: &str, channel: &pb::ChannelSummary) -> Form {
+    visit
+        .form("channels", qmgr)
+        .hidden([("name", channel.name.as_str()), ("from", &visit.page)])
+}
+
+fn buttons(visit: &Visit, qmgr: &str, channel: &pb::ChannelSummary) -> Html {
+    let form = || form(visit, qmgr, channel);
+    let can_connect = sends(channel) || channel.r#type == "RQSTR";
+    let can_start = channel.state == "STOPPED"
+        || (can_connect && matches!(channel.state.as_str(), "INACTIVE" | "RETRYING"));
+    let question = format!(
+        "Stop channel {} on {qmgr}? Messages will wait until it is started again.",
+        channel.name
+    );
+    let buttons = Html::from(can_start.then(|| form().primary("Start", "start")))
+        + (sends(channel) && channel.state != "RUNNING").then(|| form().button("Ping", "ping"))
+        + (channel.state != "STOPPED").then(|| form().confirm(question).danger("Stop", "stop"));
+    ui::row(buttons).only_if(visit.is_administrator())
+}
+
+pub(super) async fn list(visit: Visit) -> Result<Page> {
+    let snapshot = visit.snapshot().await?;
+    let samples = snapshot
+        .available()
+        .filter(|(qmgr, _)| visit.includes(qmgr));
+    let mut channels: Vec<_> = samples
+        .flat_map(|(qmgr, sample)| {
+            sample
+                .channels
+                .iter()
+                .map(move |channel| (qmgr, sample, channel))
+        })
+        .collect();
+    channels.sort_by_key(|(.., channel)| (!sends(channel), &channel.name));
+    let (shown, pager) = visit.paginate(&channels)?;
+    let rows = shown.iter().map(|&(qmgr, sample, channel)| {
+        let direction = format!(
+            "{} on {qmgr}, {} {}",
+            channel.r#type,
+            if sends(channel) { "to" } else { "from" },
+            Some(partner(&snapshot, channel))
+                .filter(|name| !name.is_empty())
+                .unwrap_or("any partner")
+        );
+        cells![
+            ui::link(&address(qmgr, &channel.name), &channel.name) + ui::detail(direction),
+            state(channel),
+            sends(channel).then(|| sample.depth_of(&channel.transmission_queue)),
+            channel.messages,
+            ui::detail(&channel.peer_name) + ui::tag("small", "error", &channel.last_error),
+            buttons(&visit, qmgr, channel),
+        ]
+    });
+    let table = Table::new(
+        "Channels",
+        [
+            "Channel",
+            "State",
+            "Waiting",
+            "Transferred",
+            "Peer DN and last error",
+            "Actions",
+        ],
+        rows,
+    );
+    let table = table
+        .numeric(&["Waiting", "Transferred"])
+        .prose(&["Peer DN and last error"])
+        .controls("Actions");
+    let table = table.or_empty(
+        "No message channels",
+        Html::from("Define a sender and a receiver channel in ")
+            + ui::link(&visit.url("mqsc"), "MQSC")
+            + " to connect two queue managers.",
+    );
+    let map = (!shown.is_empty()).then(|| ui::card("Map", channel_map::render(&snapshot, shown)));
+    Ok(Page::new(
+        "Channels",
+        Html::from(map) + ui::card_with("Message channels", pager, table),
+    )
+    .action(visit.qmgr_filter())
+    .live())
+}
+
+pub(super) async fn show(visit: Visit) -> Result<Page> {
+    let (qmgr, name) = (visit.qmgr(), visit.params.required("name")?);
+    let snapshot = visit.snapshot().await?;
+    if let Some((_, error)) = snapshot.unavailable().find(|(down, _)| *down == qmgr) {
+        return Err(error.clone());
+    }
+    let end = |qmgr| {
+        let sample = snapshot.get(qmgr)?;
+        Some((
+            qmgr,
+            sample,
+            sample
+                .channels
+                .iter()
+                .find(|channel| channel.name == name)?,
+        ))
+    };
+    let own @ (.., channel) = end(qmgr)
+        .ok_or_else(|| Error::not_found(format!("{qmgr} has no message channel {name}")))?;
+    let ends = [Some(own), end(partner(&snapshot, channel))]
+        .into_iter()
+        .flatten();
+    let ends: Html = ends
+        .map(|(qmgr, sample, channel)| end_card(&visit, qmgr, sample, channel))
+        .collect();
+    let error = ui::notice(Tone::Bad, &channel.last_error).only_if(!channel.last_error.is_empty());
+    let mut body = error + ui::columns(ends);
+    if channel.in_doubt {
+        let saved = visit
+            .client()
+            .display(
+                qmgr,
+                Command::new("DISPLAY", "CHSTATUS", name)
+                    .flag("SAVED")
+                    .flag("ALL"),
+            )
+            .await?;
+        body += saved
+            .first()
+            .map(|saved| queue::attributes("Saved status", saved));
+        body += resolution(&visit, channel).only_if(visit.is_administrator());
+    }
+    let definition = url(
+        "mqsc",
+        &[
+            ("qmgr", qmgr),
+            (
+                "script",
+                &format!("DISPLAY CHANNEL('{name}') ALL\nDISPLAY CHSTATUS('{name}') ALL"),
+            ),
+        ],
+    );
+    Ok(Page::new(name, body)
+        .under("/console/channels", "Channels")
+        .action(ui::button(&definition, "Open in MQSC"))
+        .live())
+}
+
+fn end_card(visit: &Visit, qmgr: &str, sample: &Sample, channel: &pb::ChannelSummary) -> Html {
+    let queue = &channel.transmission_queue;
+    let facts = ui::facts(labelled![
+        ("State", state(channel)),
+        ("Type", &channel.r#type),
+        ("Partner", &channel.partner),
+        ("Connection name", &channel.connection_name),
+        ("Peer DN", &channel.peer_name),
+        (
+            "Transmission queue",
+            sends(channel).then(|| ui::link(&queue_url("queues/status", qmgr, queue), queue))
+        ),
+        (
+            "Messages waiting",
+            sends(channel).then(|| sample.depth_of(queue))
+        ),
+        ("Messages transferred", channel.messages),
+    ]);
+    ui::card_with(
+        &format!(
+            "{} end on {qmgr}",
+            if sends(channel) {
+                "Sending"
+            } else {
+                "Receiving"
+            }
+        ),
+        buttons(visit, qmgr, channel),
+        facts,
+    )
+}
+
+fn resolution(visit: &Visit, channel: &pb::ChannelSummary) -> Html {
+    let advice = "Starting the channel resolves the batch safely. Resolve it by hand only if the partner will not come back. \
+        Commit if the partner's LSTLUWID equals CURLUWID above; otherwise back out. A wrong commit loses messages, and a wrong backout duplicates them.";
+    let outcomes = [
+        ("BACKOUT", "Back out: send the batch again"),
+        ("COMMIT", "Commit: the partner has the batch"),
+    ];
+    let form = form(visit, visit.qmgr(), channel)
+        .field(Field::new("outcome", "Outcome", "").select(&outcomes))
+        .field(Field::new("typed", &format!("Type {} to confirm", channel.name), "").required())
+        .danger("Resolve", "resolve");
+    ui::card("Resolve the in-doubt batch", ui::note(advice) + form)
+}
+
+pub(super) async fn control(visit: Visit) -> Result<Redirect> {
+    let name = visit.params.required("name")?;
+    let command = |verb| Command::new(verb, "CHANNEL", name);
+    let command = match visit.params.text("action") {
+        "start" => command("START"),
+        "stop" => command("STOP"),
+        "ping" => command("PING"),
+        "resolve" => {
+            visit.check_typed(name)?;
+            command("RESOLVE").set("ACTION", visit.params.required("outcome")?)
+        }
+        _ => return Err(visit.unknown_action()),
+    };
+    let next = match visit.params.text("from") {
+        page @ ("" | "channels") => url(page, &[]),
+        _ => address(visit.qmgr(), name),
+    };
+    visit.execute(command, &next).await
+}

@@ -1,0 +1,82 @@
+//! The nodes of the cluster.
+
+use axum::response::Redirect;
+use ferrymq_authority::Permission;
+
+use super::ui::{self, Html, Table, Tone, cells, labelled};
+use super::{Page, Visit};
+use crate::error::{Error, Result};
+
+pub(super) async fn show(visit: Visit) -> Result<Page> {
+    visit.session.user.require(Permission::Display)?;
+    let cluster = visit
+        .app
+        .monitor
+        .members()
+        .ok_or_else(|| Error::unavailable("the node is still starting"))?;
+    let leader = cluster
+        .members
+        .iter()
+        .find(|member| member.role == "leader");
+    let stats = ui::stats(labelled![
+        ("Quorum", if cluster.quorum { "Yes" } else { "No" }),
+        ("Leader", leader.map_or("None", |leader| &leader.name)),
+        ("Raft term", cluster.term),
+        ("Committed log index", cluster.committed_index),
+    ]);
+    let rows = cluster.members.iter().map(|member| {
+        let tone = match member.role.as_str() {
+            "leader" => Tone::Info,
+            "follower" => Tone::Good,
+            "unreachable" => Tone::Bad,
+            _ => Tone::Neutral,
+        };
+        let transfer = visit
+            .form("cluster", "")
+            .hidden([("member", member.name.as_str())])
+            .button("Make leader", "");
+        cells![
+            ui::tag("strong", "", &member.name)
+                + ui::detail("serves this console").only_if(member.id == cluster.node_id),
+            ui::badge(tone, &member.role) + ui::detail(&member.problem),
+            member.queue_managers.join(", "),
+            &member.peer_address,
+            (member.applied_index > 0)
+                .then(|| cluster.committed_index.saturating_sub(member.applied_index)),
+            Html::from(transfer).only_if(member.role == "follower" && visit.is_administrator()),
+        ]
+    });
+    let table = Table::new(
+        "Nodes",
+        [
+            "Node",
+            "Role",
+            "Queue managers",
+            "Peer address",
+            "Entries behind",
+            "Actions",
+        ],
+        rows,
+    )
+    .prose(&["Role"])
+    .numeric(&["Entries behind"])
+    .controls("Actions");
+    let note = ui::note(
+        "Definitions and users are replicated to every node. Messages are stored only by the node that hosts their queue manager.",
+    );
+    Ok(Page::new("Cluster", stats + ui::card("Nodes", table) + note).live())
+}
+
+pub(super) async fn transfer(visit: Visit) -> Result<Redirect> {
+    let member = visit.params.required("member")?;
+    visit
+        .client()
+        .transfer_leadership(member.to_owned())
+        .await?;
+    visit
+        .done(
+            format!("Leadership was transferred to {member}."),
+            "/console/cluster",
+        )
+        .await
+}

@@ -1,0 +1,229 @@
+//! Dead letters grouped by origin and cause, and the message log.
+
+use std::cmp::Reverse;
+
+use ferrymq_proto::admin_v1 as pb;
+use ferrymq_types::ReasonCode;
+
+use super::params::{Params, queue_url};
+use super::ui::{self, Html, Table, Tone, cells, chart, format};
+use super::visit::ROWS;
+use super::{Page, Visit, operations};
+use crate::error::Result;
+use crate::monitor::Metric;
+use crate::operations::REMOVED_QUEUE;
+use crate::selection::parse_id;
+
+pub(super) fn tabs(visit: &Visit) -> Html {
+    visit.tabs(
+        &[
+            ("dead-letters", "Groups"),
+            ("dead-letters/poison", "Poison"),
+            ("dead-letters/jobs", "Jobs"),
+            ("dead-letters/log", "Log"),
+        ],
+        &["qmgr"],
+    )
+}
+
+pub(super) async fn groups(visit: Visit) -> Result<Page> {
+    list(
+        &visit,
+        None,
+        "dead letter",
+        "Messages appear here when they exceed their redelivery limit or cannot be delivered.",
+    )
+    .await
+}
+
+pub(super) async fn poison(visit: Visit) -> Result<Page> {
+    list(
+        &visit,
+        Some("poison"),
+        "poison message",
+        "Messages appear here when they have used up the retry cycles of their rule.",
+    )
+    .await
+}
+
+async fn list(visit: &Visit, kind: Option<&str>, noun: &str, advice: &str) -> Result<Page> {
+    let snapshot = visit.snapshot().await?;
+    let search = visit.params.text("search").to_lowercase();
+    let mut groups = Vec::new();
+    let mut discarded = Html::default();
+    for (qmgr, sample) in snapshot
+        .available()
+        .filter(|(qmgr, _)| visit.includes(qmgr))
+    {
+        let matching = sample.groups.iter().filter(|group| {
+            kind.is_none_or(|kind| {
+                sample
+                    .queue(&group.queue)
+                    .is_some_and(|queue| queue.kind == kind)
+            }) && (search.is_empty()
+                || [&group.queue, &group.origin_queue, cause(group)]
+                    .iter()
+                    .any(|text| text.to_lowercase().contains(&search)))
+        });
+        groups.extend(matching.map(|group| (qmgr, group)));
+        let removed = sample.depth_of(REMOVED_QUEUE);
+        discarded += ui::button(
+            &queue_url("queues/messages", qmgr, REMOVED_QUEUE),
+            &format!("{} discarded on {qmgr}", format::count(removed)),
+        )
+        .only_if(removed > 0);
+    }
+    groups.sort_by_key(|(_, group)| Reverse(group.count));
+    let (shown, pager) = visit.paginate(&groups)?;
+    let rows = shown
+        .iter()
+        .map(|(qmgr, group)| group_row(visit, qmgr, group));
+    let table = Table::new(
+        "Groups",
+        [
+            "Cause",
+            "Origin",
+            "Messages",
+            "Trend",
+            "Last failure",
+            "Actions",
+        ],
+        rows,
+    )
+    .prose(&["Cause"])
+    .numeric(&["Messages"])
+    .controls("Actions");
+    let table = if search.is_empty() {
+        table.or_empty(&format!("No {noun}s"), advice)
+    } else {
+        table.or_empty(
+            "No group matches",
+            ui::link(&visit.url(&visit.page), "Clear the filter"),
+        )
+    };
+    let total = groups.iter().map(|(_, group)| group.count).sum();
+    let title = format!(
+        "{} in {}",
+        format::plural(total, noun),
+        format::plural(groups.len() as u64, "group")
+    );
+    let filter = visit
+        .filter(&["qmgr"])
+        .field(visit.field("search", "Queue or cause"))
+        .button("Filter", "");
+    let body = tabs(visit) + filter + ui::card_with(&title, discarded + pager, table);
+    Ok(Page::new("Dead letters", body)
+        .action(visit.qmgr_filter())
+        .live())
+}
+
+/// The application's words, or else the meaning of the reason code.
+pub(super) fn cause(group: &pb::DeadGroup) -> &str {
+    match group.cause_hash {
+        None => "Other causes",
+        Some(_) => cause_or_meaning(&group.cause, group.reason),
+    }
+}
+
+pub(super) fn cause_or_meaning(cause: &str, reason: u32) -> &str {
+    if cause.trim().is_empty() {
+        ReasonCode::new(reason).meaning().unwrap_or("Unknown cause")
+    } else {
+        cause
+    }
+}
+
+fn group_row(visit: &Visit, qmgr: &str, group: &pb::DeadGroup) -> [Html; 6] {
+    let mut selection = Params::default()
+        .with("qmgr", qmgr)
+        .with("queue", &group.queue)
+        .with("origin", &group.origin_queue);
+    if group.reason != 0 {
+        selection = selection.with("reason", group.reason);
+    }
+    // No filter selects exactly the overflow group, so it has no bulk actions.
+    let mut actions = None;
+    if let Some(hash) = group.cause_hash {
+        selection = selection.with("cause", format!("{hash:016x}"));
+        actions = Some(operations::buttons(visit, &selection, true, ""));
+    }
+    let browse = selection
+        .with("after", group.first_position.saturating_sub(1))
+        .url("queues/messages");
+    cells![
+        ui::link(&browse, format::shorten(cause(group), 160))
+            + ui::detail(ui::reason(group.reason)),
+        Html::from(&group.origin_queue) + ui::detail(format!("{qmgr} · {}", group.queue)),
+        ui::tag("strong", "", group.count),
+        chart::trend(&visit.app.monitor.series(qmgr, &Metric::group(group))),
+        Html::from(format::age(group.newest_ms))
+            + " ago"
+            + ui::detail(Html::from("oldest ") + format::age(group.oldest_ms)),
+        actions,
+    ]
+}
+
+pub(super) async fn log(visit: Visit) -> Result<Page> {
+    let request = pb::ListAccountRequest {
+        queue_manager: visit.qmgr().to_owned(),
+        queue: visit.params.owned("queue"),
+        message_id: visit.params.get("id").map(parse_id).transpose()?,
+        newest: ROWS.into(),
+        before: visit.params.number("before")?.unwrap_or(0),
+        ..Default::default()
+    };
+    let entries = visit.client().log(request).await?;
+    let older = entries
+        .get(usize::from(ROWS) - 1)
+        .map(|last| ui::button(&visit.url_with("before", last.number), "Older"));
+    let mut previous = "";
+    let rows = entries.iter().map(|entry| {
+        let id = hex::encode(&entry.message_id);
+        let history = visit
+            .params
+            .only(&["qmgr"])
+            .with("id", &id)
+            .url(&visit.page);
+        let is_first_of_operation =
+            std::mem::replace(&mut previous, &entry.operation) != entry.operation;
+        cells![
+            ui::time(entry.time_ms),
+            ui::badge(Tone::Neutral, &entry.reason.replace('_', " ")),
+            Html::from(&entry.from)
+                + ui::detail(format!("to {}", entry.to)).only_if(!entry.to.is_empty()),
+            Html::from(format::shorten(&entry.detail, 160))
+                + ui::detail(ui::reason(entry.reason_code)),
+            &entry.who,
+            ui::link(&history, short_id(&id)),
+            operations::undo_button(&visit, visit.qmgr(), &entry.operation)
+                .only_if(is_first_of_operation),
+        ]
+    });
+    let table = Table::new(
+        "Message log",
+        [
+            "Time", "Event", "Queue", "Reason", "By", "Message", "Actions",
+        ],
+        rows,
+    )
+    .prose(&["Reason", "By"])
+    .controls("Actions");
+    let table = table.or_empty(
+        "No log entries match",
+        "The log records each message that leaves a queue other than by a committed get.",
+    );
+    let filter = visit
+        .filter(&["qmgr"])
+        .field(visit.field("queue", "Queue"))
+        .field(visit.field("id", "Message id"))
+        .button("Filter", "");
+    let body = tabs(&visit)
+        + filter
+        + ui::card_with(&format!("Message log of {}", visit.qmgr()), older, table);
+    Ok(Page::new("Dead letters", body).action(visit.qmgr_switch()))
+}
+
+/// The end of an id, which is the part that differs between the messages of a queue manager.
+pub(super) fn short_id(id: &str) -> Html {
+    ui::mono(&format!("…{}", &id[id.len().saturating_sub(10)..]))
+}

@@ -1,0 +1,212 @@
+//! Redrive jobs with canary batches, listed together with this node's bulk operations.
+
+use std::cmp::Reverse;
+
+use axum::response::Redirect;
+use ferrymq_authority::Permission;
+use ferrymq_proto::admin_v1 as pb;
+
+use super::params::{queue_url, url};
+use super::ui::{self, Form, Html, Table, Tone, cells, labelled};
+use super::{Page, Visit, dead_letters, operations};
+use crate::error::Result;
+
+pub(super) fn address(qmgr: &str, id: u32) -> String {
+    url(
+        "dead-letters/job",
+        &[("qmgr", qmgr), ("id", &id.to_string())],
+    )
+}
+
+pub(super) fn state_badge(state: &str) -> Html {
+    let tone = match state {
+        "done" | "undone" => Tone::Good,
+        "running" | "watching" | "undoing" => Tone::Info,
+        "stopped" | "failed" => Tone::Bad,
+        "paused" => Tone::Warn,
+        _ => Tone::Neutral,
+    };
+    ui::badge(tone, state)
+}
+
+fn title(job: &pb::Job) -> String {
+    format!(
+        "Job {}: {} messages from {}",
+        job.id,
+        if job.target.is_empty() {
+            "retry"
+        } else {
+            "move"
+        },
+        job.queue
+    )
+}
+
+pub(super) async fn list(visit: Visit) -> Result<Page> {
+    let snapshot = visit.snapshot().await?;
+    let mut rows = Vec::new();
+    for (qmgr, sample) in snapshot
+        .available()
+        .filter(|(qmgr, _)| visit.includes(qmgr))
+    {
+        for job in &sample.jobs {
+            let link = ui::link(&address(qmgr, job.id), title(job));
+            rows.push((
+                job.created_ms,
+                cells![
+                    link,
+                    qmgr,
+                    state_badge(&job.state),
+                    job.moved,
+                    job.died,
+                    &job.who,
+                    ui::time(job.created_ms)
+                ],
+            ));
+        }
+    }
+    for operation in visit.app.operations.list() {
+        let (qmgr, progress) = (&operation.request.queue_manager, operation.progress());
+        if visit.includes(qmgr) {
+            let link = ui::link(
+                &operations::address(&operation),
+                operations::title(&operation, "messages"),
+            );
+            rows.push((
+                operation.started_ms,
+                cells![
+                    link,
+                    qmgr,
+                    state_badge(progress.state.name()),
+                    progress.counts.moved,
+                    "",
+                    &operation.user,
+                    ui::time(operation.started_ms)
+                ],
+            ));
+        }
+    }
+    rows.sort_by_key(|(started, _)| Reverse(*started));
+    let (shown, pager) = visit.paginate(&rows)?;
+    let table = Table::new(
+        "Jobs",
+        [
+            "Job",
+            "Queue manager",
+            "State",
+            "Messages",
+            "Failed again",
+            "By",
+            "Started",
+        ],
+        shown.iter().map(|(_, row)| row.clone()),
+    );
+    let table = table
+        .prose(&["Job", "By"])
+        .numeric(&["Messages", "Failed again"])
+        .or_empty(
+            "No jobs yet",
+            "Retry, move or discard messages, and follow the progress here.",
+        );
+    Ok(Page::new(
+        "Dead letters",
+        dead_letters::tabs(&visit) + ui::card_with("Jobs", pager, table),
+    )
+    .action(visit.qmgr_filter())
+    .live())
+}
+
+pub(super) async fn show(visit: Visit) -> Result<Page> {
+    let job = visit
+        .client()
+        .job(visit.qmgr(), visit.params.required_number("id")?)
+        .await?;
+    let settled = job.consumed + job.died + job.gone + job.undone;
+    let stats = ui::stats(labelled![
+        ("Sent", job.moved),
+        ("Waiting", job.moved.saturating_sub(settled)),
+        ("Consumed", job.consumed),
+        ("Failed again", job.died),
+        ("Refused", job.left),
+        ("Taken back", job.undone)
+    ]);
+    let advice = match job.state.as_str() {
+        "watching" => Some(ui::notice(
+            Tone::Info,
+            "The job is waiting for an application to process the messages sent so far.",
+        )),
+        "stopped" => Some(ui::notice(
+            Tone::Bad,
+            format!(
+                "The job has stopped, and the remaining messages are still on {}. Fix the cause, then resume.",
+                job.queue
+            ),
+        )),
+        _ => None,
+    };
+    let facts = ui::facts(labelled![
+        ("Queue manager", visit.qmgr()),
+        (
+            "Source",
+            ui::link(
+                &queue_url("queues/messages", visit.qmgr(), &job.queue),
+                &job.queue
+            )
+        ),
+        (
+            "Destination",
+            if job.target.is_empty() {
+                "The origin of each message"
+            } else {
+                &job.target
+            }
+        ),
+        ("Reason", ui::reason(job.reason)),
+        ("Note", &job.why),
+        (
+            "Created",
+            ui::time(job.created_ms) + format!(" by {}", job.who)
+        ),
+        ("Ended", ui::time(job.ended_ms)),
+    ]);
+    let actions = state_badge(&job.state)
+        + visit
+            .may(Permission::ManageDeadLetters)
+            .then(|| controls(&visit, &job, settled));
+    Ok(Page::new(
+        title(&job),
+        stats + advice + ui::card_with("Progress", actions, facts),
+    )
+    .under("/console/dead-letters/jobs", "Jobs")
+    .live())
+}
+
+fn controls(visit: &Visit, job: &pb::Job, settled: u64) -> Form {
+    let form = visit
+        .form(&visit.page, visit.qmgr())
+        .hidden([("id", visit.params.text("id"))]);
+    let form = match job.state.as_str() {
+        "running" | "watching" => form.button("Pause", "pause").button("Cancel job", "cancel"),
+        "planned" | "paused" | "stopped" => form
+            .primary("Resume", "resume")
+            .button("Cancel job", "cancel"),
+        _ => form,
+    };
+    if job.moved > settled {
+        form.button("Undo", "undo")
+    } else {
+        form
+    }
+}
+
+pub(super) async fn control(visit: Visit) -> Result<Redirect> {
+    let job = visit
+        .client()
+        .control_job(
+            visit.qmgr(),
+            visit.params.required_number("id")?,
+            visit.params.text("action"),
+        )
+        .await?;
+    Ok(Redirect::to(&address(visit.qmgr(), job.id)))
+}

@@ -1,0 +1,123 @@
+//! The web console: server-rendered pages that htmx keeps up to date.
+
+mod assets;
+mod attention;
+mod audit;
+mod body;
+mod channel_map;
+mod channels;
+mod clients;
+mod cluster;
+mod dead_letters;
+mod edit;
+mod jobs;
+mod message;
+mod messages;
+mod mqsc;
+mod operations;
+mod overview;
+mod page;
+mod params;
+mod policies;
+mod queue;
+mod queues;
+mod rules;
+mod security;
+mod settings;
+mod sign_in;
+pub(crate) mod ui;
+mod visit;
+
+use std::convert::Infallible;
+use std::sync::Arc;
+
+use axum::Router;
+use axum::middleware::from_fn_with_state;
+use axum::response::sse::{Event, Sse};
+use axum::response::{IntoResponse, Redirect};
+use axum::routing::{any, get, post};
+use futures::StreamExt as _;
+
+use crate::App;
+use crate::error::Error;
+use crate::monitor::LIVE_INTERVAL;
+pub(crate) use page::Page;
+use visit::Visit;
+
+pub(crate) fn routes(app: &Arc<App>) -> Router {
+    let pages = [
+        ("", get(overview::show)),
+        ("dead-letters", get(dead_letters::groups)),
+        ("dead-letters/poison", get(dead_letters::poison)),
+        ("dead-letters/log", get(dead_letters::log)),
+        ("dead-letters/jobs", get(jobs::list)),
+        ("dead-letters/job", get(jobs::show).post(jobs::control)),
+        ("dead-letters/preview", post(operations::preview)),
+        ("dead-letters/move", get(operations::choose_target)),
+        (
+            "dead-letters/operation",
+            get(operations::show).post(operations::control),
+        ),
+        ("rules", get(rules::list)),
+        ("rules/rule", get(rules::edit).post(rules::save)),
+        ("rules/policies", get(policies::list)),
+        ("rules/policy", get(policies::edit).post(policies::save)),
+        ("queues", get(queues::list)),
+        ("queues/new", get(queue::new)),
+        ("queues/status", get(queue::status).post(queue::control)),
+        ("queues/settings", get(queue::settings).post(queue::save)),
+        ("queues/put", get(queue::compose).post(queue::put)),
+        ("queues/messages", get(messages::list)),
+        ("queues/export", get(messages::export)),
+        ("queues/message", get(message::show)),
+        ("queues/download", get(message::download)),
+        ("queues/edit", get(edit::show).post(edit::review)),
+        ("queues/resubmit", post(edit::resubmit)),
+        ("channels", get(channels::list).post(channels::control)),
+        ("channels/channel", get(channels::show)),
+        ("clients", get(clients::list).post(clients::disconnect)),
+        ("clients/ccdt.json", get(clients::ccdt)),
+        ("cluster", get(cluster::show).post(cluster::transfer)),
+        ("security", get(security::users)),
+        (
+            "security/user",
+            get(security::edit_user).post(security::save_user),
+        ),
+        ("security/explain", get(security::explain)),
+        ("security/audit", get(audit::list).post(audit::verify)),
+        ("mqsc", get(mqsc::show).post(mqsc::run)),
+        ("events", get(ticks)),
+        ("sign-out", post(sign_in::sign_out)),
+        (
+            "{*unknown}",
+            any(async || Error::not_found("there is no such page")),
+        ),
+    ];
+    let home = get(async || Redirect::to("/console/"));
+    pages
+        .into_iter()
+        .fold(Router::new(), |router, (page, handler)| {
+            router.route(&format!("/console/{page}"), handler)
+        })
+        .route_layer(from_fn_with_state(Arc::clone(app), visit::serve))
+        .route("/console/sign-in", get(sign_in::show).post(sign_in::submit))
+        .route("/console/assets/{name}", get(assets::serve))
+        .route("/console", home.clone())
+        .route("/", home)
+        .with_state(Arc::clone(app))
+}
+
+/// Tells a live page when to update. The events carry no data, and their absence shows that the node is down.
+async fn ticks(visit: Visit) -> impl IntoResponse {
+    let stopped = visit.app.tasks.shutdown.clone().cancelled_owned();
+    let ticks = futures::stream::unfold(visit, |visit| async {
+        visit.app.monitor.watch();
+        tokio::time::sleep(LIVE_INTERVAL).await;
+        visit
+            .session
+            .user
+            .is_current()
+            .then(|| (Ok::<_, Infallible>(Event::default().data("refresh")), visit))
+    });
+    Sse::new(ticks.take_until(stopped))
+}

@@ -1,0 +1,96 @@
+//! The MQSC box.
+
+use ferrymq_mqsc::{ScriptReader, without_secrets};
+
+use super::ui::{self, Field, Html, Tone};
+use super::{Page, Visit};
+use crate::error::{Error, Result};
+
+const COMMANDS_MAX: usize = 200;
+/// Lines shown of one command's report.
+const LINES_MAX: usize = 2000;
+
+pub(super) async fn show(visit: Visit) -> Page {
+    page(&visit, visit.params.raw("script"), Html::default())
+}
+
+pub(super) async fn run(visit: Visit) -> Page {
+    let script = visit.params.raw("script");
+    let commands = match commands(script) {
+        Ok(commands) => commands,
+        Err(error) => return page(&visit, script, ui::error_notice(&error)),
+    };
+    let has_secrets = commands
+        .iter()
+        .any(|command| !without_secrets(command).1.is_empty());
+    let mut output = Html::default();
+    for command in commands {
+        let title = ui::format::shorten(&without_secrets(&command).0, 110);
+        let mut report = match visit.client().mqsc(visit.qmgr(), command, None).await {
+            Ok(report) => report,
+            Err(error) => {
+                output +=
+                    ui::error_notice(&error) + ui::note(format!("The script stopped at: {title}"));
+                break;
+            }
+        };
+        let cut = ui::note(format!(
+            "Showing {LINES_MAX} of {} lines. Use a narrower name, or `ferrymq mqsc`.",
+            report.lines.len()
+        ))
+        .only_if(report.lines.len() > LINES_MAX);
+        report.lines.truncate(LINES_MAX);
+        let result = if report.reason == 0 {
+            ui::badge(Tone::Good, "succeeded")
+        } else {
+            ui::badge(Tone::Bad, "failed")
+        };
+        output += ui::card_with(
+            &title,
+            result,
+            cut + ui::code_block(report.lines.join("\n")),
+        );
+    }
+    page(&visit, if has_secrets { "" } else { script }, output)
+}
+
+/// The commands of a script up to END, with continuation lines joined.
+fn commands(script: &str) -> Result<Vec<String>> {
+    let mut reader = ScriptReader::new();
+    let commands: Result<Vec<_>, _> = script
+        .lines()
+        .flat_map(|line| reader.feed(line).commands)
+        .collect();
+    let commands = reader
+        .finish()
+        .and(commands)
+        .map_err(|error| Error::invalid(format!("{error}. No command was run.")))?;
+    if commands.len() > COMMANDS_MAX {
+        return Err(Error::invalid(format!(
+            "the console runs at most {COMMANDS_MAX} commands at once; use `ferrymq mqsc`. No command was run."
+        )));
+    }
+    Ok(commands
+        .into_iter()
+        .take_while(|command| {
+            !matches!(
+                ferrymq_mqsc::parse(command),
+                Ok(ferrymq_mqsc::Statement::End)
+            )
+        })
+        .collect())
+}
+
+fn page(visit: &Visit, script: &str, output: Html) -> Page {
+    let field = Field::new("script", "Commands", script)
+        .area(6)
+        .example("DISPLAY QLOCAL(*) CURDEPTH WHERE(CURDEPTH GT 0)")
+        .required();
+    let form = visit
+        .form("mqsc", visit.qmgr())
+        .navigating()
+        .field(field)
+        .primary(&format!("Run on {}", visit.qmgr()), "")
+        .beside(ui::note("One command per line. Ctrl+Enter runs them."));
+    Page::new("MQSC", ui::tag("div", "card", form) + output).action(visit.qmgr_switch())
+}

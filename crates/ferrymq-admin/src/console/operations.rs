@@ -1,0 +1,417 @@
+//! Retry, move, discard and restore: a dry run first, then confirmation, progress and undo.
+
+use axum::response::Redirect;
+use ferrymq_authority::Permission;
+use ferrymq_proto::admin_v1 as pb;
+use ferrymq_proto::admin_v1::move_messages_request::To;
+
+use super::params::{Params, queue_url, url};
+use super::ui::{self, Field, Form, Html, Tone, format, labelled};
+use super::{Page, Visit, jobs, messages};
+use crate::error::{Error, Result};
+use crate::now_ms;
+use crate::operations::{
+    Operation, Progress, REMOVED_QUEUE, State, UNDO_SECONDS, job_request, undo_request,
+};
+
+const PREVIEW: &str = "dead-letters/preview";
+const OPERATION: &str = "dead-letters/operation";
+/// A failure this recent suggests that its cause is not fixed yet.
+const RECENT_MS: u64 = 60_000;
+
+pub(super) fn address(operation: &Operation) -> String {
+    url(OPERATION, &[("id", &operation.id)])
+}
+
+/// A form that previews an action on the selected messages.
+pub(super) fn form(visit: &Visit, selection: &Params) -> Form {
+    visit
+        .form(PREVIEW, selection.text("qmgr"))
+        .hidden(selection.without(&["qmgr"]).pairs())
+}
+
+/// The actions that the user's roles allow. `suffix` completes each label.
+pub(super) fn buttons(
+    visit: &Visit,
+    selection: &Params,
+    are_dead_letters: bool,
+    suffix: &str,
+) -> Form {
+    let label = |verb| format!("{verb}{suffix}");
+    let mut form = form(visit, selection);
+    let may_manage = visit.may(Permission::ManageDeadLetters);
+    if may_manage && selection.text("queue") == REMOVED_QUEUE {
+        form = form.primary(&label("Restore"), "restore");
+    } else if may_manage {
+        if are_dead_letters {
+            form = form.primary(&label("Retry"), "retry");
+        }
+        form = form.button(&label("Move"), "move");
+    }
+    if visit.may(Permission::ReadDeadLetters) {
+        form = form.button(&label("Export"), "export");
+    }
+    if may_manage {
+        form.danger(&label("Discard"), "discard")
+    } else {
+        form
+    }
+}
+
+pub(super) fn undo_button(visit: &Visit, qmgr: &str, undo_id: &str) -> Html {
+    let form = visit
+        .form(PREVIEW, qmgr)
+        .hidden([("operation", undo_id)])
+        .button("Undo", "undo");
+    Html::from(form).only_if(!undo_id.is_empty() && visit.may(Permission::ManageDeadLetters))
+}
+
+/// Starts a dry run.
+pub(super) async fn preview(visit: Visit) -> Result<Redirect> {
+    let params = &visit.params;
+    if params.has("selected") && !params.has("position") {
+        return Err(Error::invalid("select at least one message first."));
+    }
+    let forward = |page| Ok(Redirect::to(&params.without(&["action"]).url(page)));
+    let request = match (params.text("action"), params.owned("target")) {
+        ("export", _) => return forward("queues/export"),
+        ("move", None) => return forward("dead-letters/move"),
+        ("move", Some(target)) => request(&visit, To::Target(target))?,
+        ("retry", _) => request(&visit, To::Origin(pb::ToOrigin {}))?,
+        ("discard", _) => request(
+            &visit,
+            To::Nowhere(pb::ToNowhere {
+                undo_s: UNDO_SECONDS,
+            }),
+        )?,
+        ("restore", _) => request(&visit, To::Back(pb::ToBack {}))?,
+        ("undo", _) => undo_request(visit.qmgr(), params.required("operation")?),
+        _ => return Err(visit.unknown_action()),
+    };
+    // A preview that the user could not confirm would only mislead.
+    visit.session.user.require(Permission::ManageDeadLetters)?;
+    let preview = Operation::start(
+        &visit.app,
+        &visit.session.user,
+        pb::MoveMessagesRequest {
+            dry_run: true,
+            ..request
+        },
+    )
+    .await?;
+    Ok(Redirect::to(&address(&preview)))
+}
+
+fn request(visit: &Visit, to: To) -> Result<pb::MoveMessagesRequest> {
+    Ok(pb::MoveMessagesRequest {
+        queue_manager: visit.qmgr().to_owned(),
+        queue: visit.params.required("queue")?.to_owned(),
+        filter: Some(messages::selection(&visit.params)?),
+        to: Some(to),
+        ..Default::default()
+    })
+}
+
+pub(super) async fn choose_target(visit: Visit) -> Result<Page> {
+    let queue = visit.params.required("queue")?;
+    let form = form(&visit, &visit.params.without(&["action", "target"]))
+        .field(Field::new("target", "Target queue", "").required())
+        .primary("Preview", "move");
+    let body = ui::card(
+        "Destination",
+        ui::note("Any local, alias or remote queue. Nothing moves until you confirm the preview.")
+            + form,
+    );
+    Ok(Page::new(format!("Move messages from {queue}"), body)
+        .under(&queue_url("queues/messages", visit.qmgr(), queue), queue))
+}
+
+pub(super) async fn control(visit: Visit) -> Result<Redirect> {
+    let operation = visit
+        .app
+        .operations
+        .get_to_control(visit.params.required("id")?, &*visit.session.user)?;
+    match visit.params.text("action") {
+        "cancel" => {
+            operation.cancel();
+            Ok(Redirect::to(&address(&operation)))
+        }
+        // A preview is confirmed once, even from two browser tabs.
+        "confirm" => Ok(Redirect::to(
+            operation
+                .confirmed
+                .get_or_try_init(|| confirm(&visit, &operation))
+                .await?,
+        )),
+        _ => Err(visit.unknown_action()),
+    }
+}
+
+/// Runs what the preview showed, and returns the address of its progress page. Messages that arrived since then are not included.
+async fn confirm(visit: &Visit, preview: &Operation) -> Result<String> {
+    let Progress { state, counts } = preview.progress();
+    if !preview.request.dry_run || state != State::Done || counts.moved == 0 {
+        return Err(Error::conflict(
+            "only a complete preview that found messages can be confirmed",
+        ));
+    }
+    let limit = visit
+        .params
+        .number("limit")?
+        .unwrap_or(counts.moved)
+        .min(counts.moved);
+    let mut request = pb::MoveMessagesRequest {
+        dry_run: false,
+        limit: Some(limit),
+        rate: visit.params.number("rate")?,
+        ..preview.request.clone()
+    };
+    if limit == 0 || request.rate == Some(0) {
+        return Err(Error::invalid(
+            "the number of messages and the rate must be at least 1",
+        ));
+    }
+    if let Some(To::Nowhere(discard)) = &mut request.to {
+        visit.check_typed(&request.queue)?;
+        if visit.params.has("permanent") {
+            discard.undo_s = 0;
+        }
+    }
+    let canary = visit.params.numbers("canary")?;
+    if !canary.is_empty() {
+        request.filter.get_or_insert_default().until_ms = Some(preview.started_ms + 1);
+        let job = visit
+            .client()
+            .start_job(job_request(request, canary)?)
+            .await?;
+        return Ok(jobs::address(&preview.request.queue_manager, job.id));
+    }
+    if !request.all_queues {
+        request.filter.get_or_insert_default().last_position = Some(counts.last_position);
+    }
+    Ok(address(
+        &*Operation::start(&visit.app, &visit.session.user, request).await?,
+    ))
+}
+
+/// Such as "Retry 12 messages from DLQ.ORDERS".
+pub(super) fn title(operation: &Operation, messages: &str) -> String {
+    let (initial, rest) = operation.action().split_at(1);
+    let queue = &operation.request.queue;
+    format!(
+        "{}{rest} {messages}{}{queue}",
+        initial.to_uppercase(),
+        if queue.is_empty() { "" } else { " from " }
+    )
+}
+
+pub(super) async fn show(visit: Visit) -> Result<Page> {
+    visit.session.user.require(Permission::Display)?;
+    let operation = visit.app.operations.get(visit.params.required("id")?)?;
+    let (request, Progress { state, counts }) = (&operation.request, operation.progress());
+    let form = || {
+        visit
+            .form(OPERATION, &request.queue_manager)
+            .hidden([("id", operation.id.as_str())])
+    };
+    let mut body = ui::stats(labelled![
+        ("Examined", counts.examined),
+        ("Matching", counts.matched),
+        (
+            if request.dry_run {
+                "Ready"
+            } else {
+                "Completed"
+            },
+            counts.moved
+        ),
+        (
+            "Refused",
+            counts
+                .refusals
+                .iter()
+                .map(|refusal| refusal.count)
+                .sum::<u64>()
+        ),
+        ("Locked by applications", counts.skipped),
+    ]);
+    if let State::Failed(error) = &state {
+        body += ui::error_notice(error)
+            + ui::note("The counts are lower bounds. Each message is on exactly one queue.");
+    }
+    for refusal in &counts.refusals {
+        let target = if refusal.target.is_empty() {
+            "an unknown origin"
+        } else {
+            &refusal.target
+        };
+        body += ui::notice(
+            Tone::Warn,
+            Html::from(format!(
+                "{} cannot go to {target} and will stay: ",
+                format::plural(refusal.count, "message")
+            )) + ui::reason(refusal.reason),
+        );
+    }
+    let is_running = state == State::Running;
+    let (done, total) = request
+        .limit
+        .map_or((counts.examined, counts.depth), |limit| {
+            (counts.moved, limit)
+        });
+    let actions = if is_running {
+        Html::from(form().button("Stop", "cancel"))
+            .only_if(visit.may(Permission::ManageDeadLetters))
+    } else {
+        undo_button(&visit, &request.queue_manager, &counts.operation).only_if(!request.dry_run)
+    };
+    let bar = ui::bar("Progress", Tone::Info, done, total).only_if(is_running || !request.dry_run);
+    let is_ready = request.dry_run && state == State::Done;
+    body += ui::card_with(
+        if request.dry_run {
+            "Preview"
+        } else {
+            "Progress"
+        },
+        jobs::state_badge(state.name()).only_if(!is_ready) + actions,
+        bar + summary(&operation, &counts),
+    );
+    if let Some(next) = operation.confirmed.get() {
+        body += ui::notice(
+            Tone::Info,
+            Html::from("This preview has been confirmed. ") + ui::link(next, "See the result"),
+        );
+    } else if is_ready && counts.moved == 0 {
+        body += ui::notice(
+            Tone::Info,
+            format!("There is nothing to {}.", operation.action()),
+        );
+    } else if is_ready {
+        body += still_failing(&visit, &operation) + confirmation(form(), &operation, counts.moved);
+    }
+    let page = Page::new(title(&operation, "messages"), body)
+        .under("/console/dead-letters", "Dead letters");
+    Ok(if is_running { page.live() } else { page })
+}
+
+fn summary(operation: &Operation, counts: &pb::MoveMessagesResponse) -> Html {
+    let request = &operation.request;
+    let filter = request.filter.clone().unwrap_or_default();
+    let targets = counts.targets.iter().map(|target| {
+        ui::tag(
+            "div",
+            "",
+            format!(
+                "{}: {}",
+                target.queue,
+                format::plural(target.count, "message")
+            ),
+        )
+    });
+    ui::facts(labelled![
+        ("Queue manager", &request.queue_manager),
+        (
+            "Source",
+            ui::link(
+                &queue_url("queues/messages", &request.queue_manager, &request.queue),
+                &request.queue
+            )
+            .only_if(!request.queue.is_empty())
+        ),
+        ("Destination", targets.collect::<Html>()),
+        (
+            "Selection",
+            (filter == pb::MoveFilter::default()).then_some("Every message on the queue")
+        ),
+        ("Origin", filter.origin_queue),
+        ("Reason", filter.reason.map(ui::reason)),
+        (
+            "Cause hash",
+            filter
+                .cause_hash
+                .map(|hash| ui::mono(&format!("{hash:016x}")))
+        ),
+        ("Selector", filter.selector),
+        (
+            "Body contains",
+            filter
+                .contains
+                .map(|text| ui::mono(&String::from_utf8_lossy(&text)))
+        ),
+        ("Since", filter.since_ms.map(ui::time)),
+        (
+            "Started",
+            ui::time(operation.started_ms) + format!(" by {}", operation.user)
+        ),
+    ])
+}
+
+fn still_failing(visit: &Visit, operation: &Operation) -> Html {
+    let request = &operation.request;
+    let cause = request.filter.as_ref().and_then(|filter| filter.cause_hash);
+    let snapshot = visit.app.monitor.snapshot();
+    let mut groups = snapshot
+        .get(&request.queue_manager)
+        .into_iter()
+        .flat_map(|sample| &sample.groups);
+    let is_recent = groups.any(|group| {
+        group.queue == request.queue
+            && (cause.is_none() || cause == group.cause_hash)
+            && now_ms().saturating_sub(group.newest_ms) < RECENT_MS
+    });
+    ui::notice(Tone::Warn, "Messages like these failed within the last minute, so the cause may not be fixed yet. Try a few first.").only_if(is_recent && operation.action() == "retry")
+}
+
+fn confirmation(form: Form, operation: &Operation, count: u64) -> Html {
+    let request = &operation.request;
+    let label = title(operation, &format::plural(count, "message"));
+    let typed = format!("Type {} to confirm", request.queue);
+    let typed = Field::new("typed", &typed, "").required();
+    let (note, form) = match request.to {
+        Some(To::Nowhere(_)) if request.queue == REMOVED_QUEUE => (
+            "These messages will be deleted permanently.",
+            form.field(typed).danger(&label, "confirm"),
+        ),
+        Some(To::Nowhere(_)) => (
+            "Discarded messages can be restored for 24 hours.",
+            form.field(typed)
+                .field(Field::checkbox(
+                    "permanent",
+                    "Delete permanently, without undo",
+                    false,
+                ))
+                .danger(&label, "confirm"),
+        ),
+        Some(To::Back(_)) => (
+            "Each message returns to the queue that it was taken from.",
+            form.primary(&label, "confirm"),
+        ),
+        _ => {
+            // A job selects by descriptor only.
+            let can_be_job = request
+                .filter
+                .as_ref()
+                .is_none_or(|filter| filter.positions.is_empty() && filter.contains.is_none());
+            let canaries = [
+                ("", "None: send all now"),
+                ("1,5,25", "1, then 5, then 25 first"),
+                ("10", "10 first"),
+            ];
+            let options = Html::from(can_be_job.then(|| {
+                Field::new("canary", "Canary batches (stop if over 20 % fail)", "")
+                    .select(&canaries)
+            })) + Field::new("rate", "Messages per second", "").example("Unlimited")
+                + Field::new("limit", "At most this many", "").example("All");
+            (
+                "You can undo this for each message until an application gets it.",
+                form.field(options.only_if(count > 1))
+                    .primary(&label, "confirm"),
+            )
+        }
+    };
+    ui::card(
+        "Confirm",
+        ui::note(format!("Nothing has changed yet. {note}"))
+            + form.beside(ui::button("/console/dead-letters", "Cancel")),
+    )
+}

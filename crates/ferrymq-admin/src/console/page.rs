@@ -1,0 +1,221 @@
+//! A page and the frame around it.
+
+use askama::Template;
+use axum::Extension;
+use axum::http::StatusCode;
+use axum::response::{IntoResponse, Response};
+use ferrymq_authority::Permission;
+
+use super::ui::{self, Html, Tone};
+use super::visit::Visit;
+use crate::error::Error;
+
+/// Each section's first path segment, label, shortcut key and icon.
+const SECTIONS: [(&str, &str, char, &str); 9] = [
+    ("", "Overview", 'o', "M3 12h4l3-8 4 16 3-8h4"),
+    (
+        "dead-letters",
+        "Dead letters",
+        'd',
+        "M12 19H3V5h18v7M3 6l9 7 9-7M16 16l5 5M21 16l-5 5",
+    ),
+    (
+        "rules",
+        "Rules and policies",
+        'r',
+        "M4 6h16M4 12h16M4 18h16M9 4v4M16 10v4M8 16v4",
+    ),
+    (
+        "queues",
+        "Queues",
+        'q',
+        "M3 7h18v10H3zM9 7v10M13 7v10M17 7v10",
+    ),
+    ("channels", "Channels", 'c', "M4 8h16l-4-4M20 16H4l4 4"),
+    ("clients", "Clients", 'l', "M4 5h16v11H4zM9 20h6M12 16v4"),
+    (
+        "cluster",
+        "Cluster",
+        'n',
+        "M4 4h16v6H4zM4 14h16v6H4zM8 7h1M8 17h1",
+    ),
+    (
+        "security",
+        "Security",
+        's',
+        "M5 11h14v9H5zM8 11V8a4 4 0 0 1 8 0v3",
+    ),
+    ("mqsc", "MQSC", 'm', "M4 6l6 6-6 6M13 18h7"),
+];
+
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Page {
+    title: String,
+    parent: Html,
+    actions: Html,
+    body: Html,
+    live: bool,
+}
+
+struct MenuItem {
+    href: String,
+    label: &'static str,
+    key: char,
+    icon: &'static str,
+    current: bool,
+}
+
+struct Frame<'a> {
+    menu: [MenuItem; SECTIONS.len()],
+    version: &'static str,
+    cluster: &'a str,
+    user: &'a str,
+    roles: String,
+    url: String,
+    sign_out: Html,
+    notice: Html,
+    outages: Html,
+}
+
+#[derive(Template)]
+#[template(path = "page.html")]
+struct Document<'a> {
+    page: &'a Page,
+    frame: Option<Frame<'a>>,
+}
+
+impl Page {
+    pub(crate) fn new(title: impl Into<String>, body: Html) -> Self {
+        Self {
+            title: title.into(),
+            body,
+            ..Self::default()
+        }
+    }
+
+    /// Sets the breadcrumb.
+    pub(super) fn under(self, href: &str, label: &str) -> Self {
+        Self {
+            parent: ui::link(href, label),
+            ..self
+        }
+    }
+
+    /// Adds controls beside the title.
+    pub(super) fn action(mut self, action: impl Into<Html>) -> Self {
+        self.actions += action;
+        self
+    }
+
+    /// The page updates itself.
+    pub(super) fn live(self) -> Self {
+        Self { live: true, ..self }
+    }
+
+    pub(super) fn error(visit: &Visit, error: &Error, can_reload: bool) -> Self {
+        let title = match error.status {
+            StatusCode::FORBIDDEN => "Not permitted",
+            StatusCode::NOT_FOUND => "Not found",
+            StatusCode::SERVICE_UNAVAILABLE => "Not available",
+            _ => "The request failed",
+        };
+        let (section, label, ..) = SECTIONS
+            .into_iter()
+            .find(|(name, ..)| *name == section_of(visit))
+            .unwrap_or(SECTIONS[0]);
+        let links = ui::button(&super::params::url(section, &[]), &format!("Go to {label}"))
+            + can_reload.then(|| ui::button(&visit.params.url(&visit.page), "Try again"));
+        Self {
+            live: can_reload && error.status.is_server_error(),
+            ..Self::new(title, ui::error_notice(error) + ui::row(links))
+        }
+    }
+
+    /// Without navigation, for visitors who are not signed in.
+    pub(crate) fn render_bare(&self) -> Html {
+        Html::render(&Document {
+            page: self,
+            frame: None,
+        })
+    }
+
+    pub(super) fn render(&self, visit: &Visit) -> Html {
+        let user = &visit.session.user;
+        let notice = if visit.is_htmx {
+            None
+        } else {
+            visit.session.take_notice()
+        };
+        let frame = Frame {
+            menu: SECTIONS.map(|(name, label, key, icon)| MenuItem {
+                href: super::params::url(name, &[]),
+                label,
+                key,
+                icon,
+                current: name == section_of(visit),
+            }),
+            version: env!("CARGO_PKG_VERSION"),
+            cluster: &visit.app.site.cluster,
+            user: user.name(),
+            roles: user
+                .roles()
+                .iter()
+                .map(|role| role.as_str())
+                .collect::<Vec<_>>()
+                .join(", "),
+            url: visit.params.url(&visit.page),
+            sign_out: visit.form("sign-out", "").button("Sign out", "").into(),
+            notice: notice
+                .map(|text| ui::notice(Tone::Good, ui::tag("p", "sentence", text)))
+                .into(),
+            outages: outages(visit).only_if(visit.may(Permission::Display)),
+        };
+        Html::render(&Document {
+            page: self,
+            frame: Some(frame),
+        })
+    }
+}
+
+/// The middleware renders the page, because it has the session.
+impl IntoResponse for Page {
+    fn into_response(self) -> Response {
+        Extension(self).into_response()
+    }
+}
+
+fn section_of(visit: &Visit) -> &str {
+    visit.page.split('/').next().unwrap_or_default()
+}
+
+fn outages(visit: &Visit) -> Html {
+    let monitor = &visit.app.monitor;
+    let no_quorum = monitor
+        .members()
+        .filter(|cluster| !cluster.quorum)
+        .map(|cluster| {
+            let missing = cluster
+                .members
+                .into_iter()
+                .filter(|member| member.role == "unreachable");
+            let missing: Html = missing
+                .map(|member| Html::from(format!(" {} is unreachable.", member.name)))
+                .collect();
+            ui::notice(
+                Tone::Bad,
+                Html::from(
+                    "The cluster has no quorum, so definitions are read-only. Messaging continues.",
+                ) + missing,
+            )
+        });
+    let snapshot = monitor.snapshot();
+    let down = snapshot.unavailable().map(|(qmgr, error)| {
+        ui::notice(
+            Tone::Warn,
+            Html::from(format!(
+                "{qmgr} is not available, so its data is missing from lists and totals."
+            )) + ui::detail(&error.text),
+        )
+    });
+    no_quorum.into_iter().chain(down).collect()
+}

@@ -1,0 +1,208 @@
+//! Redelivery policies and the schedules that they produce.
+
+use axum::response::Redirect;
+use ferrymq_objects::redelivery_attributes;
+use ferrymq_proto::admin_v1 as pb;
+
+use super::params::url;
+use super::settings::Setting::{self, Choice, Heading, Text};
+use super::ui::{self, Field, Html, chart, format};
+use super::{Page, Visit, rules, settings};
+use crate::client::call;
+use crate::error::Result;
+use crate::mqsc::{Command, Object};
+
+const INHERITED: &str = "Inherited";
+const SETTINGS: &[Setting] = &[
+    Text("MAXFAIL", "Deliveries", INHERITED),
+    Choice(
+        "ORDER",
+        "Order",
+        &[
+            ("", INHERITED),
+            ("RELAXED", "Other messages may overtake"),
+            ("STRICT", "Other messages wait"),
+        ],
+    ),
+    Heading("Delays, in milliseconds"),
+    Text("INITDELAY", "First delay", INHERITED),
+    Text("REDELAY", "Later delays", INHERITED),
+    Text("MAXDELAY", "Longest delay", INHERITED),
+    Choice(
+        "BACKOFF",
+        "Growth",
+        &[
+            ("", INHERITED),
+            ("FIXED", "Fixed"),
+            ("LINEAR", "Linear"),
+            ("EXP", "Exponential"),
+        ],
+    ),
+    Text("MULT", "Multiplier", INHERITED),
+    Text("JITTER", "Jitter in percent", INHERITED),
+    Heading("After the last delivery"),
+    Choice(
+        "DLQMODE",
+        "Dead-letter queue",
+        &[
+            ("", INHERITED),
+            ("INDIVIDUAL", "One for each queue"),
+            ("SHARED", "A shared queue"),
+            ("NONE", "The queue manager's DEADQ"),
+        ],
+    ),
+    Text("DLQNAME", "Shared queue", INHERITED),
+];
+
+pub(super) async fn list(visit: Visit) -> Result<Page> {
+    let request = pb::ListSchedulesRequest {
+        queue_manager: visit.qmgr().to_owned(),
+    };
+    let schedules = call(visit.client().monitor().list_schedules(request))
+        .await?
+        .schedules;
+    let (shown, pager) = visit.paginate(&schedules)?;
+    let cards = if shown.is_empty() {
+        ui::card(
+            "Policies",
+            ui::empty(
+                "No redelivery policies",
+                "A failed message is redelivered at once, until its queue's BOTHRESH is reached.",
+            ),
+        )
+    } else {
+        ui::columns(
+            shown
+                .iter()
+                .map(|schedule| card(&visit, schedule))
+                .collect(),
+        )
+    };
+    let note = ui::note(
+        "Each plot shows the delay after each failure, with inherited settings. A queue's BOTHRESH overrides the number of deliveries.",
+    );
+    let add =
+        ui::button(&visit.url("rules/policy"), "Add policy").only_if(visit.is_administrator());
+    Ok(rules::section(
+        &visit,
+        ui::tag("div", "heading", note + add) + cards + pager,
+    ))
+}
+
+fn card(visit: &Visit, schedule: &pb::RedeliverySchedule) -> Html {
+    let (shown, total) = (
+        schedule.delays_ms.len(),
+        format::duration(schedule.delays_ms.iter().sum()),
+    );
+    let limit = schedule.max_failures.map_or_else(
+        || "Never dead-lettered".to_owned(),
+        |limit| {
+            format!(
+                "Dead-lettered after {}",
+                format::plural(limit.into(), "failure")
+            )
+        },
+    );
+    let plot = if shown == 0 {
+        ui::empty("No redelivery", format!("{limit}."))
+    } else {
+        ui::note(format!(
+            "{limit}. The delays shown add up to {total}, with ±{} % jitter.",
+            schedule.jitter
+        )) + chart::schedule(&schedule.delays_ms)
+    };
+    let edit = ui::button(
+        &url(
+            "rules/policy",
+            &[("qmgr", visit.qmgr()), ("name", &schedule.pattern)],
+        ),
+        "Settings",
+    );
+    ui::card_with(
+        if schedule.pattern == ">" {
+            "All queues (>)"
+        } else {
+            &schedule.pattern
+        },
+        edit,
+        plot,
+    )
+}
+
+pub(super) async fn edit(visit: Visit) -> Result<Page> {
+    let policy = settings::existing(&visit, "REDELIVERY").await?;
+    let name = visit.params.text("name");
+    let form = || visit.form(&visit.page, visit.qmgr());
+    let (title, form, delete) = if policy.is_some() {
+        let form = || form().hidden([("name", name)]);
+        (
+            format!("Policy {name}"),
+            form().primary("Save policy", "replace"),
+            Some(
+                form()
+                    .confirm(format!("Delete policy {name}?"))
+                    .danger("Delete policy", "delete"),
+            ),
+        )
+    } else {
+        (
+            "New policy".to_owned(),
+            form()
+                .field(
+                    Field::new("name", "Queue name pattern", "")
+                        .example("PAYMENTS.>")
+                        .required(),
+                )
+                .primary("Save policy", "define"),
+            None,
+        )
+    };
+    let note = ui::note(
+        "In a pattern, * matches one word and > any number of words. Blank settings are inherited from less specific patterns.",
+    );
+    let body = ui::card(
+        "Settings",
+        note + settings::fields(form, SETTINGS, policy.as_ref()),
+    );
+    Ok(Page::new(title, body)
+        .under(
+            &visit.url("rules/policies"),
+            &format!("Policies of {}", visit.qmgr()),
+        )
+        .action(delete.filter(|_| visit.is_administrator())))
+}
+
+pub(super) async fn save(visit: Visit) -> Result<Redirect> {
+    let name = visit.params.required("name")?;
+    let define = settings::apply(
+        &visit,
+        Command::new("DEFINE", "REDELIVERY", name),
+        SETTINGS,
+        &Object::default(),
+    );
+    let command = match visit.params.text("action") {
+        "define" => define,
+        // ALTER cannot make a setting inherited again, so the policy is replaced, with the attributes that the form lacks.
+        "replace" => {
+            let current = visit
+                .client()
+                .object(visit.qmgr(), "REDELIVERY", name)
+                .await?;
+            let others = redelivery_attributes().filter(|spec| {
+                spec.settable
+                    && SETTINGS
+                        .iter()
+                        .all(|setting| setting.keyword() != Some(spec.keyword))
+                    && current.pairs().any(|(keyword, _)| keyword == spec.keyword)
+            });
+            others
+                .fold(define, |command, spec| {
+                    command.set(spec.keyword, current.get(spec.keyword))
+                })
+                .flag("REPLACE")
+        }
+        "delete" => Command::new("DELETE", "REDELIVERY", name),
+        _ => return Err(visit.unknown_action()),
+    };
+    visit.execute(command, &visit.url("rules/policies")).await
+}

@@ -1,0 +1,263 @@
+//! One queue: status, settings, purge, and putting a test message.
+
+use axum::response::Redirect;
+use ferrymq_authority::Permission;
+use ferrymq_proto::v1;
+use ferrymq_types::MessageDescriptor;
+
+use super::params::queue_url;
+use super::settings::Setting::{self, Choice, Text};
+use super::ui::{self, Field, Form, Html, chart, format, labelled};
+use super::{Page, Visit, operations, queues, settings};
+use crate::client::{call, messaging};
+use crate::error::{Error, Result};
+use crate::monitor::Metric;
+use crate::mqsc::{Command, Object};
+
+const SETTINGS: &[Setting] = &[
+    Text("DESCR", "Description", ""),
+    Text("MAXDEPTH", "Maximum depth", "Default"),
+    Text("MAXMSGL", "Maximum length in bytes", "Default"),
+    Choice(
+        "DEFPSIST",
+        "Default persistence",
+        &[("YES", "Persistent"), ("NO", "Non-persistent")],
+    ),
+    Text("BOTHRESH", "Backout threshold", "Default"),
+    Text("BOQNAME", "Backout queue", ""),
+];
+
+/// The frame that the pages of a local queue share.
+pub(super) fn page(visit: &Visit, name: &str, body: Html) -> Page {
+    let tabs = [
+        ("queues/status", "Status"),
+        ("queues/messages", "Messages"),
+        ("queues/settings", "Settings"),
+        ("queues/put", "Put a message"),
+    ];
+    let tabs = if visit.is_administrator() {
+        &tabs[..]
+    } else {
+        &tabs[..3]
+    };
+    titled(visit, name, visit.tabs(tabs, &["qmgr", "queue"]) + body)
+}
+
+fn titled(visit: &Visit, title: &str, body: Html) -> Page {
+    Page::new(title, body).under(&visit.url("queues"), &format!("Queues of {}", visit.qmgr()))
+}
+
+/// A form for [`control`], if the user may use it.
+pub(super) fn form(visit: &Visit, qmgr: &str, queue: &str) -> Option<Form> {
+    visit
+        .is_administrator()
+        .then(|| visit.form("queues/status", qmgr).hidden([("queue", queue)]))
+}
+
+pub(super) async fn status(visit: Visit) -> Result<Page> {
+    let (qmgr, name) = (visit.qmgr(), visit.params.required("queue")?);
+    let found = visit
+        .client()
+        .status(qmgr, name)
+        .await?
+        .queues
+        .into_iter()
+        .find(|queue| queue.name == name && queues::holds_messages(queue));
+    let queue =
+        found.ok_or_else(|| Error::not_found(format!("{qmgr} has no local queue {name}")))?;
+    let stats = ui::stats(labelled![
+        ("Depth", queue.depth),
+        ("Maximum depth", queue.max_depth),
+        (
+            "Oldest message",
+            format::age(queue.oldest_ms).unwrap_or_else(|| "None".to_owned())
+        ),
+        ("Consumers", queue.input_handles),
+        ("Puts since start", queue.puts),
+        ("Gets since start", queue.gets),
+    ]);
+    let history = visit
+        .app
+        .monitor
+        .series(qmgr, &Metric::QueueDepth(name.to_owned()));
+    let history = if history.is_empty() {
+        ui::empty(
+            "No history",
+            "No depth above zero was recorded in the last hour.",
+        )
+    } else {
+        chart::lines("Depth", &[(name, history)])
+    };
+    let switches = form(&visit, qmgr, name).map(|form| {
+        let form = if queue.put_inhibited {
+            form.primary("Allow puts", "allow-put")
+        } else {
+            form.button("Inhibit puts", "inhibit-put")
+        };
+        if queue.get_inhibited || queue.faulted {
+            form.primary("Allow gets", "allow-get")
+        } else {
+            form.button("Inhibit gets", "inhibit-get")
+        }
+    });
+    let purge = visit.may(Permission::ManageDeadLetters).then(|| {
+        operations::form(&visit, &visit.params.only(&["qmgr", "queue"])).danger("Purge", "discard")
+    });
+    Ok(page(&visit, name, stats + ui::card("Depth", history))
+        .action(queues::badges(&queue))
+        .action(switches)
+        .action(purge)
+        .live())
+}
+
+pub(super) async fn control(visit: Visit) -> Result<Redirect> {
+    let name = visit.params.required("queue")?;
+    let (keyword, value) = match visit.params.text("action") {
+        "allow-put" => ("PUT", "ENABLED"),
+        "inhibit-put" => ("PUT", "DISABLED"),
+        "allow-get" => ("GET", "ENABLED"),
+        "inhibit-get" => ("GET", "DISABLED"),
+        _ => return Err(visit.unknown_action()),
+    };
+    visit
+        .execute(
+            Command::new("ALTER", "QLOCAL", name).set(keyword, value),
+            &queue_url("queues/status", visit.qmgr(), name),
+        )
+        .await
+}
+
+pub(super) async fn new(visit: Visit) -> Page {
+    let form = visit
+        .form("queues/settings", visit.qmgr())
+        .field(Field::new("queue", "Name (case-sensitive)", "").required());
+    let form = settings::fields(form, SETTINGS, None)
+        .primary(&format!("Create queue on {}", visit.qmgr()), "define");
+    titled(&visit, "New local queue", ui::card("Settings", form)).action(visit.qmgr_switch())
+}
+
+pub(super) async fn settings(visit: Visit) -> Result<Page> {
+    let name = visit.params.required("queue")?;
+    let queue = visit.client().object(visit.qmgr(), "QUEUE", name).await?;
+    let is_local = queue.get("TYPE") == "QLOCAL";
+    let form = || {
+        visit
+            .form(&visit.page, visit.qmgr())
+            .hidden([("queue", name), ("type", queue.get("TYPE"))])
+    };
+    let edit = ui::card(
+        "Common settings",
+        settings::fields(form(), SETTINGS, Some(&queue)).primary("Save", "alter"),
+    );
+    let delete = form()
+        .field(Field::new("typed", &format!("Type {name} to confirm"), "").required())
+        .danger("Delete queue", "delete");
+    let delete = ui::card(
+        "Delete",
+        ui::note("A queue that holds messages or is open cannot be deleted.") + delete,
+    );
+    let body = edit.only_if(is_local && visit.is_administrator())
+        + attributes("All attributes", &queue)
+        + delete.only_if(visit.is_administrator());
+    Ok(if is_local {
+        page(&visit, name, body)
+    } else {
+        titled(&visit, name, body)
+    })
+}
+
+/// Every attribute of an object that has a value.
+pub(super) fn attributes(title: &str, object: &Object) -> Html {
+    ui::card(
+        title,
+        ui::tag(
+            "div",
+            "attributes",
+            ui::facts(
+                object
+                    .pairs()
+                    .map(|(keyword, value)| (keyword, value.into()))
+                    .collect(),
+            ),
+        ),
+    )
+}
+
+pub(super) async fn save(visit: Visit) -> Result<Redirect> {
+    let name = visit.params.required("queue")?;
+    let (verb, current) = match visit.params.text("action") {
+        "define" => ("DEFINE", Object::default()),
+        "alter" => (
+            "ALTER",
+            visit.client().object(visit.qmgr(), "QUEUE", name).await?,
+        ),
+        "delete" => {
+            visit.check_typed(name)?;
+            return visit
+                .execute(
+                    Command::checked("DELETE", visit.params.text("type"), Some(name))?,
+                    &visit.url("queues"),
+                )
+                .await;
+        }
+        _ => return Err(visit.unknown_action()),
+    };
+    let command = settings::apply(
+        &visit,
+        Command::new(verb, "QLOCAL", name),
+        SETTINGS,
+        &current,
+    );
+    visit
+        .execute(command, &queue_url("queues/status", visit.qmgr(), name))
+        .await
+}
+
+pub(super) async fn compose(visit: Visit) -> Result<Page> {
+    let name = visit.params.required("queue")?;
+    let form = visit
+        .form(&visit.page, visit.qmgr())
+        .hidden([("queue", name)])
+        .field(Field::new("body", "Body", "").area(10))
+        .primary("Put message", "");
+    Ok(page(
+        &visit,
+        name,
+        ui::card(
+            "New message",
+            ui::note(
+                "The message is UTF-8 text, with the queue's default persistence and priority.",
+            ) + form,
+        ),
+    ))
+}
+
+pub(super) async fn put(visit: Visit) -> Result<Redirect> {
+    let name = visit.params.required("queue")?;
+    let descriptor = v1::MessageDescriptor {
+        format: MessageDescriptor::FORMAT_STRING.to_owned(),
+        ..Default::default()
+    };
+    let message = v1::Message {
+        descriptor: Some(descriptor),
+        data: visit.params.raw("body").replace("\r\n", "\n").into(),
+    };
+    let request = v1::PutRequest {
+        queue_manager: visit.qmgr().to_owned(),
+        queue: name.to_owned(),
+        message: Some(message),
+        ..Default::default()
+    };
+    let put = call(
+        messaging(&*visit.session.user, visit.qmgr())
+            .await?
+            .put(request),
+    )
+    .await?;
+    visit
+        .done(
+            format!("Put message {}.", hex::encode(put.message_id)),
+            &queue_url("queues/messages", visit.qmgr(), name),
+        )
+        .await
+}

@@ -1,0 +1,170 @@
+//! The queues of the cluster.
+
+use std::cmp::Reverse;
+
+use ferrymq_proto::admin_v1 as pb;
+
+use super::params::queue_url;
+use super::ui::{self, Field, Html, Table, Tone, cells, format};
+use super::{Page, Visit};
+use crate::error::Result;
+use crate::monitor::is_system;
+
+/// The default of QDEPTHHI.
+const HIGH_PERCENT: u64 = 80;
+
+const KINDS: [(&str, &str); 10] = [
+    ("", "All types"),
+    ("local", "Local"),
+    ("transmission", "Transmission"),
+    ("dead-letter", "Dead-letter"),
+    ("poison", "Poison"),
+    ("backout", "Backout"),
+    ("expiry", "Expiry"),
+    ("remote", "Remote"),
+    ("alias", "Alias"),
+    ("model", "Model"),
+];
+
+pub(super) fn holds_messages(queue: &pb::QueueSummary) -> bool {
+    !matches!(queue.kind.as_str(), "remote" | "alias" | "model")
+}
+
+pub(super) fn fill_tone(queue: &pb::QueueSummary) -> Tone {
+    match queue.depth * 100 / queue.max_depth.max(1) {
+        100.. => Tone::Bad,
+        HIGH_PERCENT.. => Tone::Warn,
+        _ => Tone::Info,
+    }
+}
+
+pub(super) fn badges(queue: &pb::QueueSummary) -> Html {
+    let fill = fill_tone(queue);
+    let badges = [
+        (fill == Tone::Bad, fill, "full"),
+        (fill == Tone::Warn, fill, "nearly full"),
+        (queue.faulted, Tone::Bad, "faulted"),
+        (queue.put_inhibited, Tone::Warn, "put inhibited"),
+        (queue.get_inhibited, Tone::Warn, "get inhibited"),
+    ];
+    badges
+        .into_iter()
+        .filter(|(applies, ..)| *applies)
+        .map(|(_, tone, text)| ui::badge(tone, text))
+        .collect()
+}
+
+pub(super) async fn list(visit: Visit) -> Result<Page> {
+    let snapshot = visit.snapshot().await?;
+    let search = visit
+        .params
+        .text("search")
+        .trim_matches('*')
+        .to_ascii_uppercase();
+    let (kind, with_system) = (
+        visit.params.get("type"),
+        visit.params.has("system") || is_system(&search),
+    );
+    let samples = snapshot
+        .available()
+        .filter(|(qmgr, _)| visit.includes(qmgr));
+    let mut queues: Vec<_> = samples
+        .flat_map(|(qmgr, sample)| {
+            sample
+                .queues
+                .iter()
+                .map(move |(queue, rates)| (queue, rates, qmgr))
+        })
+        .filter(|(queue, ..)| {
+            (with_system || !is_system(&queue.name))
+                && kind.is_none_or(|kind| kind == queue.kind)
+                && (search.is_empty() || queue.name.to_ascii_uppercase().contains(&search))
+        })
+        .collect();
+    let sort = visit.params.get("sort").unwrap_or("Depth");
+    match sort {
+        "Queue" => queues.sort_by_key(|(queue, ..)| &queue.name),
+        "Oldest" => queues.sort_by_key(|(queue, ..)| (queue.oldest_ms == 0, queue.oldest_ms)),
+        "Puts/s" => queues.sort_by(|a, b| b.1.put.total_cmp(&a.1.put)),
+        _ => queues.sort_by_key(|(queue, ..)| Reverse(queue.depth)),
+    }
+    let (shown, pager) = visit.paginate(&queues)?;
+    let rows = shown.iter().map(|&(queue, rates, qmgr)| {
+        let local = holds_messages(queue);
+        cells![
+            ui::row(
+                ui::link(
+                    &queue_url(
+                        if local {
+                            "queues/status"
+                        } else {
+                            "queues/settings"
+                        },
+                        qmgr,
+                        &queue.name
+                    ),
+                    &queue.name
+                ) + badges(queue)
+            ),
+            qmgr,
+            &queue.kind,
+            local.then(|| Html::from(queue.depth)
+                + ui::bar(
+                    "Share of the maximum depth",
+                    fill_tone(queue),
+                    queue.depth,
+                    queue.max_depth
+                )),
+            format::age(queue.oldest_ms),
+            local.then(|| format::compact(rates.put)),
+            local.then(|| format::compact(rates.get)),
+            local.then_some(queue.input_handles),
+        ]
+    });
+    let labels = [
+        "Queue",
+        "Queue manager",
+        "Type",
+        "Depth",
+        "Oldest",
+        "Puts/s",
+        "Gets/s",
+        "Consumers",
+    ];
+    let mut table = Table::new("Queues", labels, rows).numeric(&labels[3..]);
+    for (label, order) in [
+        ("Queue", "ascending"),
+        ("Depth", "descending"),
+        ("Oldest", "descending"),
+        ("Puts/s", "descending"),
+    ] {
+        table = table.sortable(
+            label,
+            &visit.url_with("sort", label),
+            (label == sort).then_some(order),
+        );
+    }
+    let table = table.or_empty(
+        "No queue matches",
+        ui::link(&visit.url("queues"), "Clear the filter"),
+    );
+    let filter = visit
+        .filter(&["qmgr", "sort"])
+        .field(visit.field("search", "Name contains"))
+        .field(visit.field("type", "Type").select(&KINDS))
+        .field(Field::checkbox(
+            "system",
+            "Include system queues",
+            with_system,
+        ))
+        .button("Filter", "");
+    let create =
+        ui::button(&visit.url("queues/new"), "Create queue").only_if(visit.is_administrator());
+    let body = Html::from(filter)
+        + ui::card_with(
+            &format::plural(queues.len() as u64, "queue"),
+            pager + create,
+            table,
+        );
+    Ok(Page::new("Queues", body).action(visit.qmgr_filter()).live())
+}

@@ -1,0 +1,228 @@
+//! Rules that set the behaviour of the dead-letter service and the poison service for each message operation.
+
+use axum::response::Redirect;
+
+use super::params::url;
+use super::settings::Setting::{self, Choice, Heading, Text};
+use super::ui::{self, Field, Html, Table, Tone, cells, format};
+use super::{Page, Visit, settings};
+use crate::error::Result;
+use crate::mqsc::{Command, Object};
+
+const REJECT: (&str, &str) = ("REJECT", "Return to the sender's queue manager");
+const FAULT: (&str, &str) = ("FAULT", "Stop the origin queue");
+const DEAD_LETTER_ACTIONS: &[(&str, &str)] = &[
+    ("RETRY", "Start a new retry cycle"),
+    ("KILL", "Kill the message"),
+    ("FORWARD", "Forward"),
+    REJECT,
+    ("HOLD", "Hold for an operator"),
+    ("IGNORE", "Do nothing"),
+];
+const EXHAUSTED_ACTIONS: &[(&str, &str)] = &[
+    ("MOVE", "Move to the poison queue"),
+    ("DROP", "Kill the message"),
+    REJECT,
+    FAULT,
+];
+const POISON_ACTIONS: &[(&str, &str)] = &[
+    ("IGNORE", "Do nothing"),
+    ("REPROCESS", "Start another retry cycle"),
+    ("KILL", "Kill the message"),
+    REJECT,
+    FAULT,
+];
+const NO_YES: &[(&str, &str)] = &[("NO", "No"), ("YES", "Yes")];
+
+const SETTINGS: &[Setting] = &[
+    Text("SEQ", "Order, lowest first", "100"),
+    Choice("ALERT", "Raise an urgent alert", NO_YES),
+    Choice("OBSERVE", "Only log matches", NO_YES),
+    Heading("Applies to (* matches any text)"),
+    Text("OPERATION", "Message operation", "*"),
+    Text("ORIGQ", "Origin queue", "*"),
+    Text("CAUSE", "Cause", "*"),
+    Text("REASON", "Reason code", "*"),
+    Heading("Dead-letter service"),
+    Choice("DLQACT", "Action", DEAD_LETTER_ACTIONS),
+    Text("MAXCYCLES", "Cycles", "2"),
+    Text("CYCLEDELAY", "Delay in seconds", "1800"),
+    Choice("POISONACT", "After the last cycle", EXHAUSTED_ACTIONS),
+    Text("FWDQ", "Queue to forward to", ""),
+    Heading("Poison service"),
+    Choice("PSNACT", "Action", POISON_ACTIONS),
+    Text("MAXPOISONCYCLES", "Cycles", "1"),
+    Text("PSNDELAY", "Delay in seconds", "1800"),
+];
+
+/// The attributes besides OPERATION that restrict a rule.
+const CONDITIONS: [&str; 15] = [
+    "ORIGQ", "ORIGQM", "CAUSE", "REASON", "SELECTOR", "APPLIDAT", "APPLNAME", "APPLTYPE",
+    "FEEDBACK", "FORMAT", "MSGTYPE", "PERSIST", "REPLYQ", "REPLYQM", "USERID",
+];
+
+pub(super) fn section(visit: &Visit, body: Html) -> Page {
+    let tabs = visit.tabs(
+        &[
+            ("rules", "Dead-letter and poison rules"),
+            ("rules/policies", "Redelivery policies"),
+        ],
+        &["qmgr"],
+    );
+    Page::new("Rules and policies", tabs + body).action(visit.qmgr_switch())
+}
+
+pub(super) async fn list(visit: Visit) -> Result<Page> {
+    let mut rules = visit
+        .client()
+        .display(
+            visit.qmgr(),
+            Command::new("DISPLAY", "DLQRULE", "*").flag("ALL"),
+        )
+        .await?;
+    rules.sort_by_cached_key(|rule| (number(rule, "SEQ"), rule.get("DLQRULE").to_owned()));
+    let (shown, pager) = visit.paginate(&rules)?;
+    let table = Table::new(
+        "Rules",
+        [
+            "Order",
+            "Rule",
+            "Operation",
+            "Dead-letter service",
+            "Poison service",
+        ],
+        shown.iter().map(|rule| row(&visit, rule)),
+    )
+    .prose(&["Operation", "Dead-letter service"]);
+    let table = table.or_empty(
+        "No rules",
+        "Dead letters wait for an operator. Add a rule to retry or kill them automatically.",
+    );
+    let note = ui::note(
+        Html::from("The first matching rule applies. A message's operation is its property ")
+            + ui::mono("operation")
+            + ", or else its queue and format, such as "
+            + ui::mono("ORDERS:MQSTR")
+            + ".",
+    );
+    let add = ui::button(&visit.url("rules/rule"), "Add rule").only_if(visit.is_administrator());
+    Ok(section(
+        &visit,
+        note + ui::card_with(&format!("Rules of {}", visit.qmgr()), pager + add, table),
+    ))
+}
+
+fn number(rule: &Object, keyword: &str) -> u64 {
+    rule.get(keyword).parse().unwrap_or(0)
+}
+
+fn row(visit: &Visit, rule: &Object) -> [Html; 5] {
+    let name = rule.get("DLQRULE");
+    let action = |keyword, choices: &[(&str, &'static str)]| {
+        choices
+            .iter()
+            .find(|(value, _)| *value == rule.get(keyword))
+            .map_or(rule.get(keyword), |(_, label)| label)
+    };
+    let cycles = |count, delay| {
+        format!(
+            "{}, {} apart",
+            format::plural(number(rule, count), "cycle"),
+            format::duration(number(rule, delay) * 1000)
+        )
+    };
+    let conditions = CONDITIONS
+        .iter()
+        .filter(|keyword| !matches!(rule.get(keyword), "" | "*"));
+    let conditions: Html = conditions
+        .map(|keyword| ui::detail(format!("{keyword}({})", rule.get(keyword))))
+        .collect();
+    let details = match rule.get("DLQACT") {
+        "RETRY" => format!(
+            "{}; then {}",
+            cycles("MAXCYCLES", "CYCLEDELAY"),
+            action("POISONACT", EXHAUSTED_ACTIONS).to_lowercase()
+        ),
+        "FORWARD" => format!("to {}", rule.get("FWDQ")),
+        "KILL" => format!(
+            "can be restored for {}",
+            format::duration(number(rule, "UNDOWINDOW") * 1000)
+        ),
+        _ => String::new(),
+    };
+    cells![
+        rule.get("SEQ"),
+        ui::row(
+            ui::link(
+                &url("rules/rule", &[("qmgr", visit.qmgr()), ("name", name)]),
+                name
+            ) + ui::badge(Tone::Info, "logs only").only_if(rule.get("OBSERVE") == "YES")
+        ),
+        ui::mono(rule.get("OPERATION")) + conditions,
+        Html::from(action("DLQACT", DEAD_LETTER_ACTIONS)) + ui::detail(details),
+        Html::from(action("PSNACT", POISON_ACTIONS))
+            + ui::detail(cycles("MAXPOISONCYCLES", "PSNDELAY"))
+                .only_if(rule.get("PSNACT") == "REPROCESS"),
+    ]
+}
+
+pub(super) async fn edit(visit: Visit) -> Result<Page> {
+    let rule = settings::existing(&visit, "DLQRULE").await?;
+    let name = visit.params.text("name");
+    let form = || visit.form(&visit.page, visit.qmgr());
+    let (title, form, delete) = if rule.is_some() {
+        let form = || form().hidden([("name", name)]);
+        (
+            format!("Rule {name}"),
+            form().primary("Save rule", "alter"),
+            Some(
+                form()
+                    .confirm(format!("Delete rule {name}?"))
+                    .danger("Delete rule", "delete"),
+            ),
+        )
+    } else {
+        (
+            "New rule".to_owned(),
+            form()
+                .field(Field::new("name", "Name", "").required())
+                .primary("Save rule", "define"),
+            None,
+        )
+    };
+    let note = ui::note(
+        "A saved rule applies at once, also to messages that are already on dead-letter and poison queues.",
+    );
+    let body = ui::card(
+        "Settings",
+        note + settings::fields(form, SETTINGS, rule.as_ref()),
+    );
+    Ok(Page::new(title, body)
+        .under(&visit.url("rules"), &format!("Rules of {}", visit.qmgr()))
+        .action(delete.filter(|_| visit.is_administrator())))
+}
+
+pub(super) async fn save(mut visit: Visit) -> Result<Redirect> {
+    // A blank field stands for the default that its placeholder shows.
+    for setting in SETTINGS {
+        if let Text(keyword, _, default) = *setting
+            && !visit.params.has(keyword)
+        {
+            visit.params = visit.params.with(keyword, default);
+        }
+    }
+    let name = visit.params.required("name")?;
+    let command = |verb| Command::new(verb, "DLQRULE", name);
+    let command = match visit.params.text("action") {
+        "define" => settings::apply(&visit, command("DEFINE"), SETTINGS, &Object::default()),
+        "alter" => settings::apply(
+            &visit,
+            command("ALTER"),
+            SETTINGS,
+            &visit.client().object(visit.qmgr(), "DLQRULE", name).await?,
+        ),
+        "delete" => command("DELETE"),
+        _ => return Err(visit.unknown_action()),
+    };
+    visit.execute(command, &visit.url("rules")).await
+}

@@ -1,0 +1,69 @@
+//! Forms that define or alter an object, described by a table of its MQSC attributes.
+
+use super::Visit;
+use super::ui::{self, Field, Form};
+use crate::error::Result;
+use crate::mqsc::{Command, Object};
+
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Setting {
+    Heading(&'static str),
+    /// Keyword, label and placeholder.
+    Text(&'static str, &'static str, &'static str),
+    /// Keyword, label, and each value with its label.
+    Choice(
+        &'static str,
+        &'static str,
+        &'static [(&'static str, &'static str)],
+    ),
+}
+
+impl Setting {
+    pub(super) const fn keyword(self) -> Option<&'static str> {
+        match self {
+            Self::Heading(_) => None,
+            Self::Text(keyword, ..) | Self::Choice(keyword, ..) => Some(keyword),
+        }
+    }
+}
+
+/// The object named by the parameter `name`; `None` if the form is for a new one.
+pub(super) async fn existing(visit: &Visit, noun: &'static str) -> Result<Option<Object>> {
+    match visit.params.get("name") {
+        Some(name) => Ok(Some(visit.client().object(visit.qmgr(), noun, name).await?)),
+        None => Ok(None),
+    }
+}
+
+/// Adds the fields to a form. It carries the object's version, so that saving does not overwrite somebody else's change.
+pub(super) fn fields(mut form: Form, settings: &[Setting], object: Option<&Object>) -> Form {
+    if let Some(object) = object {
+        form = form.hidden([("version", object.version().to_string().as_str())]);
+    }
+    let value = |keyword| object.map_or("", |object| object.get(keyword));
+    settings.iter().fold(form, |form, setting| match *setting {
+        Setting::Heading(text) => form.field(ui::tag("h3", "", text)),
+        Setting::Text(keyword, label, example) => form.field(
+            Field::new(keyword, &format!("{label} ({keyword})"), value(keyword)).example(example),
+        ),
+        Setting::Choice(keyword, label, options) => form.field(
+            Field::new(keyword, &format!("{label} ({keyword})"), value(keyword)).select(options),
+        ),
+    })
+}
+
+/// Adds the submitted values that differ from `current` to a command.
+pub(super) fn apply(
+    visit: &Visit,
+    command: Command,
+    settings: &[Setting],
+    current: &Object,
+) -> Command {
+    let changed = settings
+        .iter()
+        .filter_map(|setting| setting.keyword())
+        .filter(|keyword| visit.params.text(keyword) != current.get(keyword));
+    changed.fold(command, |command, keyword| {
+        command.set(keyword, visit.params.text(keyword))
+    })
+}

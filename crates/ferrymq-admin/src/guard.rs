@@ -1,0 +1,119 @@
+//! Checks that apply to every request, and headers that every response carries.
+
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use axum::Extension;
+use axum::body::Body;
+use axum::extract::{Request, State};
+use axum::http::uri::Authority;
+use axum::http::{HeaderMap, HeaderValue, StatusCode};
+use axum::middleware::Next;
+use axum::response::{IntoResponse, Response};
+use bytes::Bytes;
+use ferrymq_transport::PeerInfo;
+
+use crate::App;
+use crate::error::{Error, Result};
+
+/// The time that a client has to send a request body.
+const BODY_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// Set unless the handler set them.
+const DEFAULT_HEADERS: [(&str, &str); 5] = [
+    (
+        "content-security-policy",
+        "default-src 'self'; object-src 'none'; base-uri 'none'; form-action 'self'; frame-ancestors 'none'",
+    ),
+    ("x-content-type-options", "nosniff"),
+    ("referrer-policy", "same-origin"),
+    ("cross-origin-resource-policy", "same-origin"),
+    ("cache-control", "no-store"),
+];
+
+pub(crate) async fn check(
+    State(app): State<Arc<App>>,
+    Extension(peer): Extension<PeerInfo>,
+    request: Request,
+    next: Next,
+) -> Response {
+    let started = Instant::now();
+    let mut response = match refusal(&app, &peer, &request) {
+        Some(why) => (StatusCode::FORBIDDEN, why).into_response(),
+        None => next.run(request).await,
+    };
+    let headers = response.headers_mut();
+    for (name, value) in DEFAULT_HEADERS {
+        headers
+            .entry(name)
+            .or_insert(HeaderValue::from_static(value));
+    }
+    let milliseconds = started.elapsed().as_secs_f64() * 1000.0;
+    if let Ok(timing) = format!("total;dur={milliseconds:.0}").parse() {
+        headers.insert("server-timing", timing);
+    }
+    response
+}
+
+/// The Host check defeats DNS rebinding, and the Origin check cross-site requests.
+fn refusal(app: &App, peer: &PeerInfo, request: &Request) -> Option<&'static str> {
+    let headers = request.headers();
+    let authority = request.uri().authority().cloned();
+    let authority = authority.or_else(|| header(headers, "host")?.parse::<Authority>().ok());
+    let Some(authority) = authority.filter(|authority| is_own_host(app, peer, authority.host()))
+    else {
+        return Some(
+            "This host name is not in the node's certificate. To use it, add it to listen.https_hosts.\n",
+        );
+    };
+    // A proxy may terminate TLS in front of a plain loopback listener.
+    let is_own_origin = |origin: &HeaderValue| {
+        let own = ["https", app.site.scheme()].map(|scheme| format!("{scheme}://{authority}"));
+        own.iter()
+            .any(|own| origin.as_bytes().eq_ignore_ascii_case(own.as_bytes()))
+    };
+    let is_cross_site = matches!(
+        header(headers, "sec-fetch-site"),
+        Some("cross-site" | "same-site")
+    );
+    let is_foreign = !headers.get("origin").is_none_or(is_own_origin)
+        || (is_cross_site && !request.method().is_safe());
+    is_foreign.then_some("Requests from another origin are refused.\n")
+}
+
+fn is_own_host(app: &App, peer: &PeerInfo, host: &str) -> bool {
+    let host = host.trim_matches(['[', ']']);
+    let is_local = match host.parse::<IpAddr>() {
+        Ok(ip) => {
+            ip.is_loopback()
+                || peer
+                    .local_address
+                    .is_some_and(|local| local.ip().to_canonical() == ip)
+        }
+        Err(_) => host.eq_ignore_ascii_case("localhost"),
+    };
+    is_local || app.node.has_host_name(host)
+}
+
+/// A header's value, if it is present and is UTF-8.
+pub(crate) fn header<'a>(headers: &'a HeaderMap, name: &str) -> Option<&'a str> {
+    std::str::from_utf8(headers.get(name)?.as_bytes()).ok()
+}
+
+/// Reads a request body within the size and time limits.
+pub(crate) async fn read_body(body: Body, bytes_max: usize) -> Result<Bytes> {
+    let read = tokio::time::timeout(BODY_TIMEOUT, axum::body::to_bytes(body, bytes_max)).await;
+    read.map_err(|_| {
+        Error::new(
+            StatusCode::REQUEST_TIMEOUT,
+            "the request body did not arrive in time",
+        )
+    })?
+    .map_err(|_| {
+        Error::new(
+            StatusCode::PAYLOAD_TOO_LARGE,
+            format!("the request body is incomplete or longer than {bytes_max} bytes"),
+        )
+    })
+}

@@ -1,0 +1,230 @@
+//! Samples the status of the whole cluster. All consoles of a node share the samples, so more viewers add no load on queue managers,
+//! and a node that is down delays no page.
+
+mod events;
+mod history;
+mod sample;
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant};
+
+use ferrymq_proto::admin_v1 as pb;
+use futures::future::join_all;
+use tokio::time::{sleep, timeout};
+
+use crate::client::Client;
+use crate::error::{Error, Result};
+use crate::{Tasks, lock};
+pub(crate) use events::Events;
+pub(crate) use history::{Metric, Point};
+pub(crate) use sample::{Sample, is_system};
+
+/// The sampling interval while somebody watches.
+pub(crate) const LIVE_INTERVAL: Duration = Duration::from_secs(2);
+/// The sampling interval otherwise.
+const IDLE_INTERVAL: Duration = Duration::from_secs(10);
+/// The pause after a sample is at least this many times its duration, up to [`IDLE_INTERVAL`].
+const PAUSE_FACTOR: u32 = 100;
+/// A queue manager that takes longer counts as unavailable.
+const SAMPLE_TIMEOUT: Duration = Duration::from_secs(8);
+/// How long a page waits for new samples before it uses the previous ones.
+const PAGE_WAIT: Duration = Duration::from_millis(50);
+
+/// The latest sample of each queue manager, or why there is none.
+#[derive(Debug)]
+pub(crate) struct Snapshot(BTreeMap<String, Result<Arc<Sample>>>);
+
+impl Snapshot {
+    pub(crate) fn names(&self) -> impl Iterator<Item = &str> {
+        self.0.keys().map(String::as_str)
+    }
+
+    pub(crate) fn get(&self, qmgr: &str) -> Option<&Sample> {
+        self.0.get(qmgr)?.as_deref().ok()
+    }
+
+    pub(crate) fn available(&self) -> impl Iterator<Item = (&str, &Sample)> {
+        self.0
+            .iter()
+            .filter_map(|(name, sample)| Some((name.as_str(), sample.as_deref().ok()?)))
+    }
+
+    pub(crate) fn unavailable(&self) -> impl Iterator<Item = (&str, &Error)> {
+        self.0
+            .iter()
+            .filter_map(|(name, sample)| Some((name.as_str(), sample.as_ref().err()?)))
+    }
+}
+
+/// When the last sample ended, and how long it took.
+type Timing = Option<(Instant, Duration)>;
+
+#[derive(Debug)]
+struct Tracker {
+    name: String,
+    /// Locked while a sample is being taken.
+    timing: Arc<tokio::sync::Mutex<Timing>>,
+    latest: Mutex<Result<Arc<Sample>>>,
+    history: Mutex<history::History>,
+}
+
+impl Tracker {
+    fn new(name: &str) -> Arc<Self> {
+        Arc::new(Self {
+            name: name.to_owned(),
+            timing: Arc::default(),
+            latest: Mutex::new(Err(Error::unavailable(
+                "waiting for its first status report",
+            ))),
+            history: Mutex::default(),
+        })
+    }
+}
+
+#[derive(Debug)]
+pub(crate) struct Monitor {
+    client: Client,
+    tasks: Tasks,
+    members: Mutex<Option<pb::ListMembersResponse>>,
+    trackers: Mutex<BTreeMap<String, Arc<Tracker>>>,
+    watched: Mutex<Instant>,
+    pub(crate) events: Events,
+}
+
+impl Monitor {
+    pub(crate) fn start(client: Client, local: &str, tasks: Tasks) -> Arc<Self> {
+        let monitor = Arc::new(Self {
+            client,
+            tasks,
+            members: Mutex::default(),
+            trackers: Mutex::new([(local.to_owned(), Tracker::new(local))].into()),
+            watched: Mutex::new(Instant::now()),
+            events: Events::new(),
+        });
+        monitor.tasks.spawn(Arc::clone(&monitor).follow_members());
+        monitor
+            .tasks
+            .spawn(Arc::clone(&monitor).follow_queue_managers());
+        monitor
+    }
+
+    async fn follow_members(self: Arc<Self>) {
+        loop {
+            // The local node answers this, and fails only while it stops.
+            if let Ok(members) = self.client.members().await {
+                self.set_members(members);
+            }
+            sleep(LIVE_INTERVAL).await;
+        }
+    }
+
+    fn set_members(&self, members: pb::ListMembersResponse) {
+        let mut trackers = lock(&self.trackers);
+        let names = members
+            .members
+            .iter()
+            .flat_map(|member| &member.queue_managers);
+        *trackers = names
+            .map(|name| {
+                (
+                    name.clone(),
+                    trackers.remove(name).unwrap_or_else(|| Tracker::new(name)),
+                )
+            })
+            .collect();
+        let mut known = lock(&self.members);
+        self.events.compare_members(known.as_ref(), &members);
+        *known = Some(members);
+    }
+
+    async fn follow_queue_managers(self: Arc<Self>) {
+        loop {
+            let is_watched = lock(&self.watched).elapsed() < IDLE_INTERVAL;
+            self.sample_due(if is_watched {
+                LIVE_INTERVAL
+            } else {
+                IDLE_INTERVAL
+            });
+            sleep(LIVE_INTERVAL / 4).await;
+        }
+    }
+
+    /// Samples each queue manager in its own task, unless its last sample is newer than `interval`.
+    fn sample_due(
+        self: &Arc<Self>,
+        interval: Duration,
+    ) -> Vec<tokio::task::JoinHandle<Option<()>>> {
+        let start = |tracker: &Arc<Tracker>| {
+            let mut timing = Arc::clone(&tracker.timing).try_lock_owned().ok()?;
+            let is_due = timing.is_none_or(|(ended, took)| {
+                ended.elapsed() >= (took * PAUSE_FACTOR).clamp(interval, IDLE_INTERVAL)
+            });
+            let (monitor, tracker) = (Arc::clone(self), Arc::clone(tracker));
+            is_due.then(|| {
+                self.tasks
+                    .spawn(async move { *timing = monitor.sample(&tracker).await })
+            })
+        };
+        lock(&self.trackers).values().filter_map(start).collect()
+    }
+
+    async fn sample(&self, tracker: &Tracker) -> Timing {
+        let started = Instant::now();
+        let previous = lock(&tracker.latest).clone().ok();
+        let sample = timeout(
+            SAMPLE_TIMEOUT,
+            Sample::take(&self.client, &tracker.name, previous.as_deref()),
+        )
+        .await;
+        let sample = sample.unwrap_or_else(|_| Err(Error::unavailable("its node does not answer")));
+        if let Ok(sample) = &sample {
+            lock(&tracker.history).record(sample);
+            self.events
+                .compare_samples(&tracker.name, previous.as_deref(), sample);
+        }
+        *lock(&tracker.latest) = sample.map(Arc::new);
+        Some((Instant::now(), started.elapsed()))
+    }
+
+    /// Takes a new sample after a change, so that the next page shows its effect.
+    pub(crate) async fn resample(&self, qmgr: &str) {
+        let Some(tracker) = lock(&self.trackers).get(qmgr).cloned() else {
+            return;
+        };
+        let mut timing = tracker.timing.lock().await;
+        *timing = self.sample(&tracker).await;
+    }
+
+    /// Keeps the short sampling interval for a while.
+    pub(crate) fn watch(&self) {
+        *lock(&self.watched) = Instant::now();
+    }
+
+    /// Brings the samples up to date, as far as that is quick.
+    pub(crate) async fn freshen(self: &Arc<Self>) {
+        drop(timeout(PAGE_WAIT, join_all(self.sample_due(Duration::ZERO))).await);
+    }
+
+    pub(crate) fn snapshot(&self) -> Snapshot {
+        let trackers = lock(&self.trackers);
+        Snapshot(
+            trackers
+                .values()
+                .map(|tracker| (tracker.name.clone(), lock(&tracker.latest).clone()))
+                .collect(),
+        )
+    }
+
+    pub(crate) fn members(&self) -> Option<pb::ListMembersResponse> {
+        lock(&self.members).clone()
+    }
+
+    /// The last hour of a metric.
+    pub(crate) fn series(&self, qmgr: &str, metric: &Metric) -> Vec<Point> {
+        let tracker = lock(&self.trackers).get(qmgr).cloned();
+        tracker
+            .map(|tracker| lock(&tracker.history).series(metric))
+            .unwrap_or_default()
+    }
+}

@@ -1,0 +1,108 @@
+//! The status of one queue manager at one moment.
+
+use std::cmp::Reverse;
+use std::time::Instant;
+
+use ferrymq_proto::admin_v1 as pb;
+
+use crate::client::Client;
+use crate::error::Result;
+use crate::now_ms;
+use crate::operations::REMOVED_QUEUE;
+
+/// Messages per second since the previous sample.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct Rates {
+    pub(crate) put: f64,
+    pub(crate) get: f64,
+}
+
+#[derive(Debug)]
+pub(crate) struct Sample {
+    taken: Instant,
+    pub(crate) time_ms: u64,
+    /// Sorted by name.
+    pub(crate) queues: Vec<(pb::QueueSummary, Rates)>,
+    pub(crate) channels: Vec<pb::ChannelSummary>,
+    /// Largest first, without discarded messages.
+    pub(crate) groups: Vec<pb::DeadGroup>,
+    pub(crate) alerts: Vec<pb::Alert>,
+    pub(crate) jobs: Vec<pb::Job>,
+    /// Summed over application queues, so that a message that crosses a channel counts once.
+    pub(crate) rates: Rates,
+    /// Messages on application and transmission queues.
+    pub(crate) depth: u64,
+    pub(crate) dead_letters: u64,
+}
+
+impl Sample {
+    pub(super) async fn take(client: &Client, qmgr: &str, previous: Option<&Self>) -> Result<Self> {
+        let (status, mut groups, alerts, jobs) = tokio::try_join!(
+            client.status(qmgr, ""),
+            client.groups(qmgr),
+            client.alerts(qmgr),
+            client.jobs(qmgr)
+        )?;
+        groups.retain(|group| group.queue != REMOVED_QUEUE);
+        groups.sort_by_key(|group| Reverse(group.count));
+        let mut sample = Self {
+            taken: Instant::now(),
+            time_ms: now_ms(),
+            queues: Vec::with_capacity(status.queues.len()),
+            channels: status.channels,
+            dead_letters: groups.iter().map(|group| group.count).sum(),
+            groups,
+            alerts,
+            jobs,
+            rates: Rates::default(),
+            depth: 0,
+        };
+        for queue in status.queues {
+            let rates = previous
+                .map(|previous| previous.rates_until(&queue, sample.taken))
+                .unwrap_or_default();
+            let is_application = queue.kind == "local" && !is_system(&queue.name);
+            if is_application {
+                sample.rates.put += rates.put;
+                sample.rates.get += rates.get;
+            }
+            if is_application || queue.kind == "transmission" {
+                sample.depth += queue.depth;
+            }
+            sample.queues.push((queue, rates));
+        }
+        Ok(sample)
+    }
+
+    fn rates_until(&self, queue: &pb::QueueSummary, now: Instant) -> Rates {
+        let seconds = now
+            .duration_since(self.taken)
+            .as_secs_f64()
+            .max(f64::EPSILON);
+        let (puts, gets) = self
+            .queue(&queue.name)
+            .map_or((0, 0), |before| (before.puts, before.gets));
+        // Counters restart with the queue manager.
+        let rate = |now: u64, before| now.checked_sub(before).unwrap_or(now) as f64 / seconds;
+        Rates {
+            put: rate(queue.puts, puts),
+            get: rate(queue.gets, gets),
+        }
+    }
+
+    pub(crate) fn queue(&self, name: &str) -> Option<&pb::QueueSummary> {
+        let index = self
+            .queues
+            .binary_search_by(|(queue, _)| queue.name.as_str().cmp(name))
+            .ok()?;
+        self.queues.get(index).map(|(queue, _)| queue)
+    }
+
+    pub(crate) fn depth_of(&self, queue: &str) -> u64 {
+        self.queue(queue).map_or(0, |queue| queue.depth)
+    }
+}
+
+pub(crate) fn is_system(name: &str) -> bool {
+    name.starts_with("SYSTEM.")
+}

@@ -1,0 +1,90 @@
+//! The interface to the node that serves the console.
+
+use std::collections::BTreeSet;
+use std::fmt::Debug;
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use ferrymq_authority::{Permission, Role};
+use tonic::Status;
+use tonic::service::Routes;
+
+use crate::client::Client;
+use crate::error::{Error, Result};
+
+/// The interface that a user signs in to, for the audit log.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Interface {
+    /// The web console.
+    Console,
+    /// Either REST API.
+    Rest,
+}
+
+/// A running node.
+#[tonic::async_trait]
+pub trait Node: Debug + Send + Sync {
+    /// Checks the value of an `Authorization` header.
+    async fn sign_in(
+        &self,
+        authorization: &str,
+        from: SocketAddr,
+        interface: Interface,
+    ) -> Result<Arc<dyn Principal>, Status>;
+
+    /// Signs in the user of a sign-in link to the console, without a password.
+    async fn sign_in_trusted(
+        &self,
+        user: &str,
+        from: SocketAddr,
+    ) -> Result<Arc<dyn Principal>, Status>;
+
+    /// The administration services, with permission to display status only.
+    fn monitoring_services(&self) -> Routes;
+
+    /// Whether the node's certificate or configuration lists this host name or IP address.
+    fn has_host_name(&self, host: &str) -> bool;
+}
+
+/// A signed-in user.
+#[tonic::async_trait]
+pub trait Principal: Debug + Send + Sync {
+    /// The user's name.
+    fn name(&self) -> &str;
+
+    /// The user's roles.
+    fn roles(&self) -> &BTreeSet<Role>;
+
+    /// False once the user has been changed or removed, or the token has expired.
+    fn is_current(&self) -> bool;
+
+    /// The administration services, called as this user.
+    fn services(&self) -> Routes;
+
+    /// The messaging service of any queue manager of the cluster, called as this user.
+    async fn messaging(&self, queue_manager: &str) -> Result<Routes, Status>;
+}
+
+impl dyn Principal {
+    pub(crate) fn client(&self) -> Client {
+        Client::new(self.services())
+    }
+
+    pub(crate) fn may(&self, permission: Permission) -> bool {
+        self.roles().iter().any(|role| role.allows(permission))
+    }
+
+    /// Guards state that this crate holds, which no service can guard.
+    pub(crate) fn require(&self, permission: Permission) -> Result<()> {
+        if self.may(permission) {
+            return Ok(());
+        }
+        let roles = Role::ALL.iter().filter(|role| role.allows(permission));
+        let roles: Vec<_> = roles.map(|role| role.as_str()).collect();
+        Err(Error::forbidden(format!(
+            "user {} needs one of these roles: {}",
+            self.name(),
+            roles.join(", ")
+        )))
+    }
+}

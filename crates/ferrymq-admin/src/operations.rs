@@ -1,0 +1,262 @@
+//! Bulk moves that run in the background, so that a page or a REST client can follow their progress.
+//!
+//! The queue manager does the moving. Only the progress is kept here, in the memory of this node.
+
+use std::collections::VecDeque;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use axum::http::StatusCode;
+use ferrymq_authority::Permission;
+use ferrymq_proto::admin_v1 as pb;
+use ferrymq_proto::admin_v1::move_messages_request::To;
+use tokio::sync::{OnceCell, watch};
+use tokio_util::sync::CancellationToken;
+
+use crate::client::call;
+use crate::error::{Error, Result};
+use crate::{App, Principal, lock, now_ms, secret};
+
+/// Where discarded messages stay while they can be restored.
+pub(crate) const REMOVED_QUEUE: &str = "SYSTEM.REMOVED.MESSAGES";
+/// How long they stay there by default.
+pub(crate) const UNDO_SECONDS: u32 = 86_400;
+const RUNNING_MAX: usize = 32;
+const KEPT_MAX: usize = 500;
+/// How long a request waits for its operation, so that a small one is complete in the first response.
+const QUICK: Duration = Duration::from_millis(100);
+
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) enum State {
+    #[default]
+    Running,
+    Done,
+    Cancelled,
+    Failed(Error),
+}
+
+impl State {
+    pub(crate) const fn name(&self) -> &'static str {
+        match self {
+            Self::Running => "running",
+            Self::Done => "done",
+            Self::Cancelled => "cancelled",
+            Self::Failed(_) => "failed",
+        }
+    }
+}
+
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Progress {
+    pub(crate) state: State,
+    pub(crate) counts: pb::MoveMessagesResponse,
+}
+
+#[derive(Debug)]
+pub(crate) struct Operation {
+    pub(crate) id: String,
+    pub(crate) user: String,
+    pub(crate) started_ms: u64,
+    pub(crate) request: pb::MoveMessagesRequest,
+    /// For a preview that has been confirmed: the address of the resulting operation or job.
+    pub(crate) confirmed: OnceCell<String>,
+    progress: watch::Sender<Progress>,
+    cancel: CancellationToken,
+}
+
+impl Operation {
+    /// Starts a move as `user`. Fails if the queue manager refuses it at once.
+    pub(crate) async fn start(
+        app: &App,
+        user: &Arc<dyn Principal>,
+        request: pb::MoveMessagesRequest,
+    ) -> Result<Arc<Self>> {
+        app.operations.check_capacity()?;
+        let operation = Arc::new(Self {
+            id: secret::token()?,
+            user: user.name().to_owned(),
+            started_ms: now_ms(),
+            request: request.clone(),
+            confirmed: OnceCell::new(),
+            progress: watch::Sender::default(),
+            cancel: CancellationToken::new(),
+        });
+        let mut stream = call(user.client().dlq().move_messages(request)).await?;
+        // An unknown queue is reported in place of the first page.
+        let first = stream.message().await?.unwrap_or_default();
+        operation
+            .progress
+            .send_modify(|progress| progress.counts = first);
+        app.operations.insert(Arc::clone(&operation));
+        let (running, user, monitor) = (
+            Arc::clone(&operation),
+            Arc::clone(user),
+            Arc::clone(&app.monitor),
+        );
+        let task = app.tasks.spawn(async move {
+            let state = running.follow(stream, &*user).await;
+            if !running.request.dry_run {
+                monitor.resample(&running.request.queue_manager).await;
+            }
+            running
+                .progress
+                .send_modify(|progress| progress.state = state);
+        });
+        drop(tokio::time::timeout(QUICK, task).await);
+        Ok(operation)
+    }
+
+    async fn follow(
+        &self,
+        mut stream: tonic::Streaming<pb::MoveMessagesResponse>,
+        user: &dyn Principal,
+    ) -> State {
+        while !self.progress.borrow().counts.done {
+            // Checked between pages, so that the counts include the last page that moved.
+            if self.cancel.is_cancelled() || !user.is_current() {
+                return State::Cancelled;
+            }
+            match stream.message().await {
+                Ok(Some(counts)) => self
+                    .progress
+                    .send_modify(|progress| progress.counts = counts),
+                Ok(None) => {
+                    return State::Failed(Error::unavailable(
+                        "the queue manager ended the operation early",
+                    ));
+                }
+                Err(status) => return State::Failed(status.into()),
+            }
+        }
+        State::Done
+    }
+
+    pub(crate) fn progress(&self) -> Progress {
+        self.progress.borrow().clone()
+    }
+
+    pub(crate) fn is_running(&self) -> bool {
+        self.progress.borrow().state == State::Running
+    }
+
+    pub(crate) fn cancel(&self) {
+        self.cancel.cancel();
+    }
+
+    pub(crate) const fn action(&self) -> &'static str {
+        match self.request.to {
+            Some(To::Origin(_)) => "retry",
+            Some(To::Nowhere(_)) => "discard",
+            Some(To::Back(_)) => "restore",
+            Some(To::Target(_) | To::Forward(_)) | None => "move",
+        }
+    }
+}
+
+/// The request that reverses an operation, given the id that the queue manager assigned to it.
+pub(crate) fn undo_request(qmgr: &str, undo_id: &str) -> pb::MoveMessagesRequest {
+    pb::MoveMessagesRequest {
+        queue_manager: qmgr.to_owned(),
+        all_queues: true,
+        to: Some(To::Back(pb::ToBack {})),
+        filter: Some(pb::MoveFilter {
+            operation: Some(undo_id.to_owned()),
+            ..Default::default()
+        }),
+        ..Default::default()
+    }
+}
+
+/// The same move as a redrive job, which watches the outcome of canary batches and survives restarts.
+pub(crate) fn job_request(
+    request: pb::MoveMessagesRequest,
+    canary: Vec<u32>,
+) -> Result<pb::PlanJobRequest> {
+    let target = match request.to {
+        Some(To::Origin(_)) => String::new(),
+        Some(To::Target(target)) if !target.is_empty() => target,
+        _ => {
+            return Err(Error::invalid(
+                "only a retry or a move to a named queue can have canary batches",
+            ));
+        }
+    };
+    Ok(pb::PlanJobRequest {
+        queue_manager: request.queue_manager,
+        queue: request.queue,
+        target,
+        filter: request.filter,
+        limit: request.limit,
+        rate: request.rate,
+        canary,
+        ..Default::default()
+    })
+}
+
+/// The operations started on this node, newest first.
+#[derive(Debug, Default)]
+pub(crate) struct Operations(Mutex<VecDeque<Arc<Operation>>>);
+
+impl Operations {
+    fn check_capacity(&self) -> Result<()> {
+        if lock(&self.0)
+            .iter()
+            .filter(|operation| operation.is_running())
+            .count()
+            < RUNNING_MAX
+        {
+            return Ok(());
+        }
+        Err(Error::new(
+            StatusCode::TOO_MANY_REQUESTS,
+            format!("{RUNNING_MAX} operations are running on this node; wait for one or cancel it"),
+        ))
+    }
+
+    fn insert(&self, operation: Arc<Operation>) {
+        let mut operations = lock(&self.0);
+        operations.push_front(operation);
+        if operations.len() > KEPT_MAX
+            && let Some(oldest) = operations
+                .iter()
+                .rposition(|operation| !operation.is_running())
+        {
+            operations.remove(oldest);
+        }
+    }
+
+    pub(crate) fn get(&self, id: &str) -> Result<Arc<Operation>> {
+        let found = lock(&self.0)
+            .iter()
+            .find(|operation| operation.id == id)
+            .cloned();
+        found.ok_or_else(|| {
+            Error::not_found(
+                "this node has no record of that operation; the message log shows what it did",
+            )
+        })
+    }
+
+    /// Only its owner or an administrator may confirm or cancel an operation.
+    pub(crate) fn get_to_control(
+        &self,
+        id: &str,
+        user: &(dyn Principal + 'static),
+    ) -> Result<Arc<Operation>> {
+        user.require(Permission::ManageDeadLetters)?;
+        let operation = self.get(id)?;
+        if operation.user != user.name() {
+            user.require(Permission::Administer)?;
+        }
+        Ok(operation)
+    }
+
+    /// Without previews.
+    pub(crate) fn list(&self) -> Vec<Arc<Operation>> {
+        lock(&self.0)
+            .iter()
+            .filter(|operation| !operation.request.dry_run)
+            .cloned()
+            .collect()
+    }
+}

@@ -1,0 +1,157 @@
+//! The two REST APIs: the paths of IBM MQ, and FerryMQ's own.
+
+mod ibm;
+mod native;
+
+use std::sync::Arc;
+
+use axum::Router;
+use axum::extract::FromRequestParts;
+use axum::http::header::{RETRY_AFTER, WWW_AUTHENTICATE};
+use axum::http::request::Parts;
+use axum::http::{HeaderValue, StatusCode};
+use axum::response::Response;
+use ferrymq_proto::v1;
+use ferrymq_transport::PeerInfo;
+use ferrymq_types::MESSAGE_LENGTH_MAX;
+
+use crate::client::{call, messaging};
+use crate::error::{Error, Result};
+use crate::guard::header;
+use crate::{App, Interface, Principal};
+pub(crate) use native::MessageDocument;
+
+/// The longest request body of an authenticated caller.
+const BODY_BYTES_MAX: usize = 16 << 20;
+/// A browser does not send a custom header to another origin, so any value is enough.
+const CSRF_HEADER: &str = "ibm-mq-rest-csrf-token";
+
+pub(crate) fn routes(app: &Arc<App>) -> Router {
+    ibm::routes(app).merge(native::routes(app))
+}
+
+/// The authenticated user of a request.
+#[derive(Debug, Clone)]
+struct Caller {
+    app: Arc<App>,
+    user: Arc<dyn Principal>,
+    by_cookie: bool,
+}
+
+impl Caller {
+    async fn authenticate(app: Arc<App>, peer: &PeerInfo, request: &Parts) -> Result<Self> {
+        if let Some(authorization) = header(&request.headers, "authorization") {
+            let user = app
+                .node
+                .sign_in(authorization, peer.address, Interface::Rest)
+                .await
+                .map_err(Error::sign_in_failed)?;
+            return Ok(Self {
+                app,
+                user,
+                by_cookie: false,
+            });
+        }
+        let session = app.sessions.find(&request.headers, Interface::Rest);
+        let session = session.ok_or_else(|| {
+            Error::new(
+                StatusCode::UNAUTHORIZED,
+                "send an Authorization header, or a current cookie from /ibmmq/rest/v2/login",
+            )
+        })?;
+        Ok(Self {
+            app,
+            user: Arc::clone(&session.user),
+            by_cookie: true,
+        })
+    }
+
+    async fn put(
+        &self,
+        qmgr: &str,
+        queue: &str,
+        descriptor: v1::MessageDescriptor,
+        data: bytes::Bytes,
+    ) -> Result<v1::PutResponse> {
+        let message = Some(v1::Message {
+            descriptor: Some(descriptor),
+            data,
+        });
+        let request = v1::PutRequest {
+            queue_manager: qmgr.to_owned(),
+            queue: queue.to_owned(),
+            message,
+            ..Default::default()
+        };
+        call(messaging(&*self.user, qmgr).await?.put(request)).await
+    }
+
+    /// A destructive get outside a unit of work.
+    async fn get(&self, request: v1::GetRequest) -> Result<Option<v1::Message>> {
+        let mut client = messaging(&*self.user, &request.queue_manager).await?;
+        let request = v1::GetRequest {
+            length_max: MESSAGE_LENGTH_MAX,
+            properties: v1::PropertyOption::InDescriptor.into(),
+            fail_if_quiescing: true,
+            ..request
+        };
+        Ok(match client.get(request).await?.into_inner().result {
+            Some(v1::get_response::Result::Message(message)) => Some(message),
+            Some(v1::get_response::Result::None(_)) | None => None,
+        })
+    }
+}
+
+impl<S: Sync> FromRequestParts<S> for Caller {
+    type Rejection = StatusCode;
+
+    async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, StatusCode> {
+        parts.extensions.remove().ok_or(StatusCode::UNAUTHORIZED)
+    }
+}
+
+fn check_csrf_header(request: &Parts) -> Result<()> {
+    if request.method.is_safe() || request.headers.contains_key(CSRF_HEADER) {
+        return Ok(());
+    }
+    Err(Error::new(
+        StatusCode::FORBIDDEN,
+        format!("the request needs the header {CSRF_HEADER}, with any value"),
+    ))
+}
+
+/// Adds the header that HTTP expects with an error status.
+fn with_advice(mut response: Response) -> Response {
+    let (name, value) = match response.status() {
+        StatusCode::UNAUTHORIZED => (
+            WWW_AUTHENTICATE,
+            "Basic realm=\"FerryMQ\", charset=\"UTF-8\"",
+        ),
+        StatusCode::TOO_MANY_REQUESTS => (RETRY_AFTER, "2"),
+        _ => return response,
+    };
+    response
+        .headers_mut()
+        .insert(name, HeaderValue::from_static(value));
+    response
+}
+
+/// Parses a JSON body whatever its `Content-Type`, which scripts often leave at curl's default.
+fn parse_json<T: serde::de::DeserializeOwned>(body: &[u8]) -> Result<T> {
+    let body = body.strip_prefix("\u{feff}".as_bytes()).unwrap_or(body);
+    serde_json::from_slice(body).map_err(|error| {
+        Error::invalid(format!(
+            "the request body is not the expected UTF-8 JSON: {:.300}",
+            error.to_string()
+        ))
+    })
+}
+
+/// An expiry in tenths of a second, rounded up.
+fn expiry_tenths(ms: u64) -> Result<u32> {
+    let tenths = u32::try_from(ms.div_ceil(100))
+        .ok()
+        .filter(|tenths| (1..=ferrymq_types::ATTRIBUTE_MAX).contains(tenths));
+    tenths
+        .ok_or_else(|| Error::invalid("the expiry must be between 1 and 99999999900 milliseconds"))
+}

@@ -1,0 +1,142 @@
+//! Dead-letter groups and the message log.
+
+use axum::Json;
+use axum::extract::Query;
+use ferrymq_proto::admin_v1 as pb;
+use ferrymq_types::ReasonCode;
+use serde::{Deserialize, Serialize};
+use utoipa::{IntoParams, ToSchema};
+
+use super::request::{Call, List, Paging, Scope};
+use super::{non_empty, time};
+use crate::error::Result;
+use crate::operations::REMOVED_QUEUE;
+use crate::selection::parse_id;
+
+/// Dead letters on one queue with the same origin and reason, and similar causes.
+#[derive(Serialize, ToSchema)]
+pub(super) struct Group {
+    queue: String,
+    origin_queue: String,
+    origin_qmgr: String,
+    mqrc: u32,
+    reason: Option<&'static str>,
+    /// Null for the causes beyond a queue's first 1,000.
+    cause_hash: Option<String>,
+    /// The cause of one of the messages.
+    cause: String,
+    count: u64,
+    first: Option<String>,
+    last: Option<String>,
+}
+
+/// List dead letters and poison messages by origin and cause.
+#[utoipa::path(
+    get, path = "/dlq/groups", tag = "Dead letters",
+    params(Scope, Paging),
+    responses((status = 200, description = "Sorted by queue and origin", body = List<Group>)),
+)]
+pub(super) async fn list_groups(
+    call: Call,
+    Query(paging): Query<Paging>,
+) -> Result<Json<List<Group>>> {
+    let groups = call
+        .client
+        .groups(&call.qmgr)
+        .await?
+        .into_iter()
+        .filter(|group| group.queue != REMOVED_QUEUE);
+    let groups = groups.map(|group| Group {
+        queue: group.queue,
+        origin_queue: group.origin_queue,
+        origin_qmgr: group.origin_queue_manager,
+        mqrc: group.reason,
+        reason: ReasonCode::new(group.reason).name(),
+        cause_hash: group.cause_hash.map(|hash| format!("{hash:016x}")),
+        cause: group.cause,
+        count: group.count,
+        first: time(group.oldest_ms),
+        last: time(group.newest_ms),
+    });
+    paging.by_key(groups, |group| {
+        format!(
+            "{},{},{},{},{}",
+            group.queue,
+            group.origin_queue,
+            group.origin_qmgr,
+            group.mqrc,
+            group.cause_hash.as_deref().unwrap_or_default()
+        )
+    })
+}
+
+/// A message that left a queue other than by a committed get.
+#[derive(Serialize, ToSchema)]
+pub(super) struct LogEntry {
+    time: Option<String>,
+    message_id: String,
+    /// Such as dead_lettered, retried, moved or removed.
+    event: String,
+    from: String,
+    to: Option<String>,
+    mqrc: u32,
+    by: String,
+    /// The id for `ferrymq dlq undo`.
+    operation: Option<String>,
+    detail: Option<String>,
+}
+
+#[derive(Deserialize, IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub(super) struct LogFilter {
+    /// Only messages that left or reached this queue.
+    queue: Option<String>,
+    /// Only this message.
+    message_id: Option<String>,
+}
+
+/// Read the message log.
+#[utoipa::path(
+    get, path = "/dlq/log", tag = "Dead letters",
+    params(Scope, LogFilter, Paging),
+    responses((status = 200, description = "Newest first", body = List<LogEntry>)),
+)]
+pub(super) async fn read_log(
+    call: Call<LogFilter>,
+    Query(paging): Query<Paging>,
+) -> Result<Json<List<LogEntry>>> {
+    let limit = paging.limit()?;
+    let request = pb::ListAccountRequest {
+        queue_manager: call.qmgr,
+        queue: call.options.queue,
+        message_id: call
+            .options
+            .message_id
+            .as_deref()
+            .map(parse_id)
+            .transpose()?,
+        newest: limit.into(),
+        before: paging.position()?,
+        ..Default::default()
+    };
+    let entries = call.client.log(request).await?;
+    let next_cursor = entries
+        .get(usize::from(limit) - 1)
+        .map(|last| last.number.to_string());
+    let items = entries.into_iter().map(|entry| LogEntry {
+        time: time(entry.time_ms),
+        message_id: hex::encode(entry.message_id),
+        event: entry.reason,
+        from: entry.from,
+        to: non_empty(&entry.to),
+        mqrc: entry.reason_code,
+        by: entry.who,
+        operation: non_empty(&entry.operation),
+        detail: non_empty(&entry.detail),
+    });
+    Ok(Json(List {
+        items: items.collect(),
+        next_cursor,
+    }))
+}

@@ -1,0 +1,439 @@
+//! Messages as JSON.
+
+use std::collections::BTreeMap;
+
+use axum::Json;
+use axum::extract::{Path, Query};
+use axum::http::StatusCode;
+use axum::response::{IntoResponse, Response};
+use base64::prelude::{BASE64_STANDARD, Engine as _};
+use bytes::Bytes;
+use ferrymq_proto::admin_v1::move_messages_request::To;
+use ferrymq_proto::{admin_v1 as pb, v1};
+use ferrymq_types::{MessageDescriptor, PRIORITY_MAX, ReasonCode};
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+use utoipa::{IntoParams, ToSchema};
+
+use super::jobs::Job;
+use super::request::{Call, List, Paging, Scope};
+use super::{non_empty, time};
+use crate::error::{Error, Result};
+use crate::message::{Message, parse_property, property_text};
+use crate::operations::{Operation, UNDO_SECONDS};
+use crate::rest::{expiry_tenths, parse_json};
+use crate::selection::{Filter, parse_id};
+
+const LIST_BYTES: u32 = 4096;
+const READ_BYTES: u32 = 1 << 20;
+
+#[derive(Debug, Clone, Copy, Default, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+enum Encoding {
+    #[default]
+    Text,
+    Base64,
+}
+
+#[derive(Debug, Clone, Copy, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+enum Persistence {
+    Persistent,
+    NonPersistent,
+}
+
+#[derive(Default, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+struct ReplyTo {
+    queue: String,
+    #[serde(default)]
+    qmgr: String,
+}
+
+#[derive(Serialize, ToSchema)]
+struct DeadLetter {
+    mqrc: u32,
+    reason: Option<&'static str>,
+    cause: String,
+    origin_queue: String,
+    origin_qmgr: String,
+    time: Option<String>,
+    /// Failed deliveries in the last cycle.
+    attempts: u32,
+}
+
+#[derive(Serialize, ToSchema)]
+#[schema(as = Message)]
+pub(crate) struct MessageDocument {
+    message_id: String,
+    correl_id: Option<String>,
+    queue: String,
+    qmgr: String,
+    put_time: Option<String>,
+    put_appl: String,
+    user: String,
+    format: String,
+    /// The character set of the body.
+    ccsid: u32,
+    persistence: Persistence,
+    priority: u32,
+    /// The remaining lifetime.
+    expiry_ms: Option<u64>,
+    backout_count: u32,
+    reply_to: Option<ReplyTo>,
+    /// Bytes of the whole body.
+    size: u64,
+    encoding: Encoding,
+    /// Without the dead-letter header. Text if it is printable UTF-8, otherwise base64.
+    body: String,
+    truncated: bool,
+    properties: BTreeMap<String, Value>,
+    dead_letter: Option<DeadLetter>,
+}
+
+impl MessageDocument {
+    pub(crate) fn new(qmgr: &str, queue: &str, message: &Message) -> Self {
+        let descriptor = &message.descriptor;
+        let (encoding, body) = match message.is_utf8().then(|| message.text()).flatten() {
+            Some(text) => (Encoding::Text, text.into_owned()),
+            None => (Encoding::Base64, BASE64_STANDARD.encode(&message.body)),
+        };
+        Self {
+            message_id: message.id(),
+            correl_id: message.correlation_id(),
+            queue: queue.to_owned(),
+            qmgr: qmgr.to_owned(),
+            put_time: time(descriptor.put_time_ms),
+            put_appl: descriptor.put_application_name.clone(),
+            user: descriptor.user_identifier.clone(),
+            format: descriptor.format.clone(),
+            ccsid: message.character_set(),
+            persistence: if message.is_persistent() {
+                Persistence::Persistent
+            } else {
+                Persistence::NonPersistent
+            },
+            priority: descriptor.priority(),
+            expiry_ms: descriptor.expiry.map(|tenths| u64::from(tenths) * 100),
+            backout_count: descriptor.backout_count,
+            reply_to: non_empty(&descriptor.reply_to_queue).map(|queue| ReplyTo {
+                queue,
+                qmgr: descriptor.reply_to_queue_manager.clone(),
+            }),
+            size: message.size,
+            encoding,
+            body,
+            truncated: message.is_truncated(),
+            properties: descriptor
+                .properties
+                .iter()
+                .map(|property| (property.name.clone(), property_to_json(property)))
+                .collect(),
+            dead_letter: message.death.clone().map(|death| DeadLetter {
+                mqrc: death.reason,
+                reason: ReasonCode::new(death.reason).name(),
+                cause: death.cause,
+                origin_queue: death.queue,
+                origin_qmgr: death.queue_manager,
+                time: time(death.time_ms),
+                attempts: death.failed,
+            }),
+        }
+    }
+}
+
+fn property_to_json(property: &v1::Property) -> Value {
+    match property_text(property) {
+        ("null", _) => Value::Null,
+        ("string" | "bytes", text) => text.into(),
+        // JSON has no number for NaN and infinity.
+        (_, text) => text.parse().unwrap_or_else(|_| text.into()),
+    }
+}
+
+fn property_from_json(name: &str, value: &Value) -> Result<v1::Property> {
+    match value {
+        Value::Null => parse_property(name, "null", ""),
+        Value::String(text) => parse_property(name, "string", text),
+        Value::Bool(_) => parse_property(name, "boolean", &value.to_string()),
+        Value::Number(number) => parse_property(
+            name,
+            if number.is_f64() { "double" } else { "long" },
+            &value.to_string(),
+        ),
+        Value::Array(_) | Value::Object(_) => Err(Error::invalid(format!(
+            "property {name} must be a string, a number, a boolean or null"
+        ))),
+    }
+}
+
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+struct NewMessage {
+    body: String,
+    #[serde(default)]
+    encoding: Encoding,
+    /// Default: the queue's DEFPSIST.
+    persistence: Option<Persistence>,
+    /// Default: the queue's DEFPRTY.
+    #[schema(maximum = 9)]
+    priority: Option<u8>,
+    expiry_ms: Option<u64>,
+    /// 48 hexadecimal digits.
+    correl_id: Option<String>,
+    reply_to: Option<ReplyTo>,
+    /// Strings, numbers, booleans or null.
+    #[serde(default)]
+    properties: BTreeMap<String, Value>,
+}
+
+#[derive(Serialize, ToSchema)]
+struct PutResult {
+    message_id: String,
+}
+
+/// Put a message.
+#[utoipa::path(
+    post, path = "/queues/{queue}/messages", tag = "Messages",
+    params(("queue" = String, Path), Scope),
+    request_body = NewMessage,
+    responses((status = 201, description = "Put; durable if it is persistent", body = PutResult)),
+)]
+pub(super) async fn put_message(
+    call: Call,
+    Path(queue): Path<String>,
+    body: Bytes,
+) -> Result<Response> {
+    let message: NewMessage = parse_json(&body)?;
+    if message.priority > Some(PRIORITY_MAX) {
+        return Err(Error::invalid("priority must be between 0 and 9"));
+    }
+    let (format, data) = match message.encoding {
+        Encoding::Text => (MessageDescriptor::FORMAT_STRING, message.body.into_bytes()),
+        Encoding::Base64 => (
+            "",
+            BASE64_STANDARD
+                .decode(message.body)
+                .map_err(|error| Error::invalid(format!("body is not base64: {error}")))?,
+        ),
+    };
+    let persistence = match message.persistence {
+        None => v1::Persistence::Unspecified,
+        Some(Persistence::Persistent) => v1::Persistence::Persistent,
+        Some(Persistence::NonPersistent) => v1::Persistence::NonPersistent,
+    };
+    let reply_to = message.reply_to.unwrap_or_default();
+    let descriptor = v1::MessageDescriptor {
+        format: format.to_owned(),
+        persistence: persistence.into(),
+        priority: message.priority.map(u32::from),
+        expiry: message.expiry_ms.map(expiry_tenths).transpose()?,
+        correlation_id: message
+            .correl_id
+            .as_deref()
+            .map(parse_id)
+            .transpose()?
+            .unwrap_or_default(),
+        reply_to_queue: reply_to.queue,
+        reply_to_queue_manager: reply_to.qmgr,
+        properties: message
+            .properties
+            .iter()
+            .map(|(name, value)| property_from_json(name, value))
+            .collect::<Result<_>>()?,
+        ..Default::default()
+    };
+    let put = call
+        .caller
+        .put(&call.qmgr, &queue, descriptor, data.into())
+        .await?;
+    Ok((
+        StatusCode::CREATED,
+        Json(PutResult {
+            message_id: hex::encode(put.message_id),
+        }),
+    )
+        .into_response())
+}
+
+#[derive(Deserialize, IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub(super) struct GetOptions {
+    /// Milliseconds to wait for a message. Default 0.
+    #[param(maximum = 65535)]
+    wait: Option<u16>,
+    /// Only a message with this correlation id.
+    correl_id: Option<String>,
+    /// Only a message that satisfies this selector.
+    selector: Option<String>,
+}
+
+/// Get and remove the next message. Send an Idempotency-Key to be able to fetch a lost response again.
+#[utoipa::path(
+    post, path = "/queues/{queue}/messages:get", tag = "Messages",
+    params(("queue" = String, Path), Scope, GetOptions),
+    responses((status = 200, description = "The whole message", body = MessageDocument), (status = 204, description = "No message")),
+)]
+pub(super) async fn get_message(
+    call: Call<GetOptions>,
+    Path(queue): Path<String>,
+) -> Result<Response> {
+    if call
+        .options
+        .selector
+        .as_ref()
+        .is_some_and(|selector| selector.trim().is_empty())
+    {
+        return Err(Error::invalid("selector must not be empty"));
+    }
+    let request = v1::GetRequest {
+        queue_manager: call.qmgr.clone(),
+        queue: queue.clone(),
+        wait_ms: call.options.wait.unwrap_or(0).into(),
+        correlation_id: call
+            .options
+            .correl_id
+            .as_deref()
+            .map(parse_id)
+            .transpose()?
+            .unwrap_or_default(),
+        selector: call.options.selector.unwrap_or_default(),
+        ..Default::default()
+    };
+    Ok(match call.caller.get(request).await? {
+        Some(message) => Json(MessageDocument::new(
+            &call.qmgr,
+            &queue,
+            &Message::new(message),
+        ))
+        .into_response(),
+        None => StatusCode::NO_CONTENT.into_response(),
+    })
+}
+
+/// Browse the messages or dead letters of a local queue.
+#[utoipa::path(
+    get, path = "/queues/{queue}/messages", tag = "Messages",
+    params(("queue" = String, Path), Scope, Filter, Paging),
+    responses((status = 200, description = "In order of arrival, cut to 4 KiB each", body = List<MessageDocument>)),
+)]
+pub(super) async fn browse_messages(
+    call: Call<Filter>,
+    Path(queue): Path<String>,
+    Query(paging): Query<Paging>,
+) -> Result<Json<List<MessageDocument>>> {
+    let filter = pb::MoveFilter {
+        after_position: paging.position()?,
+        ..call.options.into_wire()?
+    };
+    let page = call
+        .client
+        .browse(
+            &call.qmgr,
+            &queue,
+            filter,
+            paging.limit()?.into(),
+            LIST_BYTES,
+        )
+        .await?;
+    let items = page
+        .messages
+        .iter()
+        .map(|message| MessageDocument::new(&call.qmgr, &queue, message))
+        .collect();
+    Ok(Json(List {
+        items,
+        next_cursor: page.next.map(|position| position.to_string()),
+    }))
+}
+
+/// Export whole messages in the format that `ferrymq dlq import` reads.
+#[utoipa::path(
+    get, path = "/queues/{queue}/export", tag = "Messages",
+    params(("queue" = String, Path), Scope, Filter),
+    responses((status = 200, description = "One JSON object per line", content_type = "application/x-ndjson")),
+)]
+pub(super) async fn export_messages(
+    call: Call<Filter>,
+    Path(queue): Path<String>,
+) -> Result<Response> {
+    crate::export::ndjson(
+        &call.caller.user,
+        &call.qmgr,
+        &queue,
+        call.options.into_wire()?,
+    )
+    .await
+}
+
+async fn find(call: &Call, queue: &str, id: &str, data_max: Option<u32>) -> Result<Message> {
+    let filter = pb::MoveFilter {
+        message_id: Some(parse_id(id)?),
+        ..Default::default()
+    };
+    call.client
+        .message(&call.qmgr, queue, filter, data_max)
+        .await
+}
+
+/// Read a message without removing it.
+#[utoipa::path(
+    get, path = "/queues/{queue}/messages/{id}", tag = "Messages",
+    params(("queue" = String, Path), ("id" = String, Path), Scope),
+    responses((status = 200, description = "Cut to 1 MiB", body = MessageDocument)),
+)]
+pub(super) async fn read_message(
+    call: Call,
+    Path((queue, id)): Path<(String, String)>,
+) -> Result<Json<MessageDocument>> {
+    Ok(Json(MessageDocument::new(
+        &call.qmgr,
+        &queue,
+        &find(&call, &queue, &id, Some(READ_BYTES)).await?,
+    )))
+}
+
+/// Download the whole body of a message.
+#[utoipa::path(
+    get, path = "/queues/{queue}/messages/{id}/body", tag = "Messages",
+    params(("queue" = String, Path), ("id" = String, Path), Scope),
+    responses((status = 200, description = "Without the dead-letter header", content_type = "application/octet-stream")),
+)]
+pub(super) async fn download_body(
+    call: Call,
+    Path((queue, id)): Path<(String, String)>,
+) -> Result<Response> {
+    Ok(find(&call, &queue, &id, None).await?.into_download())
+}
+
+/// Discard one message. The job can be undone for 24 hours.
+#[utoipa::path(
+    delete, path = "/queues/{queue}/messages/{id}", tag = "Messages",
+    params(("queue" = String, Path), ("id" = String, Path), Scope),
+    responses((status = 202, description = "The job", body = Job)),
+)]
+pub(super) async fn discard_message(
+    call: Call,
+    Path((queue, id)): Path<(String, String)>,
+) -> Result<Response> {
+    let filter = pb::MoveFilter {
+        positions: vec![find(&call, &queue, &id, Some(1)).await?.position],
+        message_id: Some(parse_id(&id)?),
+        ..Default::default()
+    };
+    let to = Some(To::Nowhere(pb::ToNowhere {
+        undo_s: UNDO_SECONDS,
+    }));
+    let request = pb::MoveMessagesRequest {
+        queue_manager: call.qmgr,
+        queue,
+        filter: Some(filter),
+        to,
+        ..Default::default()
+    };
+    Ok(
+        Job::of_operation(&*Operation::start(&call.caller.app, &call.caller.user, request).await?)
+            .accepted(),
+    )
+}

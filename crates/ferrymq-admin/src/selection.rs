@@ -1,0 +1,66 @@
+//! The filter by which a request selects messages.
+
+use bytes::Bytes;
+use ferrymq_proto::admin_v1 as pb;
+use serde::Deserialize;
+use utoipa::{IntoParams, ToSchema};
+
+use crate::error::{Error, Result};
+
+/// Messages must match every field that is given. An empty value is refused, so that an unset script variable selects nothing.
+#[derive(Debug, Clone, Default, Deserialize, ToSchema, IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub(crate) struct Filter {
+    /// The message id: 48 hexadecimal digits.
+    pub(crate) message_id: Option<String>,
+    /// The correlation id: 48 hexadecimal digits.
+    pub(crate) correl_id: Option<String>,
+    /// The queue where the message failed.
+    pub(crate) origin: Option<String>,
+    /// The reason code of the failure.
+    pub(crate) reason: Option<u32>,
+    /// The cause hash of a dead-letter group: 16 hexadecimal digits.
+    pub(crate) cause_hash: Option<String>,
+    /// Failed (or, if it did not fail, put) at or after this time, in milliseconds since 1970.
+    pub(crate) since_ms: Option<u64>,
+    /// Failed or put before this time.
+    pub(crate) until_ms: Option<u64>,
+    /// A message selector, such as `region = 'EU'`.
+    pub(crate) selector: Option<String>,
+    /// Text that the body contains.
+    pub(crate) contains: Option<String>,
+}
+
+impl Filter {
+    pub(crate) fn into_wire(self) -> Result<pb::MoveFilter> {
+        let cause_hash = self
+            .cause_hash
+            .map(|hash| u64::from_str_radix(&hash, 16))
+            .transpose();
+        Ok(pb::MoveFilter {
+            message_id: self.message_id.as_deref().map(parse_id).transpose()?,
+            correlation_id: self.correl_id.as_deref().map(parse_id).transpose()?,
+            origin_queue: self.origin,
+            reason: self.reason,
+            cause_hash: cause_hash
+                .map_err(|_| Error::invalid("a cause hash must be 16 hexadecimal digits"))?,
+            since_ms: self.since_ms,
+            until_ms: self.until_ms,
+            selector: self.selector,
+            contains: self.contains.map(Bytes::from),
+            ..Default::default()
+        })
+    }
+}
+
+/// Bytes of a message id or correlation id.
+pub(crate) const ID_BYTES: usize = 24;
+
+/// An id of all zeros is refused: to a get it would mean any message.
+pub(crate) fn parse_id(text: &str) -> Result<Bytes> {
+    let id = hex::decode(text.strip_prefix("ID:").unwrap_or(text)).ok();
+    let id = id.filter(|id| id.len() == ID_BYTES && id.iter().any(|byte| *byte != 0));
+    id.map(Bytes::from)
+        .ok_or_else(|| Error::invalid("an id must be 48 hexadecimal digits, not all zero"))
+}
