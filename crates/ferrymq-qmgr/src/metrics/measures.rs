@@ -22,7 +22,7 @@ const ANSWER_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(5);
 /// The label of all objects beyond `metrics.max_objects` together.
 const OTHERS: &str = "_other";
 
-const fn gauge(name: &'static str, help: &'static str) -> Metric {
+pub(super) const fn gauge(name: &'static str, help: &'static str) -> Metric {
     Metric {
         name,
         kind: Kind::Gauge,
@@ -30,7 +30,7 @@ const fn gauge(name: &'static str, help: &'static str) -> Metric {
     }
 }
 
-const fn counter(name: &'static str, help: &'static str) -> Metric {
+pub(super) const fn counter(name: &'static str, help: &'static str) -> Metric {
     Metric {
         name,
         kind: Kind::Counter,
@@ -180,7 +180,7 @@ const TRUNCATED: Metric = gauge(
 
 /// Exact up to 2^53: more than a queue or a counter reaches.
 #[expect(clippy::cast_precision_loss, reason = "nothing counts so far")]
-const fn number(count: u64) -> f64 {
+pub(super) const fn number(count: u64) -> f64 {
     count as f64
 }
 
@@ -242,6 +242,7 @@ async fn of_queue_manager(
     let Reply::Jobs(jobs) = connection.ask(Request::Jobs).await? else {
         return Err(unexpected());
     };
+    let dead = crate::services::dlq::statistics(&connection).await?;
     let name = local.handle.name().to_string();
     let labels = |more: Labels| {
         let mut labels = vec![("qmgr", name.clone())];
@@ -251,6 +252,7 @@ async fn of_queue_manager(
     let section = &node.config().metrics;
     let now = node.clock().now();
     let is_wanted = |name: &str| is_wanted(section, wanted, name);
+    super::dead_letters::add(&dead, &queues, &is_wanted, &labels, reading);
     let queues = queues.iter().filter(|(name, _)| is_wanted(name.as_str()));
     let mut others: BTreeMap<&str, (Metric, f64)> = BTreeMap::new();
     for (number, (queue, q)) in queues.enumerate() {

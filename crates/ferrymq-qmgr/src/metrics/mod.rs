@@ -1,6 +1,7 @@
 //! What monitoring reads: metrics, and whether the node lives and serves. `listen.metrics`.
 
 mod connections;
+mod dead_letters;
 mod health;
 mod measures;
 mod reading;
