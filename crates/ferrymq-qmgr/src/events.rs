@@ -205,7 +205,7 @@ pub(crate) async fn run(
                 dead,
             } => warn!(
                 id = "FMQ9029W", qmgr = %name, queue = %queue, alert = alert.word(), dead,
-                "look at this queue"
+                "{} alert on {queue}: {}; see `ferrymq dlq browse {queue}`", alert.word(), alert.meaning()
             ),
             Event::Alert {
                 queue,
