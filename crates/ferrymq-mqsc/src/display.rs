@@ -2,7 +2,7 @@
 
 use ferrymq_objects::{
     AttributeValue, AuthorityProfile, Channel, ChannelRule, Entity, KeptKind, KeptObject,
-    ObjectKind, Queue, QueueManager, effective_redelivery, flag_word, redelivery_of,
+    ObjectKind, Queue, QueueManager, flag_word,
 };
 
 use crate::cluster_display;
@@ -183,42 +183,11 @@ fn queues(
         .collect()
 }
 
-/// Delays that are shown of a schedule.
-const DELAYS_SHOWN: u32 = 10;
-
-/// What all policies together say of a queue, field by field with the pattern that each comes from; with the first delays that follow
-/// from them, in milliseconds and without jitter.
 fn effective(display: &Display, queue_manager: &QueueManager) -> Option<DisplayedObject> {
     let Pattern::Exact(name) = &display.name else {
         return None;
     };
-    let mut queues = queue_manager.queues.iter();
-    let usage = match queues.find(|(n, _)| n.as_str() == name)?.1 {
-        Queue::Local(local) => queue_manager.usage_of(local),
-        Queue::Remote(_) | Queue::Alias(_) | Queue::Model(_) => return None,
-    };
-    let policies = || queue_manager.redelivery.values();
-    let fields = effective_redelivery(name, usage, policies())?;
-    let redelivery = redelivery_of(name, usage, policies())?;
-    // A list has a line of its own, so that each field stands beside its pattern.
-    let queue = AttributeValue::List(vec![name.clone()]);
-    let mut pairs = vec![("QUEUE".to_owned(), Some(queue))];
-    for (keyword, value, from) in fields {
-        pairs.push((keyword.to_owned(), Some(value)));
-        pairs.push(("FROM".to_owned(), Some(text(&from))));
-    }
-    if redelivery.schedule.delays() {
-        let last = redelivery
-            .max_failures
-            .map_or(DELAYS_SHOWN, |n| n.saturating_sub(1).min(DELAYS_SHOWN));
-        let delays = (1..=last).map(|n| redelivery.schedule.base(n).to_string());
-        let delays = AttributeValue::List(delays.collect());
-        pairs.push(("DELAYS".to_owned(), Some(delays)));
-    }
-    Some(DisplayedObject {
-        heading: "FMQ8006I: Display effective redelivery policy details.".to_owned(),
-        pairs,
-    })
+    crate::redelivery_preview::effective(name, queue_manager)
 }
 
 pub(crate) fn text(t: &str) -> AttributeValue {

@@ -53,6 +53,16 @@ pub fn findings(queue_manager: &QueueManager) -> Vec<Finding> {
     let mut found = Vec::new();
     let mut records = 0_u64;
     for definition in definitions(queue_manager) {
+        if let Subject::Object { kind, name } = &definition.subject
+            && let Some(why) = crate::dead_letter_problem(queue_manager, *kind, name)
+        {
+            found.push(Finding {
+                subject: definition.subject.to_string(),
+                attribute: None,
+                what: FindingKind::LeadsNowhere,
+                why,
+            });
+        }
         match &definition.subject {
             Subject::Authority { .. } => records = records.saturating_add(1),
             Subject::Object {

@@ -4,6 +4,7 @@ mod channel_rules;
 mod channel_status;
 mod clusters;
 mod connections;
+mod dead_letters;
 mod display;
 mod in_use;
 mod moving;
@@ -70,7 +71,9 @@ pub(crate) async fn run(
                 asker,
                 seen,
             };
-            executor.execute(statement).await.with_remarks(&remarks)
+            let action = statement.action();
+            let answer = executor.execute(statement).await.with_remarks(&remarks);
+            executor.follow_up(action.as_ref(), answer).await
         }
         Err(error) => Answer::syntax(command, &error),
     };

@@ -125,25 +125,24 @@ impl Executor<'_> {
             None => true,
         };
         let now = self.objects().attributes.authority_checks;
-        let answers = definitions
-            .into_iter()
-            .zip(proposed)
-            .map(|(one, proposed)| {
-                let answer = match proposed {
-                    Ok(committed) if is_served => made(&committed),
-                    Ok(_) => *self.not_served(),
-                    Err(error) => *not_proposed(&error),
-                };
-                let mut remarks = one.remarks;
-                if let Action::ChangeAuthorities { .. } = one.action {
-                    // The first of them may have made records decide.
-                    remarks.extend(rights::remarks(core::mem::replace(&mut checks, now), now));
-                }
-                let answer = answer.with_remarks(&remarks);
-                note(self.local, self.who, &one.shown, &answer);
-                answer
-            });
-        answers.collect()
+        let mut answers = Vec::with_capacity(definitions.len());
+        for (one, proposed) in definitions.into_iter().zip(proposed) {
+            let answer = match proposed {
+                Ok(committed) if is_served => made(&committed),
+                Ok(_) => *self.not_served(),
+                Err(error) => *not_proposed(&error),
+            };
+            let mut remarks = one.remarks;
+            if let Action::ChangeAuthorities { .. } = one.action {
+                // The first of them may have made records decide.
+                remarks.extend(rights::remarks(core::mem::replace(&mut checks, now), now));
+            }
+            let answer = answer.with_remarks(&remarks);
+            let answer = self.follow_up(Some(&one.action), answer).await;
+            note(self.local, self.who, &one.shown, &answer);
+            answers.push(answer);
+        }
+        answers
     }
 
     /// Whether one of them names a dynamic queue, which is no definition of the cluster.
