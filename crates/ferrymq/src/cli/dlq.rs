@@ -37,6 +37,14 @@ pub(crate) enum DlqCommand {
         #[command(flatten)]
         filter: MessageFilter,
     },
+    /// Put exported messages back, with their ids, properties and history; those already on the queue are skipped
+    Import {
+        /// A file written by `dlq export`; - is stdin
+        file: PathBuf,
+        /// Target queue [default: the queue from which each message was exported]
+        #[arg(long, value_name = "QUEUE", value_parser = parse::name::<QueueName>)]
+        to: Option<QueueName>,
+    },
     /// Show one failed message and its history
     Show {
         /// Message id, up to 48 hexadecimal digits
@@ -73,7 +81,11 @@ pub(crate) enum DlqCommand {
     /// Process dead letters with a runmqdlq rules table
     Run(HandlerArgs),
     /// List active alerts
-    Alerts,
+    Alerts {
+        /// Exit with status 0 if there are no alerts, and 1 if there are
+        #[arg(long)]
+        check: bool,
+    },
     /// Undo a purge, retry or move, or restore removed messages that match a filter
     Undo {
         /// The operation id that the purge, retry or move printed

@@ -246,13 +246,14 @@ fn action(command: &Command) -> String {
                 DlqCommand::Groups { .. } => "groups",
                 DlqCommand::Browse { .. } => "browse",
                 DlqCommand::Export { .. } => "export",
+                DlqCommand::Import { .. } => "import",
                 DlqCommand::Show { .. } => "show",
                 DlqCommand::Retry { .. } => "retry",
                 DlqCommand::Move { .. } => "move",
                 DlqCommand::Purge(_) => "purge",
                 DlqCommand::Edit(_) => "edit",
                 DlqCommand::Run(_) => "run",
-                DlqCommand::Alerts => "alerts",
+                DlqCommand::Alerts { .. } => "alerts",
                 DlqCommand::Undo { .. } => "undo",
                 DlqCommand::Log(_) => "log",
                 DlqCommand::Jobs { .. } => "jobs",
@@ -304,6 +305,7 @@ fn limit(cli: &Cli) -> Option<Duration> {
             | Command::Dlq(
                 DlqCommand::Browse { .. }
                 | DlqCommand::Export { .. }
+                | DlqCommand::Import { .. }
                 | DlqCommand::Retry { .. }
                 | DlqCommand::Move { .. }
                 | DlqCommand::Purge(_)
@@ -355,7 +357,7 @@ fn limit(cli: &Cli) -> Option<Duration> {
                 | DlqCommand::Groups { .. }
                 | DlqCommand::Show { .. }
                 | DlqCommand::Policy { .. }
-                | DlqCommand::Alerts,
+                | DlqCommand::Alerts { .. },
             )
             | Command::Completion { .. }
             | Command::Aliases(_)

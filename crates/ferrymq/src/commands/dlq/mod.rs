@@ -2,6 +2,7 @@
 
 mod edit;
 mod handler;
+mod import;
 mod jobs;
 mod messages;
 mod relocate;
@@ -43,6 +44,9 @@ pub(crate) async fn run(invocation: &mut Invocation, command: DlqCommand) -> Res
         DlqCommand::Export { queue, filter } => {
             return browse(invocation, &queue, &filter, None, Decoding::Exact).await;
         }
+        DlqCommand::Import { file, to } => {
+            return import::run(invocation, &file, to.as_ref()).await;
+        }
         DlqCommand::Show { id } => return show(invocation, id).await,
         DlqCommand::Retry {
             queue,
@@ -66,7 +70,7 @@ pub(crate) async fn run(invocation: &mut Invocation, command: DlqCommand) -> Res
         }
         DlqCommand::Edit(args) => return edit::run(invocation, &args).await,
         DlqCommand::Run(args) => return handler::run(invocation, &args).await,
-        DlqCommand::Alerts => return alerts(invocation, false).await,
+        DlqCommand::Alerts { check } => return alerts(invocation, check).await,
         DlqCommand::Log(args) => return account::run(invocation, &args).await,
         DlqCommand::Rules { command } => {
             return rules::rules(invocation, command.unwrap_or(RuleCommand::List)).await;
