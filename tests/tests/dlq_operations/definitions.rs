@@ -1,0 +1,121 @@
+//! What definitions and configuration mean for dead letters, and what monitoring sees of them.
+
+use std::io::{Read as _, Write as _};
+use std::net::TcpStream;
+
+use ferrymq_tests::command_line::{Home, check, text};
+
+use crate::messages::with_header;
+use crate::{Node, assert_has, eventually};
+
+#[test]
+fn a_shorter_retention_warns_and_can_be_undone() {
+    let node = Node::start();
+    for _ in 0..3 {
+        node.pipe(
+            "put DEAD - --format MQDEAD",
+            with_header(u32::to_le_bytes, "QM1"),
+            0,
+        );
+    }
+    assert_has(
+        &node.mqsc("ALTER REDELIVERY('>') DLQEXPIRY(2)"),
+        "FMQ8302W: 3 dead letters",
+    );
+    eventually(|| node.depth("DEAD") == 0);
+    // They were dead-lettered years ago: the time of removal counts.
+    node.run("dlq undo --since 1h");
+    assert_eq!(node.run("dlq browse DEAD").matches("restored").count(), 3);
+}
+
+#[test]
+fn only_get_enabled_releases_a_faulted_queue() {
+    let node = Node::start();
+    node.mqsc("DEFINE DLQRULE(F) DLQACT(RETRY) MAXCYCLES(0) POISONACT(FAULT)");
+    node.fail("Q", "poison");
+    eventually(|| node.depth("Q") == 1);
+    node.run("put Q next");
+    node.mqsc("ALTER QLOCAL(Q) DESCR('x')\nDEFINE QLOCAL(Q) GET(ENABLED) REPLACE");
+    let node = node.restart();
+    assert_has(&node.exits("get Q", 1).1, "FAULTED");
+    assert_has(
+        &node.mqsc("ALTER QLOCAL(Q) GET(ENABLED)"),
+        "no longer faulted",
+    );
+    assert_eq!(node.restart().run("get Q"), "next");
+}
+
+#[test]
+fn the_effective_policy_honours_bothresh_and_names_the_target() {
+    let node = Node::start();
+    node.mqsc("ALTER REDELIVERY('>') MAXFAIL(7) INITDELAY(1000)\nALTER QLOCAL(Q) BOTHRESH(1)");
+    let shown = node.run("dlq policy test Q");
+    assert_has(&shown, "MAXFAIL\t1\tBOTHRESH");
+    assert_has(&shown, "TARGET\tDLQ.Q\t");
+    assert!(!shown.contains("DELAYS"), "{shown}");
+    assert_has(
+        &node.mqsc("DISPLAY REDELIVERY('*') EFFECTIVE(PAYMENTS.EU)"),
+        "TARGET(DLQ.PAYMENTS.EU)",
+    );
+    let long = "L".repeat(48);
+    assert_has(
+        &node.mqsc(&format!("DEFINE QLOCAL({long})")),
+        "longer than 48",
+    );
+    assert_has(
+        &node.run(&format!("dlq policy test {long}")),
+        "TARGET\tDEAD\tDEADQ",
+    );
+    assert_has(
+        &node.mqsc("DEFINE DLQRULE(REST) DLQACT(FORWARD) FWDQ(NOSUCH)"),
+        "FMQ8301W",
+    );
+    let findings = text(&node.home.run(&node.arguments("config check")).stdout);
+    for part in ["FWDQ NOSUCH", "longer than 48"] {
+        assert_has(&findings, part);
+    }
+}
+
+#[test]
+fn expiry_does_not_evict_operator_actions_and_messages_are_conserved() {
+    let mut node = Node::with_storage("message_log_entries = 100");
+    let id = node.fail("Q", "x");
+    node.run("dlq purge DLQ.Q --all --yes");
+    node.fail("Q", "12345");
+    node.mqsc("DEFINE QLOCAL(TICKS)");
+    node.run("put TICKS x --count 150 --expiry 100ms");
+    eventually(|| node.depth("TICKS") == 0);
+    let (log, remark) = node.exits(&format!("dlq log --id {id}"), 0);
+    assert_eq!(log.lines().count(), 2, "{log}");
+    assert_has(&remark, "the log is full (100 entries");
+
+    let mut stream = TcpStream::connect(node.served.next_address()).expect("connected");
+    stream
+        .write_all(b"GET /metrics HTTP/1.1\r\nHost: n1\r\nConnection: close\r\n\r\n")
+        .expect("sent");
+    let mut metrics = String::new();
+    stream.read_to_string(&mut metrics).expect("read");
+    let metrics = metrics.replace('"', "").replace("node=n1,qmgr=QM1", "");
+    for line in [
+        "conservation_imbalance{} 0.0",
+        "conservation_accounted_total{} 150.0",
+        "dlq_bytes{,dlq=DLQ.Q} 5.0",
+        "dlq_arrivals_total{,dlq=DLQ.Q,origin=Q,reason=2362} 2.0",
+        "message_events_total{,event=expired,reason=0} 150.0",
+    ] {
+        assert_has(&metrics, line);
+    }
+}
+
+#[test]
+fn log_ids_and_dead_letter_reasons_are_explained() {
+    let home = Home::new();
+    for (code, part) in [
+        ("FMQ9029W", "dlq alerts"),
+        ("FMQ9077I", "release"),
+        ("2362", "What to do"),
+        ("2016", "FAULT"),
+    ] {
+        assert_has(&check(&home.run(&["rc", code]), 0).0, part);
+    }
+}
