@@ -2,6 +2,7 @@
 
 #![allow(clippy::print_stdout, reason = "the table is the answer")]
 
+mod authority;
 mod channel;
 mod limits;
 mod server;
@@ -212,9 +213,11 @@ fn measure(binary: &Path, target: &Path, directory: &Path, plan: &Plan) -> Resul
     drop(ours);
     let tls = with_tls(binary, directory, plan, &lines)?;
     let channel = channel::measure(binary, directory, plan)?;
+    let authority = authority::measure(binary, directory, plan)?;
     let lines: Vec<Value> = lines.iter().map(Line::document).collect();
     let document = json!({
         "limits": limits, "workloads": lines, "deep": deep, "tls": tls, "channel": channel,
+        "authority": authority,
     });
     let file = target.join("bench.json");
     fs::write(&file, format!("{document:#}\n")).map_err(|e| format!("{}: {e}", file.display()))?;
