@@ -232,7 +232,7 @@ fn findings_name_what_does_nothing_and_what_leads_nowhere() {
             "AUTHREC (records: 2) has no effect: AUTHREC of the queue manager is not ENABLED",
         ]
     );
-    assert_eq!(found[0].what, FindingKind::Missed);
+    assert_eq!(found[6].what, FindingKind::Missed);
     assert_eq!(found[4].what, FindingKind::NoEffect);
 }
 

@@ -1,0 +1,100 @@
+//! The audit log, and secrets in output.
+
+use ferrymq_tests::command_line::json;
+
+use crate::support::{Caller, PASSWORD, add_user, cli, cli_error, file, one_node};
+
+#[tokio::test]
+async fn the_log_survives_a_kill_and_reveals_an_edit() {
+    let mut nodes = one_node().await;
+    add_user(&nodes, "alice");
+    cli_error(&nodes, "auth user remove nobody");
+    let caller = Caller::connect(&nodes, 1, None).await;
+    assert_eq!(caller.with_password("alice", PASSWORD).put().await, 0);
+    assert_eq!(caller.with_password("alice", "mistyped").put().await, 2035);
+    nodes.mqsc(1, 1, "DELETE QLOCAL(Q)").await.unwrap_err();
+    cli(&nodes, "browse Q --channel APP");
+    cli(&nodes, "dump --all");
+    nodes.kill(1);
+    nodes.start(1);
+    nodes.wait_up(1).await;
+
+    let listed = cli(&nodes, "log audit -o json");
+    let summary = |line| {
+        ["user", "action", "result", "object", "detail"]
+            .map(|key| json(line)[key].as_str().unwrap().to_owned())
+            .join("|")
+    };
+    let entries: Vec<String> = listed.lines().map(summary).collect();
+    let mut rest = entries.iter();
+    for expected in [
+        "CN=admin,O=FerryMQ|sign-in|allowed||certificate",
+        "CN=admin,O=FerryMQ|mqsc|allowed||DEFINE QLOCAL(Q)",
+        "CN=admin,O=FerryMQ|add-user|allowed|alice|",
+        "CN=admin,O=FerryMQ|remove-user|failed|nobody|",
+        "alice|sign-in|allowed||password",
+        "alice|connect|refused|APP|authentication failed for user 'alice': the password is wrong",
+        "CN=admin,O=FerryMQ|mqsc|failed||reason 2055: DELETE QLOCAL(Q)",
+        "CN=admin,O=FerryMQ|read-messages|allowed|Q|",
+        "CN=admin,O=FerryMQ|dump|allowed|",
+    ] {
+        assert!(
+            rest.any(|entry| entry.starts_with(expected)),
+            "{expected} in {entries:#?}"
+        );
+    }
+    let written =
+        listed + &std::fs::read_to_string(nodes.log(1)).unwrap() + &cli(&nodes, "config export");
+    for secret in ["horse", "mistyped", "argon2", "confidential"] {
+        assert!(!written.contains(secret), "{secret}");
+    }
+
+    assert!(cli(&nodes, "log audit --verify").contains("is intact"));
+    let path = nodes.data(1).join("audit/00000000000000000001.jsonl");
+    std::fs::write(
+        &path,
+        std::fs::read_to_string(&path)
+            .unwrap()
+            .replace("DEFINE QLOCAL(Q)", "DEFINE QLOCAL(X)"),
+    )
+    .unwrap();
+    let error = cli_error(&nodes, "log audit --verify");
+    assert!(
+        error.contains("1.jsonl, line 2: entry 2 does not match its hash"),
+        "{error}"
+    );
+}
+
+#[tokio::test]
+async fn passwords_in_scripts_appear_in_no_output() {
+    let nodes = one_node().await;
+    let valid = "ALTER QMGR KEYRPWD('hunter2')\nDEFINE AUTHINFO(L) AUTHTYPE(IDPWLDAP) REPLACE ldappwd +\n ('a)+\n hunter2')\n";
+    let invalid = "ALTER QMGR KEYRPWD(hunter2) NONSENSE\nALTER QMGR KEYRPWD(a hunter2)\nALTER QMGR INITKEY('hunter2\nDEFINE QLOCAL(A) PASSWORD(hunter2)\n";
+    for script in [valid, invalid] {
+        std::fs::write(file(&nodes, "s.mqsc"), script).unwrap();
+        for command in [
+            "mqsc -f",
+            "mqsc -v -f",
+            "config diff",
+            "config import --dry-run",
+            "config apply --yes",
+        ] {
+            for format in ["text", "json"] {
+                let arguments = format!("{command} s.mqsc -o {format}");
+                let output = nodes.run(1, &arguments.split(' ').collect::<Vec<_>>());
+                let shown = String::from_utf8([output.stdout, output.stderr].concat())
+                    .unwrap()
+                    .to_lowercase();
+                assert!(
+                    !shown.contains("hunter2") && !shown.contains("usage:"),
+                    "{arguments}: {shown}"
+                );
+            }
+        }
+    }
+    let logs = cli(&nodes, "log audit") + &std::fs::read_to_string(nodes.log(1)).unwrap();
+    assert!(
+        logs.contains("KEYRPWD(********)") && !logs.to_lowercase().contains("hunter2"),
+        "{logs}"
+    );
+}

@@ -1,0 +1,60 @@
+//! `auth explain` agrees with real connections, and its commands work.
+
+use ferrymq_tests::command_line::json;
+
+use crate::support::{Caller, PASSWORD, add_user, cli, one_node, run};
+
+const OBSTACLES: &str = "ALTER CHANNEL(APP) CHLTYPE(SVRCONN) SSLPEER('CN=other') SCYEXIT('check');\
+    SET CHLAUTH(*) TYPE(BLOCKADDR) ADDRLIST('127.*');\
+    SET CHLAUTH(APP) TYPE(SSLPEERMAP) SSLPEER('OU=Applications') USERSRC(NOACCESS);\
+    SET CHLAUTH(*) TYPE(BLOCKUSER) USERLIST('alice','bob');\
+    SET AUTHREC PROFILE('**') OBJTYPE(QUEUE) PRINCIPAL('alice') AUTHADD(GET)";
+
+#[tokio::test]
+async fn following_the_printed_commands_admits_the_client() {
+    let nodes = one_node().await;
+    add_user(&nodes, "alice");
+    cli(&nodes, "auth user disable alice");
+    run(&nodes, 1, OBSTACLES).await;
+    assert!(
+        nodes
+            .define(1, "DISPLAY CHLAUTH(*)")
+            .await
+            .contains("USERSRC(NOACCESS)")
+    );
+    let caller = Caller::connect(&nodes, 1, Some("app"))
+        .await
+        .with_password("alice", PASSWORD);
+    let explain = "auth explain alice Q --via APP --client-cert app.crt --need put";
+
+    for expected in [
+        "SSLPEER", "channel", "CHLAUTH", "CHLAUTH", "CONNAUTH", "CHLAUTH", "AUTHREC", "AUTHREC",
+    ] {
+        assert_eq!(caller.put().await, 2035);
+        let decision = json(&cli(&nodes, &format!("{explain} -o json")));
+        assert_eq!(decision["allowed"], false);
+        let failed = decision["steps"]
+            .as_array()
+            .unwrap()
+            .iter()
+            .find(|step| step["passed"] == false)
+            .unwrap();
+        assert_eq!(failed["check"], expected, "{decision:#}");
+        let remedy = failed["remedy"].as_str().unwrap();
+        match remedy.strip_prefix("ferrymq ") {
+            Some(arguments) => cli(&nodes, &arguments.replace('\'', "")),
+            None => nodes.define(1, remedy).await,
+        };
+    }
+    assert_eq!(caller.put().await, 0);
+    let text = cli(&nodes, &format!("{explain},get"));
+    assert!(text.ends_with("Allowed, as user 'alice'.\n"), "{text}");
+
+    cli(&nodes, "cert ca CN=Elsewhere --dir foreign");
+    cli(
+        &nodes,
+        "cert client CN=app,OU=Applications,O=FerryMQ --dir foreign --out foreign/app",
+    );
+    let text = cli(&nodes, &explain.replace("app.crt", "foreign/app.crt"));
+    assert!(text.starts_with("certificate  REFUSED"), "{text}");
+}

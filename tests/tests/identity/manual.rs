@@ -1,0 +1,58 @@
+//! Steps 3 to 5 of docs/security.md and its `auth explain` example, as printed.
+
+use crate::support::{cli, cli_error, file, one_node};
+
+const MANUAL: &str = include_str!("../../../docs/security.md");
+
+fn blocks(language: &str) -> impl Iterator<Item = &'static str> {
+    MANUAL
+        .split("```")
+        .filter_map(move |block| block.strip_prefix(language)?.strip_prefix('\n'))
+}
+
+#[tokio::test]
+async fn the_manual_locks_a_queue_manager_down() {
+    let nodes = one_node().await;
+    cli(
+        &nodes,
+        "cert client CN=shop,OU=Applications,O=Example --dir . --out shop",
+    );
+    for user in ["alice", "oncall", "shop"] {
+        std::fs::write(
+            file(&nodes, &format!("{user}.pw")),
+            format!("secret of {user}\n"),
+        )
+        .unwrap();
+    }
+    std::fs::write(
+        file(&nodes, "lockdown.mqsc"),
+        blocks("mqsc").next().unwrap(),
+    )
+    .unwrap();
+    for arguments in blocks("sh")
+        .flat_map(str::lines)
+        .filter_map(|line| line.strip_prefix("ferrymq "))
+    {
+        cli(&nodes, arguments);
+    }
+    nodes
+        .wait_for(1, "DISPLAY QLOCAL(ORDERS)", "CURDEPTH", "1")
+        .await;
+    for half in [
+        "--cert shop.crt --key shop.key",
+        "--user shop --password-file shop.pw",
+    ] {
+        assert!(
+            cli_error(
+                &nodes,
+                &format!("put ORDERS x --channel APP.SVRCONN {half}")
+            )
+            .contains("2035")
+        );
+    }
+    let (command, printed) = blocks("console").next().unwrap().split_once('\n').unwrap();
+    assert_eq!(
+        cli(&nodes, command.strip_prefix("$ ferrymq ").unwrap()),
+        printed
+    );
+}

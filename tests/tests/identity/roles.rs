@@ -1,0 +1,420 @@
+//! Every RPC against every role. The RPCs come from the protobuf descriptors, so a new one without a row fails.
+
+use std::collections::BTreeSet;
+
+use ferrymq_proto::admin_v1::move_messages_request::To;
+use ferrymq_proto::{DESCRIPTOR_SET, admin_v1 as pb, channel_v1, v1};
+use ferrymq_tests::cluster::Nodes;
+use ferrymq_tests::traffic::{get_from, put_to};
+use prost::Message;
+use tonic::Status;
+use tonic_prost::ProstCodec;
+
+use crate::support::{Caller, PASSWORD, add_user, file, one_node, reason, run, start};
+
+/// Who is allowed: `A`dministrator, `R`ead-only, `D`ead-letter operator, a`U`ditor, a user with `N`o role, or anonymous (`-`).
+/// Authority records are enabled and grant nothing.
+const TABLE: &[(&str, &str)] = &[
+    ("Messaging/Put", "A"),
+    ("Messaging/Get", "A"),
+    ("Messaging/Browse", "AR"),
+    ("Messaging/Browse dead letters", "ARD"),
+    ("Messaging/Session", "ARDU"),
+    ("Messaging/GetUnitOfWork", "ARDU"),
+    ("Messaging/GetChannelTable", "ARDU"),
+    ("Admin/RunMqsc", "A"),
+    ("Admin/RunMqsc display", "ARDU"),
+    ("Admin/RunMqscCommands", "A"),
+    ("Admin/ListMembers", "ARDU"),
+    ("Admin/Dump", "AR"),
+    ("Admin/ListAccount", "ARDU"),
+    ("Admin/ExportDefinitions", "ARDU"),
+    ("Admin/GetAutoconfig", "ARDU"),
+    ("Admin/CreateBackup", "A"),
+    ("Cluster/CreateJoinToken", "A"),
+    ("Cluster/RemoveMember", "A"),
+    ("Cluster/MoveLeadership", "A"),
+    ("Cluster/CreateSnapshot", "A"),
+    ("Dlq/ListGroups", "ARDU"),
+    ("Dlq/ReadMessage", "ARD"),
+    ("Dlq/BrowseMessages", "AR"),
+    ("Dlq/BrowseMessages dead letters", "ARD"),
+    ("Dlq/MoveMessages", "A"),
+    ("Dlq/MoveMessages dead letters", "AD"),
+    ("Dlq/MoveMessages dead letters elsewhere", "A"),
+    ("Dlq/PlanJob", "A"),
+    ("Dlq/PlanJob dead letters", "AD"),
+    ("Dlq/PlanJob dead letters elsewhere", "A"),
+    ("Dlq/ControlJob", "AD"),
+    ("Dlq/ListJobs", "ARDU"),
+    ("Dlq/EditMessage", "A"),
+    ("Dlq/EditMessage dead letters", "AD"),
+    ("Dlq/EditMessage dead letters elsewhere", "A"),
+    ("Dlq/PreviewEdit", "A"),
+    ("Dlq/PreviewEdit dead letters", "AD"),
+    ("Dlq/ImportMessages", "A"),
+    ("Dlq/DescribeLog", "ARDU"),
+    ("Dlq/ListAlerts", "ARDU"),
+    ("Auth/WhoAmI", "ARDUN"),
+    ("Auth/ListUsers", "ARU"),
+    ("Auth/AddUser", "A"),
+    ("Auth/UpdateUser", "A"),
+    ("Auth/RemoveUser", "A"),
+    ("Auth/ExplainAccess", "ARU"),
+    ("Auth/ListAudit", "AU"),
+    ("Auth/VerifyAudit", "AU"),
+    // No role makes a caller a queue manager or a node.
+    ("Channel/Run", ""),
+    ("Channel/Serve", ""),
+    ("Channel/Ping", ""),
+    ("RaftService/StreamAppend", ""),
+    ("RaftService/Vote", ""),
+    ("RaftService/PreVote", ""),
+    ("RaftService/TransferLeader", ""),
+    ("RaftService/InstallSnapshot", ""),
+    ("RaftService/Propose", ""),
+    ("RaftService/ProposeAll", ""),
+    ("RaftService/ReadIndex", ""),
+    ("RaftService/GetStatus", ""),
+    ("RaftService/ChangeMembers", ""),
+    ("RaftService/Join", ""),
+];
+
+const OBJECTS: &str = "ALTER QMGR AUTHREC(ENABLED);DEFINE QLOCAL(FAILED);ALTER QLOCAL(Q) BOQNAME(FAILED);\
+    DEFINE CHANNEL(IN) CHLTYPE(RCVR);DEFINE QLOCAL(X) USAGE(XMITQ);DEFINE CHANNEL(OUT) CHLTYPE(SVR) XMITQ(X)";
+
+fn all_paths() -> BTreeSet<String> {
+    let mut paths = BTreeSet::new();
+    let set = prost_types::FileDescriptorSet::decode(DESCRIPTOR_SET).expect("descriptors");
+    for file in &set.file {
+        for service in &file.service {
+            paths.extend(
+                service.method.iter().map(|method| {
+                    format!("/{}.{}/{}", file.package(), service.name(), method.name())
+                }),
+            );
+        }
+    }
+    paths
+}
+
+/// Sends one message to an RPC of any kind and returns the first response.
+async fn call<R: Message + Default + 'static>(
+    caller: &Caller,
+    path: &str,
+    message: impl Message + 'static,
+) -> Result<R, Status> {
+    let mut grpc = tonic::client::Grpc::new(caller.transport.clone());
+    grpc.ready().await.expect("a connection");
+    let responses = grpc
+        .server_streaming(
+            caller.request(message),
+            path.parse().expect("a path"),
+            ProstCodec::<_, R>::default(),
+        )
+        .await;
+    Ok(responses?.into_inner().message().await?.unwrap_or_default())
+}
+
+/// Whether the call gets past authorisation. It may then fail for another reason.
+async fn is_allowed(caller: &Caller, path: &str, row: &str) -> bool {
+    let queue = if row.contains("dead letters") {
+        "FAILED"
+    } else {
+        "Q"
+    }
+    .to_owned();
+    let target = if row.ends_with("elsewhere") { "Q" } else { "" }.to_owned();
+    let command = if row.ends_with("display") {
+        "DISPLAY QLOCAL(*)"
+    } else {
+        "CLEAR QLOCAL(Q)"
+    }
+    .to_owned();
+    let edit = pb::EditMessageRequest {
+        queue: queue.clone(),
+        target: target.clone(),
+        ..Default::default()
+    };
+    let by_reason = |answer: &pb::RunMqscResponse| {
+        if answer.reason == 2035 {
+            Err(Status::permission_denied(""))
+        } else {
+            Ok(())
+        }
+    };
+    let result: Result<(), Status> = match path.rsplit('/').next().expect("a method") {
+        "Run" | "Serve" | "Ping" => return Box::pin(is_partner(caller, path)).await,
+        "Put" => call(caller, path, put_to("Q", "x")).await,
+        "Get" => call(caller, path, get_from("Q")).await,
+        "Browse" => {
+            call(
+                caller,
+                path,
+                v1::BrowseRequest {
+                    queue,
+                    ..Default::default()
+                },
+            )
+            .await
+        }
+        "BrowseMessages" => {
+            call(
+                caller,
+                path,
+                pb::BrowseMessagesRequest {
+                    queue,
+                    ..Default::default()
+                },
+            )
+            .await
+        }
+        "PlanJob" => {
+            call(
+                caller,
+                path,
+                pb::PlanJobRequest {
+                    queue,
+                    target,
+                    ..Default::default()
+                },
+            )
+            .await
+        }
+        "EditMessage" => call(caller, path, edit).await,
+        "PreviewEdit" => {
+            call(
+                caller,
+                path,
+                pb::PreviewEditRequest {
+                    edit: Some(edit),
+                    ..Default::default()
+                },
+            )
+            .await
+        }
+        "MoveMessages" => {
+            let to = Some(if target.is_empty() {
+                To::Origin(pb::ToOrigin {})
+            } else {
+                To::Target(target)
+            });
+            call(
+                caller,
+                path,
+                pb::MoveMessagesRequest {
+                    queue,
+                    to,
+                    ..Default::default()
+                },
+            )
+            .await
+        }
+        "RunMqsc" => call(
+            caller,
+            path,
+            pb::RunMqscRequest {
+                command,
+                ..Default::default()
+            },
+        )
+        .await
+        .and_then(|answer| by_reason(&answer)),
+        "RunMqscCommands" => {
+            let commands = vec!["DISPLAY QMGR".to_owned(), command];
+            let response = call::<pb::RunMqscCommandsResponse>(
+                caller,
+                path,
+                pb::RunMqscCommandsRequest {
+                    commands,
+                    ..Default::default()
+                },
+            )
+            .await;
+            response.and_then(|response| by_reason(&response.answers[1]))
+        }
+        _ => call(caller, path, ()).await,
+    };
+    let is_served = result
+        .as_ref()
+        .err()
+        .is_none_or(|status| status.code() != tonic::Code::Unimplemented);
+    is_served && reason(result) != 2035
+}
+
+/// Message channels refuse with a frame, not with a status.
+async fn is_partner(caller: &Caller, path: &str) -> bool {
+    use channel_v1::{
+        Bind, Call, PingRequest, PingResponse, RunRequest, RunResponse, run_request, run_response,
+    };
+    let (version, channel, queue_manager) = (1, "IN".to_owned(), "QM2".to_owned());
+    let answer = if path.ends_with("Ping") {
+        format!(
+            "{:?}",
+            call::<PingResponse>(
+                caller,
+                path,
+                PingRequest {
+                    version,
+                    channel,
+                    queue_manager,
+                    ..Default::default()
+                }
+            )
+            .await
+        )
+    } else if path.ends_with("Serve") {
+        let frame = Some(run_response::Frame::Call(Call {
+            version,
+            channel: "OUT".to_owned(),
+            queue_manager,
+            ..Default::default()
+        }));
+        format!(
+            "{:?}",
+            call::<RunRequest>(caller, path, RunResponse { frame }).await
+        )
+    } else {
+        let bind = Bind {
+            version,
+            channel,
+            queue_manager,
+            queue_manager_id: vec![7; 16].into(),
+            ..Default::default()
+        };
+        format!(
+            "{:?}",
+            call::<RunResponse>(
+                caller,
+                path,
+                RunRequest {
+                    frame: Some(run_request::Frame::Bind(bind))
+                }
+            )
+            .await
+        )
+    };
+    !answer.contains("reason: NotAuthorized")
+}
+
+#[tokio::test]
+async fn every_rpc_admits_exactly_the_listed_roles() {
+    let nodes = Nodes::prepare(1, true).await;
+    nodes.configure(1, "auth", r#"role_peers = { auditor = ["CN=other"] }"#);
+    let nodes = start(nodes, 1).await;
+    run(&nodes, 1, OBJECTS).await;
+    let anonymous = Caller::connect(&nodes, 1, None).await;
+    let mut callers = Vec::new();
+    for (letter, role) in [
+        ("A", "--role administrator"),
+        ("R", "--role read-only"),
+        ("D", "--role dlq-operator"),
+        ("U", "--role auditor"),
+        ("N", ""),
+    ] {
+        add_user(&nodes, &format!("{letter} {role}"));
+        callers.push((letter, anonymous.with_password(letter, PASSWORD)));
+    }
+    callers.push(("-", anonymous));
+    let by_certificate = Caller::connect(&nodes, 1, Some("other")).await;
+    let config = std::fs::read_to_string(file(&nodes, "n1.toml")).unwrap();
+    let peer_address = config
+        .lines()
+        .find_map(|line| line.strip_prefix("peer = "))
+        .unwrap()
+        .trim_matches('"');
+    let at_peer_port = Caller::connect_to(&nodes, peer_address, Some("admin")).await;
+
+    let mut wrong = Vec::new();
+    for path in all_paths() {
+        let rpc = path.rsplit('.').next();
+        let rows: Vec<_> = TABLE
+            .iter()
+            .filter(|(row, _)| row.split(' ').next() == rpc)
+            .collect();
+        if rows.is_empty() {
+            wrong.push(format!("{path} has no row"));
+        }
+        for (row, expected) in rows {
+            let mut cells: Vec<_> = callers
+                .iter()
+                .map(|(letter, caller)| (*letter, caller, expected.contains(letter)))
+                .collect();
+            if !expected.is_empty() {
+                cells.push((
+                    "an auditor's certificate",
+                    &by_certificate,
+                    expected.contains('U'),
+                ));
+                cells.push(("an administrator at the peer port", &at_peer_port, false));
+            } else if call::<()>(&at_peer_port, &path, ()).await.is_ok() {
+                wrong.push(format!("{row} serves an administrator at the peer port"));
+            }
+            for (who, caller, allowed) in cells {
+                if Box::pin(is_allowed(caller, &path, row)).await != allowed {
+                    wrong.push(format!("{row} for {who}: allowed should be {allowed}"));
+                }
+            }
+        }
+    }
+    assert!(wrong.is_empty(), "{wrong:#?}");
+}
+
+#[tokio::test]
+async fn a_role_confines_its_holder_without_authority_records() {
+    let nodes = one_node().await;
+    add_user(&nodes, "reader --role read-only");
+    let anonymous = Caller::connect(&nodes, 1, None).await;
+    let reader = anonymous.with_password("reader", PASSWORD);
+    assert_eq!([anonymous.put().await, reader.put().await], [0, 2035]);
+    let mqsc = async |command: &str| {
+        let request = pb::RunMqscRequest {
+            command: command.to_owned(),
+            ..Default::default()
+        };
+        call::<pb::RunMqscResponse>(&reader, "/ferrymq.admin.v1.Admin/RunMqsc", request).await
+    };
+    assert!(mqsc("DISPLAY QLOCL(*)").await.unwrap().syntax_error);
+    assert!(
+        mqsc("CLEAR QLOCAL(Q)")
+            .await
+            .unwrap_err()
+            .message()
+            .contains("needs the role administrator")
+    );
+}
+
+#[tokio::test]
+async fn a_report_needs_put_authority_for_the_reply_queue() {
+    let nodes = one_node().await;
+    let grant = |queue| {
+        format!("SET AUTHREC PROFILE({queue}) OBJTYPE(QUEUE) PRINCIPAL('app') AUTHADD(PUT)")
+    };
+    run(
+        &nodes,
+        1,
+        "DEFINE QLOCAL(PAYROLL);SET AUTHREC OBJTYPE(QMGR) PRINCIPAL('app') AUTHADD(CONNECT)",
+    )
+    .await;
+    run(&nodes, 1, &grant("Q")).await;
+    let caller = Caller::connect(&nodes, 1, Some("app")).await;
+    let put = async |report| {
+        let mut put = put_to("Q", "x");
+        put.message.as_mut().unwrap().descriptor = Some(v1::MessageDescriptor {
+            report,
+            reply_to_queue: "PAYROLL".into(),
+            ..Default::default()
+        });
+        reason(caller.send(put).await)
+    };
+    // Arrival, delivery, expiration and exception reports, each with full data.
+    for report in [0x700, 0x3800, 0xe0_0000, 0x700_0000] {
+        assert_eq!(put(report).await, 2035);
+    }
+    assert_eq!(put(0).await, 0);
+    run(&nodes, 1, &grant("PAYROLL")).await;
+    assert_eq!(put(0x700).await, 0);
+    nodes
+        .wait_for(1, "DISPLAY QLOCAL(PAYROLL)", "CURDEPTH", "1")
+        .await;
+}
