@@ -2,7 +2,10 @@
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use ferrymq_client::{Client, Connection, ConnectionError, ConnectionOptions, Connector, Route};
+use ferrymq_client::{
+    Client, ClientError, ConnectError, Connection, ConnectionError, ConnectionOptions, Connector,
+    ReasonCode,
+};
 use ferrymq_types::{Timestamp, UnitOfWorkId};
 use tokio::time::Instant;
 
@@ -127,7 +130,7 @@ impl Invocation {
         Box::pin(self.when_listening(Retry::Yes, TIMEOUT_DEFAULT, Connection::connect)).await
     }
 
-    /// Waits for a node that is starting at a URL, as in `ferrymq dev & ferrymq put`. A CCDT is tried once.
+    /// Waits for a node that is starting, as in `ferrymq dev & ferrymq put`.
     async fn when_listening<T, F: Future<Output = Result<T, ConnectionError>>>(
         &mut self,
         retry: Retry,
@@ -138,27 +141,47 @@ impl Invocation {
         let patience = self.time_left().map_or(patience, |left| left.min(patience));
         let started = Instant::now();
         let mut said = false;
+        let mut result = connect(destination.options.clone()).await;
         loop {
-            let error = match connect(destination.options.clone()).await {
+            let error = match result {
                 Ok(connected) => return Ok((connected, destination)),
                 Err(error) => error,
             };
-            let route = &destination.options.route;
-            let starting = matches!((route, &error), (Route::Url(_), ConnectionError::Unavailable(attempts))
-                if attempts.all().iter().all(|attempt| attempt.error.is_connection_refused()));
-            if retry == Retry::No || !starting || started.elapsed() + DEADLINE_MARGIN >= patience {
+            let left = patience.saturating_sub(started.elapsed() + DEADLINE_MARGIN);
+            if retry == Retry::No || !may_be_starting(&error) || left.is_zero() {
                 return Err(error.into());
             }
             if !said && self.output.is_text() && started.elapsed() > DEADLINE_MARGIN {
                 said = true;
-                self.output.remark(&format!("waiting for {route}"));
+                self.output.remark(&format!(
+                    "waiting for {}: {error}",
+                    destination.options.route
+                ));
             }
-            tokio::time::sleep(RETRY_INTERVAL).await;
             if destination.is_guess {
                 destination = self.destination(patience)?;
             }
+            let again = connect(destination.options.clone());
+            let again = async {
+                tokio::time::sleep(RETRY_INTERVAL).await;
+                again.await
+            };
+            result = tokio::time::timeout(left, again)
+                .await
+                .unwrap_or(Err(error));
         }
     }
+}
+
+/// Whether an address is closed or silent, and no queue manager has refused the client.
+fn may_be_starting(error: &ConnectionError) -> bool {
+    let ConnectionError::Unavailable(attempts) = error else {
+        return false;
+    };
+    let is_silent = |error: &ClientError| matches!(error, ClientError::Connect(cause) if matches!(**cause, ConnectError::Timeout { .. }));
+    let mut errors = attempts.all().iter().map(|attempt| &attempt.error);
+    error.reason() == ReasonCode::HOST_NOT_AVAILABLE
+        && errors.any(|error| error.is_connection_refused() || is_silent(error))
 }
 
 /// The time now.

@@ -30,7 +30,9 @@ async fn regression_only_the_named_queue_manager_serves() {
     assert_eq!(json(&check(&got, 0).0)["qmgr"], "QM2");
 
     site.nodes.kill(2);
-    let error = site.run(&format!("get ORDERS -m QM2 {list}"), 6).1;
+    let error = site
+        .run(&format!("get ORDERS -m QM2 --timeout 2s {list}"), 6)
+        .1;
     assert_has(&error, &format!("{first}: "));
     assert_has(&error, &format!("{second}: Connection refused"));
     assert!(!error.contains("ferrymq dev"), "{error}");
