@@ -666,7 +666,7 @@ fn the_command_line_shows_and_moves_dead_messages() {
 
     let (of_queue, _) = run(&["dlq", "browse", "DLQ.DEV.QUEUE.1", "--contains", "x"], 0);
     assert_eq!(of_queue.lines().count(), 3, "{of_queue}");
-    assert!(of_queue.contains("\torder 2 is locked\n"), "{of_queue}");
+    assert!(of_queue.contains("\torder 2 is locked\t"), "{of_queue}");
     run(&["dlq", "browse", "DLQ.DEV.QUEUE.1", "--contains", "y"], 4);
     let export = ["dlq", "export", "DLQ.DEV.QUEUE.1", "--reason", "9008"];
     let (exported, _) = run(&export, 0);
