@@ -10,6 +10,7 @@ use crate::config::{
     MetricsSection, NodeConfig, NodeSection, SessionsSection, StorageConfig,
 };
 use crate::run::{Ready, RunError, run_with};
+use crate::web::WebApp;
 
 /// What `ferrymq dev` was told.
 #[derive(Debug, Clone)]
@@ -79,5 +80,25 @@ pub async fn run(
     shutdown: CancellationToken,
     on_ready: impl FnOnce(Ready) + Send,
 ) -> Result<(), RunError> {
-    run_with(config(options), Some(OBJECTS), shutdown, on_ready).await
+    run_with(config(options), Some(OBJECTS), None, shutdown, on_ready).await
+}
+
+/// As [`run`], and serves `app` on its development port.
+///
+/// # Errors
+/// As [`crate::run`].
+pub async fn run_with_web(
+    options: &DevOptions,
+    app: &dyn WebApp,
+    shutdown: CancellationToken,
+    on_ready: impl FnOnce(Ready) + Send,
+) -> Result<(), RunError> {
+    run_with(
+        config(options),
+        Some(OBJECTS),
+        Some(app),
+        shutdown,
+        on_ready,
+    )
+    .await
 }

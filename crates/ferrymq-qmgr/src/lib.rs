@@ -39,6 +39,7 @@ mod sessions;
 mod spill;
 mod statistics;
 mod store_check;
+pub mod web;
 
 pub use backup::{
     BackupError, BackupFile, BackupReport, BackupStore, ListedBackup, Manifest, list_backups,
@@ -49,7 +50,7 @@ pub use ferrymq_metadata::{JOIN_TOKEN_BYTES_MAX, Joined};
 pub use join::{JoinOptions, init, join};
 pub use queue_manager::StartError;
 pub use reload::request_reload;
-pub use run::{Ready, RunError, check, check_with_warnings, run};
+pub use run::{Ready, RunError, check, check_with_warnings, run, run_with_web};
 pub use security::{Gateway, Interface, SignedIn};
 pub use store_check::{CheckError, StoreReport, StoredQueue, check_stores};
 

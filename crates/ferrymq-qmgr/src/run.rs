@@ -32,6 +32,8 @@ use crate::services::channel::ChannelService;
 use crate::services::cluster::ClusterService;
 use crate::services::dlq::DlqService;
 use crate::services::messaging::routes::{application_routes, messaging_routes};
+use crate::services::monitor::MonitorService;
+use crate::web::{WebApp, WebListener};
 use crate::{autoconfig, channel_tls, commands, data_permissions, metadata_store, metrics};
 
 /// Why a node does not run, or ended.
@@ -135,13 +137,27 @@ pub async fn run(
     shutdown: CancellationToken,
     on_ready: impl FnOnce(Ready) + Send,
 ) -> Result<(), RunError> {
-    run_with(config, None, shutdown, on_ready).await
+    run_with(config, None, None, shutdown, on_ready).await
+}
+
+/// As [`run`], and serves `app` on `listen.https`.
+///
+/// # Errors
+/// As [`run`].
+pub async fn run_with_web(
+    config: NodeConfig,
+    app: &dyn WebApp,
+    shutdown: CancellationToken,
+    on_ready: impl FnOnce(Ready) + Send,
+) -> Result<(), RunError> {
+    run_with(config, None, Some(app), shutdown, on_ready).await
 }
 
 /// As [`run`], with MQSC that is run when its queue manager is new.
 pub(crate) async fn run_with(
     mut config: NodeConfig,
     first_objects: Option<&'static str>,
+    app: Option<&dyn WebApp>,
     shutdown: CancellationToken,
     on_ready: impl FnOnce(Ready) + Send,
 ) -> Result<(), RunError> {
@@ -186,6 +202,7 @@ pub(crate) async fn run_with(
     let metrics = metrics
         .transpose()?
         .map(|metrics| metrics.with_http1().with_anonymous_plain_text());
+    let web = WebListener::bind(app, &config, connections.security(), listen)?;
     let metadata = open_metadata(&config, joined, network.clone()).await?;
     let clock = Clock::start();
     let security = match Security::open(&config, metadata.0.clone(), clock) {
@@ -227,7 +244,7 @@ pub(crate) async fn run_with(
         metrics: metrics.as_ref().map(ListenerHandle::local_addr),
     };
     let on_ready = || on_ready(addresses);
-    let result = serve(&node, mq, peer, first_objects, on_ready).await;
+    let result = serve(&node, mq, peer, web, first_objects, on_ready).await;
     node.stop().await;
     drop(metrics);
     match node.failure() {
@@ -356,6 +373,7 @@ async fn serve(
     node: &Arc<Node>,
     mq: Listener,
     peer: Option<Listener>,
+    web: Option<WebListener<'_>>,
     first_objects: Option<&'static str>,
     on_ready: impl FnOnce() + Send,
 ) -> Result<(), RunError> {
@@ -375,6 +393,10 @@ async fn serve(
         node.configured(autoconfig::run(node).await?);
     }
     let (mut reporter, routes) = mq_routes(node).await?;
+    let web = match web {
+        Some(web) => Some(web.start(node, routes.clone()).await?),
+        None => None,
+    };
     let mq = mq.start(router(node, routes));
     info!(id = "FMQ9043I", mq = %mq.local_addr(), "the node serves");
     node.set_serving(true);
@@ -385,7 +407,7 @@ async fn serve(
     // Who asked for it hears of the end (2161); the others go on for the grace period of the listener.
     node.quiesce();
     node.stop_channels().await;
-    stop_listener(Some(mq)).await;
+    tokio::join!(stop_listener(Some(mq)), stop_listener(web));
     // The streams of the other nodes end with Raft.
     tokio::join!(stop_listener(peer), node.metadata().shutdown());
     Ok(())
@@ -408,6 +430,7 @@ fn peer_routes(node: &Arc<Node>) -> Routes {
     let dlq = admin_v1::dlq_server::DlqServer::new(DlqService(admin.clone()));
     security::accept_forwarded(node, messaging_routes(node))
         .add_service(node.metadata().service())
+        .add_service(MonitorService::server(&admin))
         .add_service(admin_v1::auth_server::AuthServer::new(AuthService(
             admin.clone(),
         )))
@@ -436,6 +459,7 @@ async fn mq_routes(
     let admin = AdminService::new(node.clone(), Callers::Administrators);
     let dlq = admin_v1::dlq_server::DlqServer::new(DlqService(admin.clone()));
     let auth = admin_v1::auth_server::AuthServer::new(AuthService(admin.clone()));
+    let monitor = MonitorService::server(&admin);
     let cluster = ClusterService(admin.clone());
     let cluster = admin_v1::cluster_server::ClusterServer::new(cluster);
     let admin = admin_v1::admin_server::AdminServer::new(admin);
@@ -445,6 +469,7 @@ async fn mq_routes(
         .add_service(admin)
         .add_service(dlq)
         .add_service(auth)
+        .add_service(monitor)
         .add_service(cluster);
     let routes = security::guard(node, routes).add_service(health_service);
     Ok((health, routes))

@@ -296,6 +296,9 @@ pub(crate) struct ServeArgs {
     /// Stop when the parent process exits; used by `dev --nodes`
     #[arg(long, hide = true)]
     pub(crate) stop_with_parent: bool,
+    /// Serve a development console on this loopback port; used by `dev --nodes`
+    #[arg(long, hide = true, value_name = "PORT")]
+    pub(crate) dev_console: Option<u16>,
     /// Configuration of the node
     #[arg(
         long,

@@ -141,6 +141,10 @@ pub struct ListenConfig {
     /// Monitoring: `/metrics`, `/livez`, `/startupz` and `/readyz` over HTTP. Off loopback, `/metrics` needs TLS and a client
     /// certificate. Not opened unless it is given.
     pub metrics: Option<SocketAddr>,
+    /// The console and the REST API, with the certificate of `[tls]`; without `[tls]`, plain HTTP on loopback. Not opened unless it is given.
+    pub https: Option<SocketAddr>,
+    /// Host names or IP addresses of the console besides those in the node's certificate, such as a proxy's.
+    pub https_hosts: Vec<String>,
 }
 
 impl Default for ListenConfig {
@@ -149,6 +153,8 @@ impl Default for ListenConfig {
             mq: SocketAddr::from(([127, 0, 0, 1], 1414)),
             peer: SocketAddr::from(([127, 0, 0, 1], 9414)),
             metrics: None,
+            https: None,
+            https_hosts: Vec::new(),
         }
     }
 }
@@ -322,6 +328,7 @@ impl NodeConfig {
                 self.listen.mq
             ));
         }
+        crate::web::check_config(self)?;
         if let Some(address) = self.listen.metrics.filter(|a| !a.ip().is_loopback())
             && self.tls.is_none()
         {

@@ -158,6 +158,9 @@ operations! {
     MoveLeadershipRequest(r) => Operation::new("move-leadership", Administer, "").on(&r.member);
     CreateSnapshotRequest(_) => Operation::new("create-snapshot", Administer, "");
 
+    GetStatusRequest(r) => Operation::new("get-status", Display, &r.queue_manager);
+    ListSchedulesRequest(r) => Operation::new("list-schedules", Display, &r.queue_manager);
+
     ListGroupsRequest(r) => Operation::new("list-groups", Display, &r.queue_manager);
     ListJobsRequest(r) => Operation::new("list-jobs", Display, &r.queue_manager);
     ListAlertsRequest(r) => Operation::new("list-alerts", Display, &r.queue_manager);

@@ -7,6 +7,7 @@ pub(crate) mod cluster;
 pub(crate) mod dlq;
 mod message_token;
 pub(crate) mod messaging;
+pub(crate) mod monitor;
 mod properties;
 mod session;
 mod topics;

@@ -10,6 +10,7 @@ use ferrymq_qmgr::{Ready, logging};
 use serde::Serialize;
 
 use crate::cli::DevArgs;
+use crate::commands::serve::console::{ConsoleApp, development_port};
 use crate::commands::serve::until_told_to_stop;
 use crate::context::{Context, DEV_CONTEXT};
 use crate::failure::Failure;
@@ -27,6 +28,7 @@ struct ReadyDocument<'a> {
     url: &'a str,
     data_dir: PathBuf,
     context: &'static str,
+    console_url: &'a str,
 }
 
 pub(crate) async fn run(invocation: &mut Invocation, args: DevArgs) -> Result<(), Failure> {
@@ -76,6 +78,7 @@ async fn run_single(
     logging::init(&log, "dev");
     let shutdown = until_told_to_stop()?;
     let told = shutdown.clone();
+    let console = ConsoleApp::new(Some(development_port(port, 0)));
     let mut context = None;
     let mut not_told = None;
     let on_ready = |ready: Ready| {
@@ -88,14 +91,22 @@ async fn run_single(
         let said = invocation
             .environment
             .write_context(DEV_CONTEXT, &written)
-            .and_then(|()| say(invocation, &options, &ready, &url));
+            .and_then(|()| {
+                say(
+                    invocation,
+                    &options,
+                    &ready,
+                    &url,
+                    console.url().unwrap_or_default(),
+                )
+            });
         context = Some(written);
         if let Err(failure) = said {
             not_told = Some(failure);
             told.cancel();
         }
     };
-    let ended = Box::pin(dev::run(&options, shutdown, on_ready)).await;
+    let ended = Box::pin(dev::run_with_web(&options, &console, shutdown, on_ready)).await;
     let mut result = ended
         .map_err(Failure::from)
         .and(not_told.map_or(Ok(()), Err));
@@ -110,12 +121,14 @@ fn say(
     options: &DevOptions,
     ready: &Ready,
     url: &str,
+    console_url: &str,
 ) -> Result<(), Failure> {
     let output = &mut invocation.output;
     if output.is_text() {
         output.line(&format!("{} listens on {}", dev::QUEUE_MANAGER, ready.mq))?;
         output.line(&format!("data: {}", options.data_dir.display()))?;
         output.line(&format!("context: {DEV_CONTEXT}, used when none is chosen"))?;
+        output.line(&format!("console: {console_url}"))?;
     } else {
         output.document(&ReadyDocument {
             qmgr: dev::QUEUE_MANAGER,
@@ -123,6 +136,7 @@ fn say(
             url,
             data_dir: options.data_dir.clone(),
             context: DEV_CONTEXT,
+            console_url,
         })?;
     }
     output.flush()

@@ -1,5 +1,7 @@
 //! `ferrymq serve`: runs a node.
 
+pub(super) mod console;
+
 use std::path::PathBuf;
 
 use ferrymq_qmgr::config::{ConfigError, NodeConfig};
@@ -19,6 +21,7 @@ struct ReadyDocument<'a> {
     address: String,
     peer_address: Option<String>,
     metrics_address: Option<String>,
+    console_url: Option<&'a str>,
 }
 
 #[derive(Debug, Serialize)]
@@ -75,13 +78,15 @@ pub(crate) async fn run(invocation: &mut Invocation, args: ServeArgs) -> Result<
     let shutdown = until_told_to_stop()?;
     reload_on_hangup()?;
     let told = shutdown.clone();
+    let console = console::ConsoleApp::new(args.dev_console);
     let mut not_told = None;
     let output = &mut invocation.output;
     let on_ready = |ready: Ready| {
         let said = if output.is_text() {
             let listens = format!("{} listens on {}", node.qmgrs.join(","), ready.mq);
             let monitored = ready.metrics.map(|at| format!("metrics are on {at}"));
-            let mut lines = [Some(listens), monitored].into_iter().flatten();
+            let web = console.url().map(|url| format!("console: {url}"));
+            let mut lines = [Some(listens), monitored, web].into_iter().flatten();
             lines.try_for_each(|line| output.line(&line))
         } else {
             output.document(&ReadyDocument {
@@ -89,6 +94,7 @@ pub(crate) async fn run(invocation: &mut Invocation, args: ServeArgs) -> Result<
                 qmgrs: &node.qmgrs,
                 address: ready.mq.to_string(),
                 peer_address: ready.peer.map(|peer| peer.to_string()),
+                console_url: console.url(),
                 metrics_address: ready.metrics.map(|at| at.to_string()),
             })
         };
@@ -97,7 +103,10 @@ pub(crate) async fn run(invocation: &mut Invocation, args: ServeArgs) -> Result<
             told.cancel();
         }
     };
-    Box::pin(ferrymq_qmgr::run(config, shutdown, on_ready)).await?;
+    Box::pin(ferrymq_qmgr::run_with_web(
+        config, &console, shutdown, on_ready,
+    ))
+    .await?;
     not_told.map_or(Ok(()), Err)
 }
 

@@ -18,6 +18,7 @@ use tokio::io::{AsyncBufReadExt as _, BufReader};
 use tokio::process::{Child, Command};
 
 use crate::commands::init::{self, ADMIN_CHANNEL, configuration_path, shell_word, topology};
+use crate::commands::serve::console::development_port;
 use crate::commands::serve::until_told_to_stop;
 use crate::context::{Context, DEV_CONTEXT};
 use crate::failure::Failure;
@@ -37,8 +38,12 @@ pub(super) async fn run(
     let directory = &std::path::absolute(directory)
         .map_err(|error| Failure::Usage(format!("--dir: {error}")))?;
     prepare(directory, count, port)?;
-    let nodes =
-        (1..=usize::from(count)).map(|number| Node::start(configuration_path(directory, number)));
+    let nodes = (1..=count).map(|number| {
+        Node::start(
+            configuration_path(directory, number.into()),
+            development_port(port, number - 1),
+        )
+    });
     let mut nodes = nodes.collect::<Result<Vec<_>, _>>()?;
     let addresses: Vec<String> = nodes.iter().map(|node| node.address.to_string()).collect();
     let context = Context {
@@ -107,6 +112,9 @@ async fn supervise(
             shell_word(&directory.join("app.env"))
         ))?;
         output.line(&format!("context: {DEV_CONTEXT}, used when none is chosen"))?;
+        for node in &*nodes {
+            output.line(&format!("console: {}", node.console_url))?;
+        }
     } else {
         output.document(&json!({"nodes": nodes, "data_dir": directory, "context": DEV_CONTEXT}))?;
     }
@@ -126,18 +134,21 @@ struct Node {
     pid: u32,
     config: PathBuf,
     log: PathBuf,
+    /// A link that signs in; empty until the node is ready.
+    console_url: String,
     #[serde(skip)]
     process: Child,
 }
 
 impl Node {
-    fn start(config: PathBuf) -> Result<Self, Failure> {
+    fn start(config: PathBuf, console_port: u16) -> Result<Self, Failure> {
         let settings = NodeConfig::load(&config)?;
         let log = config.with_file_name("ferrymq.log");
         let spawn = || -> io::Result<Child> {
             Command::new(std::env::current_exe()?)
                 .args(["serve", "--stop-with-parent", "-o", "ndjson", "--config"])
                 .arg(&config)
+                .arg(format!("--dev-console={console_port}"))
                 .stdin(Stdio::null())
                 .stdout(Stdio::piped())
                 .stderr(File::options().create(true).append(true).open(&log)?)
@@ -151,6 +162,7 @@ impl Node {
             pid: process.id().unwrap_or_default(),
             config,
             log,
+            console_url: String::new(),
             process,
         })
     }
@@ -158,7 +170,9 @@ impl Node {
     /// Waits for the line that a node prints once it serves.
     async fn ready(&mut self) -> Result<(), Failure> {
         let stdout = self.process.stdout.as_mut().expect("stdout is piped");
-        if let Ok(Some(_)) = BufReader::new(stdout).lines().next_line().await {
+        if let Ok(Some(line)) = BufReader::new(stdout).lines().next_line().await {
+            let ready: serde_json::Value = line.parse().unwrap_or_default();
+            self.console_url = ready["console_url"].as_str().unwrap_or_default().to_owned();
             return Ok(());
         }
         let log = std::fs::read_to_string(&self.log).unwrap_or_default();

@@ -23,6 +23,7 @@ pub(super) fn configuration(node: &Node, all: &[Node], extra: &str) -> String {
         mq = node.bind_address(Listener::Clients),
         peer = node.bind_address(Listener::Peers),
         metrics = node.bind_address(Listener::Metrics),
+        https = node.bind_address(Listener::Console),
         extra = extra,
         peers = all.iter().map(peer).collect::<String>(),
     )

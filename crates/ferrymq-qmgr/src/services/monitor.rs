@@ -1,0 +1,259 @@
+//! `ferrymq.admin.v1.Monitor`: compact status for dashboards. A call for another node's queue manager is forwarded.
+
+use std::collections::BTreeMap;
+
+use ferrymq_channel::ChannelState;
+use ferrymq_engine::{Failure, QueueStatistics, Reply, Request as Ask};
+use ferrymq_metadata::Member;
+use ferrymq_objects::{
+    Enabled, ObjectKind, Queue, QueueManager, RedeliveryPattern, Usage, redelivery_of,
+};
+use ferrymq_proto::admin_v1 as pb;
+use ferrymq_proto::admin_v1::monitor_client::MonitorClient;
+use ferrymq_proto::admin_v1::monitor_server::{Monitor, MonitorServer};
+use ferrymq_types::{MESSAGE_LENGTH_MAX, Timestamp};
+use tonic::transport::Channel;
+use tonic::{Request, Response, Status};
+
+use crate::commands::channel_state;
+use crate::handle::Connection;
+use crate::node::LocalQueueManager;
+use crate::services::admin::{AdminService, Place};
+use crate::services::messaging::unexpected;
+use crate::services::status;
+
+const DELAYS_MAX: u32 = 12;
+
+#[derive(Debug)]
+pub(crate) struct MonitorService(AdminService);
+
+impl MonitorService {
+    pub(crate) fn server(admin: &AdminService) -> MonitorServer<Self> {
+        MonitorServer::new(Self(admin.clone()))
+    }
+
+    async fn of_node(&self, member: &Member) -> Result<MonitorClient<Channel>, Status> {
+        Ok(MonitorClient::new(self.0.channel_to(member).await?)
+            .max_decoding_message_size(MESSAGE_LENGTH_MAX as usize))
+    }
+}
+
+#[tonic::async_trait]
+impl Monitor for MonitorService {
+    async fn get_status(
+        &self,
+        request: Request<pb::GetStatusRequest>,
+    ) -> Result<Response<pb::GetStatusResponse>, Status> {
+        self.0.admit(&request)?;
+        let request = request.into_inner();
+        let local = match self.0.place(&request.queue_manager)? {
+            Place::Here(local) => local,
+            Place::There(member) => return self.of_node(&member).await?.get_status(request).await,
+        };
+        let (connection, objects) = (local.handle.connect(), local.handle.objects());
+        let fail = |failure| *status(failure, local.handle.name());
+        Ok(Response::new(pb::GetStatusResponse {
+            queues: queues(&connection, &objects, &request.queue_prefix)
+                .await
+                .map_err(fail)?,
+            channels: channels(&connection, &objects, &local)
+                .await
+                .map_err(fail)?,
+        }))
+    }
+
+    async fn list_schedules(
+        &self,
+        request: Request<pb::ListSchedulesRequest>,
+    ) -> Result<Response<pb::ListSchedulesResponse>, Status> {
+        self.0.admit(&request)?;
+        let request = request.into_inner();
+        let objects = match self.0.place(&request.queue_manager)? {
+            Place::Here(local) => local.handle.objects(),
+            Place::There(member) => {
+                return self.of_node(&member).await?.list_schedules(request).await;
+            }
+        };
+        let schedules = objects
+            .redelivery
+            .keys()
+            .filter_map(|pattern| schedule(&objects, pattern));
+        Ok(Response::new(pb::ListSchedulesResponse {
+            schedules: schedules.collect(),
+        }))
+    }
+}
+
+async fn queues(
+    connection: &Connection,
+    objects: &QueueManager,
+    prefix: &str,
+) -> Result<Vec<pb::QueueSummary>, Failure> {
+    let Reply::Queues(statistics) = connection
+        .ask(Ask::QueueStatistics {
+            beginning: prefix.to_owned(),
+        })
+        .await?
+    else {
+        return Err(unexpected());
+    };
+    let Reply::DynamicQueues(dynamic) = connection.ask(Ask::DynamicQueues).await? else {
+        return Err(unexpected());
+    };
+    let dynamic: BTreeMap<_, _> = dynamic
+        .into_iter()
+        .filter(|(name, _)| !objects.queues.contains_key(name))
+        .map(|(name, queue)| (name, Queue::Local(queue)))
+        .collect();
+    let all = objects
+        .queues
+        .values()
+        .chain(dynamic.values())
+        .filter(|queue| queue.base().name.as_str().starts_with(prefix));
+    let mut queues: Vec<_> = all
+        .map(|queue| queue_summary(queue, statistics.get(&queue.base().name)))
+        .collect();
+    queues.sort_by(|a, b| a.name.cmp(&b.name));
+    Ok(queues)
+}
+
+fn queue_summary(queue: &Queue, statistics: Option<&QueueStatistics>) -> pb::QueueSummary {
+    let (kind, get) = match queue {
+        Queue::Local(local) => (
+            usage_name(statistics.map_or(local.usage, |statistics| statistics.usage)),
+            local.get,
+        ),
+        Queue::Alias(alias) => ("alias", alias.get),
+        Queue::Model(model) => ("model", model.template.get),
+        Queue::Remote(_) => ("remote", Enabled::Yes),
+    };
+    let definition = pb::QueueSummary {
+        name: queue.base().name.to_string(),
+        kind: kind.to_owned(),
+        put_inhibited: queue.base().put != Enabled::Yes,
+        get_inhibited: get != Enabled::Yes,
+        ..pb::QueueSummary::default()
+    };
+    let Some(statistics) = statistics else {
+        return definition;
+    };
+    pb::QueueSummary {
+        depth: statistics.depth,
+        max_depth: statistics.max_depth.into(),
+        input_handles: statistics.input_handles,
+        output_handles: statistics.output_handles,
+        oldest_ms: statistics.oldest.map_or(0, Timestamp::as_millis),
+        puts: statistics.puts,
+        gets: statistics.gets,
+        faulted: statistics.faulted,
+        ..definition
+    }
+}
+
+const fn usage_name(usage: Usage) -> &'static str {
+    match usage {
+        Usage::Normal => "local",
+        Usage::Transmission => "transmission",
+        Usage::Backout => "backout",
+        Usage::DeadLetter => "dead-letter",
+        Usage::Expiry => "expiry",
+        Usage::Poison => "poison",
+    }
+}
+
+async fn channels(
+    connection: &Connection,
+    objects: &QueueManager,
+    local: &LocalQueueManager,
+) -> Result<Vec<pb::ChannelSummary>, Failure> {
+    let Reply::Channels {
+        senders, stopped, ..
+    } = connection.ask(Ask::ChannelRows).await?
+    else {
+        return Err(unexpected());
+    };
+    let defined = objects
+        .channels
+        .iter()
+        .map(|(name, channel)| (name, (channel.kind(), channel.sending())));
+    let defined = defined.filter(|(name, (kind, _))| {
+        *kind != ObjectKind::ServerConnectionChannel && !name.as_str().starts_with("SYSTEM.")
+    });
+    let automatic = objects
+        .clusters
+        .senders
+        .iter()
+        .map(|(name, sender)| (name, (ObjectKind::ClusterSenderChannel, Some(&**sender))));
+    let (instances, totals) = (local.channels.statuses(), local.channels.totals());
+    let mut channels = Vec::new();
+    for (name, (kind, sender)) in defined.chain(automatic).collect::<BTreeMap<_, _>>() {
+        let total = totals.0.get(name);
+        let state = if stopped.contains(name) {
+            ChannelState::Stopped
+        } else {
+            ChannelState::Inactive
+        };
+        let idle = pb::ChannelSummary {
+            name: name.to_string(),
+            r#type: kind.type_word().to_owned(),
+            state: channel_state(state).word().to_owned(),
+            partner: total
+                .and_then(|total| total.partner.as_ref())
+                .map(ToString::to_string)
+                .unwrap_or_default(),
+            connection_name: sender
+                .map(|sender| sender.connection_name.clone())
+                .unwrap_or_default(),
+            transmission_queue: sender
+                .map(|sender| sender.transmission_queue.to_string())
+                .unwrap_or_default(),
+            messages: total.map_or(0, |total| total.counters.messages),
+            in_doubt: senders
+                .iter()
+                .any(|row| row.channel == *name && !row.in_doubt.is_empty()),
+            ..pb::ChannelSummary::default()
+        };
+        let active = instances
+            .iter()
+            .map(|instance| &instance.mca)
+            .filter(|mca| mca.channel == *name);
+        let count = channels.len();
+        channels.extend(active.map(|mca| {
+            pb::ChannelSummary {
+                state: channel_state(mca.state).word().to_owned(),
+                partner: mca
+                    .partner
+                    .as_ref()
+                    .map_or_else(|| idle.partner.clone(), ToString::to_string),
+                connection_name: mca.connection_name.clone(),
+                peer_name: mca.peer.clone(),
+                last_error: mca.last_error.clone(),
+                // A running channel always has batches awaiting confirmation.
+                in_doubt: idle.in_doubt && mca.state != ChannelState::Running,
+                ..idle.clone()
+            }
+        }));
+        if channels.len() == count {
+            channels.push(idle);
+        }
+    }
+    Ok(channels)
+}
+
+/// The schedule of a queue that matches `pattern` and no more specific one.
+fn schedule(objects: &QueueManager, pattern: &RedeliveryPattern) -> Option<pb::RedeliverySchedule> {
+    // No pattern can name a question mark.
+    let queue = pattern.as_str().replace(['*', '>'], "?");
+    let policy = redelivery_of(&queue, Usage::Normal, objects.redelivery.values())?;
+    let delays = policy.max_failures.map_or(DELAYS_MAX, |failures| {
+        failures.saturating_sub(1).min(DELAYS_MAX)
+    });
+    Some(pb::RedeliverySchedule {
+        pattern: pattern.as_str().to_owned(),
+        max_failures: policy.max_failures,
+        delays_ms: (1..=delays)
+            .map(|failures| policy.schedule.base(failures))
+            .collect(),
+        jitter: policy.schedule.jitter,
+    })
+}

@@ -1,0 +1,167 @@
+//! The listener for the console and the REST API. The binary supplies the application, so this crate does not depend on it.
+
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::sync::Arc;
+
+use ferrymq_transport::{Listener, ListenerHandle, ListenerSecurity, ServerLimits, server_builder};
+use tokio_util::sync::CancellationToken;
+use tokio_util::task::TaskTracker;
+use tonic::service::Routes;
+use tracing::info;
+
+use crate::config::NodeConfig;
+use crate::node::Node;
+use crate::run::RunError;
+use crate::security::Gateway;
+
+const KEY: &str = "listen.https";
+
+/// An HTTP application that a node serves.
+#[tonic::async_trait]
+pub trait WebApp: Sync {
+    /// For development: a loopback port that serves plain HTTP in place of `listen.https`. If it is in use, a free port is taken.
+    fn development_port(&self) -> Option<u16>;
+
+    /// Called once the queue managers run, and before the node reports that it is ready.
+    async fn start(&self, node: WebNode) -> Result<Routes, RunError>;
+}
+
+/// The node, as a [`WebApp`] sees it.
+#[derive(Debug, Clone)]
+pub struct WebNode {
+    node: Arc<Node>,
+    /// Signs users in and calls the node's services.
+    pub gateway: Gateway,
+    /// The listener's address.
+    pub address: SocketAddr,
+    /// Whether the listener uses TLS.
+    pub tls: bool,
+    /// Cancelled when the application must end its tasks and event streams.
+    pub shutdown: CancellationToken,
+}
+
+impl WebNode {
+    /// The node's configuration.
+    #[must_use]
+    pub fn config(&self) -> &NodeConfig {
+        self.node.config()
+    }
+
+    /// The node waits for these tasks when it stops.
+    #[must_use]
+    pub fn tasks(&self) -> &TaskTracker {
+        self.node.tasks()
+    }
+
+    /// Whether `listen.https_hosts` or the node's current certificate has this host name or IP address.
+    #[must_use]
+    pub fn has_host_name(&self, host: &str) -> bool {
+        self.config()
+            .listen
+            .https_hosts
+            .iter()
+            .any(|listed| listed.eq_ignore_ascii_case(host))
+            || self
+                .node
+                .tls()
+                .is_some_and(|tls| tls.current().certificate().is_for_host(host))
+    }
+}
+
+/// Checks `listen.https` and `listen.https_hosts`.
+pub(crate) fn check_config(config: &NodeConfig) -> Result<(), String> {
+    let hosts = &config.listen.https_hosts;
+    let is_name = |host: &str| {
+        !host.is_empty()
+            && host
+                .bytes()
+                .all(|byte| byte.is_ascii_alphanumeric() || b"-._".contains(&byte))
+    };
+    if let Some(host) = hosts
+        .iter()
+        .find(|host| !is_name(host) && host.parse::<IpAddr>().is_err())
+    {
+        return Err(format!(
+            "listen.https_hosts: {host:?} must be a host name or an IP address, without scheme, port or wildcard"
+        ));
+    }
+    match config.listen.https {
+        None if !hosts.is_empty() => Err(format!("listen.https_hosts is set, but {KEY} is not")),
+        Some(address) if config.tls.is_none() && !address.ip().is_loopback() => Err(format!(
+            "{KEY} is {address}, which needs [tls]: plain HTTP is allowed only on loopback"
+        )),
+        Some(_) | None => Ok(()),
+    }
+}
+
+/// A bound listener whose application has not started yet.
+pub(crate) struct WebListener<'a> {
+    app: &'a dyn WebApp,
+    listener: Listener,
+    tls: bool,
+}
+
+impl<'a> WebListener<'a> {
+    /// `None` if the node serves no console.
+    pub(crate) fn bind(
+        app: Option<&'a dyn WebApp>,
+        config: &NodeConfig,
+        security: ListenerSecurity,
+        listen: impl Fn(&'static str, SocketAddr, ListenerSecurity) -> Result<Listener, RunError>,
+    ) -> Result<Option<Self>, RunError> {
+        let plain = |port| {
+            listen(
+                KEY,
+                (Ipv4Addr::LOCALHOST, port).into(),
+                ListenerSecurity::PlainLoopback,
+            )
+        };
+        let (listener, tls) = match (app.and_then(WebApp::development_port), config.listen.https) {
+            (Some(port), _) => (plain(port).or_else(|_| plain(0))?, false),
+            (None, Some(address)) => (listen(KEY, address, security)?, config.tls.is_some()),
+            (None, None) => return Ok(None),
+        };
+        let app = app.ok_or_else(|| {
+            RunError::Config(format!(
+                "{KEY} is set, but this program has no console; use `ferrymq serve`"
+            ))
+        })?;
+        Ok(Some(Self {
+            app,
+            listener: listener.with_http1(),
+            tls,
+        }))
+    }
+
+    /// `services` are those of the client listener.
+    pub(crate) async fn start(
+        self,
+        node: &Arc<Node>,
+        services: Routes,
+    ) -> Result<ListenerHandle, RunError> {
+        let Self { app, listener, tls } = self;
+        let address = listener.local_addr();
+        let shutdown = CancellationToken::new();
+        let (owner, stopping) = (Arc::clone(node), shutdown.clone());
+        node.tasks().spawn(async move {
+            owner.cancelled().await;
+            stopping.cancel();
+        });
+        let gateway = Gateway::new(Arc::clone(node), services);
+        let routes = app
+            .start(WebNode {
+                node: Arc::clone(node),
+                gateway,
+                address,
+                tls,
+                shutdown,
+            })
+            .await?;
+        info!(id = "FMQ9700I", %address, tls, "the console and the REST API are listening");
+        Ok(listener.start(
+            server_builder(&ServerLimits::default())
+                .accept_http1(true)
+                .add_routes(routes),
+        ))
+    }
+}
