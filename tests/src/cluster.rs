@@ -325,6 +325,20 @@ impl Nodes {
     /// # Panics
     /// If the process cannot be started.
     pub fn start_with(&mut self, number: usize, binary: &Path, environment: &[(&str, &str)]) {
+        let mut command = Command::new(binary);
+        command.envs(environment.iter().copied());
+        self.serve(number, command);
+    }
+
+    /// Starts node `number` from a shell that first runs `setup`, such as `ulimit -n 256`.
+    pub fn start_after(&mut self, number: usize, setup: &str) {
+        let mut shell = Command::new("sh");
+        let script = format!("{setup} && exec \"$0\" \"$@\"");
+        shell.args(["-c", &script]).arg(binary());
+        self.serve(number, shell);
+    }
+
+    fn serve(&mut self, number: usize, mut command: Command) {
         let open = || {
             let mut options = std::fs::OpenOptions::new();
             options
@@ -333,11 +347,9 @@ impl Nodes {
                 .open(self.log(number))
                 .expect("the log file")
         };
-        let mut command = Command::new(binary);
         command
             .args(["serve", "--config"])
             .arg(self.config(number))
-            .envs(environment.iter().copied())
             .stdin(Stdio::null())
             .stdout(open())
             .stderr(open());

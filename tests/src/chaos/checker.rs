@@ -3,7 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-use super::history::{Flow, History, Name, Outcome};
+use ferrymq_types::ReasonCode;
+
+use super::history::{DeadLetter, Flow, History, Name, Outcome};
 
 /// A promise that was not kept.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -36,6 +38,18 @@ pub fn check(history: &History) -> Vec<Violation> {
         });
     }
     violations
+}
+
+/// Only poison messages, messages in a routing loop and messages for a put-inhibited queue may be dead-lettered.
+pub(super) fn check_dead_letter(letter: &DeadLetter) -> Option<Violation> {
+    let DeadLetter { name, reason } = *letter;
+    let justified = name.flow == Flow::POISON
+        || (name.flow.from == name.flow.to && reason == Some(ReasonCode::ROUTE_LOOP))
+        || (!name.flow.is_local() && reason == Some(ReasonCode::PUT_INHIBITED));
+    (!justified).then(|| Violation {
+        invariant: "no innocent message is dead-lettered",
+        what: format!("{name} was dead-lettered with reason {reason:?}"),
+    })
 }
 
 /// Where each message was seen.
@@ -136,7 +150,7 @@ fn in_order(history: &History, puts: &BTreeMap<Name, Outcome>, violations: &mut 
     for got in &history.gets {
         let counts =
             got.name.flow.persistent && !got.again && puts.get(&got.name) == Some(&Outcome::Done);
-        if !counts {
+        if !counts || got.name.flow.is_local() {
             continue;
         }
         let last = last.entry((got.session, got.name.flow)).or_default();
@@ -200,6 +214,28 @@ mod tests {
             queue_manager: 2,
             queue: "DLQ".into(),
             name: name(number),
+        }
+    }
+
+    #[test]
+    fn an_innocent_dead_letter_is_a_violation() {
+        for (flow, reason, is_violation) in [
+            (Flow::POISON, None, false),
+            (Flow::INNOCENT, None, true),
+            (Flow { to: 1, ..FLOW }, Some(ReasonCode::ROUTE_LOOP), false),
+            (FLOW, Some(ReasonCode::ROUTE_LOOP), true),
+            (FLOW, Some(ReasonCode::PUT_INHIBITED), false),
+            (FLOW, Some(ReasonCode::STORAGE_MEDIUM_FULL), true),
+        ] {
+            let letter = DeadLetter {
+                name: Name { flow, number: 1 },
+                reason,
+            };
+            assert_eq!(
+                check_dead_letter(&letter).is_some(),
+                is_violation,
+                "{letter:?}"
+            );
         }
     }
 

@@ -225,9 +225,6 @@ impl ProcessFault {
                         !took_hold || before.is_some_and(limit),
                         "it has as many again"
                     );
-                } else {
-                    // What it needed to go on it had asked for in vain, and ended.
-                    nodes.start(*node);
                 }
                 took_hold
             }

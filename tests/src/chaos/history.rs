@@ -3,6 +3,8 @@
 use std::fmt;
 use std::time::Duration;
 
+use ferrymq_types::ReasonCode;
+
 /// A producer: messages from one queue manager to another, all persistent or none.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Flow {
@@ -12,6 +14,27 @@ pub struct Flow {
     pub to: usize,
     /// Whether they are persistent.
     pub persistent: bool,
+}
+
+impl Flow {
+    pub(super) const RUST: Self = Self::local(1);
+    pub(super) const PYTHON: Self = Self::local(2);
+    pub(super) const BACKLOG: Self = Self::local(3);
+    pub(super) const INNOCENT: Self = Self::local(4);
+    pub(super) const POISON: Self = Self::local(5);
+
+    /// A flow that is consumed wherever it was put, in no fixed order. `from` is 0, and `to` only tells these flows apart.
+    const fn local(id: usize) -> Self {
+        Self {
+            from: 0,
+            to: id,
+            persistent: true,
+        }
+    }
+
+    pub(super) const fn is_local(self) -> bool {
+        self.from == 0
+    }
 }
 
 /// A message: the n-th of its producer.
@@ -67,6 +90,14 @@ pub struct Remaining {
     pub queue: String,
     /// The message.
     pub name: Name,
+}
+
+/// A message on a backout or dead-letter queue at the end.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct DeadLetter {
+    pub(super) name: Name,
+    /// From its dead-letter header, if it has one.
+    pub(super) reason: Option<ReasonCode>,
 }
 
 /// Everything that was seen, in order.

@@ -4,14 +4,19 @@
 //! Three queue managers, a channel between each two in either direction, half of them with `NPMSPEED(FAST)`; producers and
 //! consumers that go on through every fault. At the end everything is healed and drained, and what was seen is judged.
 
+mod applications;
 pub mod checker;
 pub mod fault;
 pub mod history;
 pub mod load;
 pub mod namespace;
 pub mod packet;
+mod poison;
+mod python;
 pub mod relay;
 pub mod report;
+mod routed;
+mod scenario;
 pub mod workload;
 
 use std::collections::BTreeMap;
@@ -22,17 +27,20 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ferrymq_client::Client;
+use ferrymq_types::DeadLetterHeader;
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
 
 use crate::cluster::{Nodes, PATIENCE};
 use crate::power::PoweredDisk;
+use applications::Applications;
 use fault::{Equipment, NetworkFault, ProcessFault};
-use history::{Flow, Name, Remaining};
+use history::{DeadLetter, Flow, Name, Remaining};
 use load::Load;
 use namespace::Namespace;
 use relay::Relay;
 use report::{Injected, Report};
+use scenario::Scenario;
 use workload::World;
 
 /// Queue managers.
@@ -58,7 +66,7 @@ const DRAIN_MAX: Duration = Duration::from_secs(120);
 pub struct Plan {
     /// Chooses faults, sizes, moments. Threads and the network are not repeated exactly.
     pub seed: u64,
-    /// How long faults go on.
+    /// How long random faults go on, after one pass through the scenarios.
     pub time: Duration,
     /// A binary with crash points, if there is one.
     pub crash_points: Option<PathBuf>,
@@ -130,6 +138,8 @@ async fn run_in(plan: Plan, hosts: Vec<Namespace>, relay: Relay) -> Report {
         Vec::new()
     });
     for number in 1..=HOSTS {
+        // Longer than any well-behaved application of a run holds a unit of work.
+        nodes.configure(number, "sessions", "unit_of_work_idle = \"10s\"");
         nodes.start(number);
     }
     for number in 1..=HOSTS {
@@ -145,15 +155,11 @@ async fn run_in(plan: Plan, hosts: Vec<Namespace>, relay: Relay) -> Report {
     }
     let options = (1..=HOSTS).map(|n| (n, nodes.application(n))).collect();
     let world = Arc::new(World::new(options, plan.seed));
-    let producers: Vec<_> = flows()
-        .map(|flow| tokio::spawn(workload::produce(Arc::clone(&world), flow)))
-        .collect();
-    let consumers: Vec<_> = (1..=HOSTS)
-        .map(|number| tokio::spawn(workload::consume(Arc::clone(&world), number)))
-        .collect();
+    let mut applications = Box::pin(Applications::start(&world, &nodes, plan.seed)).await;
     let mut chaos = Chaos {
         random: StdRng::seed_from_u64(plan.seed),
-        may_end: false,
+        flows: applications.flows(),
+        scenarios: Deck::new(Scenario::ALL.len()),
         equipment: Equipment {
             crash_points: plan.crash_points.clone(),
             disks,
@@ -168,20 +174,19 @@ async fn run_in(plan: Plan, hosts: Vec<Namespace>, relay: Relay) -> Report {
         longest_recovery: Duration::ZERO,
     };
     chaos.recover(&mut nodes).await;
-    while chaos.world.now() < chaos.plan.time {
+    // Every run has each scenario at least once, however short it is.
+    for scenario in Scenario::ALL {
+        scenario.run(&mut chaos, &mut nodes).await;
+    }
+    let end = chaos.world.now() + chaos.plan.time;
+    while chaos.world.now() < end {
         chaos.round(&mut nodes).await;
     }
-    chaos.world.stop_producers();
-    for producer in producers {
-        join(producer, "a producer").await;
-    }
+    applications.stop_producers().await;
     chaos.drain(&nodes).await;
-    chaos.world.stop_consumers();
-    for consumer in consumers {
-        join(consumer, "a consumer").await;
-    }
-    chaos.dump(&nodes).await;
-    chaos.report()
+    applications.stop_consumers().await;
+    let dead_letters = chaos.dump(&nodes).await;
+    chaos.report(&dead_letters)
 }
 
 async fn join(task: tokio::task::JoinHandle<()>, who: &str) {
@@ -226,8 +231,9 @@ impl Deck {
 
 struct Chaos {
     plan: Plan,
-    /// Whether a node may end by itself: a queue manager whose journal cannot be opened stops, and says why.
-    may_end: bool,
+    /// The flows that have to recover after each fault.
+    flows: Vec<Flow>,
+    scenarios: Deck,
     equipment: Equipment,
     process_faults: Deck,
     network_faults: Deck,
@@ -243,7 +249,12 @@ impl Chaos {
     /// One or two faults, healing, and recovery.
     async fn round(&mut self, nodes: &mut Nodes) {
         let random = &mut self.random;
-        let which = random.random_range(0..4);
+        let which = random.random_range(0..5);
+        if which == 4 {
+            return Scenario::ALL[self.scenarios.draw(random)]
+                .run(self, nodes)
+                .await;
+        }
         if which == 3 {
             let load = Load::choose(self.loads.draw(random), random);
             eprintln!("{:7.1?} {load:?}", self.world.now());
@@ -271,7 +282,6 @@ impl Chaos {
         if let Some(fault) = &process {
             tokio::time::sleep(hold / 4).await;
             eprintln!("{:7.1?} {fault:?}", self.world.now());
-            self.may_end = matches!(fault, ProcessFault::FewDescriptors(..));
             let took_hold = tokio::task::block_in_place(|| fault.happen(nodes, &self.equipment));
             self.injected
                 .entry(fault.kind())
@@ -298,7 +308,9 @@ impl Chaos {
         let mut told = false;
         loop {
             let reached = self.world.reached();
-            let late: Vec<String> = flows()
+            let late: Vec<String> = self
+                .flows
+                .iter()
                 .filter(|flow| reached.get(flow).is_none_or(|at| *at < healed))
                 .map(|flow| flow.to_string())
                 .collect();
@@ -309,10 +321,10 @@ impl Chaos {
             }
             for number in 1..=HOSTS {
                 if !nodes.runs(number) {
-                    if !self.may_end {
-                        self.world
-                            .complain(format!("node {number} ended by itself"));
-                    }
+                    let log = std::fs::read_to_string(nodes.log(number)).unwrap_or_default();
+                    let last: Vec<_> = log.lines().rev().take(3).collect();
+                    self.world
+                        .complain(format!("node {number} ended by itself: {last:?}"));
                     nodes.start(number);
                 }
             }
@@ -346,7 +358,9 @@ impl Chaos {
                 .await;
         }
         for number in 1..=HOSTS {
-            self.wait_empty(nodes, number, "IN", start).await;
+            for queue in ["IN", routed::FROM_RUST, routed::FROM_PYTHON] {
+                self.wait_empty(nodes, number, queue, start).await;
+            }
         }
     }
 
@@ -366,8 +380,9 @@ impl Chaos {
         }
     }
 
-    /// Writes down what is on all queues.
-    async fn dump(&self, nodes: &Nodes) {
+    /// Writes down what is on all queues, and returns the dead letters.
+    async fn dump(&self, nodes: &Nodes) -> Vec<DeadLetter> {
+        let mut dead_letters = Vec::new();
         for number in 1..=HOSTS {
             let client = Client::connect(&nodes.administrator(number)).await;
             let client = client.expect("connected");
@@ -386,6 +401,12 @@ impl Chaos {
                     ));
                     continue;
                 };
+                if ["DLQ", "WORK.FAILED"].contains(&item.queue.as_str()) {
+                    let reason = DeadLetterHeader::read(&data)
+                        .ok()
+                        .map(|header| header.reason);
+                    dead_letters.push(DeadLetter { name, reason });
+                }
                 self.world.history().remaining.push(Remaining {
                     queue_manager: number,
                     queue: item.queue,
@@ -393,12 +414,15 @@ impl Chaos {
                 });
             }
         }
+        dead_letters
     }
 
-    fn report(self) -> Report {
+    fn report(self, dead_letters: &[DeadLetter]) -> Report {
         let history = std::mem::take(&mut *self.world.history());
+        let mut violations = checker::check(&history);
+        violations.extend(dead_letters.iter().filter_map(checker::check_dead_letter));
         Report {
-            violations: checker::check(&history),
+            violations,
             history,
             injected: self.injected,
             longest_recovery: self.longest_recovery,

@@ -5,7 +5,7 @@ use std::fmt;
 use std::time::Duration;
 
 use super::checker::Violation;
-use super::history::{History, Outcome};
+use super::history::{Flow, History, Outcome};
 use super::is_fast;
 use super::relay::Counts;
 
@@ -53,15 +53,14 @@ impl fmt::Display for Report {
         let done = self.history.gets.iter();
         let done = done.filter(|g| g.outcome == Outcome::Done);
         let seen: BTreeSet<_> = done.map(|g| g.name).collect();
-        for (label, persistent, fast) in [
-            ("persistent", true, None),
-            ("non-persistent, normal", false, Some(false)),
-            ("non-persistent, fast", false, Some(true)),
-        ] {
-            let of = |flow: &super::history::Flow| {
-                flow.persistent == persistent
-                    && fast.is_none_or(|fast| is_fast(flow.from, flow.to) == fast)
-            };
+        let labels: BTreeSet<_> = self
+            .history
+            .puts
+            .iter()
+            .map(|put| label_of(put.name.flow))
+            .collect();
+        for label in labels {
+            let of = |flow: &Flow| label_of(*flow) == label;
             let puts = |outcome: Outcome| {
                 let all = self.history.puts.iter();
                 all.filter(|p| p.outcome == outcome && of(&p.name.flow))
@@ -100,5 +99,18 @@ impl fmt::Display for Report {
             writeln!(f, "    {violation}")?;
         }
         Ok(())
+    }
+}
+
+fn label_of(flow: Flow) -> &'static str {
+    match flow {
+        Flow::RUST => "CCDT, Rust producer",
+        Flow::PYTHON => "CCDT, Python producer",
+        Flow::BACKLOG => "backlog",
+        Flow::INNOCENT => "prefetched with poison",
+        Flow::POISON => "poison",
+        _ if flow.persistent => "persistent",
+        _ if is_fast(flow.from, flow.to) => "non-persistent, fast",
+        _ => "non-persistent, normal",
     }
 }

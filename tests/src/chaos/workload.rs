@@ -136,12 +136,21 @@ impl World {
         self.consumers_stop.store(true, Ordering::Release);
     }
 
+    pub(super) fn is_producing(&self) -> bool {
+        !self.producers_stop.load(Ordering::Acquire)
+    }
+
+    pub(super) fn is_consuming(&self) -> bool {
+        !self.consumers_stop.load(Ordering::Acquire)
+    }
+
     /// Writes down what should not happen.
     pub fn complain(&self, what: String) {
+        eprintln!("{:7.1?} violation: {what}", self.now());
         self.history().complaints.push(what);
     }
 
-    fn random(&self, of: &str) -> StdRng {
+    pub(super) fn random(&self, of: &str) -> StdRng {
         let seed = of.bytes().fold(self.seed, |seed, byte| {
             seed.wrapping_mul(31).wrapping_add(u64::from(byte))
         });
@@ -232,7 +241,32 @@ impl World {
         }
     }
 
-    fn was_put(&self, names: impl IntoIterator<Item = Name>, outcome: Outcome) {
+    /// Records a get from a local flow, whose order is not checked.
+    pub(super) fn was_got(&self, data: &[u8], outcome: Outcome) {
+        self.record_get(data, outcome, 0, false);
+    }
+
+    fn record_get(&self, data: &[u8], outcome: Outcome, session: u32, again: bool) {
+        let Some(name) = Name::of(data) else {
+            let start = String::from_utf8_lossy(&data[..data.len().min(60)]);
+            return self.complain(format!("C6: got a message that nobody put: {start}"));
+        };
+        let at = self.now();
+        self.history().gets.push(Got {
+            name,
+            session,
+            again,
+            outcome,
+            at,
+        });
+        if outcome == Outcome::Done {
+            let mut reached = self.reached.lock().unwrap_or_else(PoisonError::into_inner);
+            let last = reached.get(&name.flow).map_or(0, |(_, number)| *number);
+            reached.insert(name.flow, (at, name.number.max(last)));
+        }
+    }
+
+    pub(super) fn was_put(&self, names: impl IntoIterator<Item = Name>, outcome: Outcome) {
         let puts = names.into_iter().map(|name| Put { name, outcome });
         self.history().puts.extend(puts);
     }
@@ -247,7 +281,7 @@ pub async fn produce(world: Arc<World>, flow: Flow) {
         next: 0,
         connection: None,
     };
-    while !producer.world.producers_stop.load(Ordering::Acquire) {
+    while producer.world.is_producing() {
         if producer.random.random_bool(0.5) {
             producer.put_alone().await;
         } else {
@@ -383,10 +417,10 @@ impl Producer {
 /// Gets what arrives at a queue manager, some messages at a time, until it is told to stop.
 pub async fn consume(world: Arc<World>, number: usize) {
     let mut random = world.random(&format!("get {number}"));
-    while !world.consumers_stop.load(Ordering::Acquire) {
+    while world.is_consuming() {
         let connection = world.connect(number).await;
         let session = world.sessions.fetch_add(1, Ordering::Relaxed);
-        while !world.consumers_stop.load(Ordering::Acquire) {
+        while world.is_consuming() {
             let work = unit_of_gets(&world, &connection, session, number, &mut random);
             if !Box::pin(work).await {
                 break;
@@ -442,28 +476,9 @@ async fn unit_of_gets(
             }
         }
     };
-    let at = world.now();
     for message in gets {
-        let Some(name) = Name::of(&message.data) else {
-            let start = String::from_utf8_lossy(&message.data[..message.data.len().min(60)]);
-            world.complain(format!(
-                "C6: QM{number} gave a message that nobody put: {start}"
-            ));
-            continue;
-        };
-        let backouts = message.descriptor.map_or(0, |d| d.backout_count);
-        world.history().gets.push(Got {
-            name,
-            session: number_of_session,
-            again: backouts > 0,
-            outcome,
-            at,
-        });
-        if outcome == Outcome::Done {
-            let mut reached = world.reached.lock().unwrap_or_else(PoisonError::into_inner);
-            let last = reached.get(&name.flow).map_or(0, |(_, number)| *number);
-            reached.insert(name.flow, (at, name.number.max(last)));
-        }
+        let again = message.descriptor.is_some_and(|d| d.backout_count > 0);
+        world.record_get(&message.data, outcome, number_of_session, again);
     }
     good
 }

@@ -1,0 +1,163 @@
+//! Applications that find their queue manager in a CCDT and leave reconnecting to the client library.
+//!
+//! Producers connect to the group `ANY`, and each queue manager has a consumer that names it. Each language consumes what the
+//! other puts. Every put and commit is tried once, so a duplicate or a false outcome is the fault of the library or the node.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use ferrymq_client::{
+    CcdtSource, Connection, ConnectionError, ConnectionOptions, Route, Transaction,
+};
+use ferrymq_types::ReasonCode;
+use rand::RngExt as _;
+use serde_json::json;
+use tokio::task::JoinSet;
+
+use super::HOSTS;
+use super::history::{Flow, Name, Outcome};
+use super::workload::World;
+use crate::cluster::Nodes;
+use crate::traffic::{get_from, put_to};
+
+pub(super) const FROM_RUST: &str = "FROM.RUST";
+pub(super) const FROM_PYTHON: &str = "FROM.PYTHON";
+
+const RESOLVE_TIMEOUT: Duration = Duration::from_secs(120);
+const PAUSE_MAX: Duration = Duration::from_millis(150);
+const WAIT: Duration = Duration::from_millis(500);
+const PREFETCH: u32 = 10;
+
+/// Defines the queues and writes the CCDT.
+pub(super) async fn prepare(nodes: &Nodes) -> PathBuf {
+    let mut entries = Vec::new();
+    for number in 1..=HOSTS {
+        for queue in [FROM_RUST, FROM_PYTHON] {
+            nodes
+                .define(
+                    number,
+                    &format!("DEFINE QLOCAL({queue}) DEFPSIST(YES) MAXDEPTH(1000000)"),
+                )
+                .await;
+        }
+        let server = nodes.application(number).server;
+        let target = &server.targets()[0];
+        for name in [&format!("QM{number}"), "ANY"] {
+            entries.push(json!({
+                "name": "APP.SVRCONN",
+                "type": "clientConnection",
+                "clientConnection": {"queueManager": name, "connection": [{"host": target.host, "port": target.port}]},
+                "connectionManagement": {"clientWeight": 1, "affinity": "none"},
+                "transmissionSecurity": {
+                    "cipherSpecification": "ANY_TLS12_OR_HIGHER",
+                    "certificatePeerName": format!("CN=QM{number},O=FerryMQ"),
+                },
+            }));
+        }
+    }
+    let path = nodes.data(1).with_file_name("ccdt.json");
+    std::fs::write(&path, json!({"channel": entries}).to_string()).expect("write the CCDT");
+    path
+}
+
+pub(super) async fn connect(nodes: &Nodes, ccdt: &Path, name: &str) -> Connection {
+    let mut options = ConnectionOptions::new(Route::Ccdt(CcdtSource::file(ccdt)));
+    options.queue_manager = name.parse().expect("a valid name");
+    options.tls = nodes.application(1).tls;
+    Box::pin(Connection::connect(options))
+        .await
+        .expect("connect before any fault")
+}
+
+pub(super) async fn produce(world: Arc<World>, connection: Connection) {
+    let mut random = world.random("routed put");
+    let mut names = (1..).map(|number| Name {
+        flow: Flow::RUST,
+        number,
+    });
+    let mut recording = JoinSet::new();
+    while world.is_producing() {
+        let count = random.random_range(0..4).max(1);
+        let batch: Vec<Name> = names.by_ref().take(count).collect();
+        let result = Box::pin(put(&connection, &batch, random.random_bool(0.85))).await;
+        let (world, connection) = (Arc::clone(&world), connection.clone());
+        // The producer carries on at another node while a put is in doubt.
+        recording
+            .spawn(async move { world.was_put(batch, outcome(&world, &connection, result).await) });
+        tokio::time::sleep(random.random_range(Duration::ZERO..PAUSE_MAX)).await;
+    }
+    recording.join_all().await;
+}
+
+pub(super) async fn consume(world: Arc<World>, connection: Connection, queue: &'static str) {
+    let mut random = world.random("routed get");
+    let mut consumer = connection.consume(get_from(queue), PREFETCH);
+    while world.is_consuming() {
+        match tokio::time::timeout(WAIT, Box::pin(consumer.next())).await {
+            Ok(Ok((message, transaction))) => {
+                let result = finish(transaction, random.random_bool(0.85)).await;
+                world.was_got(&message.data, outcome(&world, &connection, result).await);
+            }
+            Ok(Err(error)) => {
+                check_refusal(&world, &error);
+                tokio::time::sleep(WAIT).await;
+            }
+            Err(_) => {}
+        }
+    }
+}
+
+async fn put(
+    connection: &Connection,
+    names: &[Name],
+    commit: bool,
+) -> Result<Outcome, ConnectionError> {
+    if let [name] = names {
+        connection.put(put_to(FROM_RUST, name.data(0))).await?;
+        return Ok(Outcome::Done);
+    }
+    let mut transaction = connection.transaction();
+    for name in names {
+        transaction.put(put_to(FROM_RUST, name.data(0))).await?;
+    }
+    finish(transaction, commit).await
+}
+
+async fn finish(transaction: Transaction, commit: bool) -> Result<Outcome, ConnectionError> {
+    if commit {
+        Box::pin(transaction.commit()).await.map(|()| Outcome::Done)
+    } else {
+        transaction
+            .back_out("chaos")
+            .await
+            .map(|_| Outcome::NotDone)
+    }
+}
+
+async fn outcome(
+    world: &World,
+    connection: &Connection,
+    result: Result<Outcome, ConnectionError>,
+) -> Outcome {
+    match result {
+        Ok(outcome) => outcome,
+        Err(ConnectionError::InDoubt(doubt)) => {
+            match Box::pin(connection.resolve(&doubt, RESOLVE_TIMEOUT)).await {
+                Ok(ferrymq_client::Outcome::BackedOut) => Outcome::NotDone,
+                Ok(_) => Outcome::Done,
+                Err(_) => Outcome::Unknown,
+            }
+        }
+        Err(error) => {
+            check_refusal(world, &error);
+            Outcome::NotDone
+        }
+    }
+}
+
+fn check_refusal(world: &World, error: &ConnectionError) {
+    if ![ReasonCode::BACKED_OUT, ReasonCode::STORAGE_MEDIUM_FULL].contains(&error.reason()) {
+        world.complain(format!("Rust client: {error}"));
+    }
+}
