@@ -54,6 +54,8 @@ pub struct Engine {
     pub(crate) puts_allowed: bool,
     /// The queue manager is to stop and lets what is under way end.
     pub(crate) quiescing: bool,
+    /// See [`Engine::refuse_new_messages`].
+    draining: bool,
     pub(crate) queues: BTreeMap<ObjectId, QueueState>,
     /// Those of them whose definitions are gone.
     pub(crate) unserved: BTreeSet<ObjectId>,
@@ -158,7 +160,7 @@ pub(crate) struct Counters {
     pub(crate) sequence: u64,
     /// Up to this the journal knows that numbers may have been used.
     pub(crate) reserved_sequence: u64,
-    message_id: u64,
+    pub(crate) message_id: u64,
     fetch: u64,
     arrival: u64,
     pub(crate) handle: u64,
@@ -225,6 +227,7 @@ impl Engine {
             counters: Counters::default(),
             puts_allowed: true,
             quiescing: false,
+            draining: false,
             queues: BTreeMap::new(),
             handles: BTreeMap::new(),
             dynamic: BTreeMap::new(),
@@ -379,7 +382,16 @@ impl Engine {
         let answer = match request {
             Request::Put(put) => {
                 let unit = put.syncpoint;
-                let answer = self.put(step, connection, *put);
+                // A repeated put still gets its first answer.
+                let answer =
+                    if self.draining && put.token.and_then(|t| self.outcomes.get(t)).is_none() {
+                        Err(Failure::of(
+                            ReasonCode::PUT_INHIBITED,
+                            &self.qmgr.attributes.name,
+                        ))
+                    } else {
+                        self.put(step, connection, *put)
+                    };
                 answer.inspect_err(|_| self.note_failed_call(connection, unit))
             }
             Request::Client(request) => self.client_request(step, connection, request),
@@ -646,11 +658,9 @@ impl Engine {
 
     pub(crate) fn next_message_id(&mut self) -> MessageId {
         self.counters.message_id = self.counters.message_id.saturating_add(1);
-        MessageId::generate(
-            &self.qmgr.attributes.name,
-            self.epoch,
-            self.counters.message_id,
-        )
+        // The counter carries into the bits of the epoch.
+        let number = (self.epoch.get() << 40).wrapping_add(self.counters.message_id);
+        MessageId::generate(&self.qmgr.attributes.name, Epoch::new(number >> 40), number)
     }
 
     pub(crate) fn next_fetch(&mut self) -> FetchId {
@@ -661,6 +671,11 @@ impl Engine {
     pub(crate) fn next_arrival(&mut self) -> u64 {
         self.counters.arrival = self.counters.arrival.saturating_add(1);
         self.counters.arrival
+    }
+
+    /// Refuses puts with 2051 from now on. Messages can still be got, moved and sent.
+    pub const fn refuse_new_messages(&mut self) {
+        self.draining = true;
     }
 
     /// The position of the last write set.

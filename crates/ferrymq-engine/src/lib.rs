@@ -18,6 +18,7 @@ mod browse;
 mod channel;
 mod circles;
 mod client_requests;
+mod clock_step;
 mod cluster;
 mod context;
 mod dead_groups;

@@ -1,7 +1,5 @@
 //! The messages whose bytes are in memory, by their places: those that are nowhere else, and a cache of the others.
 
-mod clock_step;
-
 use std::sync::Arc;
 
 use ferrymq_types::{Message, Persistence, Sequence, Timestamp};

@@ -55,6 +55,11 @@ impl EngineBuilder {
         self.engine.position = position;
     }
 
+    /// Numbers generated message ids from `first` on, instead of by epoch. To be called after [`Self::resume`].
+    pub fn message_ids_from(&mut self, first: u64) {
+        self.engine.counters.message_id = first.wrapping_sub(self.engine.epoch.get() << 40);
+    }
+
     /// Sets limits other than the default ones.
     pub fn limits(&mut self, limits: Limits) {
         self.engine.limits = limits;

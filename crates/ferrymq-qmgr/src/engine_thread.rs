@@ -19,7 +19,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use ferrymq_engine::{Effect, Engine, Event, Failure, Input, Reply, Request, RequestId};
+use ferrymq_engine::{Effect, Engine, Event, Failure, Input, Reply, RequestId};
 use ferrymq_journal::{Journal, JournalSync, OsDisk};
 use ferrymq_objects::QueueManager;
 use ferrymq_store::{LogSync as _, QueueManagerStore, StoreError};
@@ -137,7 +137,6 @@ pub(crate) fn start(
         flusher: None,
         syncer,
         flushing: None,
-        is_draining: false,
         puts_allowed: true,
         guard_behind: false,
         review_at: Instant::now(),
@@ -214,8 +213,6 @@ struct EngineThread {
     flusher: Option<Flusher>,
     /// Since when the flusher syncs.
     flushing: Option<Instant>,
-    /// The node has left its cluster: messages may only leave.
-    is_draining: bool,
     puts_allowed: bool,
     /// The guard does not name what is durable yet (rule U12).
     guard_behind: bool,
@@ -386,17 +383,6 @@ impl EngineThread {
                     answer,
                 } in requests
                 {
-                    if self.is_draining && matches!(request, Request::Put(_)) {
-                        let object = Some(self.parts.name.to_string());
-                        self.answer(
-                            answer,
-                            Err(Failure {
-                                reason: ReasonCode::PUT_INHIBITED,
-                                object,
-                            }),
-                        );
-                        continue;
-                    }
                     self.parts.clock.correct(&mut request);
                     self.answers.insert(id, answer);
                     asked.push((id, request));
@@ -432,7 +418,7 @@ impl EngineThread {
             Job::UpkeepDone => self.storage.upkeep_done().map_err(|e| with_causes(&e))?,
             Job::Copied => self.storage.copied().map_err(|e| with_causes(&e))?,
             Job::ClockStepped => self.parts.clock.follow(&mut self.parts.engine),
-            Job::Drain => self.is_draining = true,
+            Job::Drain => self.parts.engine.refuse_new_messages(),
             Job::Stop => {}
         }
         Ok(())

@@ -220,6 +220,7 @@ pub(crate) fn start(
         info!(id = "FMQ9030I", qmgr = %name, "what was never acknowledged was cut off: {cut}");
     }
     builder.resume(opened.epoch, opened.position);
+    builder.message_ids_from(first_message_number());
     let mut effects = Vec::new();
     let mut engine = builder.finish(&mut effects);
     for (queue, sequence, message) in saved {
@@ -262,6 +263,18 @@ fn limits(config: &NodeConfig, journal_bytes: u64) -> Limits {
         non_persistent_bytes_max: storage.non_persistent_memory.0,
         spill_window_bytes: if storage.spill.0 > 0 { SPILL_WINDOW } else { 0 },
         ..Limits::default()
+    }
+}
+
+/// Where the message ids of a run begin: the time in nanoseconds, which no earlier run has counted up to. A number from the store
+/// would repeat after a restore, or on an empty directory. A machine that does not know the date begins at random.
+fn first_message_number() -> u64 {
+    /// 2025-01-01.
+    const PLAUSIBLE_FROM: u64 = 1_735_689_600_000_000_000;
+    let since = std::time::UNIX_EPOCH.elapsed().unwrap_or_default();
+    match u64::try_from(since.as_nanos()) {
+        Ok(nanos) if nanos >= PLAUSIBLE_FROM => nanos,
+        _ => getrandom::u64().unwrap_or(since.subsec_nanos().into()) | 1 << 63,
     }
 }
 
