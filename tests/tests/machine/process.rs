@@ -9,6 +9,9 @@ use ferrymq_client::wire;
 use ferrymq_tests::cluster::wall_clock;
 use ferrymq_tests::traffic::{get_from, put_to};
 use ferrymq_types::ReasonCode;
+use tonic_health::pb::{
+    HealthCheckRequest, health_check_response::ServingStatus, health_client::HealthClient,
+};
 
 use crate::support::{Node, body, drain, eventually, http, put_all};
 
@@ -229,6 +232,33 @@ async fn memory_returns_after_a_drain() {
     assert!(mebibytes() > before + 100);
     assert_eq!(drain(&client, "Q").await.len(), 1500);
     eventually("memory returns", async || mebibytes() < before + 64).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn every_health_name_reports_a_stop_and_ends_its_stream() {
+    let mut node = Node::started();
+    let endpoint = tonic::transport::Endpoint::new(format!("http://{}", node.address)).unwrap();
+    let mut health = HealthClient::new(endpoint.connect().await.unwrap());
+    let mut streams = Vec::new();
+    for service in ["", "ferrymq.v1.Messaging", "qmgr/QM1"] {
+        let request = HealthCheckRequest {
+            service: service.to_owned(),
+        };
+        let mut stream = health.watch(request).await.unwrap().into_inner();
+        assert_eq!(
+            stream.message().await.unwrap().unwrap().status(),
+            ServingStatus::Serving
+        );
+        streams.push(stream);
+    }
+    node.stop();
+    for mut stream in streams {
+        assert_eq!(
+            stream.message().await.unwrap().unwrap().status(),
+            ServingStatus::NotServing
+        );
+        assert!(stream.message().await.unwrap().is_none());
+    }
 }
 
 #[test]
