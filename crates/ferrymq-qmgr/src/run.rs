@@ -31,6 +31,7 @@ use crate::services::admin::{AdminService, Callers};
 use crate::services::channel::ChannelService;
 use crate::services::cluster::ClusterService;
 use crate::services::dlq::DlqService;
+use crate::services::messaging::bindings;
 use crate::services::messaging::routes::{application_routes, messaging_routes};
 use crate::services::monitor::MonitorService;
 use crate::web::{WebApp, WebListener};
@@ -377,6 +378,7 @@ async fn serve(
     first_objects: Option<&'static str>,
     on_ready: impl FnOnce() + Send,
 ) -> Result<(), RunError> {
+    let bindings = bindings::bind(node)?;
     let peer = peer.map(|listener| listener.start(router(node, peer_routes(node))));
     if peer.is_some() {
         match node.metadata().bootstrap().await {
@@ -398,6 +400,7 @@ async fn serve(
         None => None,
     };
     let mq = mq.start(router(node, routes));
+    let bindings = bindings.map(|(listener, routes)| listener.start(router(node, routes)));
     info!(id = "FMQ9043I", mq = %mq.local_addr(), "the node serves");
     node.set_serving(true);
     on_ready();
@@ -407,7 +410,11 @@ async fn serve(
     // Who asked for it hears of the end (2161); the others go on for the grace period of the listener.
     node.quiesce();
     node.stop_channels().await;
-    tokio::join!(stop_listener(Some(mq)), stop_listener(web));
+    tokio::join!(
+        stop_listener(Some(mq)),
+        stop_listener(bindings),
+        stop_listener(web)
+    );
     // The streams of the other nodes end with Raft.
     tokio::join!(stop_listener(peer), node.metadata().shutdown());
     Ok(())

@@ -1,5 +1,6 @@
 //! The messaging API as a client generated from `messaging.proto` sees it, with default settings, over TLS.
 
+mod bindings;
 mod connecting;
 mod delivery;
 mod isolation;

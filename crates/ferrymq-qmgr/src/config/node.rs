@@ -136,6 +136,8 @@ fn data_dir() -> PathBuf {
 pub struct ListenConfig {
     /// Clients and channels. Default `127.0.0.1:1414`.
     pub mq: SocketAddr,
+    /// A Unix socket for applications on this machine, with mode 0660. A relative path counts from the file. Not opened unless it is given.
+    pub bindings: Option<PathBuf>,
     /// Raft, between nodes; mutual TLS always. Default `127.0.0.1:9414`. Not opened by a node that is alone.
     pub peer: SocketAddr,
     /// Monitoring: `/metrics`, `/livez`, `/startupz` and `/readyz` over HTTP. Off loopback, `/metrics` needs TLS and a client
@@ -151,6 +153,7 @@ impl Default for ListenConfig {
     fn default() -> Self {
         Self {
             mq: SocketAddr::from(([127, 0, 0, 1], 1414)),
+            bindings: None,
             peer: SocketAddr::from(([127, 0, 0, 1], 9414)),
             metrics: None,
             https: None,
@@ -272,6 +275,7 @@ impl NodeConfig {
             *script = base.join(&*script);
         }
         config.auth.resolve_paths(base);
+        config.listen.bindings = config.listen.bindings.take().map(|path| base.join(path));
         config.node.data_dir = base.join(&config.node.data_dir);
         if let Some(tls) = &mut config.tls {
             tls.resolve_paths(base);

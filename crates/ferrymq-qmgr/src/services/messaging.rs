@@ -1,5 +1,6 @@
 //! `ferrymq.v1.Messaging`: the translation between a client's calls and the engine's requests.
 
+pub(crate) mod bindings;
 mod channel_table;
 mod receive_limit;
 pub(crate) mod routes;

@@ -1,0 +1,112 @@
+//! The Unix socket for applications on the node's machine.
+
+use std::fs::{self, Permissions};
+use std::os::unix::fs::PermissionsExt as _;
+use std::os::unix::process::CommandExt as _;
+use std::path::Path;
+
+use ferrymq_proto::v1::{self, messaging_client::MessagingClient};
+use ferrymq_tests::cluster::{Nodes, binary};
+use ferrymq_tests::command_line::check;
+use ferrymq_tests::traffic::put_to;
+use nix::unistd::{Uid, User};
+
+use crate::support::*;
+
+/// A node with a socket in `directory`, and its URL.
+async fn node_with_socket(directory: &Path) -> (Nodes, String) {
+    let mut nodes = Nodes::prepare(1, false).await;
+    let socket = directory.join("mq.sock");
+    nodes.configure(1, "listen", &format!("bindings = {socket:?}"));
+    start(&mut nodes).await;
+    for command in ["DEFINE QLOCAL(A)", "DEFINE QLOCAL(B)"] {
+        nodes.define(1, command).await;
+    }
+    (nodes, format!("unix:{}", socket.display()))
+}
+
+#[tokio::test]
+async fn the_socket_knows_its_user_is_replaced_after_a_crash_and_removed_at_a_stop() {
+    let directory = tempfile::tempdir().unwrap();
+    let (mut nodes, url) = node_with_socket(directory.path()).await;
+    nodes.kill(1);
+    start(&mut nodes).await;
+    let mut stub = MessagingClient::connect(url).await.unwrap();
+    let hello = stub
+        .handshake(v1::HandshakeRequest::default())
+        .await
+        .unwrap()
+        .into_inner();
+    let uid = Uid::effective();
+    assert_eq!(
+        hello.user,
+        User::from_uid(uid)
+            .unwrap()
+            .map_or(uid.to_string(), |user| user.name)
+    );
+    stub.put(put_to("A", "x")).await.unwrap();
+    drop(stub);
+    assert_eq!(depth(&nodes, "A").await, 1);
+    let socket = directory.path().join("mq.sock");
+    assert_eq!(
+        fs::metadata(&socket).unwrap().permissions().mode() & 0o777,
+        0o660
+    );
+    tokio::task::spawn_blocking(move || nodes.terminate(1))
+        .await
+        .unwrap();
+    assert!(!socket.exists());
+}
+
+#[tokio::test]
+async fn another_user_may_do_only_what_authority_records_allow() {
+    if !Uid::effective().is_root() {
+        return ferrymq_tests::skip::skipped("only root can start a client as another user");
+    }
+    let directory = tempfile::tempdir().unwrap();
+    fs::set_permissions(directory.path(), Permissions::from_mode(0o755)).unwrap();
+    let program = directory.path().join("ferrymq");
+    fs::hard_link(binary(), &program)
+        .or_else(|_| fs::copy(binary(), &program).map(drop))
+        .unwrap();
+    let (nodes, url) = node_with_socket(directory.path()).await;
+    // It has no account, and keeps our group, which is the socket's.
+    let run = |arguments: &[&str]| {
+        let mut command = std::process::Command::new(&program);
+        command
+            .uid(54_321)
+            .env_clear()
+            .env("HOME", directory.path())
+            .current_dir(directory.path());
+        command
+            .args(arguments)
+            .args(["--url", &url])
+            .output()
+            .unwrap()
+    };
+    let refused = |arguments: &[&str]| {
+        let output = run(arguments);
+        assert!(
+            String::from_utf8_lossy(&output.stderr).contains("2035"),
+            "{output:?}"
+        );
+    };
+    nodes
+        .define(
+            1,
+            "SET AUTHREC PROFILE(A) OBJTYPE(QUEUE) PRINCIPAL('54321') AUTHADD(PUT)",
+        )
+        .await;
+    refused(&["put", "A", "x"]);
+    nodes
+        .define(
+            1,
+            "SET AUTHREC OBJTYPE(QMGR) PRINCIPAL('54321') AUTHADD(CONNECT)",
+        )
+        .await;
+    check(&run(&["put", "A", "x"]), 0);
+    refused(&["put", "B", "x"]);
+    refused(&["get", "A"]);
+    assert!(!run(&["dump", "--all"]).status.success());
+    assert_eq!([depth(&nodes, "A").await, depth(&nodes, "B").await], [1, 0]);
+}
