@@ -204,7 +204,7 @@ pub(crate) enum Command {
     /// The cluster
     #[command(subcommand)]
     Cluster(ClusterCommand),
-    /// Certificates for try-outs and small installations
+    /// Inspect certificates, or create them for try-outs and small installations
     #[command(subcommand)]
     Cert(CertCommand),
     /// Explain a reason code: 2053, MQRC_Q_FULL, AMQ8147E
@@ -552,6 +552,17 @@ pub(crate) enum ChannelCommand {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum CertCommand {
+    /// Show the certificates and revocation lists in a PEM, DER or PKCS#12 file
+    Inspect {
+        /// The file [default: the file of --cert]
+        file: Option<PathBuf>,
+    },
+    /// Check whether the certificate of --cert matches an SSLPEER pattern; exits with status 1 if not
+    MatchPeer {
+        /// The pattern, such as "CN=app*,O=Example"
+        #[arg(long, value_name = "DN")]
+        peer: String,
+    },
     /// Create a certificate authority: DIR/ca.crt and DIR/ca.key
     Ca {
         /// Distinguished name, such as "CN=FerryMQ authority,O=Example"

@@ -3,6 +3,7 @@
 use std::os::unix::fs::PermissionsExt;
 
 use ferrymq_client::Client;
+use ferrymq_tests::command_line::{Home, check, json};
 use ferrymq_tests::traffic::put_to;
 use tokio::io::AsyncReadExt;
 use tokio::net::{TcpSocket, TcpStream};
@@ -138,4 +139,24 @@ async fn regression_other_users_cannot_read_the_data_directory() {
         );
     }
     site.logged(2, "chmod 700").await;
+}
+
+#[test]
+fn the_refusal_benchmark_is_refused_and_measures_another_client() {
+    let home = Home::new();
+    let mut bench = home.command(&[
+        "bench",
+        "refusals",
+        "--duration",
+        "1s",
+        "--per-minute",
+        "2000",
+        "-o",
+        "json",
+    ]);
+    let report = json(&check(&bench.current_dir(&home.directory).output().unwrap(), 0).0);
+    assert!(
+        report["refused"].as_u64() > Some(0) && report["p99_ratio"].is_f64(),
+        "{report}"
+    );
 }

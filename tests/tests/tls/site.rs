@@ -12,6 +12,9 @@ use crate::pki::{APPLICATION, Pki, Spec};
 /// A gRPC message with a `PutRequest` for queue `Q`.
 const PUT: &[u8] = b"\0\0\0\0\x05\x12\x01Q\x22\0";
 
+/// Lets curl use weak certificates and old protocols, so that the refusal is the node's.
+const PERMISSIVE_OPENSSL: &str = "openssl_conf=init\n[init]\nssl_conf=ssl\n[ssl]\nsystem_default=all\n[all]\nCipherString=DEFAULT@SECLEVEL=0\n";
+
 pub(crate) const NODE: Spec<'static> = Spec {
     subject: "/O=FerryMQ/CN=QM1",
     extensions: "extendedKeyUsage=serverAuth,clientAuth",
@@ -113,6 +116,8 @@ impl Site {
     /// The headers, body and errors of a request.
     pub(crate) fn curl(&self, arguments: &str) -> String {
         let mut curl = Command::new("curl");
+        self.pki.write("curl.cnf", PERMISSIVE_OPENSSL);
+        curl.env("OPENSSL_CONF", "curl.cnf");
         curl.args([
             "-qsSi",
             "--noproxy",

@@ -1,4 +1,6 @@
-//! `ferrymq cert`: a small certificate authority.
+//! `ferrymq cert`: a small certificate authority, and checks of certificates.
+
+mod inspect;
 
 use std::path::{Path, PathBuf};
 
@@ -32,6 +34,8 @@ impl From<TlsError> for Failure {
 
 pub(crate) fn run(invocation: &mut Invocation, command: CertCommand) -> Result<(), Failure> {
     let (issued, paths, dn) = match command {
+        CertCommand::Inspect { file } => return inspect::inspect(invocation, file),
+        CertCommand::MatchPeer { peer } => return inspect::match_peer(invocation, peer),
         CertCommand::Ca { dn, dir } => {
             create_directory(&dir)?;
             let validity = Validity::days(now(), AUTHORITY_DAYS_DEFAULT);
