@@ -236,7 +236,7 @@ async fn inv_s2_a_failed_sync_is_not_tried_again_and_the_queue_manager_recovers(
         start_to_end(&mut nodes, &binary, ("FERRYMQ_FAIL_AT", fault)).await;
         let before = std::fs::read_to_string(nodes.log(1)).expect("the log");
         let (acknowledged, reason) = put_until_the_end(&nodes).await;
-        // The put that waited for the sync is in doubt, or its connection ended first.
+        // The put that waited for the sync is in doubt, or its connection ended first. A later one is refused.
         let in_doubt = [
             ReasonCode::IN_DOUBT,
             ReasonCode::CONNECTION_BROKEN,
@@ -267,7 +267,7 @@ async fn inv_s2_a_failed_sync_is_not_tried_again_and_the_queue_manager_recovers(
         eprintln!("{stop}");
         // What was acknowledged is there; the last put may be.
         let mut found = drain(&nodes).await;
-        if found.len() > acknowledged.len() {
+        if reason != ReasonCode::STOPPING && found.len() > acknowledged.len() {
             let in_doubt = u32::try_from(acknowledged.len()).expect("few");
             assert_eq!(found.pop(), Some(in_doubt), "{fault}");
         }

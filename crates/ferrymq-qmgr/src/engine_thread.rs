@@ -629,16 +629,8 @@ impl EngineThread {
         let durable = self.syncer.sync().map_err(|e| with_causes(&e))?;
         self.release(durable);
         self.syncer.sync_guard().map_err(|e| with_causes(&e))?;
-        let Parts {
-            name,
-            directory,
-            engine,
-            ..
-        } = &self.parts;
         let read = |queue, sequence| self.reader.message(queue, sequence);
-        if let Err(error) = saved_messages::save(directory, engine, &read) {
-            error!(id = "FMQ9503E", qmgr = %name, "the non-persistent messages of NPMCLASS(HIGH) queues are lost: {}", with_causes(&error));
-        }
+        saved_messages::save(&self.parts.directory, &self.parts.engine, &read);
         Ok(())
     }
 }

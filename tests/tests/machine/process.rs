@@ -265,7 +265,7 @@ async fn every_health_name_reports_a_stop_and_ends_its_stream() {
 fn each_directory_that_gains_a_store_is_synced() {
     let node = Node::new();
     node.configure("'data'", "'new/data'");
-    // Without a reader for its ready line, the node starts and then stops.
+    // The node starts, fails to print its address, and stops.
     let traced = Command::new("strace")
         .args([
             "-f",
@@ -279,7 +279,7 @@ fn each_directory_that_gains_a_store_is_synced() {
         .arg(ferrymq_tests::cluster::binary())
         .args(["serve", "--config", "node.toml"])
         .current_dir(node.path(""))
-        .stdout(std::io::pipe().unwrap().1)
+        .stdout(fs::File::options().write(true).open("/dev/full").unwrap())
         .output();
     if let Err(error) = traced {
         return ferrymq_tests::skip::skipped(&format!("cannot run strace: {error}"));

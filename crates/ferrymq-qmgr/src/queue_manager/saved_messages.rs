@@ -27,11 +27,18 @@ const HEADER_BYTES: usize = 40;
 type ReadSpilled<'a> = dyn Fn(ObjectId, Sequence) -> Result<Option<Message>, StoreError> + 'a;
 
 /// Saves the messages of an engine that has stopped.
-pub(crate) fn save(
-    directory: &Path,
-    engine: &Engine,
-    read: &ReadSpilled<'_>,
-) -> Result<(), StoreError> {
+pub(crate) fn save(directory: &Path, engine: &Engine, read: &ReadSpilled<'_>) {
+    if let Err(error) = write(directory, engine, read) {
+        report_loss(directory, &error);
+    }
+}
+
+fn report_loss(directory: &Path, error: &dyn std::error::Error) {
+    let (file, cause) = (directory.join(FILE), crate::channels::with_causes(error));
+    error!(id = "FMQ9503E", file = %file.display(), "non-persistent messages of NPMCLASS(HIGH) queues are lost: {cause}");
+}
+
+fn write(directory: &Path, engine: &Engine, read: &ReadSpilled<'_>) -> Result<(), StoreError> {
     let mut items = engine.kept_over_restart().peekable();
     if items.peek().is_none() {
         return Ok(());
@@ -98,7 +105,7 @@ pub(super) fn restore(
         spill,
         &mut in_memory,
     ) {
-        error!(id = "FMQ9503E", file = %path.display(), "non-persistent messages of NPMCLASS(HIGH) queues are lost: {error}");
+        report_loss(directory, &error);
     }
     small_file::remove(&path)?;
     Ok(in_memory)
