@@ -50,6 +50,8 @@ async fn the_manual_locks_a_queue_manager_down() {
             .contains("2035")
         );
     }
+    let rights = cli(&nodes, "auth explain shop ORDERS");
+    assert!(rights.starts_with("shop for QUEUE ORDERS: PUT"), "{rights}");
     let (command, printed) = blocks("console").next().unwrap().split_once('\n').unwrap();
     assert_eq!(
         cli(&nodes, command.strip_prefix("$ ferrymq ").unwrap()),

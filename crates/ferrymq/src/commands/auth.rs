@@ -4,7 +4,7 @@ pub(super) mod audit;
 mod decision;
 mod users;
 
-use ferrymq_client::admin_wire::DisplayedObject;
+use ferrymq_client::admin_wire::{DisplayedObject, ListUsersRequest};
 use serde::Serialize;
 
 use crate::cli::{AuthCommand, ExplainArgs};
@@ -54,7 +54,19 @@ async fn explain(invocation: &mut Invocation, args: ExplainArgs) -> Result<(), F
         ),
         None => ("OBJTYPE(QMGR)".to_owned(), "QMGR".to_owned()),
     };
-    let groups = args.group.iter().map(|g| format!(" GROUP({})", quoted(g)));
+    // Older nodes have no users, and callers without a role may not list them.
+    let users = connected
+        .client
+        .auth()
+        .list_users(ListUsersRequest {})
+        .await;
+    let mut users = users.unwrap_or_default().users.into_iter();
+    let account = users
+        .find(|user| user.name == args.principal)
+        .unwrap_or_default();
+    let groups: std::collections::BTreeSet<&String> =
+        args.group.iter().chain(&account.groups).collect();
+    let groups = groups.into_iter().map(|g| format!(" GROUP({})", quoted(g)));
     let groups: String = groups.collect();
     let user = quoted(&args.principal);
     let command = format!("DISPLAY ENTAUTH {of} PRINCIPAL({user}){groups}");
@@ -84,6 +96,13 @@ async fn explain(invocation: &mut Invocation, args: ExplainArgs) -> Result<(), F
     for record in &document.records {
         output.line(&format!("  {record}"))?;
     }
+    if !account.roles.is_empty() {
+        output.line(&format!(
+            "  in addition, the roles: {}",
+            account.roles.join(", ")
+        ))?;
+    }
+    output.remark("add --via CHANNEL to check the certificate, CHLAUTH and CONNAUTH too");
     if !document.records_decide {
         output.remark("AUTHREC of the queue manager is not ENABLED: whoever is let in may do what applications do");
     }
