@@ -12,7 +12,7 @@ use jsonwebtoken::errors::ErrorKind;
 use jsonwebtoken::jwk::Jwk;
 use jsonwebtoken::{Algorithm, DecodingKey, Header, Validation};
 use serde_json::Value;
-use tracing::{error, info};
+use tracing::{error, info, warn};
 
 use super::principal::{Mechanism, Principal};
 use crate::config::JwtConfig;
@@ -235,20 +235,30 @@ fn parse_key_set(text: &str) -> Result<Vec<Key>, String> {
         .iter()
         .filter(|member| member.get("use").is_none_or(|purpose| purpose == "sig"));
     let keys = signing.filter_map(|member| {
-        let algorithm = member["alg"]
+        let key = parse_jwk(member);
+        if key.is_none() {
+            let kid = member["kid"].as_str();
+            warn!(
+                id = "FMQ9306W",
+                kid, "a key in auth.jwt.jwks is malformed or unsupported, and is ignored"
+            );
+        }
+        key
+    });
+    Ok(keys.collect())
+}
+
+fn parse_jwk(member: &Value) -> Option<Key> {
+    let jwk: Jwk = serde_json::from_value(member.clone()).ok()?;
+    Some(Key {
+        id: member["kid"].as_str().map(str::to_owned),
+        algorithm: member["alg"]
             .as_str()
             .map(str::parse::<Algorithm>)
             .transpose()
-            .ok()?;
-        let jwk: Jwk = serde_json::from_value(member.clone()).ok()?;
-        let key = DecodingKey::from_jwk(&jwk).ok().filter(is_usable)?;
-        Some(Key {
-            id: member["kid"].as_str().map(str::to_owned),
-            algorithm,
-            key,
-        })
-    });
-    Ok(keys.collect())
+            .ok()?,
+        key: DecodingKey::from_jwk(&jwk).ok().filter(is_usable)?,
+    })
 }
 
 /// The library accepts an Edwards key of any length, but verifies Ed25519 only.
