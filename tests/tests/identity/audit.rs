@@ -76,7 +76,7 @@ async fn passwords_in_scripts_appear_in_no_output() {
             "mqsc -f",
             "mqsc -v -f",
             "config diff",
-            "config import --dry-run",
+            "config import --from ibm --dry-run",
             "config apply --yes",
         ] {
             for format in ["text", "json"] {

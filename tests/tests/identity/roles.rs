@@ -22,6 +22,10 @@ const TABLE: &[(&str, &str)] = &[
     ("Messaging/Session", "ARDU"),
     ("Messaging/GetUnitOfWork", "ARDU"),
     ("Messaging/GetChannelTable", "ARDU"),
+    ("Messaging/Handshake", "ARDU"),
+    ("Messaging/ResolveUnitOfWork", "ARDU"),
+    ("Monitor/GetStatus", "ARDU"),
+    ("Monitor/ListSchedules", "ARDU"),
     ("Admin/RunMqsc", "A"),
     ("Admin/RunMqsc display", "ARDU"),
     ("Admin/RunMqscCommands", "A"),
@@ -417,4 +421,34 @@ async fn a_report_needs_put_authority_for_the_reply_queue() {
     nodes
         .wait_for(1, "DISPLAY QLOCAL(PAYROLL)", "CURDEPTH", "1")
         .await;
+}
+
+#[tokio::test]
+async fn a_receiver_needs_put_authority_for_a_local_reply_queue() {
+    let nodes = start(Nodes::prepare(2, false).await, 2).await;
+    nodes.link(2, 1).await;
+    let confined = "ALTER CHANNEL(QM2.TO.QM1) CHLTYPE(RCVR) MCAUSER('mca');\
+        SET AUTHREC OBJTYPE(QMGR) PRINCIPAL('mca') AUTHADD(SETALL);\
+        SET AUTHREC PROFILE(IN) OBJTYPE(QUEUE) PRINCIPAL('mca') AUTHADD(PUT,SETALL)";
+    run(&nodes, 1, confined).await;
+    let caller = Caller::connect(&nodes, 2, Some("app")).await;
+    // An arrival report, then an exception report too, which is dead-lettered along with its message.
+    for (report, depth) in [(0x700, "1"), (0x700_0700, "3")] {
+        let mut put = put_to("OUT.1", "x");
+        let descriptor = put.message.as_mut().unwrap().descriptor.as_mut().unwrap();
+        descriptor.report = report;
+        descriptor.reply_to_queue = "Q".into();
+        descriptor.reply_to_queue_manager = "QM1".into();
+        caller.send(put).await.unwrap();
+        nodes
+            .wait_for(1, "DISPLAY QLOCAL(DLQ)", "CURDEPTH", depth)
+            .await;
+        assert_eq!(
+            nodes
+                .attribute(1, "DISPLAY QLOCAL(Q)", "CURDEPTH")
+                .await
+                .unwrap(),
+            "0"
+        );
+    }
 }
