@@ -74,15 +74,42 @@ async fn message_ids_do_not_repeat_after_a_restore_or_on_an_empty_directory() {
 }
 
 #[test]
-fn an_interrupted_restore_does_not_start() {
+fn an_interrupted_restore_does_not_start_and_can_be_repeated() {
     let mut node = Node::started();
     node.run(&["backup", "create", "backup"], 0);
     node.kill();
     let data = node.path("data");
     fs::remove_dir_all(&data).unwrap();
-    let Some(_disk) = ferrymq_tests::small_disk::SmallDisk::mount(data, 5) else {
+    let Some(disk) = ferrymq_tests::small_disk::SmallDisk::mount(data, 40) else {
         return;
     };
+    let filler = disk.fill();
+    // Hidden from the check for an empty directory, and leaving room for a part of the backup.
+    let held = fs::File::options().write(true).open(&filler).unwrap();
+    fs::remove_file(filler).unwrap();
+    held.set_len(37 << 20).unwrap();
     node.run(&["backup", "restore", "backup", "data"], 1);
     node.refuses_to_start("a restore was interrupted");
+    drop(held);
+    let marker = node.path("data/restore-in-progress");
+    for listed in fs::read_to_string(&marker).unwrap().lines() {
+        // The restore may not have reached it.
+        drop(fs::remove_dir_all(node.path("data").join(listed)));
+    }
+    fs::remove_file(marker).unwrap();
+    node.run(&["backup", "restore", "backup", "data"], 0);
+    node.start();
+    node.mqsc("DISPLAY QLOCAL(Q)");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn lost_definitions_are_replaced_from_a_backup_and_newer_messages_stay() {
+    let mut node = Node::started();
+    node.run(&["backup", "create", "backup"], 0);
+    put_all(&node.client().await, "Q", 0..3, 10).await;
+    node.kill();
+    fs::remove_dir_all(node.path("data/metadata")).unwrap();
+    fs::rename(node.path("backup/metadata"), node.path("data/metadata")).unwrap();
+    node.start();
+    assert_eq!(drain(&node.client().await, "Q").await, [0, 1, 2]);
 }

@@ -102,7 +102,7 @@ pub fn restore_backup(
         .collect();
     if is_whole {
         check_empty(data_dir)?;
-        parts.push("metadata");
+        parts = vec!["metadata", "qmgrs"];
     }
     for part in &parts {
         check_empty(&data_dir.join(part))?;
