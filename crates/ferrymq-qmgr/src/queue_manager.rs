@@ -261,6 +261,7 @@ fn limits(config: &NodeConfig, journal_bytes: u64) -> Limits {
         // It fits in the journal beside what a checkpoint has not taken away yet.
         write_set_bytes_max: journal_bytes / WRITE_SETS_IN_JOURNAL,
         non_persistent_bytes_max: storage.non_persistent_memory.0,
+        account_entries_max: storage.message_log_entries,
         spill_window_bytes: if storage.spill.0 > 0 { SPILL_WINDOW } else { 0 },
         ..Limits::default()
     }

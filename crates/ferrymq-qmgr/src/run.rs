@@ -434,7 +434,7 @@ fn router(node: &Node, routes: Routes) -> tonic::transport::server::Router {
 
 fn peer_routes(node: &Arc<Node>) -> Routes {
     let admin = AdminService::new(node.clone(), Callers::Nodes);
-    let dlq = admin_v1::dlq_server::DlqServer::new(DlqService(admin.clone()));
+    let dlq = DlqService(admin.clone()).into_server();
     security::accept_forwarded(node, messaging_routes(node))
         .add_service(node.metadata().service())
         .add_service(MonitorService::server(&admin))
@@ -464,7 +464,7 @@ async fn mq_routes(
         .max_decoding_message_size(FRAME_BYTES_MAX)
         .max_encoding_message_size(FRAME_BYTES_MAX);
     let admin = AdminService::new(node.clone(), Callers::Administrators);
-    let dlq = admin_v1::dlq_server::DlqServer::new(DlqService(admin.clone()));
+    let dlq = DlqService(admin.clone()).into_server();
     let auth = admin_v1::auth_server::AuthServer::new(AuthService(admin.clone()));
     let monitor = MonitorService::server(&admin);
     let cluster = ClusterService(admin.clone());

@@ -51,3 +51,13 @@ fn an_export_is_imported_whole_and_only_once() {
     to.run("dlq retry --all --expect 3");
     assert_eq!(to.depth("Q"), 3);
 }
+
+#[test]
+fn a_message_of_the_largest_size_is_imported() {
+    let node = Node::start();
+    let body = "x".repeat(4 << 20);
+    node.pipe("put Q -", &body, 0);
+    node.mqsc("DEFINE QLOCAL(COPY)");
+    node.pipe("dlq import - --to COPY", node.run("dlq export Q"), 0);
+    assert!(node.run("get COPY") == body, "the body differs");
+}

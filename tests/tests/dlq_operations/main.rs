@@ -31,7 +31,7 @@ impl Node {
         let config = format!(
             "[node]\nname = \"n1\"\ndata_dir = \"data\"\nqmgrs = [\"QM1\"]\n\
              [listen]\nmq = \"127.0.0.1:0\"\nmetrics = \"127.0.0.1:0\"\n\
-             [storage]\nsegment = \"8MiB\"\njournal = \"64MiB\"\n{lines}"
+             [log]\nlevel = \"error\"\n[storage]\nsegment = \"8MiB\"\njournal = \"64MiB\"\n{lines}"
         );
         std::fs::write(&path, config).expect("written");
         let node = Self {

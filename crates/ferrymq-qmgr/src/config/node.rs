@@ -178,6 +178,8 @@ pub struct StorageConfig {
     /// Size of a queue manager's journal. A message, or the messages of a unit of work, take at most a quarter of it. Default
     /// `512MiB`.
     pub journal: ByteSize,
+    /// Entries of a queue manager's message log (`ferrymq dlq log`), 100 to 10,000,000. Default 100,000.
+    pub message_log_entries: usize,
     /// Refuse to create definitions or a message store, as on a volume that is not mounted. Set it after the first start. Default false.
     pub require_existing: bool,
 }
@@ -190,6 +192,7 @@ impl Default for StorageConfig {
             spill: ByteSize(8 << 30),
             segment: ByteSize(64 << 20),
             journal: ByteSize(512 << 20),
+            message_log_entries: 100_000,
             require_existing: false,
         }
     }
@@ -350,6 +353,9 @@ impl NodeConfig {
             return Err("sessions.unit_of_work_idle is below 1s; 0s is for ever".into());
         }
         let storage = &self.storage;
+        if !(100..=10_000_000).contains(&storage.message_log_entries) {
+            return Err("storage.message_log_entries must be between 100 and 10000000".into());
+        }
         if storage.max_message.0 > u64::from(ferrymq_types::MESSAGE_LENGTH_MAX) {
             return Err("storage.max_message is above 100MiB".into());
         }

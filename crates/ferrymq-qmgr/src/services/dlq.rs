@@ -29,6 +29,23 @@ use pages::{Browsing, Moving, Pages};
 #[derive(Debug, Clone)]
 pub(crate) struct DlqService(pub(crate) AdminService);
 
+impl DlqService {
+    /// A server that accepts an import or an edit of the largest message, with 1 MiB for its descriptor and properties.
+    pub(crate) fn into_server(self) -> pb::dlq_server::DlqServer<Self> {
+        let largest = self
+            .0
+            .node
+            .config()
+            .storage
+            .max_message
+            .0
+            .max(4 << 20)
+            .saturating_add(1 << 20);
+        pb::dlq_server::DlqServer::new(self)
+            .max_decoding_message_size(usize::try_from(largest).unwrap_or(usize::MAX))
+    }
+}
+
 /// Groups of a page, each of less than 1.5 KiB.
 const GROUPS: u32 = 256;
 
