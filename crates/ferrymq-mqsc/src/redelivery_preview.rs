@@ -141,6 +141,23 @@ pub fn dead_letter_problem(qmgr: &QueueManager, kind: ObjectKind, name: &str) ->
 }
 
 fn rule_problem(qmgr: &QueueManager, rule: &DeadLetterRule) -> Option<String> {
+    let c = &rule.conditions;
+    let names = [
+        &c.origin_queue,
+        &c.origin_queue_manager,
+        &c.reply_queue,
+        &c.reply_queue_manager,
+    ];
+    let is_valid = |c: char| c.is_ascii_alphanumeric() || "./_%;*?".contains(c);
+    if let Some(pattern) = names
+        .into_iter()
+        .flatten()
+        .find(|pattern| !pattern.trim_end().chars().all(is_valid))
+    {
+        return Some(format!(
+            "no name can match {pattern}, so later rules handle its dead letters; the wildcards of rules are * and ?"
+        ));
+    }
     let queue = rule.forward_queue.as_ref()?;
     let there = rule.forward_queue_manager.as_ref();
     // A policy creates its dead-letter queue on demand.

@@ -70,6 +70,10 @@ fn the_effective_policy_honours_bothresh_and_names_the_target() {
         &node.mqsc("DEFINE DLQRULE(REST) DLQACT(FORWARD) FWDQ(NOSUCH)"),
         "FMQ8301W",
     );
+    assert_has(
+        &node.mqsc("DEFINE DLQRULE(KEEP) ORIGQ('PAY.>')"),
+        "no name can match PAY.>",
+    );
     let findings = text(&node.home.run(&node.arguments("config check")).stdout);
     for part in ["FWDQ NOSUCH", "longer than 48"] {
         assert_has(&findings, part);
