@@ -332,7 +332,7 @@ async fn a_message_is_edited_and_goes_on_its_way() {
         (&got["properties"]["region"], &got["properties"]["mended"]),
         (&"EU".into(), &true.into())
     );
-    run(&["dlq", "undo", "--all"]);
+    run(&["dlq", "undo", "--id", id]);
     let back = run(&["dlq", "browse", "DLQ.ORDERS"]);
     assert!(back.contains(cause), "{back}");
 }

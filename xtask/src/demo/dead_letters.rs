@@ -174,9 +174,9 @@ fn canary(cluster: &mut Cluster) -> Shown {
     state(cluster, "stopped")?;
     println!("Now the application is mended:");
     cluster.show(&["dlq", "jobs", "start", "1"])?;
-    cluster.show(&["get", "ORDERS", "--wait", "30s"])?;
-    for _ in 0..3 {
-        cluster.show(&["get", "ORDERS", "--wait", "30s"])?;
+    // The two canary batches, and the first that the job sizes itself.
+    for batch in ["1", "3", "15"] {
+        cluster.show(&["get", "ORDERS", "--wait", "30s", "--count", batch])?;
     }
     state(cluster, "done")?;
     Ok("one of forty died again before the job stopped; then all went".into())

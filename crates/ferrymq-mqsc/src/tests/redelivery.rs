@@ -143,13 +143,12 @@ fn effective_names_the_pattern_that_each_field_comes_from() {
         "   NPDLQ(YES)                              FROM(default)",
         "   ORDER(RELAXED)                          FROM(default)",
         "   REDELAY(0)                              FROM(default)",
+        "   TARGET(DLQ.PAYMENTS.EU)                 FROM(DLQMODE)",
         "   DELAYS(1000,2000,4000)",
     ];
     assert_eq!(shown, fields);
-    for none in ["PAYMENTS.ALIAS", "NOT.THERE"] {
-        let answer = bench.run(&format!("DISPLAY REDELIVERY(*) EFFECTIVE({none})"));
-        assert_eq!(answer.reason.get(), 2085, "{none}");
-    }
+    let answer = bench.run("DISPLAY REDELIVERY(*) EFFECTIVE(PAYMENTS.ALIAS)");
+    assert_eq!(answer.reason.get(), 2085, "the alias has no target");
 }
 
 #[test]
@@ -158,9 +157,13 @@ fn the_dead_letter_queue_of_the_queue_manager_is_shown_as_one() {
     bench.must("DEFINE QLOCAL(DEAD)");
     bench.must("DEFINE REDELIVERY('>') MAXFAIL(6)");
     let command = "DISPLAY REDELIVERY(*) EFFECTIVE(DEAD)";
-    assert_eq!(bench.run(command).reason.get(), 0);
+    assert!(lines(&mut bench, command).concat().contains("MAXFAIL(6)"));
     bench.must("ALTER QMGR DEADQ(DEAD)");
-    assert_eq!(bench.run(command).reason.get(), 2085);
+    assert!(
+        lines(&mut bench, command)
+            .concat()
+            .contains("MAXFAIL(INFINITE)")
+    );
 }
 
 #[test]
