@@ -303,6 +303,9 @@ async fn inv_h4_a_restored_sender_is_behind_its_partner_and_its_channel_stops() 
     };
     send(&nodes, 0, 5).await;
     arrived(&nodes, "5").await;
+    nodes
+        .wait_for(1, "DISPLAY QLOCAL(QM2) CURDEPTH", "CURDEPTH", "0")
+        .await;
     let elsewhere = tempfile::tempdir().expect("a directory");
     let directory = elsewhere.path().join("backup");
     create(&nodes, &directory).await.expect("a backup");
@@ -325,4 +328,11 @@ async fn inv_h4_a_restored_sender_is_behind_its_partner_and_its_channel_stops() 
         tokio::time::sleep(LOOK).await;
     }
     arrived(&nodes, "10").await;
+    // The way on that docs/backup.md describes.
+    nodes
+        .wait_for(1, "DISPLAY CHSTATUS(QM1.TO.QM2)", "STATUS", "STOPPED")
+        .await;
+    nodes.define(1, "RESET CHANNEL(QM1.TO.QM2)").await;
+    nodes.define(1, "START CHANNEL(QM1.TO.QM2)").await;
+    arrived(&nodes, "11").await;
 }
