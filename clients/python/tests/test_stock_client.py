@@ -152,6 +152,6 @@ def test_reflection_serves_the_service_and_its_error_details(channel):
     assert database.FindFileContainingSymbol("google.rpc.ErrorInfo").package == "google.rpc"
 
 
-def test_the_bindings_socket_accepts_default_settings(stub_class, bindings_node, os_user):
-    with grpc.insecure_channel(f"unix:{bindings_node.bindings}") as channel:
+def test_the_bindings_socket_works_with_the_documented_option(stub_class, bindings_node, os_user):
+    with grpc.insecure_channel(f"unix:{bindings_node.bindings}", [("grpc.default_authority", "localhost")]) as channel:
         assert stub_class(channel).Handshake(pb.HandshakeRequest()).user == os_user
