@@ -10,6 +10,7 @@ import os
 import random
 import sys
 import threading
+import time
 import traceback
 from concurrent.futures import ThreadPoolExecutor
 
@@ -70,9 +71,12 @@ def produce(flow, queue_name, dice, stop):
         queue = connection.open(queue_name, put=True)
         while not stop.wait(dice.uniform(0, 0.15)):
             bodies = [f"{flow} {next(numbers)} 0\n" for _ in range(dice.choice([1, 1, 2, 3]))]
+            start = time.monotonic()
             done = attempt(put, connection, queue, bodies, dice.random() > 0.15)
             # The producer carries on at another node while a put is in doubt.
             resolvers.submit(record, "put", bodies, done)
+            # On a slow machine the consumers would otherwise fall ever further behind.
+            stop.wait(min(4 * (time.monotonic() - start), 2))
     report("producer stopped")
 
 

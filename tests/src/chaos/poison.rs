@@ -16,6 +16,9 @@ use crate::traffic::{get_from, put_to};
 const WAIT: Duration = Duration::from_millis(200);
 const MESSAGES: u32 = 30;
 
+/// Failures that may go uncounted while the engine isolates a suspect: one among other messages, and two alone.
+const UNCOUNTED_MAX: u32 = 3;
+
 /// What the poison message does.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Symptom {
@@ -65,8 +68,7 @@ pub(super) async fn run(
             .await?;
         world.was_put([name], Outcome::Done);
     }
-    // A message that was only suspected gets one more delivery, alone.
-    for failures in 0..=threshold + 1 {
+    for failures in 0..=threshold + UNCOUNTED_MAX {
         if !tokio::task::block_in_place(|| run_consumer(symptom, nodes, node, world))? {
             return if failures == 0 {
                 Err("the poison message was never delivered".into())

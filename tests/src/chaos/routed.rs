@@ -80,12 +80,15 @@ pub(super) async fn produce(world: Arc<World>, connection: Connection) {
     while world.is_producing() {
         let count = random.random_range(0..4).max(1);
         let batch: Vec<Name> = names.by_ref().take(count).collect();
+        let start = world.now();
         let result = Box::pin(put(&connection, &batch, random.random_bool(0.85))).await;
+        // Consumers commit each message by itself; on a slow machine they would fall ever further behind.
+        let catch_up = (world.now().saturating_sub(start) * 4).min(Duration::from_secs(2));
         let (world, connection) = (Arc::clone(&world), connection.clone());
         // The producer carries on at another node while a put is in doubt.
         recording
             .spawn(async move { world.was_put(batch, outcome(&world, &connection, result).await) });
-        tokio::time::sleep(random.random_range(Duration::ZERO..PAUSE_MAX)).await;
+        tokio::time::sleep(catch_up + random.random_range(Duration::ZERO..PAUSE_MAX)).await;
     }
     recording.join_all().await;
 }

@@ -20,7 +20,10 @@ use super::{Chaos, HOSTS};
 use crate::cluster::{Nodes, PATIENCE, binary, wall_clock};
 use crate::traffic::{get_from, put_to};
 
-const BACKLOG_MESSAGE_BYTES: usize = 200_000;
+const BACKLOG_MESSAGE_BYTES: usize = 1_000_000;
+
+/// A ballast file shrinks the disk to this much free space, which keeps the backlog short.
+const BACKLOG_ROOM_BYTES: u64 = 120 << 20;
 
 /// The hard limit of a node, and the number of connections that then try to exhaust it.
 const DESCRIPTORS: usize = 256;
@@ -105,6 +108,11 @@ async fn backlog(chaos: &mut Chaos, nodes: &mut Nodes, node: usize) -> Verdict {
     nodes
         .define(node, "DEFINE QLOCAL(BACKLOG) REPLACE MAXDEPTH(1000000)")
         .await;
+    let disk = nix::sys::statvfs::statvfs(&nodes.data(node))?;
+    let excess =
+        (disk.blocks_available() * disk.fragment_size()).saturating_sub(BACKLOG_ROOM_BYTES);
+    let ballast = tempfile::tempfile_in(nodes.data(node))?;
+    nix::fcntl::posix_fallocate(&ballast, 0, i64::try_from(excess.max(1))?)?;
     let world = &chaos.world;
     let connection = world.connect(node).await;
     for count in 0.. {
@@ -132,6 +140,7 @@ async fn backlog(chaos: &mut Chaos, nodes: &mut Nodes, node: usize) -> Verdict {
     {
         world.was_got(&message.data, Outcome::Done);
     }
+    chaos.recover(nodes).await;
     Ok(())
 }
 
