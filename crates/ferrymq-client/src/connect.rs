@@ -326,7 +326,8 @@ impl Client {
         &self,
         call: impl Future<Output = Result<Response<T>, Status>>,
     ) -> Result<T, ClientError> {
-        let answer = Deadline::apply(self.deadline, call)
+        // Boxed, or each wrapper would add a copy of this large future to every caller's.
+        let answer = Deadline::apply(self.deadline, Box::pin(call))
             .await
             .map(Response::into_inner);
         // A server that does not accept our certificate says so after our end of the handshake, to the first call.
