@@ -54,8 +54,7 @@ async fn u18_a_backlog_that_fills_the_disk_is_drained_and_its_space_returns() {
     node.wait_problem("storage", None).await;
     assert_eq!(drain(&client, "Q").await, Vec::from_iter(count / 2..count));
     eventually("the table files shrink", async || {
-        let sizes = node.tables().into_iter().flat_map(fs::metadata);
-        sizes.map(|m| m.len()).sum::<u64>() < 2_000_000
+        node.table_bytes() < 2_000_000
     })
     .await;
     put_all(&client, "Q", 0..10, 50_000).await;
@@ -136,7 +135,7 @@ async fn u10_recovery_after_a_failed_write_back_reads_the_disk_and_not_the_cache
         &node,
         &format!("{create}; {mount}; fallocate -l 150M pool/image"),
     ) {
-        return skipped(&format!("cannot mount ext4 on a loop device: {why}"));
+        return skipped(format!("cannot mount ext4 on a loop device: {why}"));
     }
     node.start();
     node.mqsc("DEFINE QLOCAL(Q)");

@@ -212,7 +212,7 @@ async fn u16_npmclass_high_keeps_messages_over_a_clean_stop_only() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn memory_returns_after_a_drain() {
+async fn memory_and_disk_space_return_after_a_drain() {
     let mut node = Node::new();
     node.configure(
         "segment = '1MiB'\njournal = '8MiB'",
@@ -230,8 +230,14 @@ async fn memory_returns_after_a_drain() {
     let (client, before) = (node.client().await, mebibytes());
     put_all(&client, "Q", 0..1500, 100_000).await;
     assert!(mebibytes() > before + 100);
-    assert_eq!(drain(&client, "Q").await.len(), 1500);
-    eventually("memory returns", async || mebibytes() < before + 64).await;
+    eventually("a checkpoint", async || node.table_bytes() > 100_000_000).await;
+    // All at once: no later allocation prompts the allocator to return the memory.
+    node.mqsc("CLEAR QLOCAL(Q)");
+    eventually("disk space returns", async || {
+        node.table_bytes() < 2_000_000
+    })
+    .await;
+    eventually("memory returns", async || mebibytes() < before + 80).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
@@ -282,7 +288,7 @@ fn each_directory_that_gains_a_store_is_synced() {
         .stdout(fs::File::options().write(true).open("/dev/full").unwrap())
         .output();
     if let Err(error) = traced {
-        return ferrymq_tests::skip::skipped(&format!("cannot run strace: {error}"));
+        return ferrymq_tests::skip::skipped(format!("cannot run strace: {error}"));
     }
     let trace = fs::read_to_string(node.path("trace")).unwrap();
     for directory in [

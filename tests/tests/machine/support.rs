@@ -239,6 +239,14 @@ impl Node {
         .await;
     }
 
+    pub(crate) fn table_bytes(&self) -> u64 {
+        self.tables()
+            .into_iter()
+            .flat_map(fs::metadata)
+            .map(|m| m.len())
+            .sum()
+    }
+
     /// The table files of `QM1`.
     pub(crate) fn tables(&self) -> Vec<PathBuf> {
         let entries = fs::read_dir(self.path("data/qmgrs/QM1/rows"))
