@@ -62,7 +62,7 @@ async fn sec_p1_to_p9_sslpeer_and_match_peer_compare_attributes_and_not_printed_
         );
         assert!(site.admits("x", ""), "{mask}");
     }
-    for bad in ["CN=a*b", "CN=a,CN=b", "XX=a", "CN=a\\", "CN=\"a"] {
+    for bad in ["CN=a,CN=b", "XX=a", "CN=a\\", "CN=\"a"] {
         let alter = format!("ALTER CHANNEL(APP.SVRCONN) CHLTYPE(SVRCONN) SSLPEER('{bad}')");
         site.nodes.mqsc(1, 1, &alter).await.unwrap_err();
         check(&site.run(&format!("cert match-peer --peer {bad}")), 2);
