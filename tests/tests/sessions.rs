@@ -23,7 +23,7 @@ async fn start(nodes: &mut Nodes) -> Client {
     nodes.define(1, "DEFINE QLOCAL(B)").await;
     nodes.define(1, "DEFINE CHANNEL(APP.SVRCONN) CHLTYPE(SVRCONN) SSLCIPH(ANY_TLS12_OR_HIGHER) SSLPEER('OU=Applications,O=FerryMQ')").await;
     let client = Client::connect(&nodes.application(1)).await;
-    client.expect("connected")
+    client.expect("connected").with_timeout(Some(PATIENCE))
 }
 
 /// Puts the texts of 0 to `count`, many under way at once.
@@ -265,7 +265,7 @@ async fn messages_that_the_application_was_not_given_come_again_as_they_were() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn of_what_a_killed_application_held_only_what_it_was_given_has_failed() {
     let (nodes, client) = node().await;
-    let threshold = "ALTER QLOCAL(A) BOTHRESH(1) BOQNAME(B)";
+    let threshold = "ALTER QLOCAL(A) BOTHRESH(2) BOQNAME(B)";
     nodes.define(1, threshold).await;
     let session = client.session().await.expect("a session");
     put_numbers(&session, 20).await;
@@ -288,14 +288,16 @@ async fn of_what_a_killed_application_held_only_what_it_was_given_has_failed() {
         drop(held);
     });
     killed.await.expect("it ended");
-    wait_for_depth(&nodes, "B", "4").await;
+    nodes
+        .wait_for(1, "DISPLAY QSTATUS(A) IPPROCS", "IPPROCS", "0")
+        .await;
     let mut consumer = session
         .consume(get_from("A"), ConsumeMode::NoSyncpoint, 20)
         .await
         .expect("consuming");
-    for n in 4..20 {
+    for n in 0..20 {
         let (_, data, backouts) = text(&mut consumer).await;
-        assert_eq!((data, backouts), (n.to_string(), 0));
+        assert_eq!((data, backouts), (n.to_string(), u32::from(n < 4)));
     }
 }
 

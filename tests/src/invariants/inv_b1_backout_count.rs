@@ -22,7 +22,9 @@ pub(crate) fn got(oracle: &Oracle, put: &Put, sight: &Sight<'_>, threshold: Opti
             ),
         );
     }
-    let limit = threshold.or((put.target.1 == WORK_QUEUE).then_some(WORK_MAX));
+    let limit = (put.target.1 == WORK_QUEUE)
+        .then_some(WORK_MAX)
+        .or(threshold);
     let is_binding = |s: &&crate::oracle::Shown| {
         limit != Some(s.backout_count + 1) || units(s).is_none_or(|unit| unit.gets.len() == 1)
     };

@@ -179,5 +179,8 @@ fn a_get_does_not_wait_for_a_message_that_isolation_withholds() {
         wait_until,
         ..get("B")
     };
-    assert_eq!(w.get_refused(waiting).1, ReasonCode::NO_MSG_AVAILABLE);
+    assert_eq!(
+        w.refusal(C1, Request::Get(waiting)),
+        ReasonCode::NO_MSG_AVAILABLE
+    );
 }

@@ -343,7 +343,11 @@ impl Oracle {
         }
         for index in self.units[&n].gets.clone() {
             self.known[index].taken = Taken::No;
-            if counted {
+            // A last attempt counts only if the message was alone.
+            let is_excused = self.known[index].queue == "B"
+                && self.known[index].backed_out > 0
+                && self.units[&n].gets.len() > 1;
+            if counted && !is_excused {
                 self.known[index].backed_out += 1;
             }
         }

@@ -128,10 +128,11 @@ fn b3_a_poison_message_that_was_written_aside_moves_with_its_bytes() {
     for n in 0..10 {
         w.put(put_np("B", &text(n)));
     }
-    // Backed out twice, all of them: to BO.
-    for n in 1..=2 {
+    // Backed out twice, together and then each alone: to BO.
+    for n in 1..=11 {
         w.begin(C1, unit(n));
-        for _ in 0..10 {
+        let batch = if n == 1 { 10 } else { 1 };
+        for _ in 0..batch {
             let get = Get {
                 source: get("B").source,
                 ..in_unit(n)

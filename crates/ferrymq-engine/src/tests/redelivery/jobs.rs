@@ -30,7 +30,16 @@ fn dead(count: u32) -> World {
     w.begin(C1, unit(1));
     for n in 0..count {
         w.put(put("A", &n.to_string()));
-        w.get_in("A", unit(1));
+        let messages = vec![w.get_in("A", unit(1)).1.sequence];
+        w.done(
+            C1,
+            Request::Settle {
+                of: unit(1),
+                messages,
+                settlement: crate::Settlement::BackOut(None),
+                cause: None,
+            },
+        );
     }
     w.back_out(C1, unit(1));
     assert_eq!(w.depth("DLQ.A"), u64::from(count));

@@ -221,6 +221,10 @@ fn regression_what_stays_without_a_rollback_is_accounted_for_once() {
         } else {
             w.begin(C1, unit(1));
             w.get_in("A", unit(1));
+            // The first crash only makes it a suspect.
+            w.crash();
+            w.begin(C1, unit(2));
+            w.get_in("A", unit(2));
         }
         for _ in 0..3 {
             w.crash();

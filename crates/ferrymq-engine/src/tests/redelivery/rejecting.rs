@@ -118,8 +118,10 @@ fn what_the_application_was_not_shown_returns_as_it_was() {
             w.input(given(1));
             w.back_out(C1, unit(1));
         }
-        let dead: &[&str] = if threshold == 0 { &[] } else { &["2"] };
-        let left: &[&str] = if threshold == 0 { &["2", "3"] } else { &["3"] };
+        // With the connection lost, nobody knows whether the second was shown.
+        let stays = threshold == 0 || lost;
+        let dead: &[&str] = if stays { &[] } else { &["2"] };
+        let left: &[&str] = if stays { &["2", "3"] } else { &["3"] };
         for _ in 0..2 {
             assert_eq!(w.browse_texts("A"), left);
             let found = w.browse("A");
