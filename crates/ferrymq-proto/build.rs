@@ -17,6 +17,19 @@ const FILES: &[&str] = &[
     "ferrymq/storage/v1/definitions.proto",
 ];
 
+/// RPCs that were added to a service after its first release, by generated file. They get a default body, so that existing
+/// implementations of the server trait still compile. tonic's `generate_default_stubs` would remove the traits' stream types.
+const ADDED_RPCS: &[(&str, &[&str])] = &[
+    (
+        "ferrymq.v1.rs",
+        &["handshake", "get_channel_table", "resolve_unit_of_work"],
+    ),
+    (
+        "ferrymq.admin.v1.rs",
+        &["preview_edit", "import_messages", "describe_log"],
+    ),
+];
+
 fn main() -> Result<(), Box<dyn std::error::Error>> {
     let root = "../../proto";
     println!("cargo:rerun-if-changed={root}");
@@ -26,5 +39,22 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     std::fs::write(out.join("descriptor_set.bin"), set.encode_to_vec())?;
     // Byte fields become `Bytes`: no copy out of the receive buffer.
     tonic_prost_build::configure().bytes(".").compile_fds(set)?;
+    for (file, methods) in ADDED_RPCS {
+        let mut code = std::fs::read_to_string(out.join(file))?;
+        for method in *methods {
+            add_default_body(&mut code, method)
+                .ok_or_else(|| format!("{file} has no server method {method}"))?;
+        }
+        std::fs::write(out.join(file), code)?;
+    }
     Ok(())
+}
+
+fn add_default_body(code: &mut String, method: &str) -> Option<()> {
+    // The client's method of this name follows `pub`, the trait's its indentation.
+    let start = code.find(&format!("  async fn {method}("))?;
+    let end = start + code[start..].find(';')?;
+    let body = format!(" {{ drop(request); Err(tonic::Status::unimplemented({method:?})) }}");
+    code.replace_range(end..=end, &body);
+    Some(())
 }

@@ -142,12 +142,16 @@ async fn regression_a_commit_behind_an_unseen_refusal_backs_out() {
             [0, code, 2003]
         );
     }
-    // The error has been sent, but the application says that it has not seen it.
-    let unaware = Call::Commit(v1::CommitCall {
-        unit_of_work_id: id(4),
-        failures_seen: Some(0),
-    });
-    for (unit, commit, code, depths) in [(4, unaware, 2003, [0, 1]), (5, commit(5), 0, [1, 0])] {
+    // With the error sent, the rest commits, unless the client is strict and has not acknowledged it.
+    let mut strict = stub_with(
+        &nodes.application(1),
+        &[CHANNEL, ("ferrymq-strict-commit", "true")],
+    )
+    .await;
+    let mut strict = Session::open(&mut strict).await;
+    for (session, unit, code, depths) in
+        [(&mut strict, 4, 2003, [0, 1]), (&mut session, 5, 0, [1, 0])]
+    {
         let calls = vec![
             begin(unit),
             get("B", unit),
@@ -156,7 +160,32 @@ async fn regression_a_commit_behind_an_unseen_refusal_backs_out() {
             put("not a name", unit),
         ];
         assert_eq!(session.reasons(calls).await, [0, 0, 0, 2053, 2085]);
-        assert_eq!(session.reasons(vec![commit]).await, [code]);
+        assert_eq!(session.reasons(vec![commit(unit)]).await, [code]);
         assert_eq!([depth(&nodes, "A").await, depth(&nodes, "B").await], depths);
     }
+}
+
+#[tokio::test]
+async fn the_rust_client_commits_past_a_refusal_only_if_the_application_read_it() {
+    let (nodes, _) = node(&["DEFINE QLOCAL(FULL) MAXDEPTH(0)"]).await;
+    let client = ferrymq_client::Client::connect(&nodes.application(1))
+        .await
+        .unwrap();
+    let session = client.with_timeout(None).session().await.unwrap();
+    for (reads, expected) in [(false, Err(2003)), (true, Ok(()))] {
+        let unit = session.begin(None).await.unwrap();
+        let refused = session
+            .send_put(put_to("FULL", "x"), Some(unit))
+            .await
+            .unwrap();
+        session.put(put_to("A", "x"), Some(unit)).await.unwrap();
+        if reads {
+            refused.wait().await.unwrap_err();
+        }
+        assert_eq!(
+            session.commit(unit).await.map_err(|e| e.reason().get()),
+            expected
+        );
+    }
+    assert_eq!(depth(&nodes, "A").await, 1);
 }

@@ -107,7 +107,6 @@ pub(crate) fn begin(unit: u8) -> Call {
 pub(crate) fn commit(unit: u8) -> Call {
     Call::Commit(v1::CommitCall {
         unit_of_work_id: id(unit),
-        failures_seen: None,
     })
 }
 

@@ -329,7 +329,6 @@ impl Transaction {
         };
         let commit = Call::Commit(CommitCall {
             unit_of_work_id: unit.id(),
-            ..CommitCall::default()
         });
         let doubt = InDoubt::new(unit.id, unit.link.origin());
         let answer = match unit.check().await.and_then(|()| unit.link.send(commit)) {

@@ -3,13 +3,11 @@
 mod answers;
 mod calls;
 mod consumer;
-mod failures;
 mod queue;
 mod request_reply;
 mod subscription;
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU32, Ordering};
 
 use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
@@ -18,14 +16,13 @@ use ferrymq_proto::status::CallError;
 use ferrymq_proto::v1::session_answer::Answer as Response;
 use ferrymq_proto::v1::session_call::Call;
 use ferrymq_proto::v1::{
-    BackCall, BeginCall, CommitCall, Error, GetCall, GetRequest, Message, PutCall, PutRequest,
-    PutResponse, get_response,
+    BackCall, BeginCall, CancelCall, CommitCall, Error, GetCall, GetRequest, Message, PutCall,
+    PutRequest, PutResponse, Settlement, get_response,
 };
 use ferrymq_types::{MessageId, ReasonCode, UnitOfWorkId};
 
 use answers::Waiters;
 use calls::Calls;
-use failures::FailuresSeen;
 
 use crate::connect::Deadline;
 use crate::{Client, ClientError};
@@ -52,7 +49,6 @@ pub struct Session {
 struct Line {
     calls: Calls,
     waiters: Waiters,
-    failures_seen: FailuresSeen,
 }
 
 /// The task that hands out answers; it ends with the session.
@@ -82,7 +78,9 @@ pub struct Answer<T> {
     receiver: oneshot::Receiver<Result<Response, ClientError>>,
     read: fn(Response) -> Option<T>,
     deadline: Option<Deadline>,
-    failures_seen: Option<Arc<AtomicU32>>,
+    /// For a put or join in a unit of work: its session and call id. Its error is acknowledged when the application reads it; a commit
+    /// before that backs out.
+    acknowledge: Option<(Arc<Line>, u64)>,
 }
 
 impl<T> core::fmt::Debug for Answer<T> {
@@ -107,7 +105,7 @@ impl<T> Answer<T> {
             receiver,
             read,
             deadline,
-            failures_seen,
+            acknowledge,
         } = self;
         let answer = Deadline::apply_to_result(deadline, async {
             let gone = || Err(ClientError::Broken("the session has ended".to_owned()));
@@ -115,8 +113,9 @@ impl<T> Answer<T> {
         });
         match answer.await? {
             Response::Error(error) => {
-                if let Some(seen) = failures_seen {
-                    seen.fetch_add(1, Ordering::Relaxed);
+                if let Some((line, call_id)) = acknowledge {
+                    line.calls
+                        .push_about(call_id, Call::Cancel(CancelCall { call_id }));
                 }
                 Ok(Err(refused(error)))
             }
@@ -144,7 +143,9 @@ impl Client {
     pub async fn session(&self) -> Result<Session, ClientError> {
         let line = Arc::<Line>::default();
         let mut messaging = self.messaging();
-        let calls = calls::Frames::new(line.clone());
+        let mut calls = tonic::Request::new(calls::Frames::new(line.clone()));
+        let strict = tonic::metadata::AsciiMetadataValue::from_static("true");
+        calls.metadata_mut().insert("ferrymq-strict-commit", strict);
         let answers = self.answer(messaging.session(calls)).await?;
         let reader = Reader(tokio::spawn(answers::hand_out(answers, line.clone())));
         Ok(Session {
@@ -268,10 +269,7 @@ impl Session {
     /// [`Client::get_unit_of_work`] what became of it.
     pub async fn commit(&self, unit_of_work: UnitOfWorkId) -> Result<(), ClientError> {
         let unit_of_work_id = bytes_of(Some(unit_of_work));
-        let commit = Call::Commit(CommitCall {
-            unit_of_work_id,
-            failures_seen: None,
-        });
+        let commit = Call::Commit(CommitCall { unit_of_work_id });
         let read = |response| matches!(response, Response::Done(_)).then_some(());
         self.send(commit, read).await?.wait().await
     }
@@ -338,14 +336,8 @@ impl Session {
     pub async fn send_commit(&self, unit_of_work: UnitOfWorkId) -> Result<Answer<()>, ClientError> {
         let unit_of_work_id = bytes_of(Some(unit_of_work));
         let read = |response| matches!(response, Response::Done(_)).then_some(());
-        self.send(
-            Call::Commit(CommitCall {
-                unit_of_work_id,
-                failures_seen: None,
-            }),
-            read,
-        )
-        .await
+        self.send(Call::Commit(CommitCall { unit_of_work_id }), read)
+            .await
     }
 
     /// Ends the session and waits until the queue manager has ended it too. Open units of work are backed out.
@@ -400,7 +392,7 @@ impl Session {
 }
 
 async fn send<T>(
-    line: &Line,
+    line: &Arc<Line>,
     deadline: Option<Deadline>,
     call: Call,
     read: fn(Response) -> Option<T>,
@@ -414,22 +406,26 @@ async fn send<T>(
 }
 
 fn enqueue<T>(
-    line: &Line,
+    line: &Arc<Line>,
     deadline: Option<Deadline>,
-    mut call: Call,
+    call: Call,
     read: fn(Response) -> Option<T>,
 ) -> Result<Answer<T>, ClientError> {
-    let failures_seen = line.failures_seen.track(&mut call);
+    let adds_work = match &call {
+        Call::Put(put) => !put.syncpoint.is_empty(),
+        Call::Settle(settle) => settle.settlement() == Settlement::Join,
+        _ => false,
+    };
     let (sender, receiver) = oneshot::channel();
     // In one step, so that calls have rising ids in the order in which they are sent.
-    line.calls.push(call, |call_id| {
+    let call_id = line.calls.push(call, |call_id| {
         line.waiters.wait_for_answer(call_id, sender)
     })?;
     Ok(Answer {
         receiver,
         read,
         deadline,
-        failures_seen,
+        acknowledge: adds_work.then(|| (line.clone(), call_id)),
     })
 }
 

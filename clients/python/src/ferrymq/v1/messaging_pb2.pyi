@@ -774,12 +774,10 @@ class UnlockCall(_message.Message):
     def __init__(self, handle: _Optional[int] = ...) -> None: ...
 
 class CommitCall(_message.Message):
-    __slots__ = ("unit_of_work_id", "failures_seen")
+    __slots__ = ("unit_of_work_id",)
     UNIT_OF_WORK_ID_FIELD_NUMBER: _ClassVar[int]
-    FAILURES_SEEN_FIELD_NUMBER: _ClassVar[int]
     unit_of_work_id: bytes
-    failures_seen: int
-    def __init__(self, unit_of_work_id: _Optional[bytes] = ..., failures_seen: _Optional[int] = ...) -> None: ...
+    def __init__(self, unit_of_work_id: _Optional[bytes] = ...) -> None: ...
 
 class BackCall(_message.Message):
     __slots__ = ("unit_of_work_id", "cause", "reject", "release")

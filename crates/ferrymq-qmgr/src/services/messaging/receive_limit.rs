@@ -8,7 +8,7 @@ use ferrymq_types::ReasonCode;
 use prost::Message as _;
 use tonic::Request;
 
-use super::QUEUE_MANAGER_KEY;
+use super::{QUEUE_MANAGER_KEY, validation};
 
 const RECEIVE_MAX_KEY: &str = "ferrymq-receive-max";
 const CHUNKS_KEY: &str = "ferrymq-chunks";
@@ -71,14 +71,9 @@ impl ReceiveLimit {
                 )));
             }
         };
-        let chunks = match value(CHUNKS_KEY) {
-            Some("true") => Chunks::Always,
-            Some("false") => Chunks::Never,
-            Some(_) => {
-                return Err(invalid(format!(
-                    "metadata {CHUNKS_KEY} must be true or false"
-                )));
-            }
+        let chunks = match validation::flag(request.metadata(), CHUNKS_KEY)? {
+            Some(true) => Chunks::Always,
+            Some(false) => Chunks::Never,
             None if is_first_rust_client(request) => Chunks::IfNeeded,
             None => Chunks::OnRequest,
         };

@@ -108,6 +108,9 @@ impl MessagingService {
         first: Option<v1::SessionRequest>,
         rest: Streaming<v1::SessionRequest>,
     ) -> Result<Responses<v1::SessionResponse>, Status> {
+        let strict_commit = validation::flag(request.metadata(), "ferrymq-strict-commit")
+            .map_err(|e| e.to_status())?
+            == Some(true);
         let named = first.as_ref().map_or("", validation::first_queue_manager);
         let caller = self.connect(request, named).await?;
         caller
@@ -125,10 +128,9 @@ impl MessagingService {
             peer.cloned(),
         );
         let requests = stream::iter(first.map(Ok)).chain(rest).boxed();
-        Ok(
-            listed
-                .until_stopped(|listed| session::run(self.node.clone(), caller, listed, requests)),
-        )
+        Ok(listed.until_stopped(|listed| {
+            session::run(self.node.clone(), caller, listed, requests, strict_commit)
+        }))
     }
 }
 

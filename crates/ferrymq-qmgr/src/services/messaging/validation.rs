@@ -92,6 +92,20 @@ impl Subject<'_> {
     }
 }
 
+/// A metadata value that is `true` or `false`, if present: 2046 otherwise.
+pub(super) fn flag(
+    metadata: &tonic::metadata::MetadataMap,
+    key: &str,
+) -> Result<Option<bool>, CallError> {
+    let value = metadata
+        .get(key)
+        .map(|value| value.to_str().unwrap_or_default().parse::<bool>());
+    value.transpose().map_err(|_| CallError {
+        text: format!("metadata {key} must be true or false"),
+        ..CallError::new(ReasonCode::OPTIONS_ERROR, None, None)
+    })
+}
+
 /// 2058 for a name that is not of a queue manager on this node.
 pub(super) fn not_hosted(name: &str) -> CallError {
     let text = match QueueManagerName::new(name) {

@@ -263,7 +263,7 @@ impl Session {
                 let failures = self.calls().units.end(id);
                 let commit = ClientRequest::Commit {
                     id: self.caller.unit_ids.engine_id(id),
-                    failures_seen: commit.failures_seen.unwrap_or(failures.reported),
+                    failures_seen: failures.reported,
                     failures_outside: failures.outside_engine,
                 };
                 (Kind::Done, Request::Client(commit))

@@ -115,6 +115,7 @@ pub(crate) fn run(
     caller: Caller,
     listed: Listed,
     requests: Frames,
+    strict_commit: bool,
 ) -> impl Stream<Item = Result<v1::SessionResponse, Status>> + Send + use<> {
     let tasks = node.tasks().clone();
     let session = Arc::new(Session {
@@ -123,7 +124,10 @@ pub(crate) fn run(
         _listed: listed,
         answers: Arc::default(),
         permits: Semaphore::new(CALLS_MAX),
-        calls: Mutex::default(),
+        calls: Mutex::new(Calls {
+            units: Units::new(strict_commit),
+            ..Calls::default()
+        }),
         read_to_end: AtomicBool::new(false),
         gone: CancellationToken::new(),
     });
@@ -392,6 +396,7 @@ impl Session {
         if let Some(id) = calls.reads.get(&call_id) {
             self.caller.connection.cancel(*id);
         }
+        calls.units.acknowledge(call_id);
         self.end_consumer(&mut calls, call_id);
     }
 

@@ -196,7 +196,7 @@ impl Responses {
     fn failed(&self, tag: CallTag, why: Failure) -> Failure {
         match (tag.kind, tag.unit) {
             (Kind::Begin(id), _) => self.session.calls().units.begin_failed(id, tag.call_id),
-            (_, Some(unit)) => self.session.calls().units.error_sent(unit),
+            (_, Some(unit)) => self.session.calls().units.error_sent(tag.call_id, unit),
             (_, None) => {}
         }
         with_client_id(why, tag.unit.map(|unit| unit.id))

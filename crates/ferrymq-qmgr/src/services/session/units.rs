@@ -7,6 +7,9 @@ use ferrymq_types::UnitOfWorkId;
 
 use crate::answers::CallUnit;
 
+/// Errors of a session that wait for acknowledgement. With a further one, its unit of work can only back out.
+const UNACKNOWLEDGED_MAX: usize = 100_000;
+
 /// The unit of work that a call names, by the client's id.
 pub(super) fn unit_of(call: &Call) -> Option<CallUnit> {
     let (id, adds_work) = match call {
@@ -31,6 +34,10 @@ pub(super) struct Units {
     open: BTreeMap<UnitOfWorkId, Unit>,
     /// The number of the frame that was read last.
     frame: u64,
+    /// Only acknowledged errors count as seen.
+    strict: bool,
+    /// The units of work of failed calls that the client can acknowledge.
+    unacknowledged: BTreeMap<u64, UnitOfWorkId>,
 }
 
 #[derive(Debug, Default)]
@@ -39,6 +46,7 @@ struct Unit {
     /// Puts and joins that have not reached the engine: refused, or still arriving in chunks.
     outside: u32,
     errors_sent: u32,
+    acknowledged: u32,
     /// The frame that had been read when the latest error left, and `errors_sent` before that frame.
     latest_error: (u64, u32),
 }
@@ -47,11 +55,18 @@ struct Unit {
 #[derive(Debug, Default)]
 pub(super) struct Failures {
     pub(super) outside_engine: u32,
-    /// Errors that were sent before the current frame arrived.
+    /// Errors that the client knows of.
     pub(super) reported: u32,
 }
 
 impl Units {
+    pub(super) fn new(strict: bool) -> Self {
+        Self {
+            strict,
+            ..Self::default()
+        }
+    }
+
     pub(super) const fn frame_arrived(&mut self) {
         self.frame += 1;
     }
@@ -85,27 +100,43 @@ impl Units {
         }
     }
 
-    pub(super) fn error_sent(&mut self, call: CallUnit) {
+    pub(super) fn error_sent(&mut self, call_id: u64, call: CallUnit) {
         let frame = self.frame;
         if let Some(unit) = self.added_to(call) {
             if unit.latest_error.0 != frame {
                 unit.latest_error = (frame, unit.errors_sent);
             }
             unit.errors_sent = unit.errors_sent.saturating_add(1);
+            if self.strict && self.unacknowledged.len() < UNACKNOWLEDGED_MAX {
+                self.unacknowledged.insert(call_id, call.id);
+            }
+        }
+    }
+
+    pub(super) fn acknowledge(&mut self, call_id: u64) {
+        if let Some(unit) = self
+            .unacknowledged
+            .remove(&call_id)
+            .and_then(|id| self.open.get_mut(&id))
+        {
+            unit.acknowledged = unit.acknowledged.saturating_add(1);
         }
     }
 
     /// The commit or backout of a unit of work has arrived.
     pub(super) fn end(&mut self, id: UnitOfWorkId) -> Failures {
-        self.open
-            .remove(&id)
-            .map_or_else(Failures::default, |unit| Failures {
-                outside_engine: unit.outside,
-                reported: match unit.latest_error {
-                    (frame, before) if frame == self.frame => before,
-                    _ => unit.errors_sent,
-                },
-            })
+        let unit = self.open.remove(&id).unwrap_or_default();
+        if unit.errors_sent > unit.acknowledged {
+            self.unacknowledged.retain(|_, of| *of != id);
+        }
+        Failures {
+            outside_engine: unit.outside,
+            reported: match unit.latest_error {
+                _ if self.strict => unit.acknowledged,
+                (frame, before) if frame == self.frame => before,
+                _ => unit.errors_sent,
+            },
+        }
     }
 
     fn added_to(&mut self, call: CallUnit) -> Option<&mut Unit> {

@@ -440,27 +440,6 @@ impl Messaging for Floor {
     type BrowseStream = Answers<v1::BrowseResponse>;
     type SessionStream = UnboundedReceiverStream<Result<SessionResponse, Status>>;
 
-    async fn handshake(
-        &self,
-        _: Request<v1::HandshakeRequest>,
-    ) -> Result<Response<v1::HandshakeResponse>, Status> {
-        not_here()
-    }
-
-    async fn get_channel_table(
-        &self,
-        _: Request<v1::GetChannelTableRequest>,
-    ) -> Result<Response<v1::GetChannelTableResponse>, Status> {
-        not_here()
-    }
-
-    async fn resolve_unit_of_work(
-        &self,
-        _: Request<v1::ResolveUnitOfWorkRequest>,
-    ) -> Result<Response<v1::ResolveUnitOfWorkResponse>, Status> {
-        not_here()
-    }
-
     async fn put(&self, _: Request<v1::PutRequest>) -> Result<Response<v1::PutResponse>, Status> {
         not_here()
     }
