@@ -107,7 +107,7 @@ impl Pages {
         };
         let mut page = page.map_err(|failure| self.fail(failure))?;
         self.left = self.left.saturating_sub(page.moved);
-        if self.asked.order.after == Sequence::ZERO {
+        if self.depth == 0 || self.asked.order.after == Sequence::ZERO {
             self.depth = self.depth.saturating_add(page.depth);
         }
         let order = &mut self.asked.order;
