@@ -97,6 +97,14 @@ impl Executor<'_> {
                 DisplayNoun::Queue { .. } | DisplayNoun::QueueStatus,
                 Pattern::Exact(name) | Pattern::Prefix(name),
             ) => name.clone(),
+            // These show no queue or channel status, which takes a pass over all queues.
+            (
+                DisplayNoun::Connection
+                | DisplayNoun::ConnectionHandles
+                | DisplayNoun::DeadLetterRule
+                | DisplayNoun::Redelivery { .. },
+                _,
+            ) => return Ok(RuntimeStatus::default()),
             _ => String::new(),
         };
         let statistics = Request::QueueStatistics { beginning };
