@@ -41,6 +41,8 @@ function setUpRequests() {
   document.addEventListener("htmx:sendError", ({ detail }) => {
     if (detail.requestConfig.verb === "post") showError("The node did not answer. Check whether the action took effect.");
   });
+  // htmx leaves a form busy after a redirect, but the page stays if the target is a download.
+  document.addEventListener("htmx:afterRequest", ({ detail }) => detail.elt.classList.remove("htmx-request"));
   document.addEventListener("htmx:afterSwap", showLocalTimes);
   byId("notices").addEventListener("click", () => {
     if (getSelection().isCollapsed) byId("notices").replaceChildren();

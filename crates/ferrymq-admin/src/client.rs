@@ -19,6 +19,8 @@ const CALL_TIMEOUT: Duration = Duration::from_secs(30);
 const RESPONSE_BYTES_MAX: usize = MESSAGE_LENGTH_MAX as usize + (1 << 20);
 /// How long one page of a browse searches before it returns what it has found.
 const SCAN_MS: u32 = 100;
+/// The store reads whole bodies even for an excerpt, so a page also ends after this many bytes.
+const SCAN_BYTES: u64 = 64 << 20;
 
 /// Awaits a call, so that a node that hangs does not hold the request for ever.
 pub(crate) fn call<'a, T: 'a>(
@@ -280,6 +282,16 @@ impl Client {
             page.messages.extend(part.found.map(Message::stored));
             (page.examined, page.depth) = (part.examined, part.depth);
             page.next = Some(part.next_position).filter(|position| *position != 0);
+            if page
+                .messages
+                .iter()
+                .map(|message| message.size)
+                .sum::<u64>()
+                > SCAN_BYTES
+            {
+                page.next = page.messages.last().map(|last| last.position);
+                break;
+            }
         }
         Ok(page)
     }

@@ -112,7 +112,6 @@ impl Operation {
         user: &dyn Principal,
     ) -> State {
         while !self.progress.borrow().counts.done {
-            // Checked between pages, so that the counts include the last page that moved.
             if self.cancel.is_cancelled() || !user.is_current() {
                 return State::Cancelled;
             }

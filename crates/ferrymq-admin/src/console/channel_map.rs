@@ -15,6 +15,8 @@ use crate::monitor::{Sample, Snapshot};
 const CLEARANCE: f64 = 54.0;
 /// How far an arrow bends to its left, so that it clears the arrow in the opposite direction.
 const BEND: f64 = 52.0;
+/// A label's width and height in the template, with a margin.
+const LABEL_SIZE: (f64, f64) = (152.0, 42.0);
 
 #[derive(Debug, Clone, Copy)]
 struct Position(f64, f64);
@@ -93,6 +95,7 @@ pub(super) fn render(
     let (positions, height) = layout(names.len());
     let positions: BTreeMap<_, _> = names.into_iter().zip(positions).collect();
     let mut parallel = BTreeMap::new();
+    let mut taken: Vec<_> = positions.values().copied().collect();
     let edges = links.iter().map(|&(qmgr, partner, sample, channel)| {
         let (from, to) = if sends(channel) {
             (qmgr, partner)
@@ -103,7 +106,8 @@ pub(super) fn render(
             .entry((from, to))
             .and_modify(|bend| *bend += 2.0 * BEND)
             .or_insert(BEND);
-        let (path, arrow, label_at) = curve(positions[from], positions[to], bend);
+        let (path, arrow, label_at) = curve(positions[from], positions[to], bend, &taken);
+        taken.push(label_at);
         let mut status = channel.state.to_lowercase();
         if sends(channel) {
             status += &format!(
@@ -174,10 +178,13 @@ fn layout(count: usize) -> (Vec<Position>, f64) {
     (positions, (bottom + MARGIN).round())
 }
 
-/// A quadratic Bézier curve: its path, the transform of its arrowhead, and the place for its label.
-fn curve(from: Position, to: Position, bend: f64) -> (String, String, Position) {
-    // Off centre, so that the labels of opposite and crossing arrows do not meet.
-    const LABEL_AT: f64 = 0.36;
+/// A quadratic Bézier curve: its path, the transform of its arrowhead, and a place for its label away from those `taken`.
+fn curve(
+    from: Position,
+    to: Position,
+    bend: f64,
+    taken: &[Position],
+) -> (String, String, Position) {
     let control = from
         .towards(to, 0.5)
         .moved(from.angle_to(to) - PI / 2.0, bend);
@@ -186,11 +193,19 @@ fn curve(from: Position, to: Position, bend: f64) -> (String, String, Position) 
         "translate({end}) rotate({:.0})",
         control.angle_to(end).to_degrees()
     );
+    let places = [0.5, 0.42, 0.58, 0.34, 0.66, 0.25, 0.75].map(|share| {
+        start
+            .towards(control, share)
+            .towards(control.towards(end, share), share)
+    });
+    let is_free = |place: &Position| {
+        taken.iter().all(|other| {
+            (other.0 - place.0).abs() > LABEL_SIZE.0 || (other.1 - place.1).abs() > LABEL_SIZE.1
+        })
+    };
     (
         format!("M{start}Q{control} {end}"),
         arrow,
-        start
-            .towards(control, LABEL_AT)
-            .towards(control.towards(end, LABEL_AT), LABEL_AT),
+        places.into_iter().find(is_free).unwrap_or(places[0]),
     )
 }

@@ -8,11 +8,16 @@ use ferrymq_types::ReasonCode;
 use super::params::{Params, queue_url};
 use super::ui::{self, Html, Table, Tone, cells, chart, format};
 use super::visit::ROWS;
-use super::{Page, Visit, operations};
+use super::{Page, Visit, operations, overview};
 use crate::error::Result;
 use crate::monitor::Metric;
 use crate::operations::REMOVED_QUEUE;
 use crate::selection::parse_id;
+
+/// A failure within the last minute suggests that its cause is not fixed yet.
+pub(super) fn is_still_failing(group: &pb::DeadGroup) -> bool {
+    crate::now_ms().saturating_sub(group.newest_ms) < 60_000
+}
 
 pub(super) fn tabs(visit: &Visit) -> Html {
     visit.tabs(
@@ -111,7 +116,15 @@ async fn list(visit: &Visit, kind: Option<&str>, noun: &str, advice: &str) -> Re
         .filter(&["qmgr"])
         .field(visit.field("search", "Queue or cause"))
         .button("Filter", "");
-    let body = tabs(visit) + filter + ui::card_with(&title, discarded + pager, table);
+    let history = (kind.is_none() && search.is_empty()).then(|| {
+        overview::history(
+            visit,
+            &snapshot,
+            "Dead letters over time",
+            &Metric::DeadLetters,
+        )
+    });
+    let body = tabs(visit) + filter + ui::card_with(&title, discarded + pager, table) + history;
     Ok(Page::new("Dead letters", body)
         .action(visit.qmgr_filter())
         .live())
@@ -156,9 +169,11 @@ fn group_row(visit: &Visit, qmgr: &str, group: &pb::DeadGroup) -> [Html; 6] {
         Html::from(&group.origin_queue) + ui::detail(format!("{qmgr} · {}", group.queue)),
         ui::tag("strong", "", group.count),
         chart::trend(&visit.app.monitor.series(qmgr, &Metric::group(group))),
-        Html::from(format::age(group.newest_ms))
-            + " ago"
-            + ui::detail(Html::from("oldest ") + format::age(group.oldest_ms)),
+        ui::tag(
+            "span",
+            if is_still_failing(group) { "error" } else { "" },
+            Html::from(format::age(group.newest_ms)) + " ago"
+        ) + ui::detail(Html::from("oldest ") + format::age(group.oldest_ms)),
         actions,
     ]
 }
@@ -176,6 +191,7 @@ pub(super) async fn log(visit: Visit) -> Result<Page> {
     let older = entries
         .get(usize::from(ROWS) - 1)
         .map(|last| ui::button(&visit.url_with("before", last.number), "Older"));
+    let snapshot = visit.app.monitor.snapshot();
     let mut previous = "";
     let rows = entries.iter().map(|entry| {
         let id = hex::encode(&entry.message_id);
@@ -184,6 +200,11 @@ pub(super) async fn log(visit: Visit) -> Result<Page> {
             .only(&["qmgr"])
             .with("id", &id)
             .url(&visit.page);
+        let similar = snapshot
+            .cause(visit.qmgr(), entry.cause_hash)
+            .filter(|cause| !cause.is_empty() && entry.detail.is_empty());
+        let detail =
+            similar.map_or_else(|| entry.detail.clone(), |cause| format!("Group: {cause}"));
         let is_first_of_operation =
             std::mem::replace(&mut previous, &entry.operation) != entry.operation;
         cells![
@@ -191,8 +212,7 @@ pub(super) async fn log(visit: Visit) -> Result<Page> {
             ui::badge(Tone::Neutral, &entry.reason.replace('_', " ")),
             Html::from(&entry.from)
                 + ui::detail(format!("to {}", entry.to)).only_if(!entry.to.is_empty()),
-            Html::from(format::shorten(&entry.detail, 160))
-                + ui::detail(ui::reason(entry.reason_code)),
+            Html::from(format::shorten(&detail, 160)) + ui::detail(ui::reason(entry.reason_code)),
             &entry.who,
             ui::link(&history, short_id(&id)),
             operations::undo_button(&visit, visit.qmgr(), &entry.operation)

@@ -134,8 +134,9 @@ fn editor(visit: &Visit, message: &Message, values: &Params) -> Html {
         .form("queues/edit", visit.qmgr())
         .navigating()
         .hidden(visit.params.only(&["queue", "position"]).pairs())
-        .field(field("body", label).area(14));
-    form = form.field(ui::tag("h3", "", "Properties"));
+        .field(field("body", label).area(10));
+    form = form
+        .field(ui::tag("h3", "", "Properties").only_if(!message.descriptor.properties.is_empty()));
     for (index, property) in message.descriptor.properties.iter().enumerate() {
         let (value, remove) = (format!("value{index}"), format!("remove{index}"));
         let label = format!("{} ({})", property.name, property_text(property).0);
@@ -148,8 +149,9 @@ fn editor(visit: &Visit, message: &Message, values: &Params) -> Html {
     }
     let origin = message.death.as_ref().map_or("", |death| &death.queue);
     let form = form
-        .field(field("new_name", "New property name"))
-        .field(field("new_value", "New property value"))
+        .field(ui::tag("h3", "", "Add a string property"))
+        .field(field("new_name", "Name"))
+        .field(field("new_value", "Value"))
         .field(ui::tag("h3", "", "Destination"))
         .field(field("target", "Queue, if not the origin").example(origin))
         .primary("Review changes", "");

@@ -208,5 +208,6 @@ pub(super) async fn control(visit: Visit) -> Result<Redirect> {
             visit.params.text("action"),
         )
         .await?;
+    visit.app.monitor.resample(visit.qmgr()).await;
     Ok(Redirect::to(&address(visit.qmgr(), job.id)))
 }

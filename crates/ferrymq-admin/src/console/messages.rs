@@ -212,7 +212,7 @@ fn row(place: &Params, message: &Message) -> [Html; 6] {
         ),
         message.text().map_or_else(
             || ui::detail("binary data"),
-            |text| ui::mono(&format::shorten(&text, 80))
+            |text| ui::mono(&format::shorten(&text, 64))
         ),
         failure,
         format::bytes(message.size),

@@ -7,17 +7,14 @@ use ferrymq_proto::admin_v1::move_messages_request::To;
 
 use super::params::{Params, queue_url, url};
 use super::ui::{self, Field, Form, Html, Tone, format, labelled};
-use super::{Page, Visit, jobs, messages};
+use super::{Page, Visit, dead_letters, jobs, messages};
 use crate::error::{Error, Result};
-use crate::now_ms;
 use crate::operations::{
     Operation, Progress, REMOVED_QUEUE, State, UNDO_SECONDS, job_request, undo_request,
 };
 
 const PREVIEW: &str = "dead-letters/preview";
 const OPERATION: &str = "dead-letters/operation";
-/// A failure this recent suggests that its cause is not fixed yet.
-const RECENT_MS: u64 = 60_000;
 
 pub(super) fn address(operation: &Operation) -> String {
     url(OPERATION, &[("id", &operation.id)])
@@ -179,11 +176,17 @@ async fn confirm(visit: &Visit, preview: &Operation) -> Result<String> {
     }
     let canary = visit.params.numbers("canary")?;
     if !canary.is_empty() {
+        // A job takes no positions, but it goes in order of arrival, so its limit excludes later messages too.
         request.filter.get_or_insert_default().until_ms = Some(preview.started_ms + 1);
         let job = visit
             .client()
             .start_job(job_request(request, canary)?)
             .await?;
+        visit
+            .app
+            .monitor
+            .resample(&preview.request.queue_manager)
+            .await;
         return Ok(jobs::address(&preview.request.queue_manager, job.id));
     }
     if !request.all_queues {
@@ -236,8 +239,10 @@ pub(super) async fn show(visit: Visit) -> Result<Page> {
         ("Locked by applications", counts.skipped),
     ]);
     if let State::Failed(error) = &state {
-        body += ui::error_notice(error)
-            + ui::note("The counts are lower bounds. Each message is on exactly one queue.");
+        body += ui::error_notice(error);
+    }
+    if matches!(state, State::Failed(_) | State::Cancelled) && !request.dry_run {
+        body += ui::note("The counts are lower bounds. Each message is on exactly one queue.");
     }
     for refusal in &counts.refusals {
         let target = if refusal.target.is_empty() {
@@ -274,7 +279,7 @@ pub(super) async fn show(visit: Visit) -> Result<Page> {
             "Progress"
         },
         jobs::state_badge(state.name()).only_if(!is_ready) + actions,
-        bar + summary(&operation, &counts),
+        bar + summary(&visit, &operation, &counts),
     );
     if let Some(next) = operation.confirmed.get() {
         body += ui::notice(
@@ -294,9 +299,10 @@ pub(super) async fn show(visit: Visit) -> Result<Page> {
     Ok(if is_running { page.live() } else { page })
 }
 
-fn summary(operation: &Operation, counts: &pb::MoveMessagesResponse) -> Html {
+fn summary(visit: &Visit, operation: &Operation, counts: &pb::MoveMessagesResponse) -> Html {
     let request = &operation.request;
     let filter = request.filter.clone().unwrap_or_default();
+    let snapshot = visit.app.monitor.snapshot();
     let targets = counts.targets.iter().map(|target| {
         ui::tag(
             "div",
@@ -322,6 +328,12 @@ fn summary(operation: &Operation, counts: &pb::MoveMessagesResponse) -> Html {
         (
             "Selection",
             (filter == pb::MoveFilter::default()).then_some("Every message on the queue")
+        ),
+        (
+            "Cause",
+            filter
+                .cause_hash
+                .and_then(|hash| snapshot.cause(&request.queue_manager, hash))
         ),
         ("Origin", filter.origin_queue),
         ("Reason", filter.reason.map(ui::reason)),
@@ -357,7 +369,7 @@ fn still_failing(visit: &Visit, operation: &Operation) -> Html {
     let is_recent = groups.any(|group| {
         group.queue == request.queue
             && (cause.is_none() || cause == group.cause_hash)
-            && now_ms().saturating_sub(group.newest_ms) < RECENT_MS
+            && dead_letters::is_still_failing(group)
     });
     ui::notice(Tone::Warn, "Messages like these failed within the last minute, so the cause may not be fixed yet. Try a few first.").only_if(is_recent && operation.action() == "retry")
 }

@@ -3,7 +3,7 @@
 use super::ui::{self, Html, chart, format, labelled};
 use super::{Page, Visit, attention};
 use crate::error::Result;
-use crate::monitor::Metric;
+use crate::monitor::{Metric, Snapshot};
 
 const CHARTS: [(&str, Metric); 4] = [
     ("Puts per second", Metric::PutRate),
@@ -72,15 +72,20 @@ pub(super) async fn show(visit: Visit) -> Result<Page> {
             )
         ),
     ]);
-    let charts = CHARTS.into_iter().map(|(title, metric)| {
-        let names = snapshot.names().filter(|qmgr| visit.includes(qmgr));
-        let series: Vec<_> = names
-            .map(|qmgr| (qmgr, monitor.series(qmgr, &metric)))
-            .collect();
-        ui::card(title, chart::lines(title, &series))
-    });
+    let charts = CHARTS
+        .into_iter()
+        .map(|(title, metric)| history(&visit, &snapshot, title, &metric));
     let body = stats + attention::card(&visit, &snapshot) + ui::columns(charts.collect::<Html>());
     Ok(Page::new("Overview", body)
         .action(visit.qmgr_filter())
         .live())
+}
+
+/// A chart with a line for each queue manager.
+pub(super) fn history(visit: &Visit, snapshot: &Snapshot, title: &str, metric: &Metric) -> Html {
+    let names = snapshot.names().filter(|qmgr| visit.includes(qmgr));
+    let series: Vec<_> = names
+        .map(|qmgr| (qmgr, visit.app.monitor.series(qmgr, metric)))
+        .collect();
+    ui::card(title, chart::lines(title, &series))
 }

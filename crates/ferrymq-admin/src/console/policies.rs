@@ -107,7 +107,7 @@ fn card(visit: &Visit, schedule: &pb::RedeliverySchedule) -> Html {
         ui::empty("No redelivery", format!("{limit}."))
     } else {
         ui::note(format!(
-            "{limit}. The delays shown add up to {total}, with ±{} % jitter.",
+            "{limit}. The delays shown add up to {total}, with ±{}\u{a0}% jitter.",
             schedule.jitter
         )) + chart::schedule(&schedule.delays_ms)
     };

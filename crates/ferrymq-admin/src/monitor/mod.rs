@@ -44,6 +44,16 @@ impl Snapshot {
         self.0.get(qmgr)?.as_deref().ok()
     }
 
+    /// The cause of some dead letter with this hash, as long as there is one.
+    pub(crate) fn cause(&self, qmgr: &str, hash: u64) -> Option<&str> {
+        let group = self
+            .get(qmgr)?
+            .groups
+            .iter()
+            .find(|group| group.cause_hash == Some(hash))?;
+        Some(&group.cause)
+    }
+
     pub(crate) fn available(&self) -> impl Iterator<Item = (&str, &Sample)> {
         self.0
             .iter()
