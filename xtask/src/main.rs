@@ -19,7 +19,7 @@ use run::{Outcome, Workspace};
 const COMMANDS: &[(&str, &str)] = &[
     (
         "demo",
-        "build, run three queue managers and show what they promise [--keep]; demo deadletter: what becomes of messages that fail",
+        "build, run three queue managers and show what they promise [--keep]; demo deadletter: what becomes of messages that fail; demo console: a cluster to explore in a browser",
     ),
     (
         "test",
@@ -92,6 +92,7 @@ fn parse(command: &str, arguments: &[String]) -> Result<Options, String> {
         match (command, argument.as_str()) {
             ("demo", "--keep") => options.keep = true,
             ("demo", "deadletter") => options.story = demo::Story::DeadLetters,
+            ("demo", "console") => options.story = demo::Story::Console,
             ("sim", "--release") => options.release = true,
             ("sim", "--seeds") => options.seeds = Some(number()?),
             ("sim", "--first") => options.first = Some(number()?),

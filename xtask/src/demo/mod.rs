@@ -3,6 +3,7 @@
 #![allow(clippy::print_stdout, reason = "what the demo shows is its output")]
 
 mod cluster;
+mod console;
 mod dead_letters;
 mod failover;
 mod points;
@@ -23,11 +24,18 @@ pub(crate) enum Story {
     Cluster,
     /// What becomes of messages that fail.
     DeadLetters,
+    /// A cluster with traffic and failures, to explore in the console.
+    Console,
 }
 
 /// Runs the demo with `binary`, the `ferrymq` executable; `keep` leaves the cluster running.
 pub(crate) fn run(binary: &Path, story: Story, keep: bool) -> ExitCode {
     let (started, points) = match story {
+        Story::Console => {
+            let Err(error) = console::run(binary);
+            println!("The demo did not start: {error}");
+            return ExitCode::FAILURE;
+        }
         Story::Cluster => (Cluster::start(binary), points::POINTS.as_slice()),
         Story::DeadLetters => (Cluster::start_one(binary), dead_letters::POINTS.as_slice()),
     };
