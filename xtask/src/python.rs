@@ -8,7 +8,7 @@ use crate::run::{Outcome, Workspace};
 const CLIENT: &str = "clients/python";
 
 /// Folders with a pytest suite.
-pub(crate) const SUITES: &[&str] = &[CLIENT];
+pub(crate) const SUITES: &[&str] = &[CLIENT, "tests/console"];
 
 /// A virtual environment in the target directory, with the client and all test dependencies installed.
 pub(crate) struct Python<'a> {

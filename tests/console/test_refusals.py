@@ -1,0 +1,103 @@
+"""Requests that must be refused, or must act only once."""
+
+import re
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+
+from nodes import PASSWORD, Cluster, Http
+
+
+def tokens(console: Http) -> dict[str, str]:
+    return dict(re.findall(r'name="(csrf|nonce)" value="(\w+)"', console.get("/console/mqsc").text))
+
+
+def test_a_post_needs_the_token_host_and_origin_and_acts_once(cluster: Cluster) -> None:
+    queue, console = cluster.queue("QM2"), cluster.console("administrator")
+    form = {"qmgr": "QM2", "queue": queue.name, "body": "once"}
+    valid = form | tokens(console)
+    for data, headers in [
+        (form, {}),
+        (form | tokens(cluster.console("administrator")), {}),
+        (valid, {"Host": "other.example"}),
+        (valid, {"Origin": "https://other.example"}),
+        (valid, {"Origin": cluster.origins["QM2"]}),
+        (valid, {"Origin": "null"}),
+        (valid, {"Sec-Fetch-Site": "cross-site"}),
+    ]:
+        assert console.post("/console/queues/put", data=data, headers=headers).status_code == 403
+    assert queue.bodies() == []
+    with ThreadPoolExecutor() as pool:
+        posts = [pool.submit(console.post, "/console/queues/put", valid) for _ in range(8)]
+    assert {post.result().status_code for post in posts} == {303}
+    assert queue.bodies() == ["once"]
+
+
+def test_an_empty_selection_does_not_mean_every_message(cluster: Cluster) -> None:
+    console = cluster.console("administrator")
+    form = tokens(console) | {"queue": "ORDERS", "selected": "yes", "action": "discard"}
+    assert console.post("/console/dead-letters/preview", data=form).status_code == 400
+
+
+def test_a_session_is_protected_and_ends_at_sign_out(cluster: Cluster) -> None:
+    console = cluster.http()
+    form = {"user": "auditor", "password": PASSWORD, "next": "//other.example/console/"}
+    headers = console.post("/console/sign-in", data=form).headers
+    assert headers["location"] == "/console/"
+    assert "frame-ancestors 'none'" in headers["content-security-policy"]
+    cookie, *attributes = headers["set-cookie"].split("; ")
+    assert {"HttpOnly", "Secure", "SameSite=Strict"} <= set(attributes)
+    assert cluster.http().get("/console/", headers={"Cookie": cookie}).status_code == 200
+    console.post("/console/sign-out", data=tokens(console))
+    assert cluster.http().get("/console/", headers={"Cookie": cookie}).status_code == 303
+
+
+@pytest.mark.parametrize(
+    ("user", "allowed"),
+    [
+        (
+            "administrator",
+            {"status", "dead letters", "messages", "retry", "purge", "alter", "audit"},
+        ),
+        ("read-only", {"status", "dead letters", "messages"}),
+        ("dlq-operator", {"status", "dead letters", "retry"}),
+        ("auditor", {"status", "audit"}),
+        ("no-role", set()),
+    ],
+)
+def test_each_role_has_the_same_rights_in_console_and_rest(
+    cluster: Cluster, user: str, allowed: set[str]
+) -> None:
+    queue = cluster.queue("QM2")
+    queue.dead_letter("failed", "secret")
+    console, rest = cluster.console(user), cluster.http(user)
+    rest.params = {"qmgr": "QM2"}
+    form = tokens(console) | {"qmgr": "QM2", "queue": queue.name}
+    live, dead = f"/api/v1/queues/{queue.name}", f"/api/v1/queues/{queue.dlq.name}"
+    pages = ["", "queues", "channels", "cluster", "dead-letters", "dead-letters/jobs", "rules"]
+    preview = "/console/dead-letters/preview"
+    responses = {
+        "status": [
+            *(console.get(f"/console/{page}") for page in pages),
+            rest.get("/api/v1/queues"),
+            rest.get("/api/v1/events/stream", stream=True),
+        ],
+        "dead letters": [console.get(queue.dlq.page()), rest.get(f"{dead}/export")],
+        "messages": [console.get(queue.page()), rest.get(f"{live}/messages")],
+        "retry": [
+            console.post(preview, form | {"queue": queue.dlq.name, "action": "retry"}),
+            rest.post(f"{dead}:retry", json={}),
+        ],
+        "purge": [rest.post(f"{live}:purge", json={})],
+        "alter": [
+            console.post("/console/queues/status", form | {"action": "inhibit-put"}),
+            rest.patch(live, json={"attributes": {"maxdepth": 9}}),
+        ],
+        "audit": [console.get("/console/security/audit")],
+    }
+    for action, group in responses.items():
+        for response in group:
+            with response:
+                expected = response.ok if action in allowed else response.status_code == 403
+                assert expected, (action, response.url, response.status_code)
+    assert queue.dlq.bodies() == ([] if "retry" in allowed else ["secret"])
