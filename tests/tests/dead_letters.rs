@@ -33,7 +33,7 @@ async fn node() -> (Nodes, Client) {
         .await;
     nodes.define(1, "DEFINE CHANNEL(APP.SVRCONN) CHLTYPE(SVRCONN) SSLCIPH(ANY_TLS12_OR_HIGHER) SSLPEER('OU=Applications,O=FerryMQ')").await;
     let client = Client::connect(&nodes.application(1)).await;
-    (nodes, client.expect("connected"))
+    (nodes, client.expect("connected").with_timeout(None))
 }
 
 /// Gets in a unit of work; waits for a message.
