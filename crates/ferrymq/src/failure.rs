@@ -302,6 +302,9 @@ fn connection_hint(error: &ConnectionError) -> Option<&'static str> {
         (ConnectionError::Ccdt { .. }, ReasonCode::Q_MGR_NAME_ERROR) => {
             Some("choose entries with -m NAME or -m '*GROUP'; `ferrymq ccdt show` lists them")
         }
+        (ConnectionError::Unavailable(_), ReasonCode::Q_MGR_NAME_ERROR) => {
+            Some("check the name in -m; a CCDT group needs a star, as in -m '*ANY'")
+        }
         (ConnectionError::Unavailable(attempts), ReasonCode::HOST_NOT_AVAILABLE) => {
             Some(match attempts.all() {
                 [only]
@@ -314,7 +317,7 @@ fn connection_hint(error: &ConnectionError) -> Option<&'static str> {
                     "a TLS node needs --url https://HOST:PORT, --ca, --cert and --key; `ferrymq context show` lists the settings in effect"
                 }
                 _ => {
-                    "check the nodes with `ferrymq status`, and the settings in effect with `ferrymq context show`"
+                    "check that the nodes are running; `ferrymq context show` lists the settings in effect"
                 }
             })
         }

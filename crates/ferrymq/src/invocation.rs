@@ -153,10 +153,8 @@ impl Invocation {
             }
             if !said && self.output.is_text() && started.elapsed() > DEADLINE_MARGIN {
                 said = true;
-                self.output.remark(&format!(
-                    "waiting for {}: {error}",
-                    destination.options.route
-                ));
+                self.output
+                    .remark(&format!("waiting for the queue manager: {error}"));
             }
             if destination.is_guess {
                 destination = self.destination(patience)?;
