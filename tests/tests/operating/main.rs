@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used, reason = "helpers of tests fail as tests do")]
 
 mod compatibility;
+mod deployment;
 mod files;
 mod first_hour;
 mod shell;

@@ -101,6 +101,11 @@ pub(crate) async fn run(invocation: &mut Invocation, args: ServeArgs) -> Result<
         if let Err(failure) = said.and_then(|()| output.flush()) {
             not_told = Some(failure);
             told.cancel();
+        } else if let Err(error) = sd_notify::notify(&[sd_notify::NotifyState::Ready]) {
+            // Not fatal: the variable may be inherited from another service.
+            output.remark(&format!(
+                "warning: cannot report readiness to systemd: {error}; check or unset NOTIFY_SOCKET"
+            ));
         }
     };
     Box::pin(ferrymq_qmgr::run_with_web(
