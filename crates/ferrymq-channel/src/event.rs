@@ -327,10 +327,17 @@ impl fmt::Display for Event {
                     "the partner is not the queue manager that is wanted: {text}"
                 )
             }
-            Self::SequenceError { here, there, text } => write!(
-                f,
-                "message sequence number error: {here} here, {there} at the partner: {text}"
-            ),
+            Self::SequenceError { here, there, text } => {
+                write!(f, "message sequence number error: {here} here")?;
+                // A sender that was refused at the bind does not learn the partner's number.
+                if here != there {
+                    write!(f, ", {there} at the partner")?;
+                }
+                write!(
+                    f,
+                    ": {text}; if one end was restored or lost its disk, compare their messages, then RESET CHANNEL and START CHANNEL at the sender"
+                )
+            }
             Self::CannotSend { message_id, reason } => write!(
                 f,
                 "message {message_id} cannot be sent through the channel: {reason}"

@@ -66,8 +66,9 @@ pub enum InitializeError {
     Members(#[from] ConfigError),
     /// A peer is part of a cluster and knows this node with another data directory: it was emptied or replaced (invariant R4).
     #[error(
-        "node {peer} is part of this cluster and knows node {node} with another data directory: restore that directory, or remove node \
-         {node} from the cluster and let it join under an id that was never used"
+        "node {peer} is part of this cluster and knows node {node} with another data directory: restore that directory, or rejoin under \
+         an id that was never used: delete the `metadata` directory that this start created, remove node.id from the configuration, run \
+         `ferrymq cluster token --replace {node}` at another node and `ferrymq cluster join` here (\"A disk is lost\" in docs/cluster.md)"
     )]
     DirectoryLost {
         /// This node.
@@ -200,7 +201,9 @@ impl MembershipError {
 #[derive(Debug, thiserror::Error)]
 pub enum JoinError {
     /// The data directory is a node's.
-    #[error("{0} belongs to a node already: join with an empty data directory")]
+    #[error(
+        "{0} belongs to a node already: join with an empty data directory; if a refused start after a disk loss created it, delete it"
+    )]
     IsNode(String),
     /// The cluster refused it. Nothing changed.
     #[error("the cluster refused it: {0}")]

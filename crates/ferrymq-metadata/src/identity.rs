@@ -255,8 +255,8 @@ impl Identity {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum IdentityProblem {
     #[error(
-        "node {node} has another data directory than before: restore that directory, or remove node {node} and let the machine join under \
-         a node id that was never used"
+        "node {node} has another data directory than before: restore that directory, or let the machine join under a node id that \
+         was never used, with `ferrymq cluster token --replace {node}`"
     )]
     Replaced { node: u64 },
     #[error("cannot remember who the other node is: write {file}: {error}")]

@@ -100,8 +100,14 @@ async fn a_lost_disk_is_replaced_from_a_backup() {
         "cluster join --config n3.toml --token-file n3.token",
         "backup restore backup data3",
     );
+    nodes.kill(3);
+    fs::remove_dir_all(nodes.data(3)).unwrap();
+    nodes.start(3);
+    assert!(!nodes.wait_ended(3).success());
+    assert!(log(&nodes, 3).contains("cluster token --replace 3"));
+    let (health, _) = check(&nodes.run(1, &["cluster", "health"]), 1);
+    assert!(health.contains("2 of 3 voting nodes"), "{health}");
     for steps in [[join, restore], [restore, join]] {
-        nodes.kill(3);
         nodes.lose_disk(3);
         run(&nodes, 1, "cluster token --replace n3 --out n3.token");
         for step in steps {
@@ -110,6 +116,7 @@ async fn a_lost_disk_is_replaced_from_a_backup() {
         fs::remove_file(nodes.data(3).with_file_name("n3.token")).unwrap();
         start(&mut nodes, &[3]).await;
         assert_eq!(drain(&client(&nodes, 3).await, "IN").await, [0, 1, 2]);
+        nodes.kill(3);
     }
 }
 

@@ -393,9 +393,13 @@ async fn health(invocation: &mut Invocation) -> Result<(), Failure> {
     }
     say(invocation, &health, || {
         format!(
-            "{} of {} nodes vote; {} more may fail before definitions cannot change",
+            "{} of {} voting nodes are reachable; {} more may fail before definitions cannot change",
+            members
+                .members
+                .iter()
+                .filter(|m| m.voter && m.role != "unreachable")
+                .count(),
             health.voters,
-            members.members.len(),
             health.may_fail
         )
     })?;
