@@ -452,3 +452,22 @@ async fn a_receiver_needs_put_authority_for_a_local_reply_queue() {
         );
     }
 }
+
+#[tokio::test]
+async fn credentials_take_precedence_over_an_administrators_certificate() {
+    let nodes = one_node().await;
+    run(&nodes, 1, "ALTER QMGR CONNAUTH(' ') AUTHREC(ENABLED)").await;
+    for (user, role) in [("oncall", "--role dlq-operator"), ("admin", "")] {
+        add_user(&nodes, &format!("{user} {role}"));
+        let caller = Caller::connect(&nodes, 1, Some("admin"))
+            .await
+            .with_password(user, PASSWORD);
+        for rpc in ["RunMqsc", "RunMqscCommands"] {
+            let path = format!("/ferrymq.admin.v1.Admin/{rpc}");
+            assert!(
+                !Box::pin(is_allowed(&caller, &path, rpc)).await,
+                "{user}: {rpc}"
+            );
+        }
+    }
+}

@@ -8,6 +8,7 @@ use tonic::{Request, Status};
 use super::{AdminService, Callers, Place, passed_on, run_response};
 use crate::audit::{Action, Actor};
 use crate::commands;
+use crate::handle::QueueManagerHandle;
 use crate::security::{self, Client, Operation, is_display};
 
 /// A caller who may run commands.
@@ -177,24 +178,13 @@ impl AdminService {
             change.map_or(Permission::Display, |_| Permission::Administer),
         )?;
         let handle = self.node.queue_manager(queue_manager).ok();
-        let (actor, client) = match &handle {
-            Some(handle)
-                if !by_role
-                    && Client::can_connect(request)
-                    && records_decide(&handle.objects()) =>
-            {
-                let client = security::authorize_client(&self.node, handle, request)
-                    .map_err(|error| error.to_status())?;
-                let (_, caller) =
-                    security::identify(&self.node, request).map_err(|error| error.to_status())?;
-                (
-                    self.node
-                        .security()
-                        .actor(&client.asker.user.name, caller.origin()),
-                    Some(client),
-                )
-            }
-            _ => (
+        let by_records = match &handle {
+            Some(handle) if !by_role => self.connect_for_records(request, handle)?,
+            _ => None,
+        };
+        let (actor, client) = match by_records {
+            Some((actor, client)) => (actor, Some(client)),
+            None => (
                 self.authorize(request, Operation::mqsc(queue_manager, change))?,
                 None,
             ),
@@ -215,6 +205,29 @@ impl AdminService {
             }
         }
         Ok(runner)
+    }
+
+    /// Connects the caller as an application, if authority records can decide its commands.
+    fn connect_for_records<T>(
+        &self,
+        request: &Request<T>,
+        handle: &QueueManagerHandle,
+    ) -> Result<Option<(Actor, Client)>, Status> {
+        if !Client::can_connect(request) || !records_decide(&handle.objects()) {
+            return Ok(None);
+        }
+        let client = security::authorize_client(&self.node, handle, request)
+            .map_err(|error| error.to_status())?;
+        let (principal, caller) =
+            security::identify(&self.node, request).map_err(|error| error.to_status())?;
+        // A channel that does not adopt the credentials runs as the certificate or as MCAUSER. That must neither make the caller an
+        // administrator nor lift the limits of a role.
+        let user = &client.asker.user;
+        if user.administrator || (!principal.roles.is_empty() && user.name != principal.name) {
+            return Ok(None);
+        }
+        let actor = self.node.security().actor(&user.name, caller.origin());
+        Ok(Some((actor, client)))
     }
 
     /// Whether the caller's roles grant a permission. A node has checked the user whose call it forwards.
