@@ -10,6 +10,9 @@ use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
 use futures::{FutureExt as _, StreamExt as _};
 use tokio::time::{Instant, sleep, timeout};
+use tonic_health::pb::HealthCheckRequest;
+use tonic_health::pb::health_check_response::ServingStatus;
+use tonic_health::pb::health_client::HealthClient;
 
 use ferrymq_proto::v1::HandshakeResponse;
 use ferrymq_tls::{ClientTls, ServerRule};
@@ -155,7 +158,7 @@ impl Connector {
     /// [`ConnectionError::Unavailable`], [`ConnectionError::Ccdt`] or [`ConnectionError::Configuration`].
     pub async fn client(&self) -> Result<Client, ConnectionError> {
         let name = self.required_name();
-        // A handshake over TLS needs a channel, which administrators need not have.
+        // Without a channel, TLS allows only administrative calls, which any node forwards.
         let can_choose = match &self.options.route {
             Route::Ccdt(_) => true,
             Route::Url(url) => {
@@ -166,7 +169,13 @@ impl Connector {
         };
         if can_choose {
             let admit = |candidate| {
-                async move { Ok(self.handshake(&candidate, name, None).await?.0) }.boxed()
+                async move {
+                    match &self.options.route {
+                        Route::Ccdt(_) => Ok(self.handshake(&candidate, name, None).await?.0),
+                        Route::Url(_) => self.dial_host(&candidate, name).await,
+                    }
+                }
+                .boxed()
             };
             match self.first(None, &admit).await {
                 Err(ConnectionError::Unavailable(attempts))
@@ -181,6 +190,29 @@ impl Connector {
             async move { self.dial(&candidate, name, None).await }.boxed()
         })
         .await
+    }
+
+    /// Connects if the node serves queue manager `name`. It asks the health service, because a channel that does not admit the
+    /// administrator would record a handshake as a refused connection.
+    async fn dial_host(&self, candidate: &Candidate, name: &str) -> Result<Client, ClientError> {
+        let client = self.dial(candidate, name, None).await?;
+        let mut health = HealthClient::new(client.service());
+        let request = HealthCheckRequest {
+            service: format!("qmgr/{name}"),
+        };
+        let after = self.options.connect_timeout;
+        match timeout(after, health.check(request)).await {
+            Ok(Ok(answer)) if answer.get_ref().status() == ServingStatus::Serving => Ok(client),
+            Ok(_) => Err(refusal(
+                ReasonCode::Q_MGR_NOT_AVAILABLE,
+                "the node does not serve this queue manager",
+            )),
+            Err(_) => Err(ConnectError::Timeout {
+                target: client.address(),
+                after,
+            }
+            .into()),
+        }
     }
 
     pub(crate) fn options(&self) -> &ConnectionOptions {
