@@ -344,7 +344,12 @@ impl SenderMca {
             }
             (Phase::Binding(index), _) => {
                 effects.push(SenderEffect::Disconnect);
+                let refusal = self.last_error.clone();
                 self.address_failed(now, index, &text, effects);
+                // The host did answer: show its refusal, not the summary that no address worked.
+                if close.reason == CloseReason::NotAuthorized {
+                    self.last_error = refusal;
+                }
             }
             (
                 Phase::Resting

@@ -74,6 +74,22 @@ impl Denial {
     /// Writes the refusal to the node's log and the audit log, and returns the error for the caller. That error gives the cause only
     /// where it reveals nothing about who would be admitted.
     pub(super) fn report(self, actor: &Actor, action: Action<'_>) -> CallError {
+        let what = if action.name == "connect" {
+            "client"
+        } else {
+            action.name
+        };
+        self.report_as(&format!("{what} refused"), None, actor, action)
+    }
+
+    /// As [`Denial::report`], with the start of the log line and the partner's queue manager.
+    pub(super) fn report_as(
+        self,
+        headline: &str,
+        partner: Option<&str>,
+        actor: &Actor,
+        action: Action<'_>,
+    ) -> CallError {
         let (id, is_disclosed) = match self.check {
             Check::ChannelNamed => ("AMQ9519E", true),
             Check::ChannelDefined => ("AMQ9519E", false),
@@ -90,7 +106,7 @@ impl Denial {
         let cause = self.cause;
         let channel = (action.name == "connect").then_some(action.object);
         let address = actor.origin().address;
-        warn!(id, qmgr = action.queue_manager, %address, channel, got = actor.name(), "{} refused: {cause}", action.name);
+        warn!(id, qmgr = action.queue_manager, %address, channel, partner, got = actor.name(), "{headline}: {cause}");
         let detail = if action.detail.is_empty() {
             cause.clone()
         } else {

@@ -39,7 +39,13 @@ pub(crate) fn authorize_partner(
     };
     let admitted = check_label(objects, channel.base(), peer)
         .and_then(|()| admit(objects, channel, partner, peer));
-    let mapping = admitted.map_err(|denial| denial.report(&actor, action))?;
+    let headline = if channel.sending().is_some() {
+        "a requester was refused"
+    } else {
+        "a sender was refused"
+    };
+    let mapping = admitted
+        .map_err(|denial| denial.report_as(headline, Some(partner.as_str()), &actor, action))?;
     mapping.log_warnings(action, peer);
     let admitted = (mapping.user.to_user(), actor.clone());
 
