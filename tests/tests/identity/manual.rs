@@ -13,6 +13,14 @@ fn blocks(language: &str) -> impl Iterator<Item = &'static str> {
 #[tokio::test]
 async fn the_manual_locks_a_queue_manager_down() {
     let nodes = one_node().await;
+    cli(&nodes, "init trial --nodes 3 --port 0");
+    let objects = std::fs::read_to_string(file(&nodes, "trial/node1/objects.mqsc")).unwrap();
+    std::fs::write(
+        file(&nodes, "objects.mqsc"),
+        objects.replace("O=FerryMQ", "O=Example"),
+    )
+    .unwrap();
+    cli(&nodes, "mqsc -f objects.mqsc");
     cli(
         &nodes,
         "cert client CN=shop,OU=Applications,O=Example --dir . --out shop",
@@ -38,6 +46,27 @@ async fn the_manual_locks_a_queue_manager_down() {
     nodes
         .wait_for(1, "DISPLAY QLOCAL(ORDERS)", "CURDEPTH", "1")
         .await;
+    nodes
+        .wait_for(1, "DISPLAY QLOCAL(ORDERS)", "BOTHRESH", "3")
+        .await;
+    for client in [
+        "alice --via ADMIN.SVRCONN --subject CN=alice,OU=Administrators,O=Example",
+        "shop --via APP.ANY.SVRCONN --client-cert shop.crt",
+    ] {
+        assert!(
+            cli(&nodes, &format!("auth explain {client}")).contains("Allowed"),
+            "{client}"
+        );
+    }
+    let partner = "DISPLAY CHLAUTH(QM3.TO.QM1) MATCH(RUNCHECK) QMNAME(QM3) ADDRESS('127.0.0.1') SSLPEER('CN=QM3,OU=Nodes,O=Example')";
+    assert!(nodes.define(1, partner).await.contains("AMQ9783I"));
+
+    // Choosing among several addresses must not look like a refused application.
+    let address = nodes.connection_name(1).replace('(', ":").replace(')', "");
+    let refusals = format!(
+        "log audit --contains refused -m QM1 --channel ADMIN.SVRCONN --url https://{address},{address}"
+    );
+    assert_eq!(cli(&nodes, &refusals), "");
     for half in [
         "--cert shop.crt --key shop.key",
         "--user shop --password-file shop.pw",
