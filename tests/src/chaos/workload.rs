@@ -25,9 +25,9 @@ const WAIT_MS: u32 = 300;
 /// Longest pause between two puts of a producer.
 const PAUSE_MAX: Duration = Duration::from_millis(40);
 
-/// Messages that a producer is ahead of the consumer before it takes its time, and how much.
-const AHEAD_MAX: u64 = 100;
-const PAUSE_AHEAD: Duration = Duration::from_millis(500);
+/// A producer this many messages ahead waits for its consumer, but only so long: non-persistent messages may never arrive.
+const AHEAD_MAX: u64 = 25;
+const PAUSE_AHEAD: Duration = Duration::from_secs(2);
 
 /// Sizes of data in bytes: mostly up to the first, now and then up to the second, which travels in chunks.
 const LENGTHS_MAX: (usize, usize) = (4_000, 400_000);
@@ -293,8 +293,11 @@ pub async fn produce(world: Arc<World>, flow: Flow) {
             number: producer.next,
         };
         // On a slow machine queues would grow until nothing new arrives in time.
-        let is_ahead = producer.world.behind(last) > AHEAD_MAX;
-        tokio::time::sleep(if is_ahead { PAUSE_AHEAD } else { pause }).await;
+        let start = Instant::now();
+        while producer.world.behind(last) > AHEAD_MAX && start.elapsed() < PAUSE_AHEAD {
+            tokio::time::sleep(AGAIN).await;
+        }
+        tokio::time::sleep(pause).await;
     }
 }
 
@@ -446,7 +449,9 @@ async fn unit_of_gets(
     let session = &connection.session;
     let work = async {
         session.begin(Some(id)).await?;
-        for _ in 0..20 {
+        // On a slow machine a full batch would time out again and again.
+        let start = Instant::now();
+        while gets.len() < 20 && start.elapsed() < CALL / 4 {
             let get = wire::GetRequest {
                 wait_ms: if gets.is_empty() { WAIT_MS } else { 0 },
                 ..get_from("IN")
