@@ -427,6 +427,7 @@ fn what_is_not_authorised_is_retried_and_says_no_more() {
         crate::Close::new(CloseReason::NotAuthorized, ""),
     )));
     assert!(pair.has("S report AMQ9557"));
+    assert!(pair.sender.status().last_error.starts_with("AMQ9557"));
     assert_eq!(pair.sender.state(), ChannelState::Retrying);
 }
 
