@@ -1,5 +1,5 @@
 //! Dead messages of a queue by where they failed, why, and what their causes have in common: kept as they come and go, so that asking
-//! for the groups looks at no message. About 40 bytes for a dead message, nothing for others.
+//! for the groups looks at no message. About 64 bytes for a dead message, nothing for others.
 //!
 //! Causes that differ in their words make a group for each message. So a queue has a bounded number of groups: what comes when there
 //! are too many is counted with others of its origin and reason, whatever their causes.
@@ -68,6 +68,8 @@ pub(crate) struct DeadGroups {
     of: Ordered<Sequence, u32>,
     /// When each died, by group.
     members: Ordered<(u32, Sequence), Timestamp>,
+    /// The same in order of time: a restored message is old, but at the end of its queue.
+    by_time: Ordered<(u32, Timestamp, Sequence), ()>,
     /// What is to be done with which of them.
     attention: BTreeMap<Sequence, Attention>,
     /// How many of them somebody sees to.
@@ -142,6 +144,7 @@ impl DeadGroups {
         }
         self.of.insert(sequence, number);
         self.members.insert((number, sequence), time);
+        self.by_time.insert((number, time, sequence), ());
     }
 
     /// The group that a death belongs to, made if there is room for it.
@@ -189,7 +192,9 @@ impl DeadGroups {
         let Some(number) = self.of.remove(sequence) else {
             return;
         };
-        self.members.remove((number, sequence));
+        if let Some(time) = self.members.remove((number, sequence)) {
+            self.by_time.remove((number, time, sequence));
+        }
         self.attend(sequence, None);
         let Some(group) = self.groups.get_mut(&number) else {
             return;
@@ -291,34 +296,41 @@ impl DeadGroups {
     ) -> impl Iterator<Item = (&str, &str, impl Iterator<Item = Timestamp>)> {
         self.groups.iter().map(move |(number, group)| {
             let (_, _, queue, queue_manager) = &group.key;
-            let members = self.members.range(Included((*number, Sequence::ZERO)));
-            let times = members
-                .take_while(move |((group, _), _)| group == number)
-                .filter(move |((_, sequence), _)| {
+            let times = self
+                .oldest_first(*number)
+                .filter(move |(_, sequence)| {
                     !self
                         .attention(*sequence)
                         .is_some_and(Attention::is_restored)
                 })
-                .map(|(_, time)| *time);
+                .map(|(time, _)| time);
             (&**queue, &**queue_manager, times)
         })
     }
 
     /// When the first one of a group died.
     fn first(&self, number: u32) -> Option<Timestamp> {
-        let mut from = self.members.range(Included((number, Sequence::ZERO)));
-        from.next()
-            .filter(|((group, _), _)| *group == number)
-            .map(|(_, time)| *time)
+        self.oldest_first(number).next().map(|(time, _)| time)
+    }
+
+    fn oldest_first(&self, number: u32) -> impl Iterator<Item = (Timestamp, Sequence)> {
+        let from = self
+            .by_time
+            .range(Included((number, Timestamp::ZERO, Sequence::ZERO)));
+        from.map_while(move |((group, time, sequence), ())| {
+            (group == number).then_some((time, sequence))
+        })
     }
 
     /// When the last one of a group died.
     fn last(&self, number: u32) -> Option<Timestamp> {
-        let (first, end) = ((number, Sequence::ZERO), (number, Sequence::new(u64::MAX)));
-        self.members
-            .last_before(end)
-            .filter(|(key, _)| *key >= first)
-            .map(|(_, time)| *time)
+        let end = (
+            number,
+            Timestamp::from_millis(u64::MAX),
+            Sequence::new(u64::MAX),
+        );
+        let ((group, time, _), ()) = self.by_time.last_before(end)?;
+        (group == number).then_some(time)
     }
 }
 
