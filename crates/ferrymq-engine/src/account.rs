@@ -18,6 +18,9 @@ struct Accounted {
     written: bool,
 }
 
+/// The detail of the entry of an imported message.
+pub(crate) const IMPORTED: &str = "imported";
+
 /// A full log drops the oldest entry of its largest category, so a flood of one kind cannot evict the others.
 fn category(entry: &AccountEntry) -> &'static str {
     use AccountReason as R;
@@ -46,6 +49,8 @@ pub(crate) struct Account {
     /// The numbers of each category, in ascending order.
     categories: BTreeMap<&'static str, VecDeque<u64>>,
     entries: BTreeMap<u64, Accounted>,
+    /// The numbers of the entries of imports, by message.
+    imports: BTreeSet<(MessageId, u64)>,
     last: u64,
     /// Rows to delete with the next write set.
     forgotten: Vec<u64>,
@@ -117,6 +122,9 @@ impl Account {
             .entry(category(&accounted.entry))
             .or_default();
         numbers.insert(numbers.partition_point(|other| *other < number), number);
+        if accounted.entry.detail == IMPORTED {
+            self.imports.insert((accounted.entry.message_id, number));
+        }
         self.entries.insert(number, accounted);
     }
 
@@ -129,7 +137,11 @@ impl Account {
             let Some(number) = largest.and_then(VecDeque::pop_front) else {
                 return;
             };
-            if self.entries.remove(&number).is_some_and(|old| old.written) {
+            let Some(old) = self.entries.remove(&number) else {
+                continue;
+            };
+            self.imports.remove(&(old.entry.message_id, number));
+            if old.written {
                 self.forgotten.push(number);
             }
         }
@@ -145,6 +157,13 @@ impl Account {
             })
         });
         described.collect()
+    }
+
+    /// Whether a message with this id was imported after `time`.
+    pub(crate) fn is_imported_after(&self, id: MessageId, time: Timestamp) -> bool {
+        let last = self.imports.range((id, 0)..=(id, u64::MAX)).next_back();
+        last.and_then(|(_, number)| self.entries.get(number))
+            .is_some_and(|import| import.entry.time > time)
     }
 
     /// The queues to which an operation moved messages.

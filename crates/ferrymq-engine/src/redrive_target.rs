@@ -136,6 +136,9 @@ impl Engine {
         };
         match &request.to {
             MoveTo::Here => Ok(()),
+            MoveTo::Back if request.filter.message_id.is_none() && self.is_reimported(&moving) => {
+                Err(ReasonCode::OBJECT_ALREADY_EXISTS)
+            }
             MoveTo::Back => self.plan_restore(step, moving, &order, plan),
             MoveTo::Nowhere { undo } => {
                 let order = Order {

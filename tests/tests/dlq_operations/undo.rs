@@ -106,3 +106,33 @@ fn a_restored_message_is_not_killed_again_and_removed_ones_raise_no_alert() {
     );
     assert_has(&node.exits("dlq alerts --check", 1).0, "urgent");
 }
+
+#[test]
+fn an_undo_does_not_duplicate_imported_messages() {
+    let node = Node::start();
+    node.fail_many(3);
+    let export = node.run("dlq export DLQ.Q");
+    node.run("dlq purge DLQ.Q --all --yes");
+    node.pipe("dlq import -", export, 0);
+    let node = node.restart();
+    assert_has(
+        &node.exits("dlq undo --origin Q", 3).0,
+        "an import has already",
+    );
+    assert_eq!(node.depth("DLQ.Q"), 3);
+}
+
+#[test]
+fn the_printed_undo_names_the_queue_manager_and_restores_the_group() {
+    let node = Node::start();
+    for body in ["older", "newer"] {
+        node.fail("Q", body);
+    }
+    let groups = node.records("dlq groups");
+    let said = node.run("dlq purge DLQ.Q --first 1 --yes -m QM1");
+    let (_, undo) = said.trim().split_once("To undo: ferrymq ").expect("a hint");
+    assert_has(undo, " -m QM1");
+    node.run(undo);
+    assert_eq!(node.records("dlq groups"), groups);
+    assert_has(&node.exits(undo, 4).1, "no messages match on QM1");
+}

@@ -5,7 +5,7 @@ use ferrymq_types::{AccountReason, Message, Persistence, Position, QueueName, Re
 
 use super::DeadLetterReply;
 use super::undo::restored;
-use crate::account::{Detail, Note};
+use crate::account::{Detail, IMPORTED, Note};
 use crate::dead_groups::Known;
 use crate::engine::Step;
 use crate::memory::memory_bytes;
@@ -80,7 +80,7 @@ impl Engine {
             who: who.to_owned(),
             cause_hash: 0,
             durable: true,
-            detail: Detail::text("imported"),
+            detail: Detail::text(IMPORTED),
         });
         let (queue, message) = (target.base.id, Box::new(message));
         self.plan_report(Some(Report::To { queue, message }), plan);

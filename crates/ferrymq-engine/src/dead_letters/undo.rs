@@ -38,6 +38,14 @@ impl Engine {
         names.filter(|name| self.local(name).is_ok()).collect()
     }
 
+    /// Whether an import has brought a message back since it was removed or moved, so that an undo would duplicate it.
+    pub(crate) fn is_reimported(&self, moving: &Moving) -> bool {
+        intervention_of(&moving.row.descriptor).is_some_and(|done| {
+            self.account
+                .is_imported_after(moving.entry.message_id, done.time)
+        })
+    }
+
     /// The state of a message before a move, to which an undo returns it.
     pub(crate) fn before_move(&self, moving: &Moving, job: u32) -> Box<Sent> {
         let descriptor = &moving.row.descriptor;

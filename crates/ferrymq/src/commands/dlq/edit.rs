@@ -27,8 +27,9 @@ pub(super) async fn run(invocation: &mut Invocation, args: &EditArgs) -> Result<
     let found = super::messages::find(&connected, args.id).await?;
     if found.state == "replaced" {
         return Err(Failure::Usage(format!(
-            "this message was already edited and retried; to send it a second time, restore it with `ferrymq dlq undo --id {}`",
-            args.id
+            "this message was already edited and retried; to send it a second time, restore it with `ferrymq dlq undo --id {}{}`",
+            args.id,
+            super::queue_manager_option(&connected)
         )));
     }
     let message = found.message.unwrap_or_default();

@@ -236,8 +236,9 @@ async fn plan(invocation: &mut Invocation, args: &JobArgs) -> Result<(), Failure
         ))?;
     }
     output.line(&format!(
-        "Job {0} is planned. Start it: ferrymq dlq jobs start {0}",
-        job.id
+        "Job {0} is planned. Start it: ferrymq dlq jobs start {0}{1}",
+        job.id,
+        super::queue_manager_option(&connected)
     ))
 }
 
@@ -249,5 +250,5 @@ async fn only_cause(connected: &Connected, queue: &str, text: &str) -> Result<u6
     });
     let hashes: BTreeSet<u64> = matching.filter_map(|group| group.cause_hash).collect();
     hashes.first().copied().filter(|_| hashes.len() == 1).ok_or_else(|| Failure::Usage(format!(
-"a job takes one cause, but {} causes on {queue} contain '{text}'; pass a hash from `ferrymq dlq groups {queue}`", hashes.len())))
+"a job takes one cause, but {} causes on {queue} contain '{text}'; pass a hash from `ferrymq dlq groups {queue}{}`", hashes.len(), super::queue_manager_option(connected))))
 }

@@ -222,7 +222,7 @@ pub(super) async fn browse(
         return Err(Failure::Partly { done, cause: None });
     }
     if written == 0 {
-        Err(no_match())
+        Err(no_match(&connected))
     } else {
         Ok(())
     }
@@ -240,7 +240,8 @@ pub(super) async fn find(
         .await;
     found.map_err(|error| match error.reason() {
         ReasonCode::NO_MSG_AVAILABLE => Failure::NothingThere(format!(
-            "no failed message has the id {id}; `ferrymq dlq log --id ID` shows its history"
+            "no failed message has the id {id}{}; `ferrymq dlq log --id ID` shows its history",
+            super::on_queue_manager(connected)
         )),
         _ => error.into(),
     })

@@ -85,6 +85,22 @@ pub(crate) async fn run(invocation: &mut Invocation, command: DlqCommand) -> Res
     relocate::relocate_from(invocation, queue.as_ref(), to, &filter, &options).await
 }
 
+/// ` on QM2`, if a queue manager was named.
+fn on_queue_manager(connected: &Connected) -> String {
+    connected
+        .queue_manager_if_said()
+        .map(|name| format!(" on {name}"))
+        .unwrap_or_default()
+}
+
+/// ` -m QM2`, so that a suggested command reaches the same queue manager.
+fn queue_manager_option(connected: &Connected) -> String {
+    connected
+        .queue_manager_if_said()
+        .map(|name| format!(" -m {name}"))
+        .unwrap_or_default()
+}
+
 /// Reads a text file; `-` is stdin.
 async fn read_text(path: &Path, syntax: Syntax, length_max: u64) -> Result<String, Failure> {
     let file = path.to_owned();
@@ -286,9 +302,10 @@ async fn list(invocation: &mut Invocation) -> Result<(), Failure> {
         })
         .collect();
     if rows.is_empty() {
-        return Err(Failure::NothingThere(
-            "there are no dead letters".to_owned(),
-        ));
+        return Err(Failure::NothingThere(format!(
+            "there are no dead letters{}",
+            on_queue_manager(&connected)
+        )));
     }
     output.table(&["QUEUE", "MESSAGES", "GROUPS", "OLDEST", "NEWEST"], &rows)
 }
@@ -320,7 +337,10 @@ async fn groups(
         return output.document(&documents);
     }
     if documents.is_empty() {
-        return Err(Failure::NothingThere("no dead letters match".to_owned()));
+        return Err(Failure::NothingThere(format!(
+            "no dead letters match{}",
+            on_queue_manager(&connected)
+        )));
     }
     let ages = groups.iter().map(|g| age(g.oldest_ms));
     let rows: Vec<Vec<String>> = documents

@@ -12,10 +12,11 @@ use ferrymq_deadletter::cause_hash;
 use ferrymq_types::{MessageId, QueueName, ReasonCode, Timestamp};
 use serde::Serialize;
 
+use super::{on_queue_manager, queue_manager_option};
 use crate::cli::{ExpiryChoice, MessageFilter, MoveOptions};
 use crate::commands::TIMEOUT_DEFAULT;
 use crate::failure::Failure;
-use crate::invocation::{Invocation, Retry, now};
+use crate::invocation::{Connected, Invocation, Retry, now};
 use crate::parse;
 use crate::progress::Progress;
 
@@ -195,7 +196,7 @@ pub(super) async fn relocate_from(
 "warning: this is the original of an edited message; if both versions are delivered, it is processed twice".to_owned()
 } else { format!("skipped {} originals of edited messages; `ferrymq dlq undo --id ID` restores one", last.replaced) });
     }
-    finish(invocation, &last, verb, options.dry_run, broken)
+    finish(invocation, &connected, &last, verb, options.dry_run, broken)
 }
 
 /// Warns before many messages are retried at once, or after a job has shown that they still fail.
@@ -225,9 +226,9 @@ async fn warn_of_bulk_retry(
 }
 
 /// 2033, in words that suit a filter.
-pub(super) fn no_match() -> Failure {
+pub(super) fn no_match(connected: &Connected) -> Failure {
     let error = CallError {
-        text: "no messages match".to_owned(),
+        text: format!("no messages match{}", on_queue_manager(connected)),
         ..CallError::new(ReasonCode::NO_MSG_AVAILABLE, None, None)
     };
     ClientError::Refused(error).into()
@@ -240,6 +241,9 @@ pub(super) fn explain_refusal(reason: u32, target: &str) -> String {
     let text = match (reason, target) {
         (ReasonCode::UNKNOWN_OBJECT_NAME, "") => {
             "no origin queue is known; name a target with `ferrymq dlq move`".to_owned()
+        }
+        (ReasonCode::OBJECT_ALREADY_EXISTS, _) => {
+            "an import has already brought them back; --id restores a second copy".to_owned()
         }
         (_, "") => meaning.to_owned(),
         (ReasonCode::UNKNOWN_OBJECT_NAME, _) => {
@@ -304,6 +308,7 @@ pub(super) async fn would_be_moved(
 /// Says what became of the messages, and why no more if the move broke off: what it had done stays done.
 fn finish(
     invocation: &mut Invocation,
+    connected: &Connected,
     last: &MoveMessagesResponse,
     verb: &str,
     dry_run: bool,
@@ -361,13 +366,16 @@ fn finish(
             ))?;
         }
         if let Some(operation) = &document.operation {
-            output.line(&format!("To undo: ferrymq dlq undo {operation}"))?;
+            output.line(&format!(
+                "To undo: ferrymq dlq undo {operation}{}",
+                queue_manager_option(connected)
+            ))?;
         }
     } else {
         output.document(&document)?;
     }
     if last.matched == 0 {
-        return Err(no_match());
+        return Err(no_match(connected));
     }
     if failed > 0 {
         let done = format!("{} of {} messages {done}", last.moved, last.matched);

@@ -237,7 +237,7 @@ async fn test(
         *due = ruling.due_ms.min(*due);
     }
     if seen == 0 {
-        return Err(super::relocate::no_match());
+        return Err(super::relocate::no_match(connected));
     }
     if rulings.is_empty() {
         let text = format!("no rules apply to {queue}");
