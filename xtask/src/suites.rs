@@ -4,6 +4,8 @@
 //! selected, and the code generators that RocksDB's build script uses are among them: a step that selected less
 //! (`-p ferrymq`) would get another build script and build RocksDB a second time.
 
+mod runner;
+
 use std::env;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -68,25 +70,27 @@ pub(crate) fn test(workspace: &Workspace) -> Result<(), Outcome> {
     let binary = build_binary(workspace)?;
     documented_commands_answer(workspace, &binary)?;
     let python = Python::prepare(workspace)?;
-    let mut rust = workspace.cargo(&["test", "--workspace", "--no-fail-fast"]);
-    if env::var_os("FERRYMQ_SIM_SEEDS").is_none() {
-        rust.env("FERRYMQ_SIM_SEEDS", SIMULATION_SEEDS);
-    }
+    let pytest = |suite: &&str| ((*suite).to_owned(), python.module(suite, &["pytest", "-q"]));
+    let mut suites: Vec<_> = python::SUITES.iter().map(pytest).collect();
+    suites.extend(runner::rust_suites(workspace)?);
+    suites.push((
+        "doc tests".to_owned(),
+        workspace.cargo(&["test", "--workspace", "--doc"]),
+    ));
     // A test that cannot set itself up fails with CI=true. Elsewhere it adds a line to this file.
     let skipped = workspace.target.join("skipped-tests.txt");
     let failed = |error| format!("{}: {error}", skipped.display());
     fs::write(&skipped, "").map_err(failed)?;
-    let pytest = python::SUITES
-        .iter()
-        .map(|suite| python.module(suite, &["pytest", "-q"]));
-    let mut result = Ok(());
-    for mut command in [rust].into_iter().chain(pytest) {
+    for (_, command) in &mut suites {
+        if env::var_os("FERRYMQ_SIM_SEEDS").is_none() {
+            command.env("FERRYMQ_SIM_SEEDS", SIMULATION_SEEDS);
+        }
         command.env("FERRYMQ_BIN", &binary);
         command.env("FERRYMQ_CRASH_POINTS_BIN", &crash_points);
         command.env("FERRYMQ_PYTHON", python.interpreter());
         command.env("FERRYMQ_SKIPPED", &skipped);
-        result = result.and(workspace.step(&mut command));
     }
+    let result = runner::run(workspace, suites);
     for line in fs::read_to_string(&skipped).map_err(failed)?.lines() {
         eprintln!("xtask: skipped {line}");
     }
