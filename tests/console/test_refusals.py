@@ -2,6 +2,7 @@
 
 import re
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 
 import pytest
 
@@ -31,6 +32,24 @@ def test_a_post_needs_the_token_host_and_origin_and_acts_once(cluster: Cluster) 
         posts = [pool.submit(console.post, "/console/queues/put", valid) for _ in range(8)]
     assert {post.result().status_code for post in posts} == {303}
     assert queue.bodies() == ["once"]
+
+
+def test_https_hosts_admits_the_name_of_a_proxy(tmp_path: Path) -> None:
+    cluster, config = Cluster(tmp_path, 1), tmp_path / "node1/ferrymq.toml"
+    config.write_text(
+        config.read_text().replace("[listen]", '[listen]\nhttps_hosts = ["mq.test:443"]')
+    )
+    with pytest.raises(AssertionError, match="without scheme, port or wildcard"):
+        cluster.run("serve", "--check", "--config", str(config))
+    config.write_text(config.read_text().replace("mq.test:443", "mq.test"))
+    try:
+        cluster.start()
+        for host, status in [("MQ.test:443", 200), ("mq.test.example", 403)]:
+            assert (
+                cluster.http().get("/console/sign-in", headers={"Host": host}).status_code == status
+            )
+    finally:
+        cluster.kill(*cluster.processes)
 
 
 def test_an_empty_selection_does_not_mean_every_message(cluster: Cluster) -> None:

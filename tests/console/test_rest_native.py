@@ -133,6 +133,8 @@ def test_schemathesis_finds_no_server_error(tmp_path: Path) -> None:
             '[parameters]\n"query.wait" = 0\n'
             '[[operations]]\ninclude-path-regex = "^/queues/.queue.[/:]"\n'
             f'parameters = {{ queue = "{queue.dlq.name}", qmgr = "QM1", wait = 0 }}\n'
+            '[[operations]]\ninclude-path = "/queues/{queue}"\n'
+            'parameters = { queue = "ORDERS", qmgr = "QM1" }\n'
         )
         credentials = base64.b64encode(f"administrator:{PASSWORD}".encode()).decode()
         command = [
