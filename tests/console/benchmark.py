@@ -5,8 +5,10 @@ Set FERRYMQ_BIN to a release binary.
 
 import argparse
 import json
+import os
 import re
 import threading
+import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
@@ -17,7 +19,9 @@ from tempfile import TemporaryDirectory
 
 from nodes import Cluster, Http, Queue, eventually
 
-BATCH = 5000
+GROUPS = 20
+# After this time without viewers, the node samples at its idle interval.
+IDLE_SAMPLING_SECONDS = 10
 LIVE_PAGES = ["", "queues", "dead-letters", "channels", "dead-letters/jobs"]
 OTHER_PAGES = [
     "queues?search=99&sort=Queue",
@@ -35,17 +39,26 @@ OTHER_PAGES = [
 
 def populate(cluster: Cluster, queues: int, dead_letters: int) -> Queue:
     cluster.add_user("administrator", "administrator")
-    cluster.mqsc("QM1", "DEFINE QLOCAL(BENCH) MAXDEPTH(999999999)")
-    cluster.mqsc("QM1", *(f"DEFINE QLOCAL(APP.{number})" for number in range(queues)))
-    queue = cluster.queue("QM1")
-    for start in range(0, dead_letters, BATCH):
-        bodies = (
-            json.dumps({"id": n, "text": "x" * 200})
-            for n in range(start, min(start + BATCH, dead_letters))
+    origins = [f"APP.{number}" for number in range(queues)]
+    cluster.mqsc(
+        "QM1",
+        "DEFINE QLOCAL(DEAD) USAGE(DLQ) MAXDEPTH(999999999)",
+        *(f"DEFINE QLOCAL({name}) MAXDEPTH(999999999)" for name in ["BENCH", *origins]),
+    )
+    # A move makes dead letters much faster than failing each one. The last group starts deep down.
+    for index, origin in enumerate(origins[:GROUPS]):
+        count = len(range(index, dead_letters, GROUPS))
+        cluster.cli(
+            "QM1",
+            "bench",
+            "put",
+            f"--queue={origin}",
+            f"--messages={count}",
+            "--size=256",
+            "--window=1024",
         )
-        # Twenty groups, one after the other: the last one starts deep in the queue.
-        queue.dead_letter(f"service {chr(ord('g') + start * 20 // dead_letters)} failed", *bodies)
-    return queue.dlq
+        cluster.cli("QM1", "dlq", "move", origin, "DEAD", "--all", "--yes")
+    return Queue(cluster, "QM1", "DEAD")
 
 
 def last_link(console: Http, path: str, page: str) -> str:
@@ -96,6 +109,12 @@ def measure_throughput(cluster: Cluster, rounds: int, seconds: int) -> None:
         fields = Path(f"/proc/{cluster.processes['QM1'].pid}/stat").read_text().split()
         return int(fields[13]) + int(fields[14])
 
+    def idle_percent() -> float:
+        time.sleep(IDLE_SAMPLING_SECONDS)
+        before = cpu_ticks()
+        time.sleep(2 * seconds)
+        return 100 * (cpu_ticks() - before) / os.sysconf("SC_CLK_TCK") / (2 * seconds)
+
     def load() -> tuple[float, float]:
         before = cpu_ticks()
         report = json.loads(
@@ -104,10 +123,12 @@ def measure_throughput(cluster: Cluster, rounds: int, seconds: int) -> None:
         return report["rate"], (cpu_ticks() - before) / report["messages"]
 
     consoles = [cluster.console("administrator") for _ in range(10)]
+    idle = idle_percent()
+    with watching(consoles):
+        print(f"idle node, % of a core: {idle:.1f} without consoles, {idle_percent():.1f} with ten")
     rates, costs = [], []
     for _ in range(rounds):
-        # Not measured: the node returns to its idle sampling interval meanwhile.
-        cluster.cli("QM1", "bench", "putget", "--duration=10s")
+        time.sleep(IDLE_SAMPLING_SECONDS)
         alone = load()
         with watching(consoles):
             watched = load()
@@ -117,9 +138,8 @@ def measure_throughput(cluster: Cluster, rounds: int, seconds: int) -> None:
         ("throughput (target: over 0.95)", rates),
         ("node CPU per message", costs),
     ]:
-        print(
-            f"ten consoles / none, {name}: {median(ratios):.2f} ({min(ratios):.2f} to {max(ratios):.2f})"
-        )
+        spread = f"{min(ratios):.2f} to {max(ratios):.2f}"
+        print(f"ten consoles / none, {name}: {median(ratios):.2f} ({spread})")
 
 
 def main() -> None:
