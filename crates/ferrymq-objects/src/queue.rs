@@ -72,7 +72,7 @@ pub enum NonPersistentClass {
     /// `NORMAL`: they are gone after every restart.
     #[default]
     Normal,
-    /// `HIGH`: kept over an orderly stop. Accepted and shown; messages are treated as `NORMAL` so far.
+    /// `HIGH`: kept over an orderly stop.
     High,
 }
 
