@@ -116,6 +116,8 @@ def measure_throughput(cluster: Cluster, rounds: int, seconds: int) -> None:
         return 100 * (cpu_ticks() - before) / os.sysconf("SC_CLK_TCK") / (2 * seconds)
 
     def load() -> tuple[float, float]:
+        # The same pause before every run, so that none pays for the checkpoint of the last.
+        time.sleep(IDLE_SAMPLING_SECONDS)
         before = cpu_ticks()
         report = json.loads(
             cluster.cli("QM1", "bench", "putget", f"--duration={seconds}s", "-o", "json")
@@ -128,7 +130,6 @@ def measure_throughput(cluster: Cluster, rounds: int, seconds: int) -> None:
         print(f"idle node, % of a core: {idle:.1f} without consoles, {idle_percent():.1f} with ten")
     rates, costs = [], []
     for _ in range(rounds):
-        time.sleep(IDLE_SAMPLING_SECONDS)
         alone = load()
         with watching(consoles):
             watched = load()
