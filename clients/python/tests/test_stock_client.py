@@ -153,5 +153,7 @@ def test_reflection_serves_the_service_and_its_error_details(channel):
 
 
 def test_the_bindings_socket_works_with_the_documented_option(stub_class, bindings_node, os_user):
-    with grpc.insecure_channel(f"unix:{bindings_node.bindings}", [("grpc.default_authority", "localhost")]) as channel:
+    with grpc.insecure_channel(
+        f"unix:{bindings_node.bindings}", [("grpc.default_authority", "localhost")]
+    ) as channel:
         assert stub_class(channel).Handshake(pb.HandshakeRequest()).user == os_user
