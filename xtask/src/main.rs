@@ -10,7 +10,9 @@ mod run;
 mod setup;
 mod suites;
 mod tidy;
+mod upgrade;
 
+use std::path::PathBuf;
 use std::process::ExitCode;
 
 use run::{Outcome, Workspace};
@@ -51,6 +53,10 @@ const COMMANDS: &[(&str, &str)] = &[
         "bench",
         "a table of speeds beside what wire and disk allow: [--runs N] [--shorter N] [--deep N, such as 5000000]",
     ),
+    (
+        "upgrade",
+        "upgrade three nodes of the first release under load: --from OLD_BINARY [--to NEW_BINARY]",
+    ),
     ("setup", "install what the build needs, where it is missing"),
     ("docs", "build the documentation of the workspace"),
 ];
@@ -58,7 +64,7 @@ const COMMANDS: &[(&str, &str)] = &[
 fn usage() -> String {
     let mut text = String::from("usage: cargo xtask <command>\n\n");
     for (name, what) in COMMANDS {
-        text.push_str(&format!("  {name:<6}  {what}\n"));
+        text.push_str(&format!("  {name:<7}  {what}\n"));
     }
     text
 }
@@ -76,6 +82,13 @@ struct Options {
     runs: Option<u64>,
     shorter: Option<u64>,
     deep: Option<u64>,
+    from: Option<PathBuf>,
+    to: Option<PathBuf>,
+}
+
+fn binary_path(option: &str, value: Option<&String>) -> Result<PathBuf, String> {
+    let path = value.ok_or(format!("{option} needs the path of a ferrymq binary"))?;
+    std::fs::canonicalize(path).map_err(|error| format!("{option} {path}: {error}"))
 }
 
 fn parse(command: &str, arguments: &[String]) -> Result<Options, String> {
@@ -102,6 +115,8 @@ fn parse(command: &str, arguments: &[String]) -> Result<Options, String> {
             ("bench", "--runs") => options.runs = Some(number()?.max(1)),
             ("bench", "--shorter") => options.shorter = Some(number()?.max(1)),
             ("bench", "--deep") => options.deep = Some(number()?.max(100)),
+            ("upgrade", "--from") => options.from = Some(binary_path(argument, arguments.next())?),
+            ("upgrade", "--to") => options.to = Some(binary_path(argument, arguments.next())?),
             _ => return Err(format!("{command} does not know {argument}")),
         }
     }
@@ -109,7 +124,11 @@ fn parse(command: &str, arguments: &[String]) -> Result<Options, String> {
 }
 
 fn execute(command: &str, options: &Options) -> Result<ExitCode, Outcome> {
-    let builds = command != "tidy" && COMMANDS.iter().any(|(name, _)| *name == command);
+    let builds = match command {
+        "tidy" => false,
+        "upgrade" => options.from.is_some() && options.to.is_none(),
+        _ => COMMANDS.iter().any(|(name, _)| *name == command),
+    };
     // First, since what it installs decides how everything is built.
     if builds {
         setup::ensure()?;
@@ -156,6 +175,16 @@ fn execute(command: &str, options: &Options) -> Result<ExitCode, Outcome> {
             bench::run(&binary, &workspace.target, &plan)?;
         }
         "fuzz" => fuzz::run(&workspace, options.minutes.unwrap_or(1))?,
+        "upgrade" => {
+            let Some(old) = &options.from else {
+                return Err(Outcome::Usage("upgrade needs --from OLD_BINARY".to_owned()));
+            };
+            let new = match &options.to {
+                Some(binary) => binary.clone(),
+                None => suites::build_binary(&workspace)?,
+            };
+            upgrade::run(&workspace, old, &new)?;
+        }
         "docs" => suites::docs(&workspace)?,
         _ => return Err(Outcome::Usage(format!("there is no command {command}"))),
     }

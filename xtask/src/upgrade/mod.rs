@@ -1,0 +1,114 @@
+//! A rolling upgrade of three nodes from the first release, under load from that release's clients.
+
+mod cluster;
+mod load;
+
+use std::fs;
+use std::path::Path;
+
+use cluster::{NODES, Node, Release, eventually, stdout};
+use load::{Load, bodies, body, routes};
+
+use crate::run::Workspace;
+
+/// Upgrades from the binary `old` to `new`, both absolute paths. The files stay if it fails.
+pub(crate) fn run(workspace: &Workspace, old: &Path, new: &Path) -> Result<(), String> {
+    let directory = std::env::temp_dir().join(format!("ferrymq-upgrade-{}", std::process::id()));
+    let failed = |error| format!("{}: {error}", directory.display());
+    fs::create_dir(&directory).map_err(failed)?;
+    eprintln!("xtask: data and logs are in {}", directory.display());
+    let [old, new] = [old, new].map(|binary| Release::new(binary, &directory));
+    old.configure(workspace)?;
+    let mut nodes = [old.serve(1)?, old.serve(2)?, old.serve(3)?];
+    NODES.into_iter().try_for_each(|n| populate(old, n))?;
+
+    Load::during(old, |load| {
+        load.wait_for_traffic()?;
+        for (n, node) in NODES.into_iter().zip(&mut nodes) {
+            eprintln!("xtask: upgrading node {n}");
+            new.run(&format!("serve --check --config qm{n}.toml"))?;
+            node.stop()?;
+            *node = new.serve(n)?;
+            eventually(|| old.admin(n, "cluster health"))?;
+            load.wait_for_traffic()?;
+            check_forwarding(old, &format!("OLD{n}"))?;
+            check_forwarding(new, &format!("NEW{n}"))?;
+        }
+        eventually(|| {
+            let switched = nodes.iter().any(|node| node.has_logged("FMQ9077I"));
+            switched
+                .then_some(())
+                .ok_or_else(|| "the cluster did not raise its command version".to_owned())
+        })?;
+        load.wait_for_traffic()
+    })?;
+
+    NODES.into_iter().try_for_each(|n| check_stored(old, n))?;
+    nodes.iter_mut().try_for_each(Node::stop)?;
+    eprintln!("xtask: definitions, stored messages and dead letters are intact");
+    fs::remove_dir_all(&directory).map_err(failed)
+}
+
+/// Defines the example's objects, and stores a message and a dead letter for [`check_stored`].
+fn populate(old: Release<'_>, n: usize) -> Result<(), String> {
+    let admin = |arguments: &str| old.admin(n, arguments);
+    eventually(|| admin(&format!("mqsc -f objects-qm{n}.mqsc")))?;
+    old.mqsc(n, n, "DEFINE QLOCAL(STORED) DEFPSIST(YES) BOTHRESH(1)")?;
+    old.write("large", &[body(0), body(0)].join("\n"))?;
+    stdout(&mut old.app(n, "put STORED --lines @large"))?;
+    stdout(&mut old.app(n, "get STORED --rollback --cause rejected"))?;
+    old.write(&format!("export{n}.mqsc"), &admin("config export")?)
+}
+
+/// Changes and queries each queue manager through each other node.
+fn check_forwarding(client: Release<'_>, prefix: &str) -> Result<(), String> {
+    for (via, qmgr) in NODES.into_iter().flat_map(routes) {
+        let queue = format!("{prefix}.VIA{via}");
+        client.mqsc(via, qmgr, &format!("DEFINE QLOCAL({queue})"))?;
+        expect(
+            &client.mqsc(via, qmgr, "DISPLAY QSTATUS(STORED) CURDEPTH")?,
+            "CURDEPTH(1)",
+        )?;
+        client.mqsc(via, qmgr, &format!("DELETE QLOCAL({queue})"))?;
+        let groups = format!("-m QM{qmgr} dlq groups");
+        expect(&client.admin(via, &groups)?, "rejected")?;
+    }
+    Ok(())
+}
+
+/// Uses the old command line on what [`populate`] stored.
+fn check_stored(old: Release<'_>, n: usize) -> Result<(), String> {
+    let admin = |arguments: &str| old.admin(n, arguments);
+    // The upgrade raises the default MAXDEPTH of the subscription models. Nothing else may differ.
+    for model in ["DURABLE", "NDURABLE"] {
+        old.mqsc(
+            n,
+            n,
+            &format!("ALTER QMODEL(SYSTEM.{model}.MODEL.QUEUE) MAXDEPTH(5000)"),
+        )?;
+    }
+    admin(&format!("config diff export{n}.mqsc"))?;
+    expect(&admin("dlq list")?, "DEAD.LETTER.QUEUE")?;
+    for command in ["browse", "export"] {
+        expect(
+            &admin(&format!("dlq {command} DEAD.LETTER.QUEUE"))?,
+            "rejected",
+        )?;
+    }
+    admin("dlq purge DEAD.LETTER.QUEUE --all --expect 1 --yes")?;
+    admin("dlq undo --all --yes")?;
+    admin("dlq retry DEAD.LETTER.QUEUE --all --expect 1 --yes")?;
+    expect(&admin("dlq log")?, "STORED")?;
+    let stored = stdout(&mut old.app(n, "get STORED --count all -o ndjson"))?;
+    if bodies(&stored).ne([body(0), body(0)]) {
+        return Err(format!("the messages on STORED at QM{n} have changed"));
+    }
+    Ok(())
+}
+
+fn expect(output: &str, text: &str) -> Result<(), String> {
+    if output.contains(text) {
+        return Ok(());
+    }
+    Err(format!("expected {text} in: {output:.2000}"))
+}
