@@ -1,0 +1,7 @@
+apiVersion: 1
+providers:
+  - name: FerryMQ
+    folder: FerryMQ
+    type: file
+    options:
+      path: /etc/grafana/dashboards

@@ -1,0 +1,98 @@
+{{- with lookup "v1" "ConfigMap" .Release.Namespace (printf "%s-config" .Release.Name) }}
+  {{- if ne (len .data) (int $.Values.nodes) }}
+    {{- fail (printf "nodes must stay %d: the chart cannot change the members of an installed cluster" (len .data)) }}
+  {{- end }}
+{{- end }}
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: {{ .Release.Name }}
+  labels: {{ include "ferrymq.labels" . }}
+spec:
+  serviceName: {{ .Release.Name }}
+  replicas: {{ .Values.nodes }}
+  # The first start needs a majority. Updates still replace one pod at a time.
+  podManagementPolicy: Parallel
+  minReadySeconds: 10
+  selector:
+    matchLabels: {{ include "ferrymq.labels" . }}
+  template:
+    metadata:
+      labels: {{ include "ferrymq.labels" . }}
+      annotations:
+        checksum/config: {{ include (print .Template.BasePath "/configmap.yaml") . | sha256sum }}
+    spec:
+      automountServiceAccountToken: false
+      enableServiceLinks: false
+      terminationGracePeriodSeconds: 120
+      securityContext: {{ toJson .Values.podSecurityContext }}
+      imagePullSecrets: {{ toJson .Values.imagePullSecrets }}
+      nodeSelector: {{ toJson .Values.nodeSelector }}
+      tolerations: {{ toJson .Values.tolerations }}
+      topologySpreadConstraints:
+        - maxSkew: 1
+          topologyKey: kubernetes.io/hostname
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels: {{ include "ferrymq.labels" . }}
+      containers:
+        - name: ferrymq
+          image: {{ required "set image to the image built from deploy/docker" .Values.image | quote }}
+          command: [ferrymq, serve, --config, "/etc/ferrymq/config/$(POD_NAME).toml"]
+          env:
+            - name: POD_NAME
+              valueFrom:
+                fieldRef: {fieldPath: metadata.name}
+          ports:
+            - {name: mq, containerPort: 1414}
+            - {name: peer, containerPort: 9414}
+            - {name: metrics, containerPort: 9157}
+            - {name: https, containerPort: 9443}
+          # Allows an hour for the recovery of deep queues.
+          startupProbe:
+            httpGet: {path: /startupz, port: metrics}
+            periodSeconds: 5
+            timeoutSeconds: 5
+            failureThreshold: 720
+          livenessProbe:
+            httpGet: {path: /livez, port: metrics}
+            timeoutSeconds: 5
+            failureThreshold: 6
+          readinessProbe:
+            httpGet: {path: /readyz, port: metrics}
+            timeoutSeconds: 5
+          resources: {{ toJson .Values.resources }}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          volumeMounts:
+            - {name: data, mountPath: /var/lib/ferrymq}
+            - {name: tmp, mountPath: /tmp}
+            - {name: config, mountPath: /etc/ferrymq/config, readOnly: true}
+            - {name: mqsc, mountPath: /etc/ferrymq/mqsc, readOnly: true}
+            - {name: tls, mountPath: /etc/ferrymq/tls, readOnly: true}
+      volumes:
+        - name: tmp
+          emptyDir: {}
+        - name: config
+          configMap:
+            name: {{ .Release.Name }}-config
+        - name: mqsc
+          configMap:
+            name: {{ .Values.mqsc.configMap | default (printf "%s-mqsc" .Release.Name) | quote }}
+        - name: tls
+          secret:
+            secretName: {{ .Values.tls.secret | default (printf "%s-tls" .Release.Name) | quote }}
+            defaultMode: 0440
+  volumeClaimTemplates:
+    - metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        {{- with .Values.storage.className }}
+        storageClassName: {{ quote . }}
+        {{- end }}
+        resources:
+          requests:
+            storage: {{ .Values.storage.size | quote }}

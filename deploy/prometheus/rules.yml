@@ -1,0 +1,123 @@
+# Alerts for FerryMQ. Use one scrape job per cluster, with "ferrymq" in its name.
+groups:
+  - name: ferrymq-dead-letters
+    rules:
+      - alert: FerryMQDeadLettersPresent
+        expr: ferrymq_dlq_depth{usage!="expiry"} > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.dlq }} at {{ $labels.qmgr }} has held dead letters for 15 minutes. Run ferrymq dlq groups."
+
+      - alert: FerryMQDeadLettersGrowing
+        expr: ferrymq_alert{alert="growing"} == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.queue }} at {{ $labels.qmgr }} fills faster than it drains. Run ferrymq dlq groups."
+
+      - alert: FerryMQHighValueDeadLetter
+        expr: ferrymq_alert{alert="urgent"} == 1
+        labels: {severity: emergency}
+        annotations:
+          summary: "A dead letter on {{ $labels.queue }} at {{ $labels.qmgr }} matched a rule with ALERT(YES). Run ferrymq dlq alerts."
+
+      - alert: FerryMQDeadLetterHandling
+        expr: ferrymq_alert{alert!~"unattended|growing|urgent"} == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.queue }} at {{ $labels.qmgr }} has the alert {{ $labels.alert }}. Run ferrymq dlq alerts."
+
+  - name: ferrymq-messaging
+    rules:
+      - alert: FerryMQQueueNearFull
+        expr: ferrymq_queue_depth > 0.8 * ferrymq_queue_max_depth
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.queue }} at {{ $labels.qmgr }} is over 80% full. Check its consumers or raise MAXDEPTH."
+
+      # The range bridges the connection attempts between two retries.
+      - alert: FerryMQChannelDown
+        expr: max without (state) (max_over_time(ferrymq_channel_state{state=~"RETRYING|STOPPED"}[90s])) == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.channel }} at {{ $labels.qmgr }} is retrying or stopped. Run DISPLAY CHSTATUS."
+
+      # A busy channel nearly always has a batch in doubt.
+      - alert: FerryMQChannelInDoubt
+        expr: ferrymq_channel_in_doubt == 1 unless increase(ferrymq_channel_batches_total[150s]) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.channel }} at {{ $labels.qmgr }} has an unconfirmed batch and makes no progress. Check its partner."
+
+      - alert: FerryMQMessagesUnaccounted
+        expr: ferrymq_conservation_imbalance != 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The message counts of {{ $labels.qmgr }} do not balance. Keep its log and report the defect."
+
+  - name: ferrymq-nodes
+    rules:
+      - alert: FerryMQScrapeFailing
+        expr: up{job=~".*ferrymq.*"} == 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} cannot be scraped. Check the node and metrics.peers."
+
+      - alert: FerryMQMemberDown
+        expr: min by (job, member) (ferrymq_cluster_member_up) == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.member }} is unreachable from another node. Run ferrymq cluster health."
+
+      - alert: FerryMQNoQuorum
+        expr: ferrymq_raft_has_quorum == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.node }} has no majority and cannot change definitions. Run ferrymq cluster health."
+
+      - alert: FerryMQQueueManagerDown
+        expr: ferrymq_qmgr_up == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.qmgr }} is down. Read the log of {{ $labels.node }}."
+
+      - alert: FerryMQDegraded
+        expr: ferrymq_degraded == 1
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "The {{ $labels.check }} check of {{ $labels.node }} reports a problem. Read /readyz."
+
+      - alert: FerryMQDiskLow
+        expr: ferrymq_disk_free_bytes < 2 * 1024 ^ 3
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.node }} has less than 2 GiB free. Drain its queues or add space."
+
+      - alert: FerryMQCertificateExpiresIn30Days
+        expr: ferrymq_tls_certificate_expiry_timestamp_seconds - time() < 30 * 86400
+        labels: {severity: warning}
+        annotations:
+          summary: "Renew {{ $labels.subject }} on {{ $labels.node }}."
+
+      - alert: FerryMQCertificateExpiresIn7Days
+        expr: ferrymq_tls_certificate_expiry_timestamp_seconds - time() < 7 * 86400
+        labels: {severity: critical}
+        annotations:
+          summary: "Renew {{ $labels.subject }} on {{ $labels.node }}."
+
+      - alert: FerryMQTlsReloadFailed
+        expr: ferrymq_tls_reload_failed == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.node }} refused its new TLS files. Look for FMQ9047E in its log."

@@ -1,0 +1,198 @@
+# promtool test rules rules_test.yml
+# Each alert is checked a minute before it is due, and when it is due.
+rule_files: [rules.yml]
+tests:
+  - interval: 1m
+    input_series:
+      - {series: 'ferrymq_dlq_depth{qmgr="QM1",dlq="D",usage="dlq"}', values: 0x9 1x30}
+      - {series: 'ferrymq_dlq_depth{usage="expiry"}', values: 0x9 1x30}
+    alert_rule_test:
+      - {alertname: FerryMQDeadLettersPresent, eval_time: 24m, exp_alerts: []}
+      - alertname: FerryMQDeadLettersPresent
+        eval_time: 25m
+        exp_alerts:
+          - exp_labels: {severity: warning, qmgr: "QM1", dlq: "D", usage: "dlq"}
+            exp_annotations: {summary: "D at QM1 has held dead letters for 15 minutes. Run ferrymq dlq groups."}
+
+  - interval: 1m
+    input_series:
+      - {series: 'ferrymq_alert{qmgr="QM1",queue="Q",alert="growing"}', values: 0x9 1x30}
+      - {series: 'ferrymq_alert{alert="unattended"}', values: 0x9 1x30}
+    alert_rule_test:
+      - {alertname: FerryMQDeadLettersGrowing, eval_time: 9m, exp_alerts: []}
+      - alertname: FerryMQDeadLettersGrowing
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: critical, qmgr: "QM1", queue: "Q", alert: "growing"}
+            exp_annotations: {summary: "Q at QM1 fills faster than it drains. Run ferrymq dlq groups."}
+
+  - interval: 1m
+    input_series:
+      - {series: 'ferrymq_alert{qmgr="QM1",queue="Q",alert="urgent"}', values: 0x9 1x30}
+    alert_rule_test:
+      - {alertname: FerryMQHighValueDeadLetter, eval_time: 9m, exp_alerts: []}
+      - alertname: FerryMQHighValueDeadLetter
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: emergency, qmgr: "QM1", queue: "Q", alert: "urgent"}
+            exp_annotations: {summary: "A dead letter on Q at QM1 matched a rule with ALERT(YES). Run ferrymq dlq alerts."}
+
+  - interval: 1m
+    input_series:
+      - {series: 'ferrymq_alert{qmgr="QM1",queue="Q",alert="held"}', values: 0x9 1x30}
+      - {series: 'ferrymq_alert{alert="urgent"}', values: 0x9 1x30}
+    alert_rule_test:
+      - {alertname: FerryMQDeadLetterHandling, eval_time: 9m, exp_alerts: []}
+      - alertname: FerryMQDeadLetterHandling
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: critical, qmgr: "QM1", queue: "Q", alert: "held"}
+            exp_annotations: {summary: "Q at QM1 has the alert held. Run ferrymq dlq alerts."}
+
+  - interval: 1m
+    input_series:
+      - {series: 'ferrymq_queue_depth{qmgr="QM1",queue="Q"}', values: 80x9 81x30}
+      - {series: 'ferrymq_queue_max_depth{qmgr="QM1",queue="Q"}', values: 100x40}
+    alert_rule_test:
+      - {alertname: FerryMQQueueNearFull, eval_time: 11m, exp_alerts: []}
+      - alertname: FerryMQQueueNearFull
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: {severity: warning, qmgr: "QM1", queue: "Q"}
+            exp_annotations: {summary: "Q at QM1 is over 80% full. Check its consumers or raise MAXDEPTH."}
+
+  - interval: 1m
+    input_series:
+      - {series: 'ferrymq_channel_state{qmgr="QM1",channel="C",state="RETRYING"}', values: 1 1 stale 1 1 1}
+      - {series: 'ferrymq_channel_state{channel="OTHER",state="RUNNING"}', values: 1x5}
+    alert_rule_test:
+      - {alertname: FerryMQChannelDown, eval_time: 4m, exp_alerts: []}
+      - alertname: FerryMQChannelDown
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {severity: warning, qmgr: "QM1", channel: "C"}
+            exp_annotations: {summary: "C at QM1 is retrying or stopped. Run DISPLAY CHSTATUS."}
+
+  - interval: 1m
+    input_series:
+      - {series: 'ferrymq_channel_in_doubt{qmgr="QM1",channel="C"}', values: 1x40}
+      - {series: 'ferrymq_channel_batches_total{qmgr="QM1",channel="C"}', values: 0+1x9 10x30}
+    alert_rule_test:
+      - {alertname: FerryMQChannelInDoubt, eval_time: 16m, exp_alerts: []}
+      - alertname: FerryMQChannelInDoubt
+        eval_time: 17m
+        exp_alerts:
+          - exp_labels: {severity: critical, qmgr: "QM1", channel: "C"}
+            exp_annotations: {summary: "C at QM1 has an unconfirmed batch and makes no progress. Check its partner."}
+
+  - interval: 1m
+    input_series:
+      - {series: 'ferrymq_conservation_imbalance{qmgr="QM1"}', values: 0x9 1x30}
+    alert_rule_test:
+      - {alertname: FerryMQMessagesUnaccounted, eval_time: 10m, exp_alerts: []}
+      - alertname: FerryMQMessagesUnaccounted
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: {severity: critical, qmgr: "QM1"}
+            exp_annotations: {summary: "The message counts of QM1 do not balance. Keep its log and report the defect."}
+
+  - interval: 1m
+    input_series:
+      - {series: 'up{job="ferrymq",instance="mq1:9157"}', values: 1x9 0x30}
+      - {series: 'up{job="other"}', values: 0x40}
+    alert_rule_test:
+      - {alertname: FerryMQScrapeFailing, eval_time: 11m, exp_alerts: []}
+      - alertname: FerryMQScrapeFailing
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: "ferrymq", instance: "mq1:9157"}
+            exp_annotations: {summary: "mq1:9157 cannot be scraped. Check the node and metrics.peers."}
+
+  - interval: 1m
+    input_series:
+      - {series: 'ferrymq_cluster_member_up{node="node1",member="node3"}', values: 1x9 0x30}
+      - {series: 'ferrymq_cluster_member_up{node="node2",member="node3"}', values: 1x9 0x30}
+    alert_rule_test:
+      - {alertname: FerryMQMemberDown, eval_time: 10m, exp_alerts: []}
+      - alertname: FerryMQMemberDown
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: {severity: critical, member: "node3"}
+            exp_annotations: {summary: "node3 is unreachable from another node. Run ferrymq cluster health."}
+
+  - interval: 1m
+    input_series:
+      - {series: 'ferrymq_raft_has_quorum{node="node1"}', values: 1x9 0x30}
+    alert_rule_test:
+      - {alertname: FerryMQNoQuorum, eval_time: 10m, exp_alerts: []}
+      - alertname: FerryMQNoQuorum
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: {severity: critical, node: "node1"}
+            exp_annotations: {summary: "node1 has no majority and cannot change definitions. Run ferrymq cluster health."}
+
+  - interval: 1m
+    input_series:
+      - {series: 'ferrymq_qmgr_up{node="node1",qmgr="QM1"}', values: 1x9 0x30}
+    alert_rule_test:
+      - {alertname: FerryMQQueueManagerDown, eval_time: 10m, exp_alerts: []}
+      - alertname: FerryMQQueueManagerDown
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: {severity: critical, node: "node1", qmgr: "QM1"}
+            exp_annotations: {summary: "QM1 is down. Read the log of node1."}
+
+  - interval: 1m
+    input_series:
+      - {series: 'ferrymq_degraded{node="node1",check="storage"}', values: 0x9 1x30}
+    alert_rule_test:
+      - {alertname: FerryMQDegraded, eval_time: 11m, exp_alerts: []}
+      - alertname: FerryMQDegraded
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: {severity: critical, node: "node1", check: "storage"}
+            exp_annotations: {summary: "The storage check of node1 reports a problem. Read /readyz."}
+
+  - interval: 1m
+    input_series:
+      - {series: 'ferrymq_disk_free_bytes{node="node1"}', values: 3000000000x9 2000000000x30}
+    alert_rule_test:
+      - {alertname: FerryMQDiskLow, eval_time: 14m, exp_alerts: []}
+      - alertname: FerryMQDiskLow
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {severity: warning, node: "node1"}
+            exp_annotations: {summary: "node1 has less than 2 GiB free. Drain its queues or add space."}
+
+  - interval: 1m
+    input_series:
+      - {series: 'ferrymq_tls_certificate_expiry_timestamp_seconds{node="node1",subject="CN=QM1"}', values: 2592600x20}
+    alert_rule_test:
+      - {alertname: FerryMQCertificateExpiresIn30Days, eval_time: 10m, exp_alerts: []}
+      - alertname: FerryMQCertificateExpiresIn30Days
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: {severity: warning, node: "node1", subject: "CN=QM1"}
+            exp_annotations: {summary: "Renew CN=QM1 on node1."}
+
+  - interval: 1m
+    input_series:
+      - {series: 'ferrymq_tls_certificate_expiry_timestamp_seconds{node="node1",subject="CN=QM1"}', values: 605400x20}
+    alert_rule_test:
+      - {alertname: FerryMQCertificateExpiresIn7Days, eval_time: 10m, exp_alerts: []}
+      - alertname: FerryMQCertificateExpiresIn7Days
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: {severity: critical, node: "node1", subject: "CN=QM1"}
+            exp_annotations: {summary: "Renew CN=QM1 on node1."}
+
+  - interval: 1m
+    input_series:
+      - {series: 'ferrymq_tls_reload_failed{node="node1"}', values: 0x9 1x30}
+    alert_rule_test:
+      - {alertname: FerryMQTlsReloadFailed, eval_time: 14m, exp_alerts: []}
+      - alertname: FerryMQTlsReloadFailed
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {severity: warning, node: "node1"}
+            exp_annotations: {summary: "node1 refused its new TLS files. Look for FMQ9047E in its log."}
