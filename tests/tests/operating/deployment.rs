@@ -1,10 +1,11 @@
 //! What the files in `deploy/` expect of a node.
 
+use std::fs;
 use std::os::unix::net::UnixDatagram;
 
-use ferrymq_tests::command_line::Home;
+use ferrymq_tests::command_line::{Home, json};
 
-use crate::shell;
+use crate::shell::{self, repository};
 
 #[test]
 fn only_a_node_that_serves_reports_readiness_to_systemd() {
@@ -31,4 +32,64 @@ fn only_a_node_that_serves_reports_readiness_to_systemd() {
     let length = systemd.recv(&mut datagram).unwrap();
     assert_eq!(&datagram[..length], b"READY=1\n");
     assert!(systemd.recv(&mut datagram).is_err());
+}
+
+/// The metric names in a text.
+fn metrics_in(text: &str) -> impl Iterator<Item = &str> {
+    text.split(|c: char| !c.is_ascii_alphanumeric() && c != '_')
+        .filter(|word| word.starts_with("ferrymq_"))
+}
+
+#[test]
+fn dashboards_and_alerts_use_metrics_that_a_node_exports() {
+    // Some series exist only after a channel has dead-lettered a message.
+    let script = r#"
+        ferrymq init c --nodes 2 --port 0
+        for n in 1 2; do ferrymq serve --config c/node$n/ferrymq.toml >$n.out & done
+        eventually 'grep metrics 1.out && grep metrics 2.out'
+        . c/app.env
+        ferrymq put MISSING@QM2 undeliverable --persistent
+        url=$(sed -n 's/metrics are on //p' 2.out)/metrics
+        eventually 'curl -f $url -o scrape && grep ^ferrymq_dlq_arrivals scrape && grep ^ferrymq_channel_undelivered scrape'
+        cat scrape
+    "#;
+    let scrape = shell::run(&Home::new(), script);
+    let sample = |metric: &str| {
+        let found = scrape
+            .lines()
+            .find(|line| line.starts_with(&format!("{metric}{{")));
+        found.unwrap_or_else(|| panic!("{metric} is not exported"))
+    };
+    let mut queries = fs::read_to_string(repository("deploy/prometheus/rules.yml")).unwrap();
+    for file in fs::read_dir(repository("deploy/grafana")).unwrap() {
+        let dashboard = fs::read_to_string(file.unwrap().path()).unwrap();
+        for panel in json(&dashboard)["panels"].as_array().unwrap() {
+            let [query, legend] =
+                ["expr", "legendFormat"].map(|key| panel["targets"][0][key].as_str().unwrap());
+            let sample = sample(metrics_in(query).next().unwrap());
+            for label in legend.split(' ').map(|word| word.trim_matches(['{', '}'])) {
+                assert!(sample.contains(&format!("{label}=")), "{label}: {sample}");
+            }
+        }
+        queries.push_str(&dashboard);
+    }
+    for metric in metrics_in(&queries) {
+        sample(metric);
+    }
+}
+
+#[test]
+fn the_compose_setup_writes_valid_configurations() {
+    let script = format!(
+        "cp '{}' . && ./setup.sh
+        for config in cluster/node?/ferrymq.toml; do
+            grep 0.0.0.0:9157 $config
+            grep /var/lib/ferrymq/data $config
+            sed -i s,/var/lib/ferrymq/,, $config
+            ferrymq serve --check --config $config
+        done",
+        repository("deploy/compose/setup.sh").display()
+    );
+    let out = shell::run(&Home::new(), &script);
+    assert_eq!(out.matches("is valid").count(), 3);
 }
