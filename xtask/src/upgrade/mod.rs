@@ -26,8 +26,8 @@ pub(crate) fn run(workspace: &Workspace, old: &Path, new: &Path) -> Result<(), S
         load.wait_for_traffic()?;
         for (n, node) in NODES.into_iter().zip(&mut nodes) {
             eprintln!("xtask: upgrading node {n}");
-            new.run(&format!("serve --check --config qm{n}.toml"))?;
             node.stop()?;
+            new.run(&format!("serve --check --config qm{n}.toml"))?;
             *node = new.serve(n)?;
             eventually(|| old.admin(n, "cluster health"))?;
             load.wait_for_traffic()?;
