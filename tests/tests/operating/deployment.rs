@@ -85,7 +85,7 @@ fn the_compose_setup_writes_valid_configurations() {
         for config in cluster/node?/ferrymq.toml; do
             grep 0.0.0.0:9157 $config
             grep /var/lib/ferrymq/data $config
-            sed -i s,/var/lib/ferrymq/,, $config
+            sed -i 's,/var/lib/ferrymq/,,; s,0.0.0.0:[0-9]*,127.0.0.1:0,' $config
             ferrymq serve --check --config $config
         done",
         repository("deploy/compose/setup.sh").display()
