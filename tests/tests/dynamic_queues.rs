@@ -275,7 +275,7 @@ async fn a_queue_is_served_again_after_a_change_that_was_broken_off() {
     }
     nodes.define(1, "DEFINE QLOCAL(A)").await;
     nodes.define(1, "DEFINE CHANNEL(APP.SVRCONN) CHLTYPE(SVRCONN) SSLCIPH(ANY_TLS12_OR_HIGHER) SSLPEER('OU=Applications,O=FerryMQ')").await;
-    let client = connect(&nodes).await;
+    let client = connect(&nodes).await.with_timeout(None);
     let administrator = Client::connect(&nodes.administrator(1)).await;
     let administrator = administrator.expect("connected");
     // One of two is no majority.

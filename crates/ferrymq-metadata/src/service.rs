@@ -338,6 +338,8 @@ impl RaftService for PeerService {
         let requests = request
             .into_inner()
             .scan(inner, |inner, request| ready(readable(inner, request)));
+        // Both directions must end at a stop: a half-open stream keeps the listener waiting for its whole grace period.
+        let requests = requests.take_until(Box::pin(self.inner.stopping.clone().cancelled_owned()));
         let results = self
             .inner
             .raft
