@@ -1,11 +1,12 @@
 //! From an accepted socket to a byte stream with a known peer.
 
 use std::io;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 use ferrymq_tls::{ChannelHint, HandshakeOptions, PeerCertificate, TlsReloader};
 use rustls::server::Acceptor;
 use tokio::net::TcpStream;
+use tokio::runtime::{Builder, Handle, Runtime};
 use tokio_rustls::LazyConfigAcceptor;
 
 use crate::error::{TlsFault, find_tls};
@@ -107,6 +108,22 @@ impl Handshake {
             .and_then(|suite| suite.suite().as_str());
         Ok(Box::new(stream))
     }
+}
+
+/// The threads that run handshakes, so that a flood of signatures does not delay established connections. They use at most half
+/// the cores. Sockets stay registered with the runtime that accepted them.
+pub(crate) fn runtime() -> Handle {
+    static RUNTIME: LazyLock<io::Result<Runtime>> = LazyLock::new(|| {
+        let cores = std::thread::available_parallelism().map_or(1, usize::from);
+        Builder::new_multi_thread()
+            .worker_threads(cores.div_ceil(2))
+            .thread_name("handshake")
+            .enable_time()
+            .build()
+    });
+    RUNTIME
+        .as_ref()
+        .map_or_else(|_| Handle::current(), |runtime| runtime.handle().clone())
 }
 
 fn tls_cause(error: io::Error) -> RefusalCause {

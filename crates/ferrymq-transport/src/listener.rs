@@ -405,6 +405,7 @@ async fn accept_loop(
     stop: CancellationToken,
 ) {
     let mut log = RefusalLog::default();
+    let runtime = crate::handshake::runtime();
     let mut handshakes: JoinSet<Result<(), Refusal>> = JoinSet::new();
     let mut order: VecDeque<(SocketAddr, AbortHandle)> = VecDeque::new();
     loop {
@@ -443,7 +444,7 @@ async fn accept_loop(
                             });
                         }
                         let handshake = establish(accepted, address, Arc::clone(&shared), slot, ready.clone());
-                        order.push_back((address, handshakes.spawn(handshake)));
+                        order.push_back((address, handshakes.spawn_on(handshake, &runtime)));
                     }
                     Err(error) => {
                         shared.stats.accept_errors.fetch_add(1, Ordering::Relaxed);
