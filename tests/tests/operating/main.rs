@@ -5,4 +5,5 @@ mod compatibility;
 mod deployment;
 mod files;
 mod first_hour;
+mod impersonation;
 mod shell;
