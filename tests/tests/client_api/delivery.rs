@@ -171,13 +171,19 @@ async fn regression_gets_that_time_out_during_a_pause_cost_neither_connection_no
     let mut session = Session::open(&mut stub).await;
     assert_eq!(session.reasons(vec![put("A", 0); 60]).await, [0; 60]);
     nodes.signal(1, Signal::SIGSTOP);
+    // The signal takes effect later; a node that still runs would answer.
+    let node = nix::unistd::Pid::from_raw(nodes.process_id(1).cast_signed());
+    nix::sys::wait::waitpid(node, Some(nix::sys::wait::WaitPidFlag::WUNTRACED)).unwrap();
     let gets = (0..60).map(|_| {
         let mut stub = stub.clone();
         async move { stub.get(waiting_get(Duration::from_millis(300))).await }
     });
     let results = futures::future::join_all(gets).await;
-    // Lets the connection's task send the resets.
-    tokio::task::yield_now().await;
+    // Each reset passes through several tasks of this thread. All must be in the socket before the node resumes: it cannot
+    // honour a cancellation that arrives after its response.
+    for _ in 0..1000 {
+        tokio::task::yield_now().await;
+    }
     nodes.signal(1, Signal::SIGCONT);
     assert_eq!(session.reasons(vec![put("B", 0)]).await, [0]);
     for _ in results.iter().filter(|result| result.is_err()) {
