@@ -99,6 +99,7 @@ pub(super) async fn get(
         handle,
         queue: &queue,
         answer: None,
+        got: None,
     };
     let reply = guard
         .answer
@@ -107,6 +108,10 @@ pub(super) async fn get(
         .unwrap_or_else(|_| Err(stopping()));
     guard.answer = None;
     asked.answered();
+    let reply = match reply {
+        Ok(Reply::Got(got)) => Ok(Reply::Got(guard.unless_reset(got).await)),
+        other => other,
+    };
     match reply {
         Ok(Reply::Got(got)) if deadline.is_some_and(Deadline::is_too_close) => {
             node.tasks()
@@ -126,10 +131,25 @@ struct RestoreOnDrop<'a> {
     handle: &'a QueueManagerHandle,
     queue: &'a QueueName,
     answer: Option<Answering>,
+    got: Option<Got>,
+}
+
+impl RestoreOnDrop<'_> {
+    /// hyper looks for a stream reset only while the handler is pending, so yield once before the message is handed over.
+    async fn unless_reset(&mut self, got: Got) -> Got {
+        self.got = Some(got);
+        tokio::task::yield_now().await;
+        self.got.take().expect("it was stored above")
+    }
 }
 
 impl Drop for RestoreOnDrop<'_> {
     fn drop(&mut self) {
+        if let Some(got) = self.got.take() {
+            self.node
+                .tasks()
+                .spawn(restore(self.handle.clone(), self.queue.clone(), got));
+        }
         let Some(answer) = self.answer.take() else {
             return;
         };
