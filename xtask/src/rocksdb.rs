@@ -1,8 +1,8 @@
-//! A quick RocksDB build for development and tests.
+//! A quick build of RocksDB as a static library.
 //!
 //! The `librocksdb-sys` crate compiles some 340 files one by one, and most of that time goes into parsing the same headers again.
 //! This module compiles the same bundled source in a few large units (a unity build, which RocksDB supports), shows progress, and
-//! continues after an interruption. Release builds use the crate's own optimised build.
+//! continues after an interruption. Development builds are not optimised; release builds use -O2, as RocksDB's own do.
 
 use std::ffi::OsString;
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
@@ -22,7 +22,7 @@ const FILES_PER_UNIT: usize = 32;
 const JOBS_MAX: usize = 4;
 
 /// The definitions that the crate's build script uses on Linux with the `lz4` feature.
-const FLAGS: &str = "-std=c++20 -O0 -w -fPIC -ffunction-sections -fdata-sections -include cstdint \
+const FLAGS: &str = "-w -fPIC -ffunction-sections -fdata-sections -include cstdint \
     -DNDEBUG=1 -DLZ4=1 -DHAVE_ALIGNED_NEW -DHAVE_UINT128_EXTENSION -DOS_LINUX -DROCKSDB_PLATFORM_POSIX \
     -DROCKSDB_LIB_IO_POSIX -DROCKSDB_SCHED_GETCPU_PRESENT -DROCKSDB_AUXV_GETAUXVAL_PRESENT \
     -DROCKSDB_FALLOCATE_PRESENT -DROCKSDB_RANGESYNC_PRESENT -D_FILE_OFFSET_BITS=64 \
@@ -40,10 +40,10 @@ pub(crate) fn environment(
         flags.push(folder);
         return Ok(vec![("RUSTFLAGS", flags)]);
     }
-    if release || !cfg!(target_os = "linux") {
+    if !cfg!(target_os = "linux") {
         return Ok(Vec::new());
     }
-    let build = Build::plan(workspace)?;
+    let build = Build::plan(workspace, release)?;
     if !build.folder.join("librocksdb.a").is_file() {
         build.run()?;
     }
@@ -55,6 +55,7 @@ pub(crate) fn environment(
 
 struct Build {
     compiler: String,
+    flags: String,
     source: PathBuf,
     lz4_headers: PathBuf,
     /// Named after everything that decides the result.
@@ -62,7 +63,7 @@ struct Build {
 }
 
 impl Build {
-    fn plan(workspace: &Workspace) -> Result<Self, Outcome> {
+    fn plan(workspace: &Workspace, release: bool) -> Result<Self, Outcome> {
         let graph = metadata::load(workspace)?;
         let source_of = |name: &str| {
             let package = graph.packages.values().find(|package| package.name == name);
@@ -74,13 +75,16 @@ impl Build {
         let compiler = env::var("CXX").unwrap_or_else(|_| "c++".to_owned());
         let source = source_of("librocksdb-sys")?;
         let lz4_headers = source_of("lz4-sys")?.join("liblz4/lib");
+        let level = if release { 2 } else { 0 };
+        let flags = format!("-std=c++20 -O{level} {FLAGS}");
         let mut hasher = DefaultHasher::new();
-        (&compiler, &source, &lz4_headers, FLAGS, FILES_PER_UNIT).hash(&mut hasher);
+        (&compiler, &source, &lz4_headers, &flags, FILES_PER_UNIT).hash(&mut hasher);
         let folder = workspace
             .target
             .join(format!("rocksdb-{:016x}", hasher.finish()));
         Ok(Self {
             compiler,
+            flags,
             source,
             lz4_headers,
             folder,
@@ -141,7 +145,7 @@ impl Build {
         command
             .current_dir(&self.source)
             .args(words)
-            .args(FLAGS.split_whitespace());
+            .args(self.flags.split_whitespace());
         command
             .arg("-I")
             .arg(&self.lz4_headers)

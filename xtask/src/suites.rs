@@ -30,7 +30,9 @@ pub(crate) fn build_binary(workspace: &Workspace) -> Result<PathBuf, Outcome> {
 
 /// Builds `ferrymq` as it is released and answers where it is.
 pub(crate) fn build_release_binary(workspace: &Workspace) -> Result<PathBuf, Outcome> {
-    workspace.step(workspace.cargo(BUILD_BINARY).arg("--release"))?;
+    // Without the tests' dependencies, whose features must not reach a released binary.
+    let build = ["build", "--locked", "--release", "--package", "ferrymq"];
+    workspace.step(&mut workspace.cargo(&build))?;
     built_as(workspace, "release")
 }
 
