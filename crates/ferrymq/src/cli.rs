@@ -229,6 +229,12 @@ pub(crate) enum Command {
         #[arg(value_enum)]
         shell: clap_complete::Shell,
     },
+    /// Write the man pages of all commands
+    Man {
+        /// Output directory, such as /usr/local/share/man/man1; created if it is missing
+        #[arg(value_name = "DIR")]
+        directory: PathBuf,
+    },
     /// Names of IBM MQ's commands for this program
     #[command(subcommand)]
     Aliases(AliasesCommand),

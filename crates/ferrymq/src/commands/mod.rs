@@ -16,6 +16,7 @@ mod dlq;
 mod dump;
 mod get;
 mod init;
+mod man;
 mod mqsc;
 mod put;
 mod rc;
@@ -179,6 +180,7 @@ async fn perform(invocation: &mut Invocation, command: Command) -> Result<(), Fa
         Command::Backup(command) => backup::run(invocation, command).await,
         Command::Store(StoreCommand::Check { directory }) => store::check(invocation, &directory),
         Command::Completion { shell } => completion(invocation, shell),
+        Command::Man { directory } => man::run(&directory),
         Command::Aliases(AliasesCommand::Install { directory }) => {
             let names = aliases::install(&directory)?;
             let output = &mut invocation.output;
@@ -280,6 +282,7 @@ fn action(command: &Command) -> String {
         Command::Backup(BackupCommand::Restore { .. }) => "backup restore".to_owned(),
         Command::Store(StoreCommand::Check { .. }) => "store check".to_owned(),
         Command::Completion { shell } => format!("completion {shell}"),
+        Command::Man { .. } => "man".to_owned(),
         Command::Aliases(_) => "aliases install".to_owned(),
         Command::Version => "version".to_owned(),
     }
@@ -360,6 +363,7 @@ fn limit(cli: &Cli) -> Option<Duration> {
                 | DlqCommand::Alerts { .. },
             )
             | Command::Completion { .. }
+            | Command::Man { .. }
             | Command::Aliases(_)
             | Command::Version,
         ) => Some(TIMEOUT_DEFAULT),
