@@ -179,7 +179,7 @@ pub fn code(reason: ReasonCode) -> Code {
         9020 => Code::AlreadyExists,
         2080 => Code::OutOfRange,
         2003 | 9014 => Code::Aborted,
-        2009 | 2059 | 2161 | 2162 | 2538 | 9007 => Code::Unavailable,
+        2009 | 2059 | 2161 | 2162 | 2538 | 2543 | 9007 => Code::Unavailable,
         2101 | 9003 => Code::DataLoss,
         9002 => Code::Unknown,
         _ => Code::Internal,

@@ -313,6 +313,8 @@ reasons! {
     CHANNEL_NOT_AVAILABLE = 2537;
     /// The host cannot be reached.
     HOST_NOT_AVAILABLE = 2538;
+    /// The replica on this node is not the active one.
+    STANDBY_Q_MGR = 2543;
     /// A reconnect reached another queue manager than before.
     RECONNECT_QMID_MISMATCH = 2546;
     /// Nobody subscribes to what was published.

@@ -131,6 +131,7 @@ pub(crate) const PAGES: &[(u32, &str)] = &[
     (2526, include_str!("../reason_codes/2526.md")),
     (2537, include_str!("../reason_codes/2537.md")),
     (2538, include_str!("../reason_codes/2538.md")),
+    (2543, include_str!("../reason_codes/2543.md")),
     (2546, include_str!("../reason_codes/2546.md")),
     (2550, include_str!("../reason_codes/2550.md")),
     (2556, include_str!("../reason_codes/2556.md")),

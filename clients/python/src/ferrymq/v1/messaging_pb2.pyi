@@ -1010,18 +1010,20 @@ class HandshakeRequest(_message.Message):
     def __init__(self, queue_manager: _Optional[str] = ...) -> None: ...
 
 class HandshakeResponse(_message.Message):
-    __slots__ = ("queue_manager", "queue_manager_id", "user", "max_message_length", "version")
+    __slots__ = ("queue_manager", "queue_manager_id", "user", "max_message_length", "version", "location")
     QUEUE_MANAGER_FIELD_NUMBER: _ClassVar[int]
     QUEUE_MANAGER_ID_FIELD_NUMBER: _ClassVar[int]
     USER_FIELD_NUMBER: _ClassVar[int]
     MAX_MESSAGE_LENGTH_FIELD_NUMBER: _ClassVar[int]
     VERSION_FIELD_NUMBER: _ClassVar[int]
+    LOCATION_FIELD_NUMBER: _ClassVar[int]
     queue_manager: str
     queue_manager_id: str
     user: str
     max_message_length: int
     version: str
-    def __init__(self, queue_manager: _Optional[str] = ..., queue_manager_id: _Optional[str] = ..., user: _Optional[str] = ..., max_message_length: _Optional[int] = ..., version: _Optional[str] = ...) -> None: ...
+    location: Location
+    def __init__(self, queue_manager: _Optional[str] = ..., queue_manager_id: _Optional[str] = ..., user: _Optional[str] = ..., max_message_length: _Optional[int] = ..., version: _Optional[str] = ..., location: _Optional[_Union[Location, _Mapping]] = ...) -> None: ...
 
 class GetChannelTableRequest(_message.Message):
     __slots__ = ("queue_manager",)
@@ -1034,3 +1036,37 @@ class GetChannelTableResponse(_message.Message):
     JSON_FIELD_NUMBER: _ClassVar[int]
     json: str
     def __init__(self, json: _Optional[str] = ...) -> None: ...
+
+class LocateRequest(_message.Message):
+    __slots__ = ("queue_manager", "channel", "caller", "requester", "wait_ms", "min_epoch")
+    QUEUE_MANAGER_FIELD_NUMBER: _ClassVar[int]
+    CHANNEL_FIELD_NUMBER: _ClassVar[int]
+    CALLER_FIELD_NUMBER: _ClassVar[int]
+    REQUESTER_FIELD_NUMBER: _ClassVar[int]
+    WAIT_MS_FIELD_NUMBER: _ClassVar[int]
+    MIN_EPOCH_FIELD_NUMBER: _ClassVar[int]
+    queue_manager: str
+    channel: str
+    caller: str
+    requester: bool
+    wait_ms: int
+    min_epoch: int
+    def __init__(self, queue_manager: _Optional[str] = ..., channel: _Optional[str] = ..., caller: _Optional[str] = ..., requester: bool = ..., wait_ms: _Optional[int] = ..., min_epoch: _Optional[int] = ...) -> None: ...
+
+class LocateResponse(_message.Message):
+    __slots__ = ("location",)
+    LOCATION_FIELD_NUMBER: _ClassVar[int]
+    location: Location
+    def __init__(self, location: _Optional[_Union[Location, _Mapping]] = ...) -> None: ...
+
+class Location(_message.Message):
+    __slots__ = ("queue_manager", "active", "epoch", "addresses")
+    QUEUE_MANAGER_FIELD_NUMBER: _ClassVar[int]
+    ACTIVE_FIELD_NUMBER: _ClassVar[int]
+    EPOCH_FIELD_NUMBER: _ClassVar[int]
+    ADDRESSES_FIELD_NUMBER: _ClassVar[int]
+    queue_manager: str
+    active: bool
+    epoch: int
+    addresses: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, queue_manager: _Optional[str] = ..., active: bool = ..., epoch: _Optional[int] = ..., addresses: _Optional[_Iterable[str]] = ...) -> None: ...

@@ -187,6 +187,7 @@ impl v1::messaging_server::Messaging for MessagingService {
             user: client.asker.user.name.clone(),
             max_message_length: objects.attributes.max_message_length.min(channel_max),
             version: env!("CARGO_PKG_VERSION").to_owned(),
+            location: None,
         }))
     }
 
