@@ -1,5 +1,7 @@
 //! From the text of a command to words, each with what its brackets hold. No recursion, one pass.
 
+use ferrymq_objects::REPLICAS;
+
 use crate::SyntaxError;
 
 /// A word and what follows it in brackets.
@@ -17,7 +19,7 @@ pub(crate) struct Clause {
 /// A word or a quoted text in brackets.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Item {
-    /// Folded to upper case if it was not quoted.
+    /// Folded to upper case unless it was quoted or is a node name.
     pub(crate) text: String,
     pub(crate) quoted: bool,
     pub(crate) start: usize,
@@ -110,7 +112,9 @@ impl<'a> Lexer<'a> {
         }
     }
 
-    fn items(&mut self, opened: usize) -> Result<Vec<Item>, SyntaxError> {
+    fn items(&mut self, keyword: &str, opened: usize) -> Result<Vec<Item>, SyntaxError> {
+        // Node names are not MQ object names: like host names, they are usually lower case and may contain hyphens.
+        let node_names = keyword == REPLICAS;
         let mut items = Vec::new();
         loop {
             self.skip_separators();
@@ -132,14 +136,19 @@ impl<'a> Lexer<'a> {
                 Some(_) => {
                     let (word, start, end) = self.word();
                     let inserts = inserts_are_whole(word);
-                    let good = |c: char| is_plain(c) || (c == '+' && inserts);
+                    let good =
+                        |c: char| is_plain(c) || (c == '+' && inserts) || (c == '-' && node_names);
                     if let Some(bad) = word.chars().find(|c| !good(*c)) {
                         let message =
                             format!("a value with the character {bad:?} needs apostrophes");
                         return Err(SyntaxError::at(end, word, message));
                     }
                     items.push(Item {
-                        text: word.to_ascii_uppercase(),
+                        text: if node_names {
+                            word.to_owned()
+                        } else {
+                            word.to_ascii_uppercase()
+                        },
                         quoted: false,
                         start,
                         end,
@@ -168,7 +177,8 @@ pub(crate) fn lex(text: &str) -> Result<Vec<Clause>, SyntaxError> {
             Some('(') => {
                 let opened = lexer.at;
                 lexer.advance(1);
-                let items = lexer.items(opened)?;
+                let keyword = clauses.last().map_or("", |clause| &clause.keyword);
+                let items = lexer.items(keyword, opened)?;
                 let last = clauses.last_mut().filter(|c| c.items.is_none());
                 let Some(last) = last else {
                     let message = "a bracket without a keyword before it";

@@ -47,7 +47,10 @@ pub struct Author {
 
 impl Command {
     /// The newest version that this code writes. It understands every version up to this one.
-    pub const VERSION: u32 = 9;
+    pub const VERSION: u32 = 10;
+
+    /// The first version with replicated queue managers.
+    pub const VERSION_OF_REPLICAS: u32 = 10;
 
     /// The first version with all default objects of IBM MQ, unlimited subscription queues, and cluster receivers without `CONNAME`.
     pub const VERSION_OF_IBM_DEFAULTS: u32 = 9;
@@ -281,6 +284,7 @@ fn since(kind: Option<ObjectKind>, keyword: &str, value: &AttributeValue) -> u32
     let receives = kind.is_some_and(|kind| RECEIVER.contains(&kind));
     let says = |word| value.as_str() == Some(word);
     match keyword {
+        crate::REPLICAS if kind.is_none() => Command::VERSION_OF_REPLICAS,
         "ACTVCONO" | "ACTVTRC" | "OTELPCTL" | "OTELTRAC" => Command::VERSION_OF_DUMPS,
         "USAGE" if kind == Some(ObjectKind::ModelQueue) && says("XMITQ") => {
             Command::VERSION_OF_DUMPS

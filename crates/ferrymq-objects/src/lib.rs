@@ -42,6 +42,7 @@ mod queue_table;
 mod redelivery;
 mod redelivery_check;
 mod redelivery_pattern;
+mod replicas;
 mod resolve;
 mod statistics;
 mod subscription;
@@ -106,6 +107,7 @@ pub use redelivery::{
     redelivery_attributes, redelivery_of,
 };
 pub use redelivery_pattern::{PatternError, RedeliveryPattern};
+pub use replicas::{REPLICAS, REPLICAS_MAX};
 pub use resolve::{ClusterTarget, Place, Resolution, Target};
 pub use subscription::{
     PublicationCorrelation, PublicationPriority, SubscriptionTerms, TermsError, WildcardSchema,

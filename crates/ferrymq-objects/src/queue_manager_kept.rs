@@ -6,6 +6,7 @@ use crate::kept::reasons::{
     TRACES,
 };
 use crate::kept::{NoEffect, kept_rows};
+use crate::replicas::NODE_NAMES;
 use crate::{AttributeForm, ObjectKind};
 
 /// It is no kind of object.
@@ -92,6 +93,7 @@ kept_rows! {
     "PSNPRES", QMGR, words(&["NORMAL", "SAFE", "DISCARD", "KEEP"]), "NORMAL", PUBLICATIONS;
     "PSRTYCNT", QMGR, NINES, "5", PUBLICATIONS;
     "PSSYNCPT", QMGR, words(&["IFPER", "YES"]), "IFPER", PUBLICATIONS;
+    "REPLICAS", QMGR, NODE_NAMES, "", USED;
     "REPOS", QMGR, NAME, "", REPOSITORIES;
     "REPOSNL", QMGR, NAME, "", REPOSITORIES;
     "REVDNS", QMGR, ON_OFF, "ENABLED", HOST_NAMES;

@@ -407,7 +407,10 @@ impl QueueManagerAttributes {
     /// What commands can set, with its values.
     #[must_use]
     pub fn settings(&self) -> Attributes {
-        self.settable().collect()
+        // Without a blank `REPLICAS`, the export of a single copy also applies to a replicated queue manager.
+        self.settable()
+            .filter(|(keyword, _)| *keyword != crate::REPLICAS || self.is_replicated())
+            .collect()
     }
 
     /// What `DISPLAY QMGR` shows besides the name, alphabetically.

@@ -17,6 +17,7 @@ mod odd_forms;
 mod parsing;
 mod planning;
 mod redelivery;
+mod replicas;
 mod reporting;
 mod round_trip;
 mod scripts;
