@@ -108,7 +108,7 @@ fn a_file_is_compared_and_applied() {
     assert!(err.contains("--yes"), "{err}");
     let (_, err) = dev.check(&["config", "apply", &wanted, "--prune", "--yes"], 3);
     assert!(
-        err.contains("QLOCAL('FULL') stays as it was: AMQ8143E"),
+        err.contains("QLOCAL('FULL') was not changed: AMQ8143E"),
         "{err}"
     );
     let (body, _) = dev.check(&["get", "FULL"], 0);
@@ -117,7 +117,7 @@ fn a_file_is_compared_and_applied() {
     let broken = file(&home, "broken.mqsc", "DEFINE QLOCAL(C)\nDEFINE QLOCL(D)\n");
     let (_, err) = dev.check(&["config", "apply", &broken], 2);
     assert!(
-        err.contains("line 2: ") && err.contains("nothing is changed"),
+        err.contains("line 2: ") && err.contains("nothing was changed"),
         "{err}"
     );
     dev.check(&["mqsc", "-e", "DIS QL(C)"], 10);
@@ -137,7 +137,7 @@ fn a_plan_that_was_approved_overwrites_nothing_that_others_changed_since() {
 
     let approved = ["config", "apply", &wanted, "--based-on", &version];
     let (_, err) = dev.check(&approved, 3);
-    let refused = "QLOCAL('A') stays as it was: FMQ8051E: QUEUE(A) was changed by local on ";
+    let refused = "QLOCAL('A') was not changed: FMQ8051E: QUEUE(A) was changed by local on ";
     assert!(err.contains(refused), "{err}");
     let (out, _) = dev.check(&["mqsc", "-e", "DISPLAY QUEUE(*) MAXDEPTH"], 0);
     let depth_of = |queue: &str| {
@@ -222,7 +222,7 @@ fn what_does_nothing_is_said_and_what_is_secret_is_not() {
     let define = "DEFINE AUTHINFO(A) AUTHTYPE(CRLLDAP) CONNAME('h') LDAPPWD('hidden word')";
     let (out, _) = dev.check(&["mqsc", "-e", define], 0);
     assert!(
-        out.contains("FMQ8030I: The value of LDAPPWD is not kept"),
+        out.contains("FMQ8030I: The value of LDAPPWD is not stored"),
         "{out}"
     );
     assert!(!out.contains("hidden word"), "{out}");

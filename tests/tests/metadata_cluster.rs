@@ -291,7 +291,10 @@ async fn inv_r4_an_emptied_data_directory_under_an_old_id_is_refused() {
     let status = cluster.node(leader).members().await;
     let first = status.members.iter().find(|m| m.member.id == 1).unwrap();
     let problem = first.problem.as_deref().unwrap();
-    assert!(problem.contains("another data directory"), "{problem}");
+    assert!(
+        problem.contains("has changed; restore the original"),
+        "{problem}"
+    );
     cluster.end().await;
 }
 

@@ -412,9 +412,7 @@ fn inv_s3_yesterdays_rows_are_refused() {
     copy(yesterday.path(), &directory.path().join("rows"));
     let error = open(directory.path()).unwrap_err();
     assert!(
-        error
-            .to_string()
-            .contains("the journal names the one at 120"),
+        error.to_string().contains("the journal expects 120"),
         "{error}"
     );
     // And without any rows.

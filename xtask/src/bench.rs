@@ -221,7 +221,7 @@ fn measure(binary: &Path, target: &Path, directory: &Path, plan: &Plan) -> Resul
     });
     let file = target.join("bench.json");
     fs::write(&file, format!("{document:#}\n")).map_err(|e| format!("{}: {e}", file.display()))?;
-    println!("in numbers for machines: {}", file.display());
+    println!("machine-readable results: {}", file.display());
     Ok(())
 }
 

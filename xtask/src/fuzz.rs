@@ -75,7 +75,8 @@ fn write_seeds(folder: &Path, suffix: &str, corpus: &Path) -> Result<(), Outcome
 
 /// What the compiler calls this kind of machine.
 fn machine(workspace: &Workspace) -> Result<String, Outcome> {
-    let unknown = |why: String| Outcome::Failed(format!("ask rustc what this machine is: {why}"));
+    let unknown =
+        |why: String| Outcome::Failed(format!("cannot get the host target from rustc: {why}"));
     let output = workspace.command("rustc").arg("-vV").output();
     let output = output.map_err(|error| unknown(error.to_string()))?;
     let text = String::from_utf8_lossy(&output.stdout);

@@ -28,7 +28,7 @@ const NEEDS: &[Need] = &[
     },
     Need {
         name: "git",
-        why: "cargo and the build server use it",
+        why: "cargo and CI use it",
         packages: &[&["git"]],
         required: true,
         present: || on_path("git").is_some(),
@@ -160,7 +160,7 @@ fn install(needs: &[Need]) -> Result<(), Outcome> {
         });
         match (installed && (need.present)(), need.required) {
             (true, _) => {}
-            (false, false) => eprintln!("xtask: going on without {}", need.name),
+            (false, false) => eprintln!("xtask: continuing without {}", need.name),
             (false, true) => {
                 let cause = updated.err().unwrap_or_default();
                 return Err(Outcome::Failed(format!(
@@ -181,7 +181,7 @@ fn advise(missing: &[&Need]) -> Result<(), Outcome> {
             "run this as root, or install the same by other means, then try again:\n  {command}"
         )));
     }
-    eprintln!("xtask: to have it, run as root: {command}");
+    eprintln!("xtask: to install it, run as root: {command}");
     Ok(())
 }
 

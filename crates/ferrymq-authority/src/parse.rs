@@ -74,7 +74,7 @@ impl fmt::Display for PatternError {
             PatternErrorKind::MissingType => f.write_str("an attribute type is missing"),
             PatternErrorKind::UnknownType(name) => write!(
                 f,
-                "{name:?} is not an attribute type that a pattern can name (types are upper case)"
+                "{name:?} is not a supported attribute type (types are upper case)"
             ),
             PatternErrorKind::MissingEquals => {
                 f.write_str("= is missing directly after the attribute type")
@@ -91,7 +91,7 @@ impl fmt::Display for PatternError {
                 f.write_str("only a comma or a semicolon may follow a closing quote")
             }
             PatternErrorKind::BadEscape => f.write_str(
-                "a backslash goes before one of , ; + = < > # * \" \\ blank, or before two hex digits",
+                "a backslash must be followed by one of , ; + = < > # * \" \\ blank, or by two hex digits",
             ),
             PatternErrorKind::NotUtf8 => f.write_str("the hex pairs are not UTF-8"),
             PatternErrorKind::Invisible => {
@@ -101,7 +101,7 @@ impl fmt::Display for PatternError {
                 "+ does not join attributes in a pattern; write a comma, or \\+ if it is part of the value",
             ),
             PatternErrorKind::BadSerial => f.write_str(
-                "a serial number is written as hex pairs with colons between, * at either end",
+                "a serial number must be colon-separated hex pairs, with an optional * at either end",
             ),
         }
     }

@@ -129,7 +129,7 @@ impl PeerMismatch {
             MismatchKind::Unprintable(value) => {
                 format!("a value with control or invisible characters: {value}")
             }
-            MismatchKind::Ambiguous(count) => format!("{count} of them without an order"),
+            MismatchKind::Ambiguous(count) => format!("{count} unordered values"),
         }
     }
 }

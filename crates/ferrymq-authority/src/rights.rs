@@ -165,7 +165,7 @@ impl fmt::Display for Refusal {
         let object = object.type_word();
         write!(f, "user '{user}' has no {missing} for {object} '{name}': ")?;
         if self.records.is_empty() {
-            f.write_str("no record counts")
+            f.write_str("no record applies")
         } else {
             f.write_str(&self.records.join("; "))
         }

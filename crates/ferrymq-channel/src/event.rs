@@ -294,7 +294,7 @@ impl fmt::Display for Event {
             Self::HostNotAvailable { text } => {
                 write!(f, "the remote host is not available: {text}")
             }
-            Self::InvalidData { text } => write!(f, "the partner broke the protocol: {text}"),
+            Self::InvalidData { text } => write!(f, "protocol error by the partner: {text}"),
             Self::PartnerSilent { seconds } => {
                 write!(
                     f,
@@ -317,14 +317,14 @@ impl fmt::Display for Event {
                 write!(f, "the queue manager refused to {what}: {reason}")?;
                 object.iter().try_for_each(|o| write!(f, ", object {o}"))
             }
-            Self::InUse => f.write_str("the channel is running already"),
+            Self::InUse => f.write_str("the channel is already running"),
             Self::NotDefinedRemotely => {
                 f.write_str("the channel is not defined at the remote queue manager")
             }
             Self::WrongQueueManager { text } => {
                 write!(
                     f,
-                    "the partner is not the queue manager that is wanted: {text}"
+                    "the partner is not the expected queue manager: {text}"
                 )
             }
             Self::SequenceError { here, there, text } => {
@@ -342,8 +342,8 @@ impl fmt::Display for Event {
                 f,
                 "message {message_id} cannot be sent through the channel: {reason}"
             ),
-            Self::UserRequestedClosure => f.write_str("an operator asked to close the channel"),
-            Self::NotEnabled => f.write_str("the channel is stopped, an operator must start it"),
+            Self::UserRequestedClosure => f.write_str("the channel was closed at an operator's request"),
+            Self::NotEnabled => f.write_str("the channel is stopped; start it with START CHANNEL"),
             Self::PartnerClosed { text } => write!(f, "the partner ended the channel: {text}"),
             Self::DeadLettered {
                 location,
@@ -365,7 +365,7 @@ impl fmt::Display for Event {
                 f.write_str("the channel is closed because the disconnect interval expired")
             }
             Self::WrongRemoteType => {
-                f.write_str("the channel is of another type at the remote queue manager")
+                f.write_str("the channel has an incompatible type at the remote queue manager")
             }
             Self::TransmissionQueueInhibited => {
                 f.write_str("the transmission queue is inhibited for get")
@@ -374,7 +374,7 @@ impl fmt::Display for Event {
                 write!(f, "the remote channel is not currently available: {text}")
             }
             Self::PartnerDidNotAuthorise => {
-                f.write_str("the partner did not authorise the channel; its log says why")
+                f.write_str("the partner did not authorise the channel; see the partner's log")
             }
             Self::Discarded { message_id, reason } => {
                 write!(f, "message {message_id} was discarded: {reason}")
@@ -392,12 +392,12 @@ impl fmt::Display for Event {
             ),
             Self::FastLost { count } => write!(
                 f,
-                "{count} fast non-persistent messages were lost with the conversation"
+                "{count} fast non-persistent messages were lost with the connection"
             ),
             Self::WaitsForRequester => {
-                f.write_str("the channel has no connection name: it runs when its requester calls")
+                f.write_str("the channel has no CONNAME; it starts when its requester connects")
             }
-            Self::RetriesUsedUp => f.write_str("the channel used up its retries and is stopped"),
+            Self::RetriesUsedUp => f.write_str("the channel exhausted its retries and stopped; fix the cause, then run START CHANNEL"),
             Self::Retrying {
                 short_left,
                 long_left,

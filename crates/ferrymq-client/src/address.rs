@@ -20,13 +20,13 @@ pub struct ServerUrl {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ServerUrlError {
     /// Neither `http://` nor `https://`.
-    #[error("the address `{0}` begins with neither http:// nor https://, and is not unix:PATH")]
+    #[error("the address `{0}` must begin with http://, https:// or unix:")]
     Scheme(String),
     /// Not `host:port`.
     #[error("`{0}` is not host:port")]
     Address(String),
     /// Plain text to another machine.
-    #[error("`{0}` is not this machine: plain text is for loopback only, use https://")]
+    #[error("`{0}` is not a loopback address, so it needs TLS; use https://")]
     NotLoopback(String),
 }
 

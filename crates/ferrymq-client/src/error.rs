@@ -22,7 +22,7 @@ pub enum ClientError {
     #[error(transparent)]
     Connect(Arc<ConnectError>),
     /// An `https://` address, and no file of authorities to trust.
-    #[error("an https:// address needs the file of the certificate authorities that are trusted")]
+    #[error("an https:// address needs a file of trusted CA certificates")]
     NoAuthorities,
     /// A file for TLS cannot be used.
     #[error("set up TLS")]
@@ -34,7 +34,7 @@ pub enum ClientError {
     #[error("no answer within {0:?}")]
     TimedOut(Duration),
     /// The queue manager answered something else than what was asked.
-    #[error("the queue manager's answer does not belong to the request")]
+    #[error("the queue manager's response does not match the request")]
     UnexpectedAnswer,
 }
 

@@ -126,7 +126,7 @@ impl HandlerTable {
             let read = match (is_control, number) {
                 (true, 0) => table.control(&pairs),
                 (true, _) => {
-                    Err("INPUTQ, INPUTQM, RETRYINT and WAIT go before the first rule".to_owned())
+                    Err("INPUTQ, INPUTQM, RETRYINT and WAIT must precede the first rule".to_owned())
                 }
                 (false, _) => rule(line, &pairs).map(|rule| table.rules.push(rule)),
             };
@@ -164,7 +164,12 @@ impl HandlerTable {
                     let seconds = positive(value).ok_or_else(|| bad("YES, NO or seconds"))?;
                     self.wait = Wait::For(Duration::from_secs(seconds.into()));
                 }
-                _ => return Err(format!("{keyword} does not go with {}", CONTROL.join(", "))),
+                _ => {
+                    return Err(format!(
+                        "{keyword} cannot be combined with {}",
+                        CONTROL.join(", ")
+                    ));
+                }
             }
         }
         Ok(())
@@ -297,9 +302,10 @@ fn pairs(entry: &str) -> Result<Vec<(String, String)>, String> {
         if pairs.len() >= KEYWORDS_MAX {
             return Err(format!("the entry has more than {KEYWORDS_MAX} keywords"));
         }
-        let (value, after) = value_of(value).ok_or_else(|| format!("{keyword}( does not end"))?;
+        let (value, after) =
+            value_of(value).ok_or_else(|| format!("{keyword}( has no closing parenthesis"))?;
         if pairs.iter().any(|(other, _)| *other == keyword) {
-            return Err(format!("{keyword} is there twice"));
+            return Err(format!("{keyword} is given twice"));
         }
         pairs.push((keyword, value));
         rest = after.trim_start_matches(is_separator);
@@ -379,7 +385,7 @@ fn rule(line: usize, pairs: &[(String, String)]) -> Result<HandlerRule, String> 
             "RETRY" => {
                 attempts = positive(value.trim()).ok_or_else(|| bad("1 to 999999999"))?;
             }
-            _ => return Err(format!("{keyword} is no keyword of a rule")),
+            _ => return Err(format!("{keyword} is not a valid rule keyword")),
         }
     }
     let action = match action {
@@ -400,7 +406,7 @@ fn rule(line: usize, pairs: &[(String, String)]) -> Result<HandlerRule, String> 
         None => return Err("the rule has no ACTION".to_owned()),
     };
     if queue.is_some() || queue_manager.is_some() {
-        return Err("FWDQ and FWDQM go with ACTION(FWD)".to_owned());
+        return Err("FWDQ and FWDQM require ACTION(FWD)".to_owned());
     }
     Ok(HandlerRule {
         line,
@@ -519,25 +525,28 @@ ACTION(FWD) FWDQ(REALLY.DEAD) HEADER(YES)
             ("ACTION(FWD) FWDQ(' ')", "line 1: ACTION(FWD) needs FWDQ"),
             (
                 "ACTION(RETRY) FWDQ(Q)",
-                "line 1: FWDQ and FWDQM go with ACTION(FWD)",
+                "line 1: FWDQ and FWDQM require ACTION(FWD)",
             ),
             (
                 "ACTION(RETRY) ACTION(RETRY)",
-                "line 1: ACTION is there twice",
+                "line 1: ACTION is given twice",
             ),
             (
                 "ACTION(RETRY) RETRY(0)",
                 "line 1: RETRY(0) is not 1 to 999999999",
             ),
-            ("ACTION(RETRY", "line 1: ACTION( does not end"),
-            ("USERID('x) ACTION(RETRY)", "line 1: USERID( does not end"),
+            ("ACTION(RETRY", "line 1: ACTION( has no closing parenthesis"),
+            (
+                "USERID('x) ACTION(RETRY)",
+                "line 1: USERID( has no closing parenthesis",
+            ),
             (
                 "ACTION(RETRY)\nWAIT(NO)",
-                "line 2: INPUTQ, INPUTQM, RETRYINT and WAIT go before the first rule",
+                "line 2: INPUTQ, INPUTQM, RETRYINT and WAIT must precede the first rule",
             ),
             (
                 "WAIT(NO) ACTION(RETRY)",
-                "line 1: ACTION does not go with INPUTQ, INPUTQM, RETRYINT, WAIT",
+                "line 1: ACTION cannot be combined with INPUTQ, INPUTQM, RETRYINT, WAIT",
             ),
             (
                 "REASON(MQRC_NONSENSE) ACTION(RETRY)",

@@ -272,13 +272,13 @@ impl<D: Disk> Inspector<'_, D> {
         let cut = self.behind(named, &live, &mut chain)?;
         if let Some((name, offset)) = self.end_of_chain(named, &live, &chain)? {
             let what = format!(
-                "records up to position {} were acknowledged, the unharmed ones end at {}",
+                "records up to position {} were acknowledged, but the intact records end at {}",
                 chain.proven, chain.last
             );
             self.find(&name, Some(offset), what, true);
         } else if let Some((name, offset)) = &cut {
             let what = format!(
-                "records behind position {} were never acknowledged and are cut off",
+                "records after position {} were never acknowledged and are truncated",
                 chain.last
             );
             self.find(name, Some(*offset), what, false);

@@ -560,7 +560,7 @@ impl<D: Disk> RecordLog for Journal<D> {
     fn start(&mut self) -> Result<Epoch, StoreError> {
         if self.started {
             return Err(StoreError::Failed {
-                cause: "the journal was started before".to_owned(),
+                cause: "the journal is already started".to_owned(),
             });
         }
         // What was read may be in the page cache only.
@@ -679,7 +679,9 @@ impl<D: Disk> RecordLog for Journal<D> {
             state.check()?;
             if position > state.checkpoint {
                 return Err(StoreError::Failed {
-                    cause: format!("recycle up to {position} before the guard names it"),
+                    cause: format!(
+                        "cannot recycle up to {position} before the guard file records it"
+                    ),
                 });
             }
             if state.copies > 0 {

@@ -29,7 +29,7 @@ impl Meta {
     pub(crate) fn new(segment_bytes: u64) -> Result<Self, StoreError> {
         let secret = getrandom::u64().map_err(|e| {
             let error = std::io::Error::other(e.to_string());
-            StoreError::io("draw a random number for", NAME, error)
+            StoreError::io("generate a random number for", NAME, error)
         })?;
         Ok(Self {
             secret,

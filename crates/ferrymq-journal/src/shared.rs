@@ -165,7 +165,7 @@ impl<D: Disk> Shared<D> {
             return Err(StoreError::corrupt(
                 path(),
                 Some(place.offset),
-                "a place behind its end",
+                "an offset past its end",
             ));
         }
         let mut bytes = vec![0; place.length as usize];

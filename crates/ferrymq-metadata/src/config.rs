@@ -152,7 +152,7 @@ pub(crate) fn check_members(members: &[Member], alone: bool) -> Result<(), Confi
     for (index, member) in members.iter().enumerate() {
         let refuse = |what: &str| Err(ConfigError(format!("node {} {what}", member.id)));
         if member.id == 0 {
-            return refuse("needs a number from 1 on");
+            return refuse("needs an id of at least 1");
         }
         if member.name.is_empty() || member.name.len() > NAME_BYTES_MAX {
             return refuse("needs a name of at most 255 bytes");

@@ -29,8 +29,9 @@ pub enum OpenError {
     Store(#[from] StoreError),
     /// The data directory belongs to another node or another cluster (invariant R4).
     #[error(
-        "{file} belongs to node {found_node} of cluster {found_cluster:?}, the configuration says node {node} of cluster {cluster:?}: \
-         start it with its own configuration, or give this node an empty directory and a node id that was never used"
+        "{file} belongs to node {found_node} of cluster {found_cluster:?}, but the \
+         configuration is for node {node} of cluster {cluster:?}; use the matching \
+         configuration, or an empty directory and a node id that was never used"
     )]
     ForeignDirectory {
         /// The identity file.
@@ -77,15 +78,16 @@ pub enum InitializeError {
         peer: u64,
     },
     /// A peer is part of a cluster already: this node has to join it.
-    #[error("node {peer} is part of a cluster already: add this node there")]
+    #[error("node {peer} already belongs to a cluster; join this node to that cluster")]
     ClusterExists {
         /// Who says so.
         peer: u64,
     },
     /// This node was taken out of the cluster: another may host its queue managers, and their messages would be delivered twice.
     #[error(
-        "node {node} was taken out of this cluster, and does not serve its queue managers any more: they can go on at another node, with \
-         their directories; to come back the node has to join with an empty data directory"
+        "node {node} was removed from this cluster and no longer serves its queue managers; \
+         move their directories to another node to run them there. To rejoin, use an empty \
+         data directory"
     )]
     Removed {
         /// This node.
@@ -110,7 +112,7 @@ pub enum ProposeError {
     #[error("it is not known whether the definition change took effect: {0}")]
     InDoubt(String),
     /// The command is too large.
-    #[error("the command has {bytes} bytes, at most {max} are allowed")]
+    #[error("the command has {bytes} bytes; the limit is {max}")]
     TooLarge {
         /// Its bytes.
         bytes: usize,
@@ -118,7 +120,7 @@ pub enum ProposeError {
         max: usize,
     },
     /// The command makes no sense to this release, or its answer does not.
-    #[error("the command cannot be used: {0}")]
+    #[error("invalid command: {0}")]
     Format(String),
     /// Raft has stopped on this node: after a failed write, or at shutdown. The command was surely not taken.
     #[error("Raft has stopped on this node: {0}")]
@@ -153,7 +155,7 @@ pub enum ReadError {
         wanted: u64,
     },
     /// No leader could prove that it is one. What this node has may still be read, but may be old.
-    #[error("cannot prove that definitions are current: {0}")]
+    #[error("cannot confirm that definitions are current: {0}")]
     NoQuorum(String),
     /// Raft has stopped on this node.
     #[error("Raft has stopped on this node: {0}")]
@@ -178,7 +180,7 @@ pub enum MembershipError {
     #[error("{0}")]
     Refused(String),
     /// No majority of the cluster can be reached, or it has no leader. Surely nothing changed.
-    #[error("the cluster cannot change: {0}")]
+    #[error("cannot change the cluster: {0}")]
     NoQuorum(String),
     /// It may or may not take effect: look at the members. Asking again is safe.
     #[error("it is not known whether the cluster has changed: {0}")]
@@ -209,7 +211,7 @@ pub enum JoinError {
     #[error("the cluster refused it: {0}")]
     Refused(String),
     /// There was no answer that can be used: the cluster may count the machine as a node already.
-    #[error("no answer came, see `ferrymq cluster members` before another try: {0}")]
+    #[error("no response; check `ferrymq cluster members` before retrying: {0}")]
     Lost(String),
     /// The directory cannot be written.
     #[error(transparent)]

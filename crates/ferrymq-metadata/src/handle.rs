@@ -468,7 +468,9 @@ impl Metadata {
                 stopped: Some(why), ..
             }) => Err(MembershipError::Refused(why)),
             Ok(status) => Ok(status.snapshot_index.unwrap_or(applied)),
-            Err(_) => Err(MembershipError::InDoubt("the snapshot takes long".into())),
+            Err(_) => Err(MembershipError::InDoubt(
+                "timed out waiting for the snapshot".into(),
+            )),
         }
     }
 
@@ -497,14 +499,14 @@ impl Metadata {
         self.inner.stopping.cancel();
         self.inner.shortage.stop();
         if let Err(error) = self.inner.raft.shutdown().await {
-            tracing::error!(%error, "Raft did not stop as it should");
+            tracing::error!(%error, "Raft did not stop cleanly");
         }
         self.inner.log.lock().await.stop().await;
         self.inner.tasks.lock().await.shutdown().await;
         if let Some(closed) = self.inner.closed.lock().await.take()
             && timeout(CLOSE_TIMEOUT, closed).await.is_err()
         {
-            tracing::error!("the rows of definitions are still in use after the stop of Raft");
+            tracing::error!("the definitions store is still in use after Raft stopped");
         }
     }
 }

@@ -98,7 +98,7 @@ impl Identity {
     }
 
     fn create(config: &MetadataConfig, file: PathBuf) -> Result<Self, OpenError> {
-        let instance = new_instance().map_err(|e| io_error("make the identity", &file, e))?;
+        let instance = new_instance().map_err(|e| io_error("create the identity", &file, e))?;
         let identity = Self {
             cluster: config.cluster.clone(),
             node: config.node,
@@ -169,7 +169,7 @@ impl Identity {
             .and_then(|bytes| pb::NodeIdentity::decode(bytes).ok())
             .ok_or_else(damaged)?;
         if stored.version != VERSION {
-            let newer = "it was written by a newer release: use that one";
+            let newer = "it was written by a newer release; upgrade this node";
             return Err(unusable(&file, newer));
         }
         let instance = |bytes: &Bytes| Instance::try_from(bytes.as_ref()).map_err(|_| damaged());
@@ -255,10 +255,10 @@ impl Identity {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum IdentityProblem {
     #[error(
-        "node {node} has another data directory than before: restore that directory, or let the machine join under a node id that \
-         was never used, with `ferrymq cluster token --replace {node}`"
+        "the data directory of node {node} has changed; restore the original, or rejoin under \
+         a node id that was never used, with `ferrymq cluster token --replace {node}`"
     )]
     Replaced { node: u64 },
-    #[error("cannot remember who the other node is: write {file}: {error}")]
+    #[error("cannot record the peer's identity in {file}: {error}")]
     Unsaved { file: String, error: String },
 }

@@ -63,9 +63,7 @@ impl fmt::Debug for JoinToken {
 
 /// A text that is no token. The text is not repeated: it may be a token all the same.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error(
-    "this is no token to join a cluster with, or a part of it is missing: it is one line that starts with {PREFIX}"
-)]
+#[error("the join token is invalid or incomplete; expected one line that starts with {PREFIX}")]
 pub struct TokenTextError;
 
 impl JoinToken {
@@ -175,7 +173,7 @@ impl Tokens {
         let mut tokens = self.open(now);
         if tokens.len() >= JOIN_TOKENS_MAX {
             return Err(MembershipError::Refused(format!(
-                "this node has made {JOIN_TOKENS_MAX} tokens that can still be used: wait until one is over"
+                "this node has reached its limit of {JOIN_TOKENS_MAX} unused join tokens; wait for one to expire"
             )));
         }
         tokens.push(Made {
@@ -232,8 +230,7 @@ impl Inner {
             .map_err(|e| NotJoined::Request(e.to_string()))?;
         if versions::understood(request.command_version) < self.command_version() {
             return Err(NotJoined::Request(
-                "the nodes of the cluster run a newer release: install that one here too"
-                    .to_owned(),
+                "the cluster runs a newer release; upgrade this node".to_owned(),
             ));
         }
         let secret = request.secret;
@@ -275,7 +272,7 @@ impl Metadata {
         let address = configured.map(|m| m.address.clone()).unwrap_or_default();
         if address.is_empty() {
             return Err(MembershipError::Refused(
-                "other nodes cannot reach this one: name it in cluster.peers, with the address of its peer listener, and start it again"
+                "other nodes cannot reach this node; add it to cluster.peers with its peer address, then restart it"
                     .to_owned(),
             ));
         }
@@ -285,8 +282,9 @@ impl Metadata {
             inner.change(&Change::Move { node: own, address }).await?;
         }
         let mut secret = [0; SECRET_LENGTH];
-        getrandom::fill(&mut secret)
-            .map_err(|e| MembershipError::Refused(format!("no random numbers: {e}")))?;
+        getrandom::fill(&mut secret).map_err(|e| {
+            MembershipError::Refused(format!("cannot generate random numbers: {e}"))
+        })?;
         inner.tokens.add(Instant::now(), secret, terms)?;
         Ok(JoinToken {
             cluster: inner.config.cluster.clone(),
@@ -346,7 +344,7 @@ fn prepare(directory: &Path) -> Result<Instance, JoinError> {
     if Identity::is_there(directory) {
         return Err(JoinError::IsNode(directory.display().to_string()));
     }
-    new_instance().map_err(|e| JoinError::Open(io_error("make an identity in", directory, e)))
+    new_instance().map_err(|e| JoinError::Open(io_error("create an identity in", directory, e)))
 }
 
 /// Joins a cluster: uses `token` over `channel`, a connection to the node that made it, and notes in `directory`, where the node's metadata will
@@ -371,7 +369,7 @@ pub async fn join(
         command_version: Command::VERSION,
     });
     let cluster = token.cluster.parse();
-    let cluster = cluster.map_err(|_| JoinError::Refused("the token makes no sense".to_owned()))?;
+    let cluster = cluster.map_err(|_| JoinError::Refused("the token is malformed".to_owned()))?;
     request.metadata_mut().insert(CLUSTER, cluster);
     let mut client = RaftServiceClient::new(channel);
     let response = client.join(request).await.map_err(|status| {
@@ -384,7 +382,7 @@ pub async fn join(
     let met = Introduced::read(response.metadata(), &token.cluster);
     if met.is_none_or(|met| met.node != token.maker.id || met.instance != token.instance) {
         return Err(JoinError::Refused(
-            "another node than the one that made the token has answered".to_owned(),
+            "the responding node did not issue this token".to_owned(),
         ));
     }
     let response = response.into_inner();

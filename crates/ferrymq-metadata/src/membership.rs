@@ -155,7 +155,7 @@ impl Inner {
         }
         let one_at_a_time = timeout(time, self.changes.lock()).await;
         let Ok(_one_at_a_time) = one_at_a_time else {
-            return no(None, "another change of members is under way");
+            return no(None, "another membership change is in progress");
         };
         let changed = match change {
             Change::Add { node, replaces } => self.add(node, *replaces, time).await,
@@ -165,7 +165,7 @@ impl Inner {
         };
         if let Changed::Done(node) = &changed {
             let what = change.word();
-            tracing::info!(id = "FMQ9075I", node, what, "the cluster has changed");
+            tracing::info!(id = "FMQ9075I", node, what, "cluster membership changed");
         }
         changed
     }
@@ -187,7 +187,7 @@ impl Inner {
         for (id, other) in members.nodes() {
             if other.name == node.name {
                 return Changed::Refused(format!(
-                    "there is a node {} already: join under another name, or with a token that was made to replace it",
+                    "node {} already exists; join under another name, or use a token created with --replace",
                     Called(*id, other)
                 ));
             }
@@ -229,7 +229,7 @@ impl Inner {
         let change = if voters.remove(&id) {
             if voters.is_empty() {
                 return Changed::Refused(format!(
-                    "node {id} is the last one that votes: without it there is no cluster"
+                    "node {id} is the last voter and cannot be removed"
                 ));
             }
             // They are asked now: a change that no majority confirms would hold up every other.
@@ -252,10 +252,12 @@ impl Inner {
                 let next = up.into_iter().max_by_key(matched);
                 return match next {
                     Some(next) => match self.hand_over(next).await {
-                        Changed::Done(next) => no(Some(next), "the leader hands over"),
+                        Changed::Done(next) => {
+                            no(Some(next), "a leadership transfer is in progress")
+                        }
                         other => other,
                     },
-                    None => no(None, "no other node can lead"),
+                    None => no(None, "no other node can become leader"),
                 };
             }
             ChangeMembers::ReplaceAllVoters(voters)
@@ -273,7 +275,7 @@ impl Inner {
         }
         let metrics = self.metrics();
         if !metrics.membership_config.voter_ids().any(|v| v == to) {
-            return Changed::Refused(format!("node {to} does not vote: it cannot lead"));
+            return Changed::Refused(format!("node {to} is not a voter and cannot become leader"));
         }
         if let Err(error) = self.raft.trigger().transfer_leader(to).await {
             return no(None, error.to_string());
@@ -326,14 +328,14 @@ impl Inner {
             Ok(Err(RaftError::APIError(error))) => match error {
                 ClientWriteError::ForwardToLeader(to) => no(
                     to.leader_id,
-                    format!("node {} does not lead", self.config.node),
+                    format!("node {} is not the leader", self.config.node),
                 ),
                 ClientWriteError::ChangeMembershipError(
                     error @ (ChangeMembershipError::InProgress(_)
                     | ChangeMembershipError::UncommittedLeaderLog(_)),
                 ) => no(None, error.to_string()),
                 ClientWriteError::LogEntryDiscarded(_) => {
-                    Changed::Unknown("the leader was deposed".to_owned())
+                    Changed::Unknown("the leader lost its leadership".to_owned())
                 }
                 error @ (ClientWriteError::ChangeMembershipError(_)
                 | ClientWriteError::PreconditionFailed(_)) => Changed::Refused(error.to_string()),
@@ -475,10 +477,10 @@ impl Inner {
                 drop(one_at_a_time);
                 match self.ended(id, ended) {
                     Changed::Done(_) => {
-                        tracing::info!(id = "FMQ9076I", node = id, "the node votes from now on");
+                        tracing::info!(id = "FMQ9076I", node = id, "node promoted to voter");
                     }
                     problem => {
-                        tracing::info!(node = id, ?problem, "the node does not vote yet");
+                        tracing::info!(node = id, ?problem, "node not yet promoted to voter");
                         sleep(PROMOTION_PAUSE).await;
                     }
                 }
@@ -496,7 +498,8 @@ impl Inner {
         tracing::error!(
             id = "FMQ9072E",
             node = self.config.node,
-            "this node was taken out of the cluster: its queue managers refuse new messages and can be drained; to come back it has to join with an empty data directory"
+            "this node was removed from the cluster; its queue managers refuse new messages \
+             and can be drained. To rejoin, use an empty data directory"
         );
     }
 }
@@ -592,12 +595,12 @@ impl Changed {
                 let leader = Some(to.leader).filter(|id| *id != 0);
                 no(
                     leader,
-                    "the node that was asked does not lead, or reaches no majority",
+                    "the contacted node is not the leader or has no quorum",
                 )
             }
             Some(Pb::Refused(why)) => Self::Refused(why),
             Some(Pb::InDoubt(why)) => Self::Unknown(why),
-            None => Self::Unknown("the answer makes no sense".to_owned()),
+            None => Self::Unknown("the response is malformed".to_owned()),
         }
     }
 }

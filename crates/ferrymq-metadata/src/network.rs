@@ -116,7 +116,7 @@ impl Connection {
     async fn client(&self, time: Duration) -> Result<PeerClient, RpcError> {
         let client = match tokio::time::timeout(time, self.peers.client(&self.member)).await {
             Ok(client) => client,
-            Err(_) => Err("no connection in time".to_owned()),
+            Err(_) => Err("the connection attempt timed out".to_owned()),
         };
         client.map_err(|problem| {
             self.peers.note(self.member.id, Some(&problem));

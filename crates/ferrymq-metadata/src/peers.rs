@@ -141,7 +141,7 @@ impl Peers {
 
     fn header(text: String) -> Result<AsciiMetadataValue, String> {
         text.parse()
-            .map_err(|_| "an identity does not fit into a header".to_owned())
+            .map_err(|_| "the node identity is not a valid header value".to_owned())
     }
 
     /// Uses the connection to `member`, or starts to open one. Opening ends by itself.
@@ -206,9 +206,12 @@ impl Peers {
                 .identity
                 .recognise(node, who.instance)
                 .map_err(|e| e.to_string()),
-            Some(who) => Err(format!("node {} answers in place of node {node}", who.node)),
+            Some(who) => Err(format!(
+                "node {} answered at the address of node {node}",
+                who.node
+            )),
             None => Err(format!(
-                "what answers in place of node {node} is not of this cluster"
+                "the server at the address of node {node} does not belong to this cluster"
             )),
         };
         self.note(node, problem.as_ref().err().map(String::as_str));
@@ -223,12 +226,12 @@ impl Peers {
             None => {
                 contact.answered = true;
                 if !contact.lost && contact.problem.take().is_some() {
-                    tracing::info!(node, "node can be reached again");
+                    tracing::info!(node, "node is reachable again");
                 }
             }
             Some(problem) => {
                 if contact.problem.as_deref() != Some(problem) {
-                    tracing::info!(node, problem, "node cannot be used");
+                    tracing::info!(node, problem, "node is unavailable");
                     contact.problem = Some(problem.to_owned());
                 }
             }

@@ -83,7 +83,10 @@ impl Inner {
             Ok(Err(RaftError::APIError(LinearizableReadError::ForwardToLeader(to)))) => {
                 // Between its election and its first proof the leader names nobody, or itself.
                 let leader = to.leader_id.filter(|id| *id != self.config.node);
-                other(leader, format!("node {} does not lead", self.config.node))
+                other(
+                    leader,
+                    format!("node {} is not the leader", self.config.node),
+                )
             }
             Ok(Err(RaftError::APIError(error @ LinearizableReadError::QuorumNotEnough(_)))) => {
                 other(None, error.to_string())
@@ -137,7 +140,7 @@ impl Inner {
                 }
             },
             Ok(Err(error)) => error.to_string(),
-            Err(_) => "Raft did not take it in time".to_owned(),
+            Err(_) => "Raft did not accept it in time".to_owned(),
         };
         taken.resize(count, unknown(why));
         taken
@@ -149,16 +152,16 @@ impl Inner {
                 Some(outcome) => Taken::Applied(outcome),
                 None => Taken::Unknown {
                     leader: None,
-                    why: "it was applied, but its answer is not remembered".to_owned(),
+                    why: "it was applied, but its result is no longer stored".to_owned(),
                 },
             },
             Err(ClientWriteError::ForwardToLeader(to)) => Taken::No {
                 leader: to.leader_id.filter(|id| *id != self.config.node),
-                why: format!("node {} does not lead", self.config.node),
+                why: format!("node {} is not the leader", self.config.node),
             },
             Err(ClientWriteError::LogEntryDiscarded(to)) => Taken::Unknown {
                 leader: to.leader_id,
-                why: "the leader was deposed".to_owned(),
+                why: "the leader lost its leadership".to_owned(),
             },
             Err(
                 error @ (ClientWriteError::ChangeMembershipError(_)
@@ -287,13 +290,13 @@ impl Inner {
             Some(Answer::Outcome(outcome)) => Taken::Applied(outcome),
             Some(Answer::Redirect(redirect)) => no(
                 known(&redirect),
-                format!("node {leader} does not lead, or reaches no majority"),
+                format!("node {leader} is not the leader or has no quorum"),
             ),
             Some(Answer::InDoubt(redirect)) => Taken::Unknown {
                 leader: known(&redirect),
-                why: format!("node {leader} was deposed, or lost its majority"),
+                why: format!("node {leader} lost its leadership or its quorum"),
             },
-            None => unknown(format!("the answer of node {leader} makes no sense")),
+            None => unknown(format!("the response of node {leader} is malformed")),
         }
     }
 
@@ -392,7 +395,7 @@ impl Inner {
                     Ok(Ok(index)) => return Ok(index),
                     Ok(Err(leader)) => {
                         asked = leader;
-                        format!("node {id} does not lead, or reaches no majority")
+                        format!("node {id} is not the leader or has no quorum")
                     }
                     Err(why) => why,
                 },
@@ -434,7 +437,7 @@ impl Inner {
         match response.into_inner().result {
             Some(Answer::Index(index)) => Ok(Ok(index)),
             Some(Answer::Redirect(to)) => Ok(Err(Some(to.leader).filter(|id| *id != 0))),
-            None => Err(format!("the answer of node {leader} makes no sense")),
+            None => Err(format!("the response of node {leader} is malformed")),
         }
     }
 }

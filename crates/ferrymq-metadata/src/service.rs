@@ -134,7 +134,7 @@ fn vote_response(response: &openraft::raft::VoteResponse<TypeConfig>) -> wire::V
 
 /// The caller was a node of this cluster, and is told that it is none any more.
 fn removed(node: u64) -> Status {
-    let text = format!("node {node} was taken out of this cluster");
+    let text = format!("node {node} was removed from this cluster");
     let mut status = Status::failed_precondition(text);
     let yes = AsciiMetadataValue::from_static("1");
     status.metadata_mut().insert(REMOVED, yes);
@@ -160,7 +160,7 @@ impl PeerService {
             Status::permission_denied("not authorised")
         };
         let Some(who) = Introduced::read(metadata, &identity.cluster) else {
-            return Err(refuse("it is not of this cluster", None));
+            return Err(refuse("it does not belong to this cluster", None));
         };
         if self.inner.was_removed(who.node) {
             return Err(removed(who.node));
@@ -199,7 +199,7 @@ impl PeerService {
             let problem = IdentityProblem::Replaced {
                 node: identity.node,
             };
-            tracing::error!(caller = who.node, %problem, "another node knows this one differently");
+            tracing::error!(caller = who.node, %problem, "another node has recorded a different identity for this node");
             return Err(Status::failed_precondition(problem.to_string()));
         }
         identity
@@ -216,7 +216,7 @@ impl PeerService {
         let identity = &self.inner.peers.identity;
         let text = |text: String| {
             text.parse::<AsciiMetadataValue>()
-                .map_err(|_| Status::internal("an identity does not fit into a header"))
+                .map_err(|_| Status::internal("the node identity is not a valid header value"))
         };
         let mut response = Response::new(message);
         let metadata = response.metadata_mut();
@@ -296,7 +296,7 @@ fn readable(
         }
         Err(error) => {
             let error = with_cause(&error);
-            tracing::error!(error, "a leader sent entries that make no sense");
+            tracing::error!(error, "a leader sent invalid log entries");
             None
         }
     }
@@ -480,7 +480,7 @@ impl RaftService for PeerService {
         self.admit(request.metadata(), request.extensions()).await?;
         let proposals = request.into_inner().proposals;
         if proposals.len() > PROPOSED_TOGETHER_MAX {
-            return Err(Status::invalid_argument("these are too many commands"));
+            return Err(Status::invalid_argument("too many commands in one request"));
         }
         for proposal in &proposals {
             if proposal.len() > COMMAND_BYTES_MAX {
@@ -564,20 +564,21 @@ impl RaftService for PeerService {
     ) -> Result<Response<wire::JoinResponse>, Status> {
         let identity = &self.inner.peers.identity;
         let refuse = |reason: &str| {
-            tracing::warn!(reason, "refused a machine that wants to join the cluster");
+            tracing::warn!(reason, "refused a request to join the cluster");
             Status::permission_denied(
-                "not authorised: the token was used, or is over, or the node that made it was started again",
+                "not authorised: the token was already used or has expired, or the issuing \
+                 node was restarted; create a new token",
             )
         };
         let cluster = request.metadata().get(CLUSTER);
         if cluster.is_none_or(|c| c.as_bytes() != identity.cluster.as_bytes()) {
-            return Err(refuse("it means another cluster"));
+            return Err(refuse("the request is for another cluster"));
         }
         let certificate = self.inner.peers.network().identify(request.extensions());
         let certificate = certificate.map_err(|why| refuse(&why))?;
         let joined = self.inner.let_in(request.into_inner(), certificate).await;
         self.introduced(joined.map_err(|problem| match problem {
-            NotJoined::Token => refuse("no token that can be used has its secret"),
+            NotJoined::Token => refuse("its secret matches no valid token"),
             NotJoined::Request(why) => Status::invalid_argument(why),
             NotJoined::Change(error) => match error {
                 MembershipError::Refused(why) => Status::failed_precondition(why),

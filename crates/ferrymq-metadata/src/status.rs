@@ -152,7 +152,7 @@ fn member_status(
             .map(|applied| applied.index),
         reachable: is_this_node || (contact.answered && contact.problem.is_none()),
         problem: contact.problem.or_else(|| {
-            is_changing.then(|| "the change of its membership is not finished".to_owned())
+            is_changing.then(|| "its membership change is still in progress".to_owned())
         }),
         member,
     }

@@ -60,7 +60,7 @@ impl Inner {
                 tracing::info!(
                     id = "FMQ9077I",
                     version,
-                    "every node understands the commands of this release: they can be used"
+                    "every node supports this release's commands; they are now enabled"
                 );
             }
         }

@@ -35,7 +35,7 @@ impl CallError {
     pub fn new(reason: ReasonCode, object: Option<String>, queue_manager: Option<String>) -> Self {
         let text = reason
             .meaning()
-            .unwrap_or("no meaning is known for this code")
+            .unwrap_or("no description is available for this code")
             .to_owned();
         Self {
             reason,

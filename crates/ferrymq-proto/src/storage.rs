@@ -36,7 +36,7 @@ pub enum FormatError {
         value: String,
     },
     /// A name that no object can have.
-    #[error("field {field} is not a name")]
+    #[error("field {field} is not a valid name")]
     Name {
         /// The field.
         field: &'static str,
@@ -44,7 +44,7 @@ pub enum FormatError {
         source: NameError,
     },
     /// The bytes of the bodies are not as long as the batch says.
-    #[error("bodies have {found} bytes, the batch names {expected}")]
+    #[error("the bodies have {found} bytes, but the batch declares {expected}")]
     Bodies {
         /// Bytes that the batch names.
         expected: u64,

@@ -118,11 +118,11 @@ pub(crate) async fn run(node: &Arc<Node>) -> Result<Reports, RunError> {
 fn tell(name: &QueueManagerName, report: &ScriptReport) {
     let (path, commands, failed) = (report.path.display(), report.commands, report.failed);
     if let Some(why) = &report.unreadable {
-        warn!(id = "FMQ9051W", qmgr = %name, script = %path, "a script cannot be read: {why}");
+        warn!(id = "FMQ9051W", qmgr = %name, script = %path, "cannot read an autoconfig script: {why}");
     } else if failed > 0 {
-        warn!(id = "FMQ9048W", qmgr = %name, script = %path, commands, failed, "commands of a script failed: ferrymq config autoconfig");
+        warn!(id = "FMQ9048W", qmgr = %name, script = %path, commands, failed, "commands of an autoconfig script failed; see `ferrymq config autoconfig`");
     } else {
-        info!(id = "FMQ9049I", qmgr = %name, script = %path, commands, "a script was run");
+        info!(id = "FMQ9049I", qmgr = %name, script = %path, commands, "autoconfig script applied");
     }
 }
 

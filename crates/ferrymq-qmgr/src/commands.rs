@@ -97,7 +97,7 @@ fn note(local: &LocalQueueManager, who: &str, shown: &str, answer: &Answer) {
 fn forgotten(keyword: &str) -> OperatorMessage {
     OperatorMessage {
         id: "FMQ8030I",
-        text: format!("The value of {keyword} is not kept: nothing here uses it."),
+        text: format!("The value of {keyword} is not stored, because FerryMQ does not use it."),
     }
 }
 

@@ -243,7 +243,7 @@ impl EngineThread {
         let mut batch = VecDeque::new();
         let result = self.serve(&mut batch);
         if let Err(cause) = &result {
-            error!(id = "FMQ9010S", qmgr = %self.parts.name, "the queue manager stops: {cause}");
+            error!(id = "FMQ9010S", qmgr = %self.parts.name, "the queue manager is stopping: {cause}");
         }
         // What waits is in doubt: recovery at the next start decides.
         self.jobs.close();
@@ -412,7 +412,7 @@ impl EngineThread {
                 self.step(Input::DefinitionsChanged(objects.clone()));
                 self.objects.send_replace(objects);
                 if answer.send(()).is_err() {
-                    debug!("nobody waits for the definitions any more");
+                    debug!("the caller stopped waiting for the definition update");
                 }
             }
             Job::UpkeepDone => self.storage.upkeep_done().map_err(|e| with_causes(&e))?,

@@ -57,7 +57,7 @@ impl Departures {
         if self.hidden > 0 {
             info!(
                 id = "FMQ9020W", qmgr = %name, messages = self.hidden,
-                "more messages left their queues than were logged: ferrymq log account has them all"
+                "some message events were omitted from this log; `ferrymq log account` lists them all"
             );
         }
         *self = Self::default();
@@ -142,12 +142,12 @@ pub(crate) async fn run(
                 what,
             } => error!(
                 id = "AMQ8149E", qmgr = %name, queue = %queue, position = %sequence,
-                "a message is damaged and stays where it is: {what}"
+                "a damaged message remains on its queue: {what}"
             ),
             Event::LongSelection { queue, examined } => {
                 info!(
                     id = "FMQ9025I", qmgr = %name, queue = %queue, examined,
-                    "a selector has passed over many messages"
+                    "a selector skipped many messages; selecting by message id or correlation id is faster"
                 );
             }
             Event::QueueFull { queue } => {
@@ -155,11 +155,11 @@ pub(crate) async fn run(
             }
             Event::EventDropped { queue, reason } => warn!(
                 id = "FMQ9032W", qmgr = %name, queue, reason = %reason,
-                "the event queue does not take an event message: it and those that follow are dropped"
+                "the event queue refused a message, so events are being dropped; drain it or disable the events"
             ),
             Event::EventsDropped { queue, dropped } => warn!(
                 id = "FMQ9026W", qmgr = %name, queue, dropped,
-                "the event queue takes event messages again"
+                "the event queue accepts event messages again"
             ),
             Event::TriggerNotDelivered {
                 queue,
@@ -175,7 +175,7 @@ pub(crate) async fn run(
                 warn!(
                     id = "FMQ9024W", qmgr = %name, queue = %queue,
                     initiation_queue = %initiation_queue, reason = %reason, to,
-                    "the initiation queue does not take a trigger message"
+                    "the initiation queue refused a trigger message; check that it exists, has room and allows puts"
                 );
             }
             Event::MessageHeld {
@@ -187,7 +187,9 @@ pub(crate) async fn run(
             } => error!(
                 id = "FMQ9023E", qmgr = %name, queue = %queue, position = %sequence,
                 message_id = %message_id, failed = %failed, reason = %reason,
-                "a message is to leave its queue and no backout, dead-letter or expiry queue takes it: it stays, gets pass it over, and its move is tried again every minute"
+                "no backout, dead-letter or expiry queue accepts a message; it is held on its \
+                 queue, hidden from gets, and the move is retried every minute; see `ferrymq \
+                 dlq policy test`"
             ),
             Event::RuleObserved {
                 rule,
@@ -196,7 +198,7 @@ pub(crate) async fn run(
                 message_id,
             } => info!(
                 id = "FMQ9027I", qmgr = %name, rule = %rule, action = ?action, queue = %queue,
-                message_id = %message_id, "a rule that only observes fits a dead message"
+                message_id = %message_id, "a dead letter matched a rule with OBSERVE(YES); that rule took no action"
             ),
             Event::Alert {
                 queue,
@@ -214,18 +216,18 @@ pub(crate) async fn run(
                 dead,
             } => info!(
                 id = "FMQ9031I", qmgr = %name, queue = %queue, alert = alert.word(), dead,
-                "the alert is over"
+                "alert cleared"
             ),
             Event::UnitTimedOut {
                 application,
                 messages,
             } => warn!(
                 id = "FMQ9033W", qmgr = %name, application, messages,
-                "an application did nothing in a unit of work for longer than sessions.unit_of_work_idle: it was backed out"
+                "a unit of work was idle for longer than sessions.unit_of_work_idle and was backed out"
             ),
             Event::JobStopped { job, reason } => warn!(
                 id = "FMQ9028W", qmgr = %name, job, reason = %reason,
-                "a redrive job stopped; the messages that had not gone stay where they are"
+                "a redrive job stopped; its unsent messages remain on the source queue; see `ferrymq dlq jobs show`"
             ),
             Event::UnknownQueue {
                 queue,
@@ -233,7 +235,8 @@ pub(crate) async fn run(
                 messages,
             } => warn!(
                 id = "FMQ9022W", qmgr = %name, queue = %queue_name, object = %queue, messages,
-                "messages are stored for a queue that no definition knows; they are kept and not served"
+                "messages are stored for an undefined queue; they are kept but not delivered; \
+                 see `ferrymq dump --all`"
             ),
         }
     }

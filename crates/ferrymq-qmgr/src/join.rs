@@ -28,18 +28,18 @@ fn prepared(
 ) -> Result<(TlsIdentity, &TlsConfig, Target), RunError> {
     let wrong = |what: String| Err(RunError::Config(what));
     let Some(section) = &config.tls else {
-        return wrong("[tls] is missing: nodes of a cluster talk over mutual TLS only".into());
+        return wrong("[tls] is missing: cluster nodes require mutual TLS".into());
     };
     if let Some(id) = config.node.id {
         return wrong(format!(
-            "node.id is {id}: remove it, the cluster gives each node its number"
+            "node.id is {id}: remove it, because the cluster assigns node ids"
         ));
     }
     let address = match address {
         Some(address) => address,
         None if config.listen.peer.ip().is_unspecified() || config.listen.peer.port() == 0 => {
             return wrong(format!(
-                "listen.peer is {}, where nobody can connect to: say at which address the other nodes reach this one",
+                "listen.peer is {}, which other nodes cannot connect to; give a reachable address with --address",
                 config.listen.peer
             ));
         }
@@ -65,7 +65,8 @@ fn prepared(
 pub fn init(config: &NodeConfig, address: Option<String>) -> Result<Joined, RunError> {
     if !config.cluster.peers.is_empty() {
         return Err(RunError::Config(
-            "cluster.peers names the nodes, which make their cluster when they are started: remove it if they are to join with tokens"
+            "cluster.peers is set, so the listed nodes form a cluster at startup; remove it \
+             to join nodes with tokens"
                 .to_owned(),
         ));
     }
@@ -102,7 +103,7 @@ pub async fn join(
     let (identity, section, address) = prepared(config, options.address)?;
     if config.cluster.name != token.cluster {
         return wrong(format!(
-            "cluster.name is {:?}, the token is for cluster {:?}",
+            "cluster.name is {:?}, but the token is for cluster {:?}",
             config.cluster.name, token.cluster
         ));
     }
@@ -115,8 +116,7 @@ pub async fn join(
         ));
     }
     let pattern = PeerPattern::parse(&token.maker.certificate);
-    let pattern =
-        pattern.map_err(|e| RunError::Config(format!("the token makes no sense: {e}")))?;
+    let pattern = pattern.map_err(|e| RunError::Config(format!("the token is malformed: {e}")))?;
     let tls = identity.client(ServerRule::Name(pattern))?;
     let maker = &token.maker.address;
     let target = maker.parse().map_err(|e| RunError::metadata(&e))?;
@@ -124,7 +124,7 @@ pub async fn join(
     let connection = connection.map_err(|error| {
         let why = with_causes(&error);
         RunError::Metadata(format!(
-            "the node that made the token cannot be used: {why}"
+            "the node that issued the token is unavailable: {why}"
         ))
     })?;
     let newcomer = Newcomer {

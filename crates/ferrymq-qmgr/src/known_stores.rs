@@ -43,7 +43,8 @@ impl KnownStores {
             file: directory.display().to_string(),
             offset: None,
             what: format!(
-                "it is missing or empty, and this node has had a queue manager there: restore it; or, if the queue manager is to begin without any message, remove its line from {}",
+                "it is missing or empty, but this node had a queue manager there; restore it, \
+                 or, to start the queue manager empty, remove its line from {}",
                 self.file.display()
             ),
             refuses_open: true,

@@ -40,12 +40,13 @@ impl Known<'_> {
         match self {
             Self::Joined(joined) => (PeerPattern::of_subject(subject).as_ref() == Some(joined))
                 .then_some(())
-                .ok_or_else(|| format!("{subject} is not {joined}, as which the node joined")),
+                .ok_or_else(|| format!("the subject {subject} differs from {joined}, which the node joined with")),
             Self::Configured(pattern) => pattern
                 .matches(subject, &certificate.serial)
                 .map_err(|mismatch| format!("{subject}: {mismatch}")),
             Self::Host(target) => certificate.is_for_host(&target.host).then_some(()).ok_or_else(|| {
-                format!("the certificate of {subject} is not for {}, where the node is reached; or say in cluster.peers which ssl_peer the node has", target.host)
+                format!("the certificate of {subject} is not for {}, the node's address; reissue it, \
+                 or set the node's ssl_peer in cluster.peers", target.host)
             }),
         }
     }
@@ -119,7 +120,7 @@ pub(crate) fn subject_pattern(certificate: &PeerCertificate) -> Result<String, S
         .filter(|text| text.len() <= PATTERN_LENGTH_MAX)
         .ok_or_else(|| {
             format!(
-                "the subject of its certificate ({}) is empty, or cannot be told from others",
+                "the subject of its certificate ({}) is empty or ambiguous",
                 certificate.subject
             )
         })

@@ -328,7 +328,7 @@ impl Node {
             if matches!(error, ReadError::Stopped(_)) {
                 return Err(RunError::metadata(&error));
             }
-            info!(id = "FMQ9040I", qmgr = %name, "the queue manager waits for the cluster: {error}");
+            info!(id = "FMQ9040I", qmgr = %name, "the queue manager is waiting for the cluster: {error}");
             self.pause().await?;
         }
         if self.metadata.nodes().iter().any(|node| node.id == from) {
@@ -350,7 +350,8 @@ impl Node {
         }
         warn!(
             id = "FMQ9052W", qmgr = %name, from,
-            "the queue manager goes on here, with what is in its directory: the node that hosted it is no longer part of the cluster"
+            "this node took over the queue manager, with the data in its local directory, \
+             because its previous node left the cluster"
         );
         Ok(())
     }
@@ -378,7 +379,7 @@ impl Node {
                     return Ok(());
                 }
                 Err(error) if is_transient(&error) => {
-                    info!(id = "FMQ9040I", qmgr = %name, "the queue manager waits for the cluster: {error}");
+                    info!(id = "FMQ9040I", qmgr = %name, "the queue manager is waiting for the cluster: {error}");
                 }
                 Err(error) => return Err(RunError::Metadata(error.to_string())),
             }
@@ -528,7 +529,7 @@ impl Node {
 }
 
 fn no_random_bytes() -> RunError {
-    RunError::Config("the operating system gives no random bytes".into())
+    RunError::Config("the operating system provides no random bytes".into())
 }
 
 /// Whether proposing again may help.

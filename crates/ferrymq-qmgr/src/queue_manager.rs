@@ -35,7 +35,7 @@ use identity::Identity;
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {
     /// Its directory cannot be made.
-    #[error("cannot make directory {}: {source}", path.display())]
+    #[error("cannot create directory {}: {source}", path.display())]
     Directory {
         /// The directory.
         path: PathBuf,
@@ -109,7 +109,9 @@ pub(crate) fn journal_missing(journal: &Path, rows: &Path) -> Option<Finding> {
     (has_files(rows) && !has_files(journal)).then(|| Finding {
         file: journal.display().to_string(),
         offset: None,
-        what: "it is missing or empty, and its rows are there: what was acknowledged since the last checkpoint is gone; restore the directory".to_owned(),
+        what: "it is missing or empty, but the row store exists, so writes acknowledged since the \
+         last checkpoint are missing; restore the directory"
+            .to_owned(),
         refuses_open: true,
     })
 }
@@ -217,7 +219,7 @@ pub(crate) fn start(
         info!(id = "FMQ9504I", qmgr = %name, directory = %path.display(), "created a new, empty message store");
     }
     if let Some(cut) = &opened.cut {
-        info!(id = "FMQ9030I", qmgr = %name, "what was never acknowledged was cut off: {cut}");
+        info!(id = "FMQ9030I", qmgr = %name, "discarded a journal tail that was never acknowledged: {cut}");
     }
     builder.resume(opened.epoch, opened.position);
     builder.message_ids_from(first_message_number());

@@ -152,7 +152,7 @@ impl Poller {
         if let Some(text) = failure.filter(|text| is_news(text.clone())) {
             error!(
                 id = "FMQ9047E",
-                "changed TLS files are not taken, the old ones stay in force: {text}"
+                "changed TLS files were refused; the previous ones stay in force: {text}"
             );
         }
         for problem in problems

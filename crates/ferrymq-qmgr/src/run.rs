@@ -69,7 +69,7 @@ pub enum RunError {
     #[error(transparent)]
     QueueManager(#[from] StartError),
     /// A queue manager failed while it ran: recovery at the next start decides what is in doubt.
-    #[error("the node ended: {0}")]
+    #[error("the node stopped: {0}")]
     Failed(String),
     /// The node was asked to end before it was up.
     #[error("the start was cancelled")]
@@ -281,10 +281,10 @@ fn joined(config: &mut NodeConfig) -> Result<Option<Joined>, RunError> {
         ))
     };
     if config.node.id.is_some_and(|id| id != joined.node) {
-        return Err(told("remove node.id, or make it that"));
+        return Err(told("remove node.id, or set it to that id"));
     }
     if config.cluster.name != joined.cluster {
-        return Err(told("cluster.name has to say so"));
+        return Err(told("set cluster.name to that name"));
     }
     if config.tls.is_none() {
         return Err(told("[tls] is missing"));
@@ -401,11 +401,11 @@ async fn serve(
     };
     let mq = mq.start(router(node, routes));
     let bindings = bindings.map(|(listener, routes)| listener.start(router(node, routes)));
-    info!(id = "FMQ9043I", mq = %mq.local_addr(), "the node serves");
+    info!(id = "FMQ9043I", mq = %mq.local_addr(), "the node is ready");
     node.set_serving(true);
     on_ready();
     health::report_until_shutdown(node, &mut reporter).await;
-    info!(id = "FMQ9044I", "the node ends");
+    info!(id = "FMQ9044I", "the node is shutting down");
     node.set_serving(false);
     // Who asked for it hears of the end (2161); the others go on for the grace period of the listener.
     node.quiesce();
@@ -424,7 +424,7 @@ async fn stop_listener(listener: Option<ListenerHandle>) {
     if let Some(listener) = listener
         && let Err(error) = listener.stop().await
     {
-        warn!("a listener did not end as it should: {error}");
+        warn!("a listener did not stop cleanly: {error}");
     }
 }
 

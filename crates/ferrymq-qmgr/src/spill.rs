@@ -186,7 +186,7 @@ impl Spill {
             let number = self.current(&mut state)?;
             let Some(file) = state.files.get(&number) else {
                 return Err(StoreError::Failed {
-                    cause: "the spill file is gone".to_owned(),
+                    cause: "the spill file is missing".to_owned(),
                 });
             };
             (number, file.file.clone(), file.path.clone(), file.length)
@@ -311,7 +311,7 @@ impl State {
             self.bytes = self.bytes.saturating_sub(file.length);
             if let Err(error) = std::fs::remove_file(&file.path) {
                 // The next start removes it.
-                info!(path = %file.path.display(), "a spill file stays: {error}");
+                info!(path = %file.path.display(), "cannot remove a spill file: {error}");
             }
         }
     }
@@ -388,15 +388,25 @@ pub(crate) fn start(
                     Order::Forget(sequences) => {
                         spill.forget(sequences);
                         if let Err(error) = spill.rewrite() {
-                            info!(qmgr = name, "a spill file is kept as it is: {error}");
+                            info!(qmgr = name, "cannot compact a spill file: {error}");
                         }
                         continue;
                     }
                 };
                 let result = spill.write(&messages);
                 match (&result, failing) {
-                    (Err(error), false) => error!(id = "FMQ9015E", qmgr = name, "non-persistent messages cannot be written aside; those that do not fit in memory are refused: {}", crate::channels::with_causes(error)),
-                    (Ok(()), true) => info!(id = "FMQ9016I", qmgr = name, "non-persistent messages are written aside again"),
+                    (Err(error), false) => error!(
+                        id = "FMQ9015E",
+                        qmgr = name,
+                        "non-persistent messages cannot be spilled to disk; those that do not fit \
+                     in memory are refused: {}",
+                        crate::channels::with_causes(error)
+                    ),
+                    (Ok(()), true) => info!(
+                        id = "FMQ9016I",
+                        qmgr = name,
+                        "non-persistent messages can be spilled to disk again"
+                    ),
                     (Err(_), true) | (Ok(()), false) => {}
                 }
                 failing = result.is_err();

@@ -91,16 +91,16 @@ found.chars().try_for_each(|c| if c.is_control() { write!(f, "{}", c.escape_debu
                 expected,
             } => write!(f, "expected {expected}, found the end"),
             SelectorErrorKind::Character(character) => {
-                write!(f, "{character:?} has no meaning in a selector")
+                write!(f, "{character:?} is not valid in a selector")
             }
             SelectorErrorKind::OpenQuote => f.write_str("the quote is not closed"),
             SelectorErrorKind::ByteString => f.write_str(
-                "double quotes hold a byte string, 0x and pairs of hex digits; a string has single quotes",
+                "double quotes are for byte strings (0x and pairs of hex digits); use single quotes for text",
             ),
             SelectorErrorKind::Number(expected) => write!(f, "expected {expected} in a number"),
             SelectorErrorKind::NumberTooLarge => f.write_str("the number is too large"),
             SelectorErrorKind::Name => {
-                f.write_str("a dot in a property name goes before a letter, _ or $")
+                f.write_str("a dot in a property name must be followed by a letter, _ or $")
             }
             SelectorErrorKind::NameTooLong => write!(
                 f,
@@ -111,7 +111,7 @@ found.chars().try_for_each(|c| if c.is_control() { write!(f, "{}", c.escape_debu
                 "parentheses, signs and NOT are nested deeper than {NESTING_MAX}"
             ),
             SelectorErrorKind::Escape => f.write_str(
-                "the escape character of a pattern goes before %, _ or itself",
+                "the escape character of a pattern must be followed by %, _ or itself",
             ),
             SelectorErrorKind::PatternPartTooLong => write!(
                 f,

@@ -68,7 +68,7 @@ impl RocksRows {
                 }
                 // Before the first checkpoint the journal has everything, and the crash may have come while this was created.
                 Err(StoreError::Corrupt { what, .. }) if checkpoint == Position::ZERO => {
-                    tracing::warn!(directory = %directory.display(), what, "create the row store again");
+                    tracing::warn!(directory = %directory.display(), what, "recreate the row store");
                     rebuild::set_aside(directory)?;
                 }
                 Err(error) => return Err(error),

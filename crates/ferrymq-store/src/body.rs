@@ -183,7 +183,7 @@ pub(crate) fn read_payload(
             .part(offset, length)
             .ok_or_else(short)?
             .read(log)?
-            .ok_or_else(|| corrupt("its parts are gone")),
+            .ok_or_else(|| corrupt("its parts are missing")),
     };
     let mut head = read(0, 4)?;
     let length = head.get_u32_le();
@@ -322,7 +322,7 @@ pub(crate) fn read<R: RowStore>(rows: &R, id: BodyId) -> Result<Option<Bytes>, S
         for chunk in 1..chunks(head.length) {
             let row = rows
                 .get(Table::Bodies, &RowKey::body(id, chunk))?
-                .ok_or_else(|| corrupt("misses a part"))?;
+                .ok_or_else(|| corrupt("is missing a part"))?;
             all.put_slice(&row);
         }
         all.freeze()

@@ -44,7 +44,7 @@ pub enum StoreError {
     },
     /// Written by a newer release.
     #[error(
-        "{file} has format {found}, this release knows up to {supported}: use the newer release"
+        "{file} has format {found}, but this release supports up to {supported}; use the newer release"
     )]
     NewerFormat {
         /// The file or table.
@@ -63,7 +63,7 @@ pub enum StoreError {
         limit: u64,
     },
     /// The write set, or the record, is larger than the log takes (rule U20). Nothing was changed.
-    #[error("{bytes} bytes are more than the {max} that are taken at once")]
+    #[error("a write of {bytes} bytes exceeds the limit of {max}")]
     TooLarge {
         /// Its bytes.
         bytes: u64,
@@ -71,7 +71,7 @@ pub enum StoreError {
         max: u64,
     },
     /// An earlier sync failed, so what is on the disk is not known: the store refuses everything until it is opened anew.
-    #[error("the store failed before: {cause}")]
+    #[error("the store is unusable after an earlier failure: {cause}")]
     Failed {
         /// The first failure.
         cause: String,

@@ -144,7 +144,7 @@ impl<L: LogRead, R: RowStore> Reader<L, R> {
             }
             moves += 1;
             if moves == MOVES_MAX {
-                return Err(self.corrupt_body(id, "is not where it should be"));
+                return Err(self.corrupt_body(id, "is missing from its recorded location"));
             }
         }
     }

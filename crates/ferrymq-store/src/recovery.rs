@@ -75,7 +75,8 @@ pub fn compare_with_guard(
     let guard = &recovered.guard;
     let what = if state.position < guard.checkpoint {
         format!(
-            "it holds the checkpoint at position {}, the journal names the one at {}: restore the directory or take a replica",
+            "it holds the checkpoint at position {}, but the journal expects {}; restore the \
+             directory from a backup or a replica",
             state.position, guard.checkpoint
         )
     } else if state.position > recovered.last {

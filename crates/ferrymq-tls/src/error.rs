@@ -25,7 +25,7 @@ pub enum TlsError {
         source: io::Error,
     },
     /// A file exists that would have to be overwritten.
-    #[error("{path} exists already and is not overwritten; move it away or choose another name")]
+    #[error("{path} already exists and was not overwritten; move it away or choose another name")]
     Exists {
         /// The file.
         path: PathBuf,
@@ -49,7 +49,7 @@ pub enum TlsError {
         mode: u32,
     },
     /// Certificate and key, or authorities and lists, that do not work together.
-    #[error("set up TLS with {path}: {problem}")]
+    #[error("cannot set up TLS with {path}: {problem}")]
     Unusable {
         /// The file to look at first.
         path: PathBuf,

@@ -121,7 +121,7 @@ impl PeerInfo {
         }
         let spec = CipherSpec::parse(ssl_cipher).map_err(|error| format!("SSLCIPH: {error}"))?;
         match self.cipher_suite {
-            None => Err("SSLCIPH asks for TLS and the connection has none".to_owned()),
+            None => Err("SSLCIPH requires TLS, but the connection is plain text".to_owned()),
             Some(suite) if spec.allows(suite) => Ok(()),
             Some(suite) => Err(format!(
                 "SSLCIPH({spec}) does not allow the negotiated cipher suite {suite}; change the partner's TLS settings or the channel's SSLCIPH"
@@ -251,7 +251,7 @@ impl AsyncRead for PeerIo {
             } else if deadline.as_mut().poll(cx).is_ready() {
                 return Poll::Ready(Err(io::Error::new(
                     io::ErrorKind::TimedOut,
-                    "the peer did not begin to speak HTTP/2 in time",
+                    "the peer did not start HTTP/2 in time",
                 )));
             }
         }

@@ -11,7 +11,7 @@ use crate::{
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum HeaderError {
     /// Fewer bytes than the header has.
-    #[error("{length} bytes are too few for a header of {needed}")]
+    #[error("the header needs {needed} bytes, but only {length} are present")]
     TooShort {
         /// Bytes found.
         length: usize,

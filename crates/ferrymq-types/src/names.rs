@@ -11,7 +11,7 @@ pub enum NameError {
     #[error("name is empty")]
     Empty,
     /// Longer than the kind of object allows.
-    #[error("name has {length} characters, {max} are allowed")]
+    #[error("name has {length} characters; the limit is {max}")]
     TooLong {
         /// Characters found.
         length: usize,

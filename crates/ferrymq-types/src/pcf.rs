@@ -199,7 +199,7 @@ pub enum PcfError {
         at: usize,
     },
     /// The header is none of version 1 to 3.
-    #[error("the header is not one that is known")]
+    #[error("unknown PCF header")]
     Header,
     /// A length, a count or text makes no sense.
     #[error("the structure at byte {at} is not valid")]
@@ -208,7 +208,7 @@ pub enum PcfError {
         at: usize,
     },
     /// A structure of another type than those that are known here.
-    #[error("the structure at byte {at} is of type {found}, which is not known")]
+    #[error("the structure at byte {at} has the unknown type {found}")]
     Type {
         /// Where it begins.
         at: usize,

@@ -17,13 +17,13 @@ pub enum TopicStringError {
     #[error("a topic string is empty")]
     Empty,
     /// Too many bytes.
-    #[error("a topic string has {length} bytes, {TOPIC_STRING_LENGTH_MAX} are allowed")]
+    #[error("the topic string has {length} bytes; the limit is {TOPIC_STRING_LENGTH_MAX}")]
     TooLong {
         /// Bytes found.
         length: usize,
     },
     /// Too many levels.
-    #[error("a topic string has {levels} levels, {TOPIC_LEVELS_MAX} are allowed")]
+    #[error("the topic string has {levels} levels; the limit is {TOPIC_LEVELS_MAX}")]
     TooDeep {
         /// Levels found.
         levels: usize,

@@ -92,10 +92,12 @@ impl Alias {
             let text = word.to_str().unwrap_or_default();
             let (has_value, option) = if text.len() > 1 && text.starts_with('-') {
                 let known = self.options.iter().find(|(option, ..)| *option == text);
-                let known = known.ok_or_else(|| wrong(&word, "is not understood"))?;
+                let known = known.ok_or_else(|| wrong(&word, "is not a supported option"))?;
                 (known.1.then(|| said.next()), known.2)
             } else {
-                let place = places.next().ok_or_else(|| wrong(&word, "is too much"))?;
+                let place = places
+                    .next()
+                    .ok_or_else(|| wrong(&word, "is an unexpected argument"))?;
                 (Some(Some(word.clone())), *place)
             };
             words.extend((!option.is_empty()).then(|| option.into()));
@@ -114,8 +116,9 @@ pub(crate) fn install(directory: &Path) -> Result<Vec<&'static str>, Failure> {
     let wrong = |path: &Path, error: &std::io::Error| {
         Failure::System(format!("link {}: {error}", path.display()))
     };
-    let program = std::env::current_exe()
-        .map_err(|error| Failure::System(format!("find this program: {error}")))?;
+    let program = std::env::current_exe().map_err(|error| {
+        Failure::System(format!("cannot locate the ferrymq executable: {error}"))
+    })?;
     std::fs::create_dir_all(directory).map_err(|error| wrong(directory, &error))?;
     let path_of = |alias: &Alias| directory.join(alias.name);
     // Whoever has the real ones keeps them: all or none.
@@ -123,7 +126,10 @@ pub(crate) fn install(directory: &Path) -> Result<Vec<&'static str>, Failure> {
         let path = path_of(alias);
         let target = std::fs::read_link(&path);
         if path.symlink_metadata().is_ok() && target.ok().as_ref() != Some(&program) {
-            let text = format!("{} is there already: nothing was linked", path.display());
+            let text = format!(
+                "{} already exists, so no links were created; remove it or choose another directory",
+                path.display()
+            );
             return Err(Failure::Usage(text));
         }
     }
@@ -169,13 +175,16 @@ mod tests {
         for (said, expected) in [
             (
                 "runmqsc -x",
-                "runmqsc: -x is not understood; see ferrymq mqsc --help",
+                "runmqsc: -x is not a supported option; see ferrymq mqsc --help",
             ),
             (
                 "runmqsc -f",
                 "runmqsc: -f needs a value; see ferrymq mqsc --help",
             ),
-            ("mqrc 1 2", "mqrc: 2 is too much; see ferrymq rc --help"),
+            (
+                "mqrc 1 2",
+                "mqrc: 2 is an unexpected argument; see ferrymq rc --help",
+            ),
         ] {
             assert_eq!(words(said).unwrap_err(), expected, "{said}");
         }

@@ -49,7 +49,7 @@ pub(crate) struct Cli {
 
 /// Options of every command. Order: flag, environment, context file, built-in.
 #[derive(Debug, Clone, Default, Args)]
-#[command(next_help_heading = "Options of every command")]
+#[command(next_help_heading = "Global options")]
 pub(crate) struct GlobalOptions {
     /// Queue manager, or '*GROUP' of a CCDT [env: FERRYMQ_QMGR; default: the context's, or the only one]
     #[arg(short = 'm', long = "qmgr", global = true, value_name = "NAME", value_parser = parse::name::<QueueManagerSelector>)]
@@ -66,10 +66,10 @@ pub(crate) struct GlobalOptions {
     /// Certificate authorities to trust, PEM [env: FERRYMQ_CA]
     #[arg(long, global = true, value_name = "FILE")]
     pub(crate) ca: Option<PathBuf>,
-    /// Own certificate, PEM [env: FERRYMQ_CERT]
+    /// Client certificate, PEM [env: FERRYMQ_CERT]
     #[arg(long, global = true, value_name = "FILE")]
     pub(crate) cert: Option<PathBuf>,
-    /// Key of the certificate, not world-readable [env: FERRYMQ_KEY]
+    /// Private key of the certificate, not world-readable [env: FERRYMQ_KEY]
     #[arg(long, global = true, value_name = "FILE")]
     pub(crate) key: Option<PathBuf>,
     /// Password of an encrypted key or PKCS#12 file [env: FERRYMQ_KEY_PASSWORD_FILE]
@@ -99,7 +99,7 @@ pub(crate) struct GlobalOptions {
     /// Server-connection channel [env: FERRYMQ_CHANNEL; default: that of the CCDT entry]
     #[arg(long, global = true, value_name = "NAME", value_parser = parse::name::<ChannelName>)]
     pub(crate) channel: Option<ChannelName>,
-    /// How to print the answer, and errors too
+    /// Format of output and errors
     #[arg(
         short,
         long,
@@ -109,19 +109,19 @@ pub(crate) struct GlobalOptions {
         value_name = "FORMAT"
     )]
     pub(crate) output: Format,
-    /// Print no warnings and no progress
+    /// Suppress warnings and progress
     #[arg(short, long, global = true)]
     pub(crate) quiet: bool,
-    /// Say more on stderr; for mqsc: check the commands and run none
+    /// Print details on stderr; for mqsc: check the commands without running them
     #[arg(short, long, global = true)]
     pub(crate) verbose: bool,
-    /// Time for the whole command, 0 is no limit [default: 30s, beside the time that get waits; mqsc: 30s for each command; put --lines, dump, log, store, backup: none]
+    /// Time limit for the whole command; 0 is unlimited [default: 30s, plus the wait time of get; mqsc: 30s per command; put --lines, dump, log, store, backup: none]
     #[arg(long, global = true, value_name = "DURATION", value_parser = parse::duration)]
     pub(crate) timeout: Option<Duration>,
-    /// Confirm what would be asked
+    /// Skip confirmation prompts
     #[arg(long, global = true)]
     pub(crate) yes: bool,
-    /// Colours
+    /// When to use colour
     #[arg(long, global = true, value_enum, default_value_t, value_name = "WHEN")]
     pub(crate) color: Color,
 }
@@ -129,10 +129,10 @@ pub(crate) struct GlobalOptions {
 /// The form of an answer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, ValueEnum)]
 pub(crate) enum Format {
-    /// For a person.
+    /// Human-readable text.
     #[default]
     Text,
-    /// One JSON document, or one per line where answers come one after another.
+    /// One JSON document, or one per line for streamed results.
     Json,
     /// JSON, one object per line.
     Ndjson,
@@ -164,29 +164,29 @@ pub(crate) enum Command {
     Mqsc(MqscArgs),
     /// Put messages and print their ids
     Put(Box<PutArgs>),
-    /// Get messages: each is removed once it is written out
+    /// Get messages, removing each after it is printed
     Get(GetArgs),
     /// Show messages and leave them on the queue
     Browse(BrowseArgs),
-    /// Put a request, wait for its reply and write it out
+    /// Put a request, wait for its reply and print it
     Request(Box<RequestArgs>),
     /// Get requests and put a reply to each, in one unit of work
     Reply(ReplyArgs),
     /// Publish messages on a topic and print their ids
     Pub(Box<PublishArgs>),
-    /// Subscribe to topics and write out what is published
+    /// Subscribe to topics and print the publications
     Sub(Box<SubscribeArgs>),
-    /// Messages that failed: where they are, why, and back to where they came from
+    /// Inspect, retry and purge dead letters, and manage redelivery
     #[command(subcommand)]
     Dlq(DlqCommand),
-    /// Messages that used up their cycles, on the poison queues of their queues
+    /// Manage poison messages, which have exhausted their retry cycles
     #[command(subcommand)]
     Poison(PoisonCommand),
     /// Move messages from one queue to another
     Move(MoveArgs),
-    /// Remove messages from a queue, with an account entry each
+    /// Remove messages from a queue and record each in the message log
     Purge(PurgeArgs),
-    /// Channels: sugar over MQSC
+    /// List, start and stop channels (shortcuts for MQSC)
     #[command(subcommand)]
     Channel(ChannelCommand),
     /// Export, check and test client channel definition tables
@@ -195,13 +195,13 @@ pub(crate) enum Command {
     /// Save connection settings under a name
     #[command(subcommand)]
     Context(ContextCommand),
-    /// Definitions as code
+    /// Export, check, compare, apply and import object definitions
     #[command(subcommand)]
     Config(ConfigCommand),
     /// Manage users and roles, and explain access decisions
     #[command(subcommand)]
     Auth(AuthCommand),
-    /// The cluster
+    /// Show cluster health, and manage members and leadership
     #[command(subcommand)]
     Cluster(ClusterCommand),
     /// Inspect certificates, or create them for try-outs and small installations
@@ -209,21 +209,21 @@ pub(crate) enum Command {
     Cert(CertCommand),
     /// Explain a reason code: 2053, MQRC_Q_FULL, AMQ8147E
     Rc(RcArgs),
-    /// Write every message of every queue as ndjson; reads and changes nothing
+    /// Print every message of every queue as ndjson, without removing any
     Dump(DumpArgs),
-    /// What was recorded
+    /// Show the message log or the audit log
     #[command(subcommand)]
     Log(LogCommand),
-    /// What a node has on disk
+    /// Check a node's data on disk
     #[command(subcommand)]
     Store(StoreCommand),
-    /// Copies of a node, made while it runs
+    /// Create, verify and restore online backups of a node
     #[command(subcommand)]
     Backup(BackupCommand),
-    /// Load: how fast, how late, and whether every message arrives once
+    /// Measure throughput and latency, and check for lost or duplicated messages
     #[command(subcommand)]
     Bench(BenchCommand),
-    /// Write what a shell completes commands with: bash, zsh, fish, elvish or powershell
+    /// Print a completion script for bash, zsh, fish, elvish or powershell
     Completion {
         /// The shell
         #[arg(value_enum)]
@@ -235,7 +235,7 @@ pub(crate) enum Command {
         #[arg(value_name = "DIR")]
         directory: PathBuf,
     },
-    /// Names of IBM MQ's commands for this program
+    /// Install IBM MQ command names as links to this program
     #[command(subcommand)]
     Aliases(AliasesCommand),
     /// Print the version
@@ -244,9 +244,9 @@ pub(crate) enum Command {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum AliasesCommand {
-    /// Link runmqsc, dmpmqcfg, runmqdlq, amqsput, amqsget, amqsbcg and mqrc to this program; they take IBM's words
+    /// Link runmqsc, dmpmqcfg, runmqdlq, amqsput, amqsget, amqsbcg and mqrc to this program; they accept IBM MQ's arguments
     Install {
-        /// Where the links go, such as a directory of PATH
+        /// Directory for the links, such as one in PATH
         #[arg(value_name = "DIR")]
         directory: PathBuf,
     },
@@ -254,8 +254,7 @@ pub(crate) enum AliasesCommand {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum StoreCommand {
-    /// Examine the data of a node that does not run: every file, record, row and checksum. Changes nothing; ends with 1 if the
-    /// node would refuse to start with it
+    /// Check every file, record, row and checksum of a stopped node. Read-only; exits with status 1 if the node would refuse to start
     Check {
         /// Data directory of the node, or of one queue manager
         #[arg(value_name = "DIR")]
@@ -265,33 +264,33 @@ pub(crate) enum StoreCommand {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum BackupCommand {
-    /// Let a running node copy itself: its queue managers, each as of one position, and its definitions
+    /// Back up a running node: its definitions and a consistent snapshot of each queue manager
     Create {
-        /// Directory that does not exist yet, on the machine of the node
+        /// New directory on the node's machine
         #[arg(value_name = "DIR")]
         directory: PathBuf,
     },
-    /// The backups in a directory, oldest first, as their manifests say; ends with 4 if there is none
+    /// List the backups in a directory from their manifests, oldest first; exits with status 4 if there are none
     List {
-        /// Directory that has backups in it, or one backup
+        /// A backup, or a directory of backups
         #[arg(value_name = "DIR")]
         directory: PathBuf,
     },
-    /// Compare a backup with its manifest and examine its stores; ends with 1 if it is damaged
+    /// Check a backup's files and stores against its manifest; exits with status 1 if it is damaged
     Verify {
         /// Directory of the backup
         #[arg(value_name = "DIR")]
         directory: PathBuf,
     },
-    /// Verify a backup and copy it into an empty directory, for a node to start with
+    /// Verify a backup and restore it into an empty data directory
     Restore {
         /// Directory of the backup
         #[arg(value_name = "DIR")]
         directory: PathBuf,
-        /// Data directory (data_dir) of the node: empty, or not there yet
+        /// The node's data directory (data_dir); it must be empty or not exist
         #[arg(value_name = "DATA_DIR")]
         data_dir: PathBuf,
-        /// Restore the definitions of a node that is one of several too: only if all of them are restored from backups
+        /// Also restore the definitions of a node in a multi-node cluster; safe only if every node is restored from a backup
         #[arg(long)]
         definitions: bool,
     },
@@ -305,7 +304,7 @@ pub(crate) struct ServeArgs {
     /// Serve a development console on this loopback port; used by `dev --nodes`
     #[arg(long, hide = true, value_name = "PORT")]
     pub(crate) dev_console: Option<u16>,
-    /// Configuration of the node
+    /// Node configuration file
     #[arg(
         long,
         value_name = "FILE",
@@ -313,7 +312,7 @@ pub(crate) struct ServeArgs {
         default_value = "/etc/ferrymq/ferrymq.toml"
     )]
     pub(crate) config: PathBuf,
-    /// Check the configuration and its files and ports, and stop
+    /// Check the configuration, its files and its ports, then exit
     #[arg(long)]
     pub(crate) check: bool,
 }
@@ -323,10 +322,10 @@ pub(crate) struct DevArgs {
     /// Create and run a TLS cluster of this many nodes, as `ferrymq init` writes it
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u8).range(1..=i64::from(NODES_MAX)))]
     pub(crate) nodes: Option<u8>,
-    /// Where to keep the data
+    /// Data directory
     #[arg(long, value_name = "DIR")]
     pub(crate) dir: Option<PathBuf>,
-    /// Port on 127.0.0.1; 0 takes a free one [default: 1414]
+    /// Port on 127.0.0.1; 0 picks a free port [default: 1414]
     #[arg(long, value_name = "PORT")]
     pub(crate) port: Option<u16>,
     /// Keep the data in a temporary directory and remove it at the end
@@ -340,7 +339,7 @@ pub(crate) struct MqscArgs {
     // An id of its own: under that of -m it would take its place.
     #[arg(id = "of", value_name = "QMGR", value_parser = parse::name::<QueueManagerName>)]
     pub(crate) queue_manager: Option<QueueManagerName>,
-    /// Script
+    /// MQSC script to run
     #[arg(short, long, value_name = "FILE", conflicts_with = "execute")]
     pub(crate) file: Option<PathBuf>,
     /// One command; may be repeated
@@ -355,7 +354,7 @@ pub(crate) struct PutArgs {
     pub(crate) queue: parse::QueueAt,
     #[command(flatten)]
     pub(crate) data: DataArgs,
-    /// Where replies go
+    /// Reply-to queue
     #[arg(long, value_name = "QUEUE[@QMGR]", value_parser = parse::QueueAt::parse)]
     pub(crate) reply_to: Option<parse::QueueAt>,
     #[command(flatten)]
@@ -365,10 +364,10 @@ pub(crate) struct PutArgs {
 /// What is put.
 #[derive(Debug, Args)]
 pub(crate) struct DataArgs {
-    /// The data: text, @FILE for the bytes of a file, - for those of stdin [default: stdin; on a terminal: a message per line until a blank line]
+    /// Message body: text, @FILE, or - for stdin [default: stdin; on a terminal: one message per line until a blank line]
     #[arg(value_name = "TEXT|@FILE|-")]
     pub(crate) body: Option<String>,
-    /// Put the message so many times
+    /// Number of copies to put
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u64).range(1..))]
     pub(crate) count: u64,
     /// Put each line as a message
@@ -388,16 +387,16 @@ impl DataArgs {
 /// What a message that is put is like.
 #[derive(Debug, Args)]
 pub(crate) struct MessageOptions {
-    /// 0 to 9 [default: as the queue says]
+    /// Priority, 0 to 9 [default: the queue's DEFPRTY]
     #[arg(long, value_name = "0-9", value_parser = clap::value_parser!(u32).range(0..=9))]
     pub(crate) priority: Option<u32>,
-    /// Discard the message if it is not got within this time [default: never]
+    /// Expire the message if it is not consumed within this time [default: never]
     #[arg(long, value_name = "DURATION", value_parser = parse::expiry)]
     pub(crate) expiry: Option<u32>,
-    /// Survives a restart [default: as the queue says]
+    /// Make the message persistent, so that it survives a restart [default: the queue's DEFPSIST]
     #[arg(long, conflicts_with = "nonpersistent")]
     pub(crate) persistent: bool,
-    /// Does not survive a restart
+    /// Make the message non-persistent
     #[arg(long)]
     pub(crate) nonpersistent: bool,
     /// Correlation id, up to 48 hexadecimal digits
@@ -406,8 +405,7 @@ pub(crate) struct MessageOptions {
     /// Message id, up to 48 hexadecimal digits [default: generated]
     #[arg(long, value_name = "HEX", value_parser = parse::message_id)]
     pub(crate) msgid: Option<MessageId>,
-    /// A message property; more than one may be given. TYPE is string, boolean, int8 to int64, float32, float64, bytes (hex
-    /// digits) or null; without one it is string
+    /// Message property; may be repeated. TYPE is string (the default), boolean, int8 to int64, float32, float64, bytes (hex digits) or null
     #[arg(long = "property", value_name = "NAME=VALUE[:TYPE]", value_parser = parse::property)]
     pub(crate) properties: Vec<Property>,
     /// Format name, up to 8 characters [default: MQSTR for text and lines, none for bytes]
@@ -420,25 +418,25 @@ pub(crate) struct RequestArgs {
     /// Queue, or QUEUE@QMGR for a queue of another queue manager
     #[arg(value_parser = parse::QueueAt::parse)]
     pub(crate) queue: parse::QueueAt,
-    /// The data: text, @FILE for the bytes of a file, - for those of stdin [default: stdin]
+    /// Message body: text, @FILE, or - for stdin [default: stdin]
     #[arg(value_name = "TEXT|@FILE|-")]
     pub(crate) body: Option<String>,
     /// How long to wait for the reply
     #[arg(long, value_name = "DURATION", default_value = "10s", value_parser = parse::duration)]
     pub(crate) wait: Duration,
-    /// Model queue, from which the queue for the reply is made
+    /// Model queue for the dynamic reply queue
     #[arg(long, value_name = "QUEUE", default_value = "SYSTEM.DEFAULT.MODEL.QUEUE", conflicts_with = "reply_queue", value_parser = parse::name::<QueueName>)]
     pub(crate) model: QueueName,
-    /// Queue for the reply, which may have others' replies too
+    /// Existing reply queue; it may be shared with other requesters
     #[arg(long, value_name = "QUEUE", value_parser = parse::name::<QueueName>)]
     pub(crate) reply_queue: Option<QueueName>,
-    /// The reply is to have the message id of the request (MQRO_PASS_MSG_ID), not a new one
+    /// Ask for the request's message id on the reply (MQRO_PASS_MSG_ID) instead of a new id
     #[arg(long)]
     pub(crate) pass_msgid: bool,
-    /// The reply is to have the correlation id of the request (MQRO_PASS_CORREL_ID), not its message id
+    /// Ask for the request's correlation id on the reply (MQRO_PASS_CORREL_ID) instead of its message id
     #[arg(long)]
     pub(crate) pass_correl: bool,
-    /// Give the data of the reply as it was put, instead of text in UTF-8
+    /// Do not convert the reply to UTF-8
     #[arg(long)]
     pub(crate) no_convert: bool,
     #[command(flatten)]
@@ -447,15 +445,15 @@ pub(crate) struct RequestArgs {
 
 #[derive(Debug, Args)]
 pub(crate) struct ReplyArgs {
-    /// Queue
+    /// Queue name
     #[arg(value_parser = parse::name::<QueueName>)]
     pub(crate) queue: QueueName,
     #[command(flatten)]
     pub(crate) with: ReplyWith,
-    /// How many requests: a number, or all that come
+    /// Number of requests to answer, or all
     #[arg(long, value_name = "N|all", default_value = "all", value_parser = parse::Count::parse)]
     pub(crate) count: parse::Count,
-    /// End when no request has come for so long [default: wait without end]
+    /// Exit after this long without a request [default: wait forever]
     #[arg(long, value_name = "DURATION", value_parser = parse::duration)]
     pub(crate) wait: Option<Duration>,
     /// Only messages that satisfy this selector: "colour = 'red' AND Root.MQMD.Priority > 4"
@@ -473,18 +471,17 @@ pub(crate) struct ReplyWith {
     /// Reply with this text
     #[arg(long, value_name = "TEXT")]
     pub(crate) text: Option<String>,
-    /// Reply with what this shell command writes to stdout; it has the request's data on stdin. If it fails, the request is
-    /// backed out
+    /// Run this shell command with the request on stdin and reply with its stdout. If it fails, the request is backed out
     #[arg(long, value_name = "COMMAND")]
     pub(crate) exec: Option<String>,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct GetArgs {
-    /// Queue
+    /// Queue name
     #[arg(value_parser = parse::name::<QueueName>)]
     pub(crate) queue: QueueName,
-    /// How many messages: a number, or all
+    /// Number of messages, or all
     #[arg(long, value_name = "N|all", default_value = "1", value_parser = parse::Count::parse)]
     pub(crate) count: parse::Count,
     /// How long to wait for each message
@@ -499,29 +496,29 @@ pub(crate) struct GetArgs {
     /// Only messages that satisfy this selector: "colour = 'red' AND Root.MQMD.Priority > 4"
     #[arg(long = "where", value_name = "SELECTOR", value_parser = parse::selector)]
     pub(crate) selector: Option<String>,
-    /// Give the data as it was put, instead of text in UTF-8
+    /// Do not convert the body to UTF-8
     #[arg(long)]
     pub(crate) no_convert: bool,
-    /// Write each message to a file of its own, named after its id
+    /// Write each message to a separate file, named after its id
     #[arg(long, value_name = "DIR")]
     pub(crate) out: Option<PathBuf>,
-    /// Give each message back once it is written out, as an application does that fails
+    /// Back out each message after printing it, like a failing application
     #[arg(long)]
     pub(crate) rollback: bool,
-    /// Why, for the record of the message
+    /// Failure cause to record with the message
     #[arg(long, value_name = "TEXT", requires = "rollback", default_value = "")]
     pub(crate) cause: String,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct BrowseArgs {
-    /// Queue
+    /// Queue name
     #[arg(value_parser = parse::name::<QueueName>)]
     pub(crate) queue: QueueName,
-    /// Show at most so many
+    /// Maximum number of messages to show
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
     pub(crate) limit: Option<u32>,
-    /// How long to wait for each next message when there is no more
+    /// How long to wait for another message at the end of the queue
     #[arg(long, value_name = "DURATION", default_value = "0", value_parser = parse::duration)]
     pub(crate) wait: Duration,
     /// Show descriptor and data in full, the data in hexadecimal
@@ -540,17 +537,17 @@ pub(crate) struct BrowseArgs {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum ChannelCommand {
-    /// Channels and how they are: DISPLAY CHANNEL, DISPLAY CHSTATUS
+    /// List channels and their status (DISPLAY CHANNEL, DISPLAY CHSTATUS)
     List,
-    /// START CHANNEL
+    /// Start a channel (START CHANNEL)
     Start {
-        /// Channel
+        /// Channel name
         #[arg(value_parser = parse::name::<ChannelName>)]
         name: ChannelName,
     },
-    /// STOP CHANNEL
+    /// Stop a channel (STOP CHANNEL)
     Stop {
-        /// Channel
+        /// Channel name
         #[arg(value_parser = parse::name::<ChannelName>)]
         name: ChannelName,
     },
@@ -573,7 +570,7 @@ pub(crate) enum CertCommand {
     Ca {
         /// Distinguished name, such as "CN=FerryMQ authority,O=Example"
         dn: String,
-        /// Where to write it
+        /// Output directory
         #[arg(long, value_name = "DIR", default_value = ".")]
         dir: PathBuf,
     },
@@ -596,7 +593,7 @@ pub(crate) enum CertCommand {
 pub(crate) struct LeafArgs {
     /// Distinguished name, such as CN=QM1,O=Example
     pub(crate) dn: String,
-    /// Directory of the authority that signs: ca.crt, ca.key
+    /// Directory of the signing CA, with ca.crt and ca.key
     #[arg(long, value_name = "DIR", default_value = ".")]
     pub(crate) dir: PathBuf,
     /// Write OUT.crt and OUT.key [default: DIR/server or DIR/client]
@@ -613,7 +610,7 @@ pub(crate) struct RcArgs {
     )]
     #[cfg_attr(not(feature = "crash-points"), arg(required = true))]
     pub(crate) code: Option<String>,
-    /// List the places where FERRYMQ_CRASH_AT can stop the process
+    /// List the crash points for FERRYMQ_CRASH_AT
     #[cfg(feature = "crash-points")]
     #[arg(long)]
     pub(crate) crash_points: bool,
@@ -621,14 +618,14 @@ pub(crate) struct RcArgs {
 
 #[derive(Debug, Args)]
 pub(crate) struct DumpArgs {
-    /// Every queue, system queues too
+    /// All queues, including system queues
     #[arg(long, required = true)]
     pub(crate) all: bool,
 }
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum LogCommand {
-    /// What became of messages, but for committed gets: id, from, to, reason, who, when
+    /// The message log: every move or removal other than a committed get, with id, source, target, reason, user and time
     Account(AccountArgs),
     /// The audit log of a node: administrative actions, sign-ins, refusals and operators' reads of messages
     Audit(auth::AuditArgs),

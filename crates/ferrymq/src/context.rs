@@ -172,7 +172,7 @@ impl Environment {
             && name.chars().all(fits);
         if !valid {
             return Err(Failure::Usage(format!(
-                "`{name}` cannot be the name of a context"
+                "`{name}` is not a valid context name"
             )));
         }
         Ok(self.contexts_directory()?.join(format!("{name}.toml")))
@@ -297,7 +297,7 @@ fn read_text(path: &Path) -> Result<Option<String>, Failure> {
         Ok(text) => Ok(Some(text)),
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
         Err(error) => Err(Failure::Usage(format!(
-            "read context {}: {error}",
+            "cannot read context {}: {error}",
             path.display()
         ))),
     }

@@ -231,12 +231,12 @@ impl Failure {
                 format!("{} ({done} before)", cause.sentence())
             }
             Self::Partly { done, cause: None } => format!("only {done}"),
-            Self::TimedOut(after) => format!("not finished within {after:?}"),
+            Self::TimedOut(after) => format!("timed out after {after:?}; see --timeout"),
             Self::Interrupted => "interrupted".to_owned(),
             Self::Differences => "there are differences".to_owned(),
             Self::SomeCommandsFailed => "some commands failed".to_owned(),
             Self::ScriptNotRun(cause) => cause.sentence(),
-            Self::Output(error) => format!("write the answer: {error}"),
+            Self::Output(error) => format!("cannot write the output: {error}"),
         }
     }
 
@@ -256,7 +256,7 @@ impl Failure {
             .filter(|reason| *reason != ReasonCode::NO_MSG_AVAILABLE)?;
         reason
             .page()
-            .map(|_| format!("`ferrymq rc {}` says what to do", reason.get()))
+            .map(|_| format!("run `ferrymq rc {}` for causes and remedies", reason.get()))
     }
 
     /// What goes to stderr as text: `ferrymq: put A: MQRC_Q_FULL (2053): the queue is full`, and a hint.
@@ -399,7 +399,7 @@ pub(crate) mod tests {
         );
         assert_eq!(
             lines[1..],
-            ["ferrymq: hint: `ferrymq rc 2053` says what to do"]
+            ["ferrymq: hint: run `ferrymq rc 2053` for causes and remedies"]
         );
     }
 

@@ -33,7 +33,7 @@ pub(crate) async fn line() -> Result<Option<Vec<u8>>, Failure> {
     let reading = tokio::task::spawn_blocking(|| next_line(&mut io::stdin().lock()));
     reading
         .await
-        .map_err(|error| Failure::System(format!("read stdin: {error}")))?
+        .map_err(|error| Failure::System(format!("cannot read stdin: {error}")))?
 }
 
 /// The next line without its line end; `None` at the end.
@@ -41,7 +41,7 @@ pub(crate) fn next_line(from: &mut impl BufRead) -> Result<Option<Vec<u8>>, Fail
     let mut line = Vec::new();
     let limit = u64::from(MESSAGE_LENGTH_MAX) + 1;
     let read = from.take(limit).read_until(b'\n', &mut line);
-    if read.map_err(|error| Failure::System(format!("read input: {error}")))? == 0 {
+    if read.map_err(|error| Failure::System(format!("cannot read input: {error}")))? == 0 {
         return Ok(None);
     }
     if line.last() == Some(&b'\n') {
@@ -58,7 +58,7 @@ pub(crate) async fn all() -> Result<Vec<u8>, Failure> {
     let reading = tokio::task::spawn_blocking(|| at_most_one_message("stdin", io::stdin().lock()));
     reading
         .await
-        .map_err(|error| Failure::System(format!("read stdin: {error}")))?
+        .map_err(|error| Failure::System(format!("cannot read stdin: {error}")))?
 }
 
 /// All of a file, or of stdin, as long as it can be one message.

@@ -194,6 +194,6 @@ pub(crate) fn now() -> Timestamp {
 pub(crate) fn fresh_unit_of_work_id() -> Result<UnitOfWorkId, Failure> {
     let mut bytes = [0; UnitOfWorkId::LENGTH];
     getrandom::fill(&mut bytes)
-        .map_err(|error| Failure::System(format!("no random numbers: {error}")))?;
+        .map_err(|error| Failure::System(format!("cannot generate random numbers: {error}")))?;
     Ok(UnitOfWorkId::new(bytes))
 }

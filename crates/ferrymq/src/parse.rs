@@ -24,7 +24,7 @@ pub(crate) fn duration(text: &str) -> Result<Duration, String> {
     if text == "0" {
         return Ok(Duration::ZERO);
     }
-    let wrong = || format!("`{text}` is no duration: write 500ms, 10s, 5m, 2h or 30d");
+    let wrong = || format!("`{text}` is not a valid duration; examples: 500ms, 10s, 5m, 2h, 30d");
     let unit_at = text.find(|c: char| !c.is_ascii_digit()).ok_or_else(wrong)?;
     let (number, unit) = text.split_at(unit_at);
     let number: u64 = number.parse().map_err(|_| wrong())?;
@@ -44,7 +44,7 @@ pub(crate) fn duration(text: &str) -> Result<Duration, String> {
 
 /// A number of bytes: `1024`, `64KiB`, `1MiB`, `2GiB`.
 pub(crate) fn byte_count(text: &str) -> Result<usize, String> {
-    let wrong = || format!("`{text}` is no number of bytes: write 1024, 64KiB, 1MiB or 2GiB");
+    let wrong = || format!("`{text}` is not a valid size; examples: 1024, 64KiB, 1MiB, 2GiB");
     let unit_at = text
         .find(|c: char| !c.is_ascii_digit())
         .unwrap_or(text.len());
@@ -68,7 +68,7 @@ pub(crate) fn message_length(text: &str) -> Result<usize, String> {
         Ok(length)
     } else {
         Err(format!(
-            "a message of the load has {} to {longest} bytes",
+            "the message size must be {} to {longest} bytes",
             crate::commands::bench::BODY_LENGTH_MIN
         ))
     }
@@ -79,7 +79,7 @@ pub(crate) fn expiry(text: &str) -> Result<u32, String> {
     let tenths = duration(text)?.as_millis().div_ceil(100);
     match u32::try_from(tenths) {
         Ok(tenths) if tenths > 0 && u128::from(tenths) <= EXPIRY_TENTHS_MAX => Ok(tenths),
-        Ok(_) | Err(_) => Err("expiry is more than 0 and at most 99999999s".to_owned()),
+        Ok(_) | Err(_) => Err("expiry must be more than 0 and at most 99999999s".to_owned()),
     }
 }
 
@@ -89,7 +89,7 @@ pub(crate) fn name<T: FromStr<Err: fmt::Display>>(text: &str) -> Result<T, Strin
 }
 
 fn not_an_id(text: &str) -> String {
-    format!("`{text}` is no id: write up to 48 hexadecimal digits, two for each byte")
+    format!("`{text}` is not a valid id; use up to 48 hexadecimal digits, two per byte")
 }
 
 /// A message id in hexadecimal digits. An empty one is a mistake, such as a variable that is not set.
@@ -108,12 +108,12 @@ pub(crate) fn wanted_message_id(text: &str) -> Result<MessageId, String> {
     }
 }
 
-const ZEROS: &str = "an id of zeros alone would mean any message: leave the option out for that";
+const ZEROS: &str = "an all-zero id would match any message; omit the option instead";
 
 /// A selector. An empty one would mean any message.
 pub(crate) fn selector(text: &str) -> Result<String, String> {
     if text.trim().is_empty() {
-        Err("the selector is empty: leave --where out if any message will do".to_owned())
+        Err("the selector is empty; omit --where to match any message".to_owned())
     } else {
         Ok(text.to_owned())
     }
@@ -124,7 +124,7 @@ pub(crate) fn reason(text: &str) -> Result<ReasonCode, String> {
     let by_number = text.parse().ok().map(ReasonCode::new);
     by_number
         .or_else(|| ReasonCode::from_name(&text.to_ascii_uppercase()))
-        .ok_or_else(|| format!("'{text}' is no reason code: ferrymq rc explains them"))
+        .ok_or_else(|| format!("'{text}' is not a reason code; examples: 2362, MQRC_Q_FULL"))
 }
 
 /// A hash of causes: up to 16 hexadecimal digits.
@@ -165,7 +165,7 @@ pub(crate) fn property(text: &str) -> Result<Property, String> {
         Some(_) | None => (rest, "string"),
     };
     let value = PropertyValue::parse(value, type_name)
-        .map_err(|_| format!("{value:?} is no value of type {type_name}"))?;
+        .map_err(|_| format!("{value:?} is not a valid value of type {type_name}"))?;
     Ok(Property {
         name: name.to_owned(),
         value,
@@ -241,7 +241,7 @@ impl Count {
 }
 
 /// What is said of a time before the first one.
-const TOO_EARLY: &str = "is before 1970, when no message was put";
+const TOO_EARLY: &str = "is before 1970; use a later time";
 
 /// The beginning of a period.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -33,7 +33,7 @@ pub(crate) fn script_lines(ahead: usize) -> mpsc::Receiver<Result<String, Failur
                 .all(|line| sender.blocking_send(Ok(line.to_owned())).is_ok())
         };
         if let Err(error) = decode_stdin(send) {
-            drop(sender.blocking_send(Err(Failure::Usage(format!("read stdin: {error}")))));
+            drop(sender.blocking_send(Err(Failure::Usage(format!("cannot read stdin: {error}")))));
         }
     });
     receiver

@@ -195,7 +195,7 @@ fn mistakes() -> Vec<(&'static str, Frame, Vec<Frame>, CloseReason, &'static str
             "another level of the protocol",
             binds(|b| b.version = 99),
             Why::ProtocolError,
-            "level 99",
+            "version 99",
         ),
         (
             "a channel that is not there",
@@ -249,7 +249,7 @@ fn mistakes() -> Vec<(&'static str, Frame, Vec<Frame>, CloseReason, &'static str
             "a number left out",
             then(vec![message(3)]),
             Why::ProtocolError,
-            "number",
+            "out of sequence",
         ),
         (
             "an end without a beginning",
@@ -261,13 +261,13 @@ fn mistakes() -> Vec<(&'static str, Frame, Vec<Frame>, CloseReason, &'static str
             "a batch that never ends",
             then(many),
             Why::ProtocolError,
-            "more messages",
+            "exceeds the negotiated batch size",
         ),
         (
             "a message beyond what was agreed",
             then(vec![long(4_194_304)]),
             Why::ProtocolError,
-            "more than was agreed",
+            "exceeds the negotiated limit",
         ),
         (
             "an endless message",

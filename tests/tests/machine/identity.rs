@@ -33,9 +33,9 @@ async fn u15_a_store_opens_only_with_definitions_that_match_it() {
     redefine(&mut node, &["NEWS", "Q"]);
     node.refuses_to_start("its queue manager has id");
     fs::remove_file(node.path("data/qmgrs/QM1/qmid")).unwrap();
-    node.refuses_to_start("which they give to NEWS");
+    node.refuses_to_start("which the definitions assign to NEWS");
     redefine(&mut node, &[]);
-    node.refuses_to_start("is newer than they are");
+    node.refuses_to_start("is newer than the definitions");
     redefine(&mut node, &["Q"]);
     node.start();
     assert_eq!(drain(&node.client().await, "Q").await, [0, 1, 2]);

@@ -112,7 +112,7 @@ async fn nodes_leave_the_leader_among_them_until_the_last_that_votes() {
     cluster.lead_by(1).await;
     cluster.node(2).remove(2).await.unwrap();
     let last = cluster.node(1).remove(1).await.unwrap_err();
-    assert!(last.to_string().contains("last one that votes"), "{last}");
+    assert!(last.to_string().contains("last voter"), "{last}");
     let done = taken(cluster.node(1), &define(2)).await;
     assert!(done.index > 0);
     cluster.end().await;

@@ -58,7 +58,7 @@ impl Server {
         let mut lines = BufReader::new(stdout);
         let mut first = String::new();
         let read = lines.read_line(&mut first);
-        read.map_err(|e| format!("read where it listens: {e}"))?;
+        read.map_err(|e| format!("cannot read the server's address: {e}"))?;
         // The rest is read so that it never waits for a reader.
         std::thread::spawn(move || std::io::copy(&mut lines, &mut std::io::sink()));
         let address = first.split_whitespace().last().unwrap_or_default();
@@ -74,7 +74,7 @@ impl Server {
             Ok(server)
         } else {
             Err(format!(
-                "{arguments:?} said {first:?} instead of an address"
+                "{arguments:?} printed {first:?} instead of an address"
             ))
         }
     }

@@ -166,7 +166,7 @@ impl Cluster {
         let slot = self.nodes.get_mut(number.wrapping_sub(1));
         let mut node = slot
             .and_then(Option::take)
-            .ok_or("that node does not run")?;
+            .ok_or("that node is not running")?;
         println!("$ kill -9 {}    # QM{number}", node.id());
         node.kill().map_err(|e| e.to_string())?;
         node.wait().map_err(|e| e.to_string())?;
@@ -328,13 +328,13 @@ impl Cluster {
             .map(|node| node.id().to_string())
             .collect();
         self.nodes = [const { None }; 3];
-        println!("\nThe cluster goes on. Talk to it:\n");
+        println!("\nThe cluster is still running. Try:\n");
         println!("  export XDG_CONFIG_HOME={}", self.path("config").display());
         println!("  alias ferrymq={}", self.binary.display());
         println!("  ferrymq --context app1 put ORDERS.QM2 'hello'");
         println!("  ferrymq --context app2 get ORDERS");
         println!("  ferrymq --context admin1 mqsc");
-        println!("\nEnd it:  kill {}", pids.join(" "));
+        println!("\nTo stop it:  kill {}", pids.join(" "));
     }
 
     /// Ends the nodes in good order. The files stay if something failed.

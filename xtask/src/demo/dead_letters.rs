@@ -9,23 +9,23 @@ type Point = (&'static str, fn(&mut Cluster) -> Shown);
 /// What the demo shows, in order.
 pub(crate) const POINTS: [Point; 6] = [
     (
-        "An order fails: it comes again, later each time, and lets others pass",
+        "A failed order is redelivered with growing delays and does not block others",
         failing,
     ),
     (
-        "After the third time it is on a dead-letter queue of its own, which says why",
+        "After three failures it moves to its queue's dead-letter queue, with the cause",
         dead,
     ),
     (
-        "The dead-letter service tries it in two more cycles; then it is poison",
+        "The dead-letter service retries it for two more cycles, then moves it to the poison queue",
         poison,
     ),
-    ("Forty dead orders, told apart by cause", groups),
+    ("Forty dead letters are grouped by cause", groups),
     (
-        "One goes first and dies again: the job stops; mended, it goes on",
+        "A failed canary stops the retry job; after the fix, the job resumes",
         canary,
     ),
-    ("What nobody has got yet is taken back", undo),
+    ("Undo takes back the messages that were not consumed", undo),
 ];
 
 const CAUSE: &str = "customer 17 is locked";
@@ -71,15 +71,15 @@ fn failing(cluster: &mut Cluster) -> Shown {
     fail(cluster, CAUSE)?;
     let next = cluster.show(&["get", "ORDERS"])?;
     if !next.contains("order 18") {
-        return Err(format!("order 18 does not pass: {next}"));
+        return Err(format!("order 18 was blocked: {next}"));
     }
     for _ in 0..2 {
         let again = fail(cluster, CAUSE)?;
         if !again.contains("order 17") {
-            return Err(format!("order 17 does not come again: {again}"));
+            return Err(format!("order 17 was not redelivered: {again}"));
         }
     }
-    Ok("order 17 came again after 0.5 s and after 1 s; order 18 did not wait for it".into())
+    Ok("order 17 was redelivered after 0.5 s and after 1 s; order 18 did not wait for it".into())
 }
 
 fn dead(cluster: &mut Cluster) -> Shown {
@@ -144,9 +144,9 @@ fn groups(cluster: &mut Cluster) -> Shown {
     }
     let shown = cluster.show(&["dlq", "groups", "DLQ.ORDERS"])?;
     if shown.lines().count() != 2 {
-        return Err("there are not two groups".into());
+        return Err("expected two groups".into());
     }
-    Ok("two groups, 30 and 10, whatever numbers the causes name".into())
+    Ok("two groups of 30 and 10; numbers in the causes are ignored".into())
 }
 
 fn state(cluster: &Cluster, wanted: &str) -> Result<(), String> {
@@ -169,17 +169,17 @@ fn canary(cluster: &mut Cluster) -> Shown {
         "customers are unlocked",
     ])?;
     cluster.show(&["dlq", "jobs", "start", "1"])?;
-    println!("The first one goes, and the application still fails:");
+    println!("The canary is sent, and the application still fails:");
     fail(cluster, CAUSE)?;
     state(cluster, "stopped")?;
-    println!("Now the application is mended:");
+    println!("Now the application is fixed:");
     cluster.show(&["dlq", "jobs", "start", "1"])?;
     // The two canary batches, and the first that the job sizes itself.
     for batch in ["1", "3", "15"] {
         cluster.show(&["get", "ORDERS", "--wait", "30s", "--count", batch])?;
     }
     state(cluster, "done")?;
-    Ok("one of forty died again before the job stopped; then all went".into())
+    Ok("one of forty failed again and stopped the job; after the fix, all were retried".into())
 }
 
 fn undo(cluster: &mut Cluster) -> Shown {
@@ -191,6 +191,6 @@ fn undo(cluster: &mut Cluster) -> Shown {
         return Err(format!("{left} are still on ORDERS, {back} on DLQ.ORDERS"));
     }
     Ok(format!(
-        "{before} orders that nobody had got are dead letters again, as they were"
+        "{before} unconsumed orders are back on the dead-letter queue, unchanged"
     ))
 }

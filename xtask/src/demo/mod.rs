@@ -56,7 +56,7 @@ pub(crate) fn run(binary: &Path, story: Story, keep: bool) -> ExitCode {
         }
         table.push((title, shown));
     }
-    println!("\n=== What was shown\n");
+    println!("\n=== Summary\n");
     for (number, (title, shown)) in table.iter().enumerate() {
         let (word, text) = match shown {
             Ok(text) => ("ok    ", text),
@@ -73,7 +73,7 @@ pub(crate) fn run(binary: &Path, story: Story, keep: bool) -> ExitCode {
     } else {
         match cluster.stop(failed) {
             Ok(()) => {}
-            Err(error) => println!("\nThe nodes did not stop as they should: {error}"),
+            Err(error) => println!("\nThe nodes did not stop cleanly: {error}"),
         }
     }
     if failed {

@@ -29,7 +29,7 @@ pub(crate) const POINTS: [Point; 7] = [
         undeliverable,
     ),
     (
-        "A fast non-persistent one for that queue is discarded and counted",
+        "A fast non-persistent message for that queue is discarded and counted",
         discarded,
     ),
     (
@@ -105,7 +105,7 @@ fn compare(cluster: &Cluster, expected: &[String]) -> Result<(), String> {
     }
     if bodies.len() != expected.len() {
         return Err(format!(
-            "{} messages came, {} were put",
+            "{} messages arrived, but {} were put",
             bodies.len(),
             expected.len()
         ));
@@ -316,7 +316,7 @@ fn discarded(cluster: &mut Cluster) -> Shown {
         "fast",
         "--nonpersistent",
     ])?;
-    let entry = cluster.wait("the account names the message", || {
+    let entry = cluster.wait("the message's entry in the message log", || {
         let entries = cluster
             .json(&["--context", "admin2", "log", "account"])
             .ok()?;
@@ -327,12 +327,12 @@ fn discarded(cluster: &mut Cluster) -> Shown {
         .iter()
         .find_map(|key| entry[*key].as_u64());
     if reason != Some(2085) {
-        return Err("the account entry does not say 2085".into());
+        return Err("the message log entry does not have reason 2085".into());
     }
     if depth(cluster, "admin1", "QM2") != Some(0) {
         return Err("the message is still on the transmission queue".into());
     }
-    Ok("discarded at QM2 with an account entry that says 2085; the channel went on".into())
+    Ok("discarded at QM2 and logged with reason 2085; the channel kept running".into())
 }
 
 fn wrong_name(cluster: &mut Cluster) -> Shown {
@@ -368,7 +368,7 @@ fn wrong_name(cluster: &mut Cluster) -> Shown {
     }
     let report = log_line(cluster, 3, "AMQ9557E")?;
     if report.to_string().contains("QM9") {
-        return Err("the sender was told what the receiver wants".into());
+        return Err("the receiver disclosed its SSLPEER to the sender".into());
     }
     cluster.show(&[
         "--context",
@@ -379,7 +379,7 @@ fn wrong_name(cluster: &mut Cluster) -> Shown {
         "-e",
         "STOP CHANNEL(QM3.WRONG)",
     ])?;
-    Ok("QM2 logged the name that it got and the one that it wanted; QM3 learned only that it is not authorised".into())
+    Ok("QM2 logged the presented and the expected name; QM3 learned only that it is not authorised".into())
 }
 
 /// Waits for a line with this id in the log of a node, and prints it.

@@ -27,7 +27,7 @@ pub(super) fn check(root: &Path) -> Result<Vec<Finding>, Outcome> {
                 findings.push(Finding::new(
                     *document,
                     "links",
-                    format!("names {link}, which does not exist: mend the link"),
+                    format!("links to {link}, which does not exist: fix the link"),
                 ));
             }
         }

@@ -276,7 +276,7 @@ fn reaches(graph: &Graph, start: &str) -> Vec<Finding> {
                 first,
                 "core knows no I/O",
                 format!(
-                    "reaches {} ({}): remove the dependency, core crates decide and do nothing else",
+                    "reaches {} ({}): remove the dependency, because core crates must not do I/O",
                     package.name,
                     way.join(" -> ")
                 ),

@@ -59,7 +59,7 @@ fn check_file(path: &str, text: &str) -> Vec<Finding> {
         findings.push(Finding::new(
             path,
             "file size",
-            format!("has {lines} lines, more than {FILE_LINES_MAX}: find the noun that wants its own file"),
+            format!("has {lines} lines, more than {FILE_LINES_MAX}: split it by responsibility"),
         ));
     }
     for (number, line) in code_only(text).lines().enumerate() {
@@ -75,7 +75,7 @@ fn check_file(path: &str, text: &str) -> Vec<Finding> {
             findings.push(Finding::new(
                 at.clone(),
                 "no ignored test",
-                "mend the test or delete it; slow suites are skipped by an environment variable",
+                "fix the test or delete it; slow suites are skipped by an environment variable",
             ));
         }
         for unfinished in ["todo!", "unimplemented!"] {

@@ -108,7 +108,7 @@ fn records_decide_as_the_table_says() {
     ];
     let mut bench = Bench::new();
     records.iter().for_each(|r| bench.record(r));
-    let none = "no record counts";
+    let none = "no record applies";
     let table = [
         ("app", "QMGR", QUEUE_MANAGER_PROFILE, "CONNECT", ""),
         (

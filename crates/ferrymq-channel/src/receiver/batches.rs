@@ -51,7 +51,7 @@ impl ReceiverMca {
             return;
         }
         if self.refused.is_some() && self.pending.bytes >= REFUSED_BYTES_MAX {
-            let text = "too much came behind a message that was refused";
+            let text = "too much data followed a refused message";
             self.close(CloseReason::BatchRefused, text, effects);
             return;
         }
@@ -76,25 +76,25 @@ impl ReceiverMca {
 
     fn check_message(&self, message: &BatchMessage) -> Result<(), &'static str> {
         let Some(agreed) = &self.agreed else {
-            return Err("a message came before the bind");
+            return Err("a message arrived before the bind");
         };
         if Some(message.number) != self.received.checked_add(1) {
-            return Err("the number of a message is not the one after the last");
+            return Err("a message is out of sequence");
         }
         if message.batch.is_none() {
-            return Err("a message of a batch without its id");
+            return Err("a message has no batch id");
         }
         if message.message.data_length()
             > usize::try_from(agreed.message_length_max).unwrap_or(usize::MAX)
         {
-            return Err("a message is longer than was agreed");
+            return Err("a message exceeds the negotiated maximum length");
         }
         match self.batches.back() {
             Some(batch) if !batch.ended => {
                 if batch.id != message.batch {
                     Err("a batch began before the last ended")
                 } else if batch.messages >= agreed.batch_size {
-                    Err("a batch has more messages than was agreed")
+                    Err("a batch exceeds the negotiated batch size")
                 } else {
                     Ok(())
                 }
@@ -104,7 +104,7 @@ impl ReceiverMca {
                 if unconfirmed < usize::try_from(agreed.batch_window).unwrap_or(usize::MAX) {
                     Ok(())
                 } else {
-                    Err("more batches came than was agreed before one was confirmed")
+                    Err("unconfirmed batches exceed the negotiated window")
                 }
             }
         }
@@ -129,7 +129,7 @@ impl ReceiverMca {
                 self.advance(now, effects);
             }
             Some(_) | None => {
-                self.protocol_error("the end of a batch does not fit the batch", effects);
+                self.protocol_error("the end-of-batch frame does not match the batch", effects);
             }
         }
     }

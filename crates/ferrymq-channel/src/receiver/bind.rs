@@ -48,7 +48,7 @@ impl ReceiverMca {
     fn check_bind(&self, bind: &Bind) -> Result<(), (CloseReason, String)> {
         if bind.version != PROTOCOL_VERSION {
             let text = format!(
-                "level {} of the protocol is wanted, {PROTOCOL_VERSION} is spoken here",
+                "protocol version {} was requested, but this node supports {PROTOCOL_VERSION}",
                 bind.version
             );
             return Err((CloseReason::ProtocolError, text));
@@ -75,7 +75,7 @@ impl ReceiverMca {
             && bind.start <= bind.last_confirmed
             && bind.last_confirmed <= bind.last_sent;
         if !sensible {
-            let text = "the bind holds a value that it may not".into();
+            let text = "the bind contains an invalid value".into();
             return Err((CloseReason::ProtocolError, text));
         }
         Ok(())
@@ -100,7 +100,7 @@ impl ReceiverMca {
                     here: 0,
                     there: bind.last_confirmed,
                     text: format!(
-                        "the partner binds with generation {}, an older one than was seen here",
+                        "the partner binds with the outdated generation {}",
                         bind.generation
                     ),
                 };
@@ -116,9 +116,9 @@ impl ReceiverMca {
         };
         if let Some(expected) = row.reset_to {
             let text = if bind.last_sent > bind.last_confirmed {
-                "RESET CHANNEL was said here, but the partner is in doubt and must be resolved first"
+                "RESET CHANNEL was run here, but the partner is in doubt and must be resolved first"
             } else {
-                "the partner does not go on with the number that RESET CHANNEL said here"
+                "the partner's sequence number differs from the one set here by RESET CHANNEL"
             };
             let event = Event::SequenceError {
                 here: u64::from(expected),

@@ -92,16 +92,19 @@ impl ReceiverMca {
         effects: &mut Effects,
     ) {
         let Some(agreed) = &self.agreed else {
-            self.protocol_error("a message came before the bind", effects);
+            self.protocol_error("a message arrived before the bind", effects);
             return;
         };
         let length_max = usize::try_from(agreed.message_length_max).unwrap_or(usize::MAX);
         if !agreed.fast {
-            self.protocol_error("a fast message came on a channel of normal speed", effects);
+            self.protocol_error(
+                "a fast message arrived on an NPMSPEED(NORMAL) channel",
+                effects,
+            );
         } else if message.message.descriptor.persistence == Persistence::Persistent {
-            self.protocol_error("a persistent message came as a fast one", effects);
+            self.protocol_error("a persistent message was sent as a fast message", effects);
         } else if message.message.data_length() > length_max {
-            self.protocol_error("a message is longer than was agreed", effects);
+            self.protocol_error("a message exceeds the negotiated maximum length", effects);
         } else {
             self.counters.fast_messages = self.counters.fast_messages.saturating_add(1);
             self.count_received(now, &message.message);
@@ -248,7 +251,7 @@ impl ReceiverMca {
             }
             (Step::Discard, Ok(Reply::Done)) => self.discarded(now, effects),
             (Step::Discard, Err(failure)) => {
-                self.queue_manager_refused("account for a message", failure, effects);
+                self.queue_manager_refused("record a message in the message log", failure, effects);
             }
             (Step::RetryWait, _) => {}
             (
@@ -573,18 +576,21 @@ impl ReceiverMca {
         let reason = failure.reason;
         let binding = matches!(self.phase, Phase::Binding(_));
         let (close, text) = if reason == ReasonCode::CHANNEL_SUPERSEDED {
-            (CloseReason::Superseded, "a newer conversation has begun")
+            (
+                CloseReason::Superseded,
+                "a newer connection has replaced this one",
+            )
         } else if reason == ReasonCode::CHANNEL_SEQUENCE_ERROR {
-            (CloseReason::SequenceError, "the batch is not the next one")
+            (CloseReason::SequenceError, "the batch is out of sequence")
         } else if binding || STOPS.contains(&reason) {
             (
                 CloseReason::QueueManagerStopping,
-                "the queue manager takes no messages",
+                "the queue manager is not accepting messages",
             )
         } else {
             (
                 CloseReason::BatchRefused,
-                "the queue manager cannot take the batch",
+                "the queue manager cannot accept the batch",
             )
         };
         let event = Event::QueueManagerRefused {

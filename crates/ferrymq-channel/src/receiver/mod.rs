@@ -352,7 +352,7 @@ impl ReceiverMca {
                 | SenderFrame::BatchEnd(_)
                 | SenderFrame::Withdraw(_)
                 | SenderFrame::Fast(_),
-            ) => self.protocol_error("a message came before the bind", effects),
+            ) => self.protocol_error("a message arrived before the bind", effects),
             (Phase::Binding(_) | Phase::Running | Phase::Draining, SenderFrame::Bind(_)) => {
                 self.protocol_error("a second bind", effects);
             }

@@ -244,7 +244,7 @@ impl SenderMca {
                 channel: self.config.channel.base.name.clone(),
                 started: false,
             };
-            let purpose = Purpose::Unwaited("remember that the channel ended");
+            let purpose = Purpose::Unwaited("record that the channel ended");
             self.ask(purpose, request, effects);
             self.end(effects);
             return;
@@ -443,10 +443,13 @@ impl SenderMca {
             Ok(_) => self.unexpected_answer(now, "settle a batch", effects),
             Err(failure) => {
                 if failure.reason == ReasonCode::CHANNEL_SEQUENCE_ERROR {
-                    self.sequence_error("the confirmed number is none that settles", effects);
+                    self.sequence_error(
+                        "the confirmed sequence number matches no batch in doubt",
+                        effects,
+                    );
                 }
                 self.queue_manager_refused("settle a batch", failure, effects);
-                let text = "the numbers do not fit together";
+                let text = "the sequence numbers do not match";
                 let close = Close::new(CloseReason::SequenceError, text);
                 self.fail(now, Some(close), effects);
             }

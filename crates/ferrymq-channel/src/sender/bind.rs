@@ -178,7 +178,7 @@ impl SenderMca {
         if let Some(wanted) = self.wanted()
             && *wanted != accepted.queue_manager
         {
-            let text = format!("{} answered, {wanted} is wanted", accepted.queue_manager);
+            let text = format!("connected to {}, expected {wanted}", accepted.queue_manager);
             self.wrong_queue_manager(now, index, text, effects);
             return;
         }
@@ -205,7 +205,7 @@ impl SenderMca {
             self.report(event, effects);
             let close = Close::new(
                 CloseReason::SequenceError,
-                "the numbers do not fit together",
+                "the sequence numbers do not match",
             );
             self.stop_for_good(now, Some(close), effects);
             return;
@@ -213,7 +213,9 @@ impl SenderMca {
         if let Some((name, id)) = record.row.only_partner()
             && *id != accepted.queue_manager_id
         {
-            let text = format!("{name} is not the one of that name that was sent messages");
+            let text = format!(
+                "{name} has a different identity from the queue manager that received earlier messages"
+            );
             self.wrong_queue_manager(now, index, text, effects);
             return;
         }
@@ -251,7 +253,10 @@ impl SenderMca {
         effects: &mut Effects,
     ) {
         self.report(Event::WrongQueueManager { text: text.clone() }, effects);
-        let close = Close::new(CloseReason::WrongQueueManager, "another one is wanted");
+        let close = Close::new(
+            CloseReason::WrongQueueManager,
+            "a different queue manager was expected",
+        );
         self.send(now, SenderFrame::Close(close), effects);
         effects.push(SenderEffect::Disconnect);
         self.address_failed(now, index, &text, effects);
@@ -271,7 +276,7 @@ impl SenderMca {
         if fits {
             Ok(())
         } else {
-            Err("the partner agreed to something that was not proposed")
+            Err("the partner negotiated a value that was not proposed")
         }
     }
 
@@ -279,15 +284,18 @@ impl SenderMca {
         let state = match result {
             Ok(Reply::Sender(state)) => state,
             Ok(_) => {
-                self.unexpected_answer(now, "settle what is in doubt", effects);
+                self.unexpected_answer(now, "resolve the in-doubt batches", effects);
                 return;
             }
             Err(failure) => {
                 if failure.reason == ReasonCode::CHANNEL_SEQUENCE_ERROR {
-                    self.sequence_error("the partner's number is none that settles", effects);
+                    self.sequence_error(
+                        "the partner's sequence number matches no batch in doubt",
+                        effects,
+                    );
                 }
-                self.queue_manager_refused("settle what is in doubt", failure, effects);
-                let text = "the numbers do not fit together";
+                self.queue_manager_refused("resolve the in-doubt batches", failure, effects);
+                let text = "the sequence numbers do not match";
                 let close = Close::new(CloseReason::SequenceError, text);
                 self.fail(now, Some(close), effects);
                 return;

@@ -81,7 +81,7 @@ impl SenderMca {
             Phase::Connecting(_) | Phase::Binding(_) if calls_back => {}
             Phase::Connecting(_) | Phase::Binding(_) | Phase::Settling | Phase::Running => {
                 // The partner would not call if it knew of a conversation: what is here is the dead half of one.
-                let text = "the partner lost the conversation and calls anew";
+                let text = "the partner lost the connection and is reconnecting";
                 self.report(Event::ConnectionClosed { text: text.into() }, effects);
                 self.break_off(
                     now,

@@ -212,7 +212,7 @@ impl SenderMca {
             channel: self.config.channel.base.name.clone(),
             stopped,
         };
-        let purpose = Purpose::Unwaited("remember whether the channel is stopped");
+        let purpose = Purpose::Unwaited("record the channel's stopped state");
         self.ask(purpose, request, effects);
     }
 }

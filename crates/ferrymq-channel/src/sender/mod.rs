@@ -302,7 +302,7 @@ impl SenderMca {
             (
                 Phase::Binding(_) | Phase::Settling | Phase::Ending { .. },
                 ReceiverFrame::BatchConfirmed(_) | ReceiverFrame::MessageRefused(_),
-            ) => self.protocol_error(now, "an answer came to nothing that was sent", effects),
+            ) => self.protocol_error(now, "an unexpected response arrived", effects),
             (
                 Phase::Settling | Phase::Running | Phase::Ending { .. },
                 ReceiverFrame::BindAccepted(_),

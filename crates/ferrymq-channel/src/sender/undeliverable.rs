@@ -305,7 +305,7 @@ impl SenderMca {
                 self.unexpected_answer(now, "dispose of a message", effects);
             }
             (Step::Discard, Err(failure)) => {
-                self.disposal_refused(now, "account for a message", failure, effects);
+                self.disposal_refused(now, "record a message in the message log", failure, effects);
             }
             (Step::DeadLetter | Step::Report | Step::ReportDeadLetter, Err(failure))
                 if is_queue_managers(failure.reason, DeadLetterQueue::Untried) =>

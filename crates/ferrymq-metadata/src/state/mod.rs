@@ -191,7 +191,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
                             })
                             .map_err(|e| {
                                 let entry = format!(
-                                    "entry {} is not understood by this release: use the newer one",
+                                    "entry {} needs a newer release; upgrade this node",
                                     entry.log_id.index
                                 );
                                 malformed(&entry, e)

@@ -32,7 +32,7 @@ use crate::users::{CONFLICT, REPLACED, UserAccount, Users};
 /// Level of the rows.
 const VERSION: u32 = 1;
 /// What the rows are called in messages.
-pub(super) const NAME: &str = "the rows of definitions";
+pub(super) const NAME: &str = "the definitions store";
 
 const DEFINITION: u8 = b'd';
 const REQUEST: u8 = b'r';
@@ -472,18 +472,14 @@ impl Loader {
             if self.definitions == 0 && self.requests == 0 && self.loaded.users.is_empty() {
                 return Ok(None);
             }
-            return Err(StoreError::corrupt(
-                NAME,
-                None,
-                "the row of the state is missing",
-            ));
+            return Err(StoreError::corrupt(NAME, None, "the state row is missing"));
         };
         if state.definitions != self.definitions || state.requests != self.requests {
             return Err(StoreError::corrupt(
                 NAME,
                 None,
                 format!(
-                    "{} definitions and {} requests are there, {} and {} should be",
+                    "found {} definitions and {} requests, expected {} and {}",
                     self.definitions, self.requests, state.definitions, state.requests
                 ),
             ));

@@ -187,7 +187,7 @@ impl SnapshotDirectory {
             io::Error::new(
                 e.kind(),
                 format!(
-                    "{}: {e}; remove the file to have it made anew",
+                    "{}: {e}; remove the file so that it is rebuilt",
                     file.display()
                 ),
             )
@@ -256,7 +256,9 @@ impl SnapshotDirectory {
         reader.from.read_exact(&mut magic)?;
         reader.hash.update(&magic);
         if &magic != MAGIC {
-            return Err(invalid("it is no snapshot, or one of a newer release"));
+            return Err(invalid(
+                "it is not a snapshot, or was written by a newer release",
+            ));
         }
         let mut loader = Loader::default();
         let mut rows = 0_u64;
@@ -264,16 +266,16 @@ impl SnapshotDirectory {
             item: Some(pb::snapshot_item::Item::Start(start)),
         } = reader.item()?.0
         else {
-            return Err(invalid("the snapshot does not start as it should"));
+            return Err(invalid("the snapshot header is invalid"));
         };
         if start.version != VERSION {
             return Err(invalid(
-                "the snapshot was made by a newer release: use that one",
+                "the snapshot was written by a newer release; upgrade this node",
             ));
         }
         if start.cluster != self.cluster {
             return Err(invalid(format!(
-                "the snapshot is one of cluster {:?}",
+                "the snapshot belongs to cluster {:?}",
                 start.cluster
             )));
         }
@@ -297,12 +299,12 @@ impl SnapshotDirectory {
                     break;
                 }
                 Some(pb::snapshot_item::Item::Start(_)) | None => {
-                    return Err(invalid("the snapshot makes no sense"));
+                    return Err(invalid("the snapshot is malformed"));
                 }
             }
         }
         if reader.from.read(&mut [0])? != 0 {
-            return Err(invalid("the snapshot is followed by other bytes"));
+            return Err(invalid("the snapshot has trailing bytes"));
         }
         loader
             .finish()
@@ -354,7 +356,7 @@ impl Reader {
             .take(u64::from(length))
             .read_to_end(&mut bytes)?;
         if read as u64 != u64::from(length) {
-            return Err(invalid("the snapshot is cut off"));
+            return Err(invalid("the snapshot is truncated"));
         }
         self.hash.update(&bytes);
         let item = pb::SnapshotItem::decode(Bytes::from(bytes))

@@ -205,7 +205,7 @@ async fn members_that_make_no_sense_are_refused() {
         Err(OpenError::Config(_))
     ));
     let error = InitializeError::ClusterExists { peer: 2 };
-    assert!(error.to_string().contains("add this node there"));
+    assert!(error.to_string().contains("join this node to that cluster"));
 }
 
 /// A node whose log ends with the first entry of a change from `voters` to node 1 alone.
@@ -256,7 +256,7 @@ async fn the_status_shows_an_unfinished_change_of_members() {
         s.members[0]
             .problem
             .as_ref()
-            .is_some_and(|p| p.contains("not finished"))
+            .is_some_and(|p| p.contains("still in progress"))
     };
     metadata.wait_status(LONG, is_shown).await.unwrap();
     metadata.shutdown().await;

@@ -228,7 +228,7 @@ async fn inv_r7_an_entry_of_a_newer_release_stops_the_state_machine() {
     let entries = vec![entry(1, 1, &create(1)), entry(1, 2, &newer), blank(1, 3)];
     let refused = apply(&mut open, entries).await.unwrap_err();
     assert!(
-        refused.to_string().contains("use the newer one"),
+        refused.to_string().contains("upgrade this node"),
         "{refused}"
     );
     assert_eq!(open.applied_state().await.unwrap().0, None);

@@ -21,7 +21,7 @@ pub(crate) async fn create(node: &Arc<Node>, directory: PathBuf) -> Result<Manif
     let node = node.clone();
     let made = tokio::task::spawn_blocking(move || write(&node, &directory)).await;
     made.unwrap_or_else(|error| {
-        let cause = format!("the thread that makes the backup ended: {error}");
+        let cause = format!("the backup thread failed: {error}");
         Err(StoreError::Failed { cause }.into())
     })
 }
@@ -33,7 +33,7 @@ fn write(node: &Arc<Node>, directory: &Path) -> Result<Manifest, BackupError> {
     };
     if !directory.is_absolute() {
         return Err(refused(
-            "the node needs an absolute path: it writes the backup on its own machine",
+            "the path must be absolute, because the node writes the backup on its own machine",
         ));
     }
     let locals = node.all_local();
@@ -45,9 +45,7 @@ fn write(node: &Arc<Node>, directory: &Path) -> Result<Manifest, BackupError> {
     match std::fs::create_dir(directory) {
         Ok(()) => {}
         Err(e) if e.kind() == std::io::ErrorKind::AlreadyExists => {
-            return Err(refused(
-                "it exists; a backup is made in a directory of its own",
-            ));
+            return Err(refused("it exists; choose a new directory for the backup"));
         }
         Err(e) => return Err(StoreError::io("create", directory.display(), e).into()),
     }

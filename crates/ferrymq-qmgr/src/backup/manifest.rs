@@ -96,12 +96,15 @@ impl Manifest {
             serde_json::from_slice(&text).map_err(|error| wrong(error.to_string()))?;
         if manifest.format > FORMAT {
             return Err(wrong(format!(
-                "it has format {}, this release knows up to {FORMAT}: use the newer release",
+                "it has format {}, but this release supports up to {FORMAT}; use the newer release",
                 manifest.format
             )));
         }
         if let Some(file) = manifest.files.iter().find(|f| !stays_inside(&f.path)) {
-            return Err(wrong(format!("it names {:?}, which is outside", file.path)));
+            return Err(wrong(format!(
+                "it lists {:?}, which is outside the backup",
+                file.path
+            )));
         }
         Ok(manifest)
     }

@@ -56,8 +56,9 @@ pub enum BackupError {
     Damaged(Vec<String>),
     /// The node is one of several, and restoring its definitions needs to be wanted.
     #[error(
-        "the backup is of a node in a cluster of {members}: definitions that are older than what the node told the others can undo \
-         what a majority agreed on. Restore it with --definitions only if every node of the cluster is restored from a backup"
+        "the backup is of a node in a cluster of {members}, and restoring its older \
+         definitions could undo committed changes. Use --definitions only if every node of \
+         the cluster is restored from a backup"
     )]
     OneOfSeveral {
         /// Members of the cluster.

@@ -155,7 +155,7 @@ fn check_empty(directory: &Path) -> Result<(), BackupError> {
             }
             Err(BackupError::Target {
                 path: directory.to_owned(),
-                what: "it is not empty; a backup is restored into an empty directory, so that nothing is mixed with it: move what is there away",
+                what: "it is not empty; move its contents away or restore into an empty directory",
             })
         }
         Err(e) if e.kind() == std::io::ErrorKind::NotFound => Ok(()),

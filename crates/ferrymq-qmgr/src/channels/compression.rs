@@ -38,13 +38,13 @@ const LZ4_HIGH_LEVEL: i32 = 9;
 /// Compressed data that is not what it says.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum UnfoldError {
-    #[error("compressed in another way than was agreed")]
+    #[error("the compression method was not negotiated")]
     NotAgreed,
-    #[error("{0} bytes when unfolded, more than was agreed")]
+    #[error("{0} bytes after decompression exceed the negotiated limit")]
     TooLong(usize),
-    #[error("it unfolds to another length than it says")]
+    #[error("the decompressed length differs from the declared length")]
     Length,
-    #[error("it cannot be unfolded: {0}")]
+    #[error("decompression failed: {0}")]
     Damaged(String),
 }
 
@@ -268,7 +268,7 @@ fn run_lengths(data: &[u8]) -> Vec<u8> {
 }
 
 fn unfold_runs(mut data: &[u8], length: usize) -> Result<Vec<u8>, UnfoldError> {
-    let damaged = || UnfoldError::Damaged("it ends within a run".to_owned());
+    let damaged = || UnfoldError::Damaged("the run-length encoding is truncated".to_owned());
     let mut out = Vec::with_capacity(length.min(RESERVED_MAX));
     while let Some((&n, rest)) = data.split_first() {
         if n < 128 {

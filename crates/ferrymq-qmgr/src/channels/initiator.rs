@@ -31,15 +31,13 @@ pub(crate) enum ChannelCommandError {
     NotFound(ChannelName),
     #[error("channel {0} is ending")]
     InUse(ChannelName),
-    #[error("channel {0} does not run with this partner")]
+    #[error("channel {0} is not running with this partner")]
     NotActive(ChannelName),
-    #[error("channel {0} is of another type")]
+    #[error("channel {0} has the wrong type for this command")]
     WrongType(ChannelName),
-    #[error(
-        "several batches are in doubt; say LUWID(...) with the LSTLUWID that the partner shows"
-    )]
+    #[error("several batches are in doubt; specify LUWID(...) with the partner's LSTLUWID")]
     SeveralInDoubt,
-    #[error("neither a batch in doubt nor the one confirmed last has this LUWID")]
+    #[error("the LUWID matches neither an in-doubt batch nor the last confirmed batch")]
     OtherBatch,
     #[error("{0}")]
     Ping(PingFailure),
@@ -405,7 +403,7 @@ impl ChannelInitiator {
         if sender.is_some_and(|sender| sender.calls.try_send(call).is_ok()) {
             return Ok(());
         }
-        let text = "the channel takes no calls now";
+        let text = "the channel is not accepting requesters now";
         Err(Close::new(CloseReason::QueueManagerStopping, text))
     }
 

@@ -36,7 +36,7 @@ impl PingFailure {
         Self {
             id: "AMQ9202E",
             reason: HOST_NOT_AVAILABLE,
-            text: format!("no address of the partner answers: {text}"),
+            text: format!("the partner is unreachable at all its addresses: {text}"),
         }
     }
 
@@ -85,7 +85,7 @@ pub(crate) async fn ping(
     let config = SenderConfig::new(definition, objects)
         .map_err(|error| PingFailure::error("AMQ9503E", error.to_string()))?;
     if config.addresses.is_empty() {
-        let text = "it has no connection name: its requester calls";
+        let text = "it has no CONNAME; its requester opens the connection";
         return Err(PingFailure::error("AMQ8214E", text));
     }
     let request = pb::PingRequest {
@@ -139,13 +139,13 @@ fn compare(response: pb::PingResponse, sent: &Bytes) -> Result<(), PingFailure> 
         Some(Got::Data(data)) if data == *sent => Ok(()),
         Some(Got::Data(_)) => Err(PingFailure::error(
             "AMQ9999E",
-            "the data came back different",
+            "the echoed data differs from the data sent",
         )),
         Some(Got::Close(close)) => Err(match wire::close_from_wire(close) {
             Ok(close) => PingFailure::closed(&close),
             Err(error) => PingFailure::error("AMQ9207E", error.to_string()),
         }),
-        None => Err(PingFailure::error("AMQ9207E", "an answer without content")),
+        None => Err(PingFailure::error("AMQ9207E", "the response is empty")),
     }
 }
 

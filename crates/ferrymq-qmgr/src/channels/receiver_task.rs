@@ -234,10 +234,7 @@ impl Running {
                 let frame = self.conversation.assembler.take(frame, now);
                 frame.map_err(|error| {
                     let text = error.to_string();
-                    error!(
-                        id = "AMQ9207E",
-                        "a partner sent a frame that cannot be read: {text}"
-                    );
+                    error!(id = "AMQ9207E", "a partner sent a malformed frame: {text}");
                     let close = Close::new(CloseReason::ProtocolError, text.clone());
                     let close = wire::receiver_to_wire(ReceiverFrame::Close(close));
                     // Who does not read learns it from the end of the stream.
@@ -265,7 +262,7 @@ impl Running {
                 if sent.await.is_err() {
                     // What the sender was not told it learns when it binds again.
                     self.conversation.responses = mpsc::channel(1).0;
-                    let text = "the partner does not read what it is told".to_owned();
+                    let text = "the partner is not reading responses".to_owned();
                     self.ended = Some(ReceiverInput::Disconnected { text });
                     self.connected = false;
                 }

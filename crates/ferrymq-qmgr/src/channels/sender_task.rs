@@ -162,17 +162,17 @@ impl Dialer {
         ferrymq_authority::check_channel_enforceable(&self.handle.objects(), channel)
             .map_err(|restriction| DialError::refused(restriction.to_string()))?;
         let pattern = PeerPattern::parse_attribute(&channel.ssl_peer_name)
-            .map_err(|error| DialError::refused(format!("SSLPEER cannot be read: {error}")))?;
+            .map_err(|error| DialError::refused(format!("invalid SSLPEER: {error}")))?;
         if channel.ssl_cipher.is_empty() {
             return match pattern {
                 None => Ok(None),
                 Some(_) => Err(DialError::refused(
-                    "SSLPEER is set, but SSLCIPH asks for no TLS",
+                    "SSLPEER needs TLS, but SSLCIPH is blank; set SSLCIPH or clear SSLPEER",
                 )),
             };
         }
         let tls = self.connections.tls().ok_or_else(|| {
-            DialError::refused("SSLCIPH asks for TLS, but [tls] is not configured on this node")
+            DialError::refused("SSLCIPH requires TLS, but [tls] is not configured on this node")
         })?;
         let rule = pattern.map_or(ServerRule::AnyTrusted, ServerRule::Name);
         channel_tls::client(&tls.current(), &self.handle.objects(), channel, rule)
@@ -322,7 +322,7 @@ impl Running {
                 }
                 () = reached(self.ends) => {
                     self.hang_up();
-                    let text = "the connection takes nothing any more".to_owned();
+                    let text = "the connection no longer accepts data".to_owned();
                     return Some(SenderInput::Disconnected { text });
                 }
                 frame = receive(incoming) => {
@@ -374,7 +374,7 @@ impl Running {
             SenderEffect::TakeCall => {
                 self.leave();
                 let call = self.called.take();
-                let call = call.ok_or_else(|| DialError::unreachable("the requester is gone"));
+                let call = call.ok_or_else(|| DialError::unreachable("the requester disconnected"));
                 self.dialing = Some(std::future::ready(call).boxed());
             }
             SenderEffect::EndCall(close) => {
@@ -518,10 +518,7 @@ async fn receive(incoming: Option<Incoming<'_>>) -> Result<ReceiverFrame, String
     };
     match frames.next().await {
         Some(Ok(frame)) => wire::receiver_from_wire(frame).map_err(|error| {
-            error!(
-                id = "AMQ9207E",
-                "a partner sent a frame that cannot be read: {error}"
-            );
+            error!(id = "AMQ9207E", "a partner sent a malformed frame: {error}");
             error.to_string()
         }),
         Some(Err(status)) => Err(match connection.and_then(|c| c.failure()) {

@@ -62,17 +62,17 @@ pub(crate) fn explain(status: &tonic::Status) -> String {
 /// Why a frame cannot be understood. The conversation ends.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum FrameError {
-    #[error("a frame without content, or of a kind that is not known")]
+    #[error("the frame is empty or of an unknown type")]
     Empty,
     #[error("field {0} is not valid")]
     Field(&'static str),
     #[error("the message's descriptor is not valid: {0}")]
     Descriptor(ReasonCode),
-    #[error("chunks do not fit the message that they belong to")]
+    #[error("the chunks do not match their message")]
     Chunks,
-    #[error("a message of {0} bytes, more than was agreed")]
+    #[error("a message of {0} bytes exceeds the negotiated limit")]
     TooLong(usize),
-    #[error("the data of a message: {0}")]
+    #[error("invalid message data: {0}")]
     Unfold(#[from] UnfoldError),
 }
 

@@ -85,7 +85,7 @@ impl Executor<'_> {
             Some((name, Ok(actions))) if !actions.is_empty() => (name, actions),
             Some((name, Err(list))) => {
                 let text = format!(
-                    "{name} is in cluster {cluster} through name list {list}: take the cluster out of that."
+                    "{name} is in cluster {cluster} through namelist {list}; remove the cluster from that namelist."
                 );
                 let id = "FMQ8039E";
                 return Answer::message(&OperatorMessage { id, text }, ReasonCode::OBJECT_IN_USE);

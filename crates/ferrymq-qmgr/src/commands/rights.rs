@@ -212,7 +212,8 @@ pub(super) fn remarks(before: AuthorityChecks, now: AuthorityChecks) -> Vec<Oper
         (AuthorityChecks::Enabled, AuthorityChecks::Enabled) => return Vec::new(),
         (_, AuthorityChecks::Enabled) => (
             "FMQ8034W",
-            "Authority records decide from now on: who is no administrator may do what they allow, and nothing else.",
+            "Authority records are now enforced: users other than administrators have only \
+             the authorities granted to them.",
         ),
         (_, AuthorityChecks::Automatic | AuthorityChecks::Disabled) => (
             "FMQ8029W",

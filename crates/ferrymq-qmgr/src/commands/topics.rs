@@ -179,7 +179,7 @@ impl Executor<'_> {
         let refused = |why: String, reason| {
             let message = OperatorMessage {
                 id: "FMQ8037E",
-                text: format!("Subscription {name} is not possible: {why}."),
+                text: format!("Subscription {name} is not valid: {why}."),
             };
             Box::new(Answer::message(&message, reason))
         };

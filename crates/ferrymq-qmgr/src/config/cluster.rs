@@ -58,7 +58,7 @@ impl ClusterConfig {
                 others.find(|o| o.id == peer.id || o.name == peer.name || o.peer == peer.peer)
             {
                 return Err(format!(
-                    "cluster.peers: nodes {:?} and {:?} have the same id, name or address; each must be its own",
+                    "cluster.peers: nodes {:?} and {:?} have the same id, name or address; each must be unique",
                     peer.name, other.name
                 ));
             }

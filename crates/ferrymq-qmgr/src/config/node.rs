@@ -327,11 +327,12 @@ impl NodeConfig {
             ));
         }
         if self.cluster.peers.len() > 1 && self.tls.is_none() {
-            return Err("[tls] is missing: nodes of a cluster talk over mutual TLS only".into());
+            return Err("[tls] is missing: cluster nodes require mutual TLS".into());
         }
         if self.tls.is_none() && !self.listen.mq.ip().is_loopback() {
             return Err(format!(
-                "listen.mq is {}, which is no loopback address, and [tls] is missing: plain text is for loopback only",
+                "listen.mq is {}, which is not a loopback address, and [tls] is missing; add \
+                 [tls] or listen on loopback",
                 self.listen.mq
             ));
         }
@@ -340,7 +341,8 @@ impl NodeConfig {
             && self.tls.is_none()
         {
             return Err(format!(
-                "listen.metrics is {address}, which is no loopback address, and [tls] is missing: plain text is for loopback only"
+                "listen.metrics is {address}, which is not a loopback address, and [tls] is \
+                 missing; add [tls] or listen on loopback"
             ));
         }
         self.auth.validate()?;
@@ -350,21 +352,24 @@ impl NodeConfig {
         }
         let idle = self.sessions.unit_of_work_idle.0;
         if !idle.is_zero() && idle < Duration::from_secs(1) {
-            return Err("sessions.unit_of_work_idle is below 1s; 0s is for ever".into());
+            return Err(
+                "sessions.unit_of_work_idle must be at least 1s, or 0s for no limit".into(),
+            );
         }
         let storage = &self.storage;
         if !(100..=10_000_000).contains(&storage.message_log_entries) {
             return Err("storage.message_log_entries must be between 100 and 10000000".into());
         }
         if storage.max_message.0 > u64::from(ferrymq_types::MESSAGE_LENGTH_MAX) {
-            return Err("storage.max_message is above 100MiB".into());
+            return Err("storage.max_message must be at most 100MiB".into());
         }
         self.limits.validate(storage.max_message)?;
         // A message has up to 1 MiB of properties and descriptor beside its data.
         let largest = storage.max_message.0.saturating_add(1 << 20);
         if storage.journal.0 / WRITE_SETS_IN_JOURNAL < largest {
             return Err(
-                "storage.journal must be at least four times storage.max_message, and 4MiB more: a unit of work takes at most a quarter of it"
+                "storage.journal must be at least four times storage.max_message plus 4MiB, \
+                 because a unit of work can use only a quarter of the journal"
                     .into(),
             );
         }

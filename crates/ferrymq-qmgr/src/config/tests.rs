@@ -34,7 +34,7 @@ fn an_error_in_the_included_file_names_that_file() {
     let cluster = "[cluster]\nheartbeat = \"150\"\n";
     let error = load(&[("n1.toml", &node), ("cluster.toml", cluster)]).unwrap_err();
     assert!(
-        error.contains("cluster.toml: line 2") && error.contains("no duration"),
+        error.contains("cluster.toml: line 2") && error.contains("not a valid duration"),
         "{error}"
     );
 }

@@ -59,7 +59,7 @@ impl<'de> Deserialize<'de> for Interval {
         let text = String::deserialize(deserializer)?;
         Self::parse(&text).ok_or_else(|| {
             de::Error::custom(format!(
-                "{text:?} is no duration; write 250ms, 30s, 5m, 2h or 1d"
+                "{text:?} is not a valid duration; examples: 250ms, 30s, 5m, 2h, 1d"
             ))
         })
     }
@@ -70,7 +70,7 @@ impl<'de> Deserialize<'de> for ByteSize {
         let text = String::deserialize(deserializer)?;
         Self::parse(&text).ok_or_else(|| {
             de::Error::custom(format!(
-                "{text:?} is no size; write 512, 4KiB, 64MiB or 1GiB"
+                "{text:?} is not a valid size; examples: 512, 4KiB, 64MiB, 1GiB"
             ))
         })
     }

@@ -188,7 +188,7 @@ impl Storage {
                 info!(id = "FMQ9013I", %qmgr, "there is room again: puts are accepted")
             }
             (_, None) => {
-                info!(id = "FMQ9011I", %qmgr, "the journal has room: puts are taken again")
+                info!(id = "FMQ9011I", %qmgr, "the journal has room: puts are accepted again")
             }
         }
     }

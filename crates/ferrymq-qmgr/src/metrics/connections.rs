@@ -30,7 +30,7 @@ const NEXT_UPDATE: Metric = Metric {
 const RELOAD_FAILED: Metric = Metric {
     name: "tls_reload_failed",
     kind: Kind::Gauge,
-    help: "1: the TLS files on disk were refused, and earlier ones are in force",
+    help: "1 if the TLS files on disk were refused and earlier ones are in use",
 };
 
 pub(super) fn read(connections: &Connections, reading: &mut Reading) {

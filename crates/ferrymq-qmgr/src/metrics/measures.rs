@@ -44,12 +44,16 @@ type OfQueue = fn(&QueueStatistics, Timestamp) -> f64;
 /// Of each local queue.
 const QUEUE: &[(Metric, OfQueue)] = &[
     (
-        gauge("queue_depth", "Messages, uncommitted ones included"),
+        gauge(
+            "queue_depth",
+            "Messages on the queue, including uncommitted messages",
+        ),
         |q, _| number(q.depth),
     ),
-    (gauge("queue_max_depth", "MAXDEPTH"), |q, _| {
-        f64::from(q.max_depth)
-    }),
+    (
+        gauge("queue_max_depth", "Maximum depth (MAXDEPTH)"),
+        |q, _| f64::from(q.max_depth),
+    ),
     (
         gauge(
             "queue_uncommitted_messages",
@@ -58,124 +62,139 @@ const QUEUE: &[(Metric, OfQueue)] = &[
         |q, _| number(q.uncommitted),
     ),
     (
-        gauge("queue_input_handles", "Who gets messages: IPPROCS"),
+        gauge("queue_input_handles", "Handles open for input (IPPROCS)"),
         |q, _| f64::from(q.input_handles),
     ),
     (
-        gauge("queue_output_handles", "Who puts messages: OPPROCS"),
+        gauge("queue_output_handles", "Handles open for output (OPPROCS)"),
         |q, _| f64::from(q.output_handles),
     ),
     (
         gauge(
             "queue_oldest_message_age_seconds",
-            "Since the oldest message that can be got was put",
+            "Age of the oldest available message",
         ),
         |q, now| age(q.oldest, now),
     ),
-    (counter("queue_put", "Messages that came"), |q, _| {
+    (counter("queue_put", "Messages put on the queue"), |q, _| {
         number(q.puts)
     }),
     (
         counter(
             "queue_get",
-            "Messages that were got, also those backed out later",
+            "Messages retrieved, including those backed out later",
         ),
         |q, _| number(q.gets),
     ),
     (
         gauge(
             "redelivery_scheduled",
-            "Messages that failed and wait for their next delivery",
+            "Failed messages waiting for redelivery",
         ),
         |q, _| number(q.delayed),
     ),
     (
         gauge(
             "queue_held_messages",
-            "Messages that are to leave and that no queue takes",
+            "Messages held because no backout, dead-letter or expiry queue accepts them",
         ),
         |q, _| number(q.held),
     ),
     (
         counter(
             "dlq_loop_blocked",
-            "Messages that stay on the queue since they would go in circles",
+            "Messages held to prevent a dead-letter loop",
         ),
         |q, _| number(q.loops),
     ),
     (
         counter(
             "dead_letter_failures",
-            "Times that another queue did not take what failed here",
+            "Times that another queue refused a failed message from this queue",
         ),
         |q, _| number(q.refusals),
     ),
     (
-        gauge("queue_faulted", "1: a message stopped the queue"),
+        gauge("queue_faulted", "1 if a poison message stopped the queue"),
         |q, _| f64::from(u8::from(q.faulted)),
     ),
 ];
 
 /// Of each queue for messages that failed or expired.
 const DEAD: &[(Metric, OfQueue)] = &[
-    (gauge("dlq_depth", "Dead messages"), |q, _| number(q.dead)),
+    (gauge("dlq_depth", "Dead letters on the queue"), |q, _| {
+        number(q.dead)
+    }),
     (
         gauge(
             "dlq_unattended_messages",
-            "Dead messages that no rule and no operator sees to",
+            "Dead letters that no rule or operator is handling",
         ),
         |q, _| number(q.unattended),
     ),
     (
         gauge(
             "dlq_oldest_age_seconds",
-            "Since the first of the dead messages died",
+            "Time since the oldest dead letter was dead-lettered",
         ),
         |q, now| age(q.oldest_death, now),
     ),
     (
-        counter("dead_lettered", "Dead messages that came"),
+        counter("dead_lettered", "Dead letters that arrived on the queue"),
         |q, _| number(q.died),
     ),
     (
-        counter("dlq_left", "Dead messages that left, however they did"),
+        counter(
+            "dlq_left",
+            "Dead letters that left the queue for any reason",
+        ),
         |q, _| number(q.revived),
     ),
 ];
 
-const ALERT: Metric = gauge("alert", "1: operators are to look at the queue");
+const ALERT: Metric = gauge("alert", "1 if this alert is active on the queue");
 const JOBS: Metric = gauge("jobs", "Redrive jobs");
-const CHANNEL_STATE: Metric = gauge("channel_state", "1: the channel is so");
+const CHANNEL_STATE: Metric = gauge("channel_state", "1 if the channel is in this state");
 const CHANNEL_MESSAGES: Metric = counter("channel_messages", "Messages transferred");
 const CHANNEL_BATCHES: Metric = counter("channel_batches", "Batches transferred");
 const CHANNEL_SENT: Metric = counter("channel_bytes_sent", "Bytes of data sent");
 const CHANNEL_RECEIVED: Metric = counter("channel_bytes_received", "Bytes of data received");
-const CHANNEL_RETRIES: Metric = counter("channel_retries", "Times that it went to RETRYING");
+const CHANNEL_RETRIES: Metric =
+    counter("channel_retries", "Times that the channel entered RETRYING");
 const CHANNEL_FAST_LOST: Metric = counter(
     "channel_fast_lost",
     "Fast non-persistent messages that were lost with a connection",
 );
 const CHANNEL_UNDELIVERED: Metric = counter(
     "channel_undelivered",
-    "Messages that could not be put where they were going: what became of them, and why",
+    "Undeliverable messages, by outcome and reason",
 );
-const CHANNEL_IN_DOUBT: Metric = gauge("channel_in_doubt", "1: a batch waits for its confirmation");
-const BUILD: Metric = gauge("build_info", "The version that runs");
+const CHANNEL_IN_DOUBT: Metric = gauge(
+    "channel_in_doubt",
+    "1 if a batch is waiting for confirmation",
+);
+const BUILD: Metric = gauge("build_info", "Version of the running program");
 const CERTIFICATE: Metric = gauge(
     "certificate_expiry_timestamp_seconds",
-    "When the certificate of the node ends, in seconds since 1970",
+    "When the node's certificate expires, in seconds since 1970",
 );
-const LEADER: Metric = gauge(
-    "raft_is_leader",
-    "1: this node takes changes of definitions",
+const LEADER: Metric = gauge("raft_is_leader", "1 if this node is the metadata leader");
+const QUORUM: Metric = gauge(
+    "raft_has_quorum",
+    "1 if the cluster has a quorum for definition changes",
 );
-const QUORUM: Metric = gauge("raft_has_quorum", "1: definitions can be changed");
-const TERM: Metric = gauge("raft_term", "Elections so far");
-const COMMITTED: Metric = gauge("raft_commit_index", "Changes that a majority has");
-const APPLIED: Metric = gauge("raft_applied_index", "Changes that this node has");
+const TERM: Metric = gauge("raft_term", "Current Raft election term");
+const COMMITTED: Metric = gauge(
+    "raft_commit_index",
+    "Index of the last committed metadata log entry",
+);
+const APPLIED: Metric = gauge(
+    "raft_applied_index",
+    "Index of the last metadata log entry applied on this node",
+);
 const TRUNCATED: Metric = gauge(
     "metrics_truncated",
-    "1: there are more queues than metrics.max_objects; the rest is summed up as _other",
+    "1 if there are more queues than metrics.max_objects; the rest are summed as _other",
 );
 
 /// Exact up to 2^53: more than a queue or a counter reaches.

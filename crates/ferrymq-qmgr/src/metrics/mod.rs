@@ -121,7 +121,7 @@ fn serves(node: &Node) -> Check {
     let serves = node.serves().then_some(());
     check(
         "queue managers",
-        serves.ok_or_else(|| "they start, or end".to_owned()),
+        serves.ok_or_else(|| "starting or stopping".to_owned()),
     )
 }
 

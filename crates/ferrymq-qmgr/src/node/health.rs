@@ -40,7 +40,7 @@ pub(crate) fn checks(node: &Node) -> Vec<HealthCheck> {
                 .collect(),
         )
     } else {
-        Some("they start, or end".to_owned())
+        Some("starting or stopping".to_owned())
     };
     let removed =
         "this node was removed from the cluster and refuses new messages; drain it, then stop it";

@@ -49,7 +49,7 @@ impl Identity {
         };
         match stored.as_deref().map(str::trim) {
             Some(stored) if stored != id => Err(this.mismatch(&format!(
-                "its queue manager has id {stored:?}, theirs has {id:?}"
+                "its queue manager has id {stored:?}, but the definitions have {id:?}"
             ))),
             _ => Ok(this),
         }
@@ -61,7 +61,7 @@ impl Identity {
             RecoveredRow::Queue { queue, row } if row.definition.is_none() => {
                 if let Some(other) = self.defined.get(queue).filter(|name| **name != row.name) {
                     return Err(self.mismatch(&format!(
-                        "its queue {} has id {queue}, which they give to {other}",
+                        "its queue {} has id {queue}, which the definitions assign to {other}",
                         row.name
                     )));
                 }
@@ -73,7 +73,7 @@ impl Identity {
             RecoveredRow::Message { queue, .. } => {
                 if let Some(name) = self.newer.get(queue) {
                     return Err(self.mismatch(&format!(
-                        "its queue {name} (id {queue}) is newer than they are"
+                        "its queue {name} (id {queue}) is newer than the definitions"
                     )));
                 }
             }

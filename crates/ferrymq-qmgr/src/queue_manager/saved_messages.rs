@@ -132,7 +132,7 @@ fn load(
         file.read_exact(&mut checksum)?;
         if u64::from_le_bytes(checksum) != xxh3_64_with_seed(&record, position.get()) {
             return Err(io::Error::other(
-                "the file is damaged, or is from another stop",
+                "the file is damaged, or is from another shutdown",
             ));
         }
         let row_bytes = usize::try_from(row_bytes).map_err(io::Error::other)?;

@@ -320,7 +320,7 @@ pub(super) fn check_channel(
         )
     };
     let pattern = PeerPattern::parse_attribute(wanted)
-        .map_err(|cause| deny(format!("SSLPEER cannot be read: {cause}")))?;
+        .map_err(|cause| deny(format!("invalid SSLPEER: {cause}")))?;
     let names = peer
         .certificate
         .as_ref()

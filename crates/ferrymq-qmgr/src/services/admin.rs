@@ -216,7 +216,7 @@ impl pb::admin_server::Admin for AdminService {
         request: Request<pb::RunMqscCommandsRequest>,
     ) -> Result<Response<pb::RunMqscCommandsResponse>, Status> {
         if request.get_ref().commands.len() > PROPOSED_TOGETHER_MAX {
-            return Err(Status::invalid_argument("these are too many commands"));
+            return Err(Status::invalid_argument("too many commands in one request"));
         }
         let answers = self.run_several(request).await?;
         Ok(Response::new(pb::RunMqscCommandsResponse { answers }))
@@ -386,7 +386,7 @@ impl pb::admin_server::Admin for AdminService {
     ) -> Result<Response<pb::CreateBackupResponse>, Status> {
         let who = self.admit(&request)?;
         let directory = request.into_inner().directory;
-        tracing::info!(id = "FMQ9060I", who, directory, "a backup is made");
+        tracing::info!(id = "FMQ9060I", who, directory, "backup started");
         let manifest = backup::create(&self.node, directory.into())
             .await
             .map_err(|error| backup_refused(&error))?;

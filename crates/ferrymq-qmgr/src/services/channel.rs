@@ -59,7 +59,7 @@ impl Inbound {
     fn of<T>(request: &Request<T>) -> Result<Self, Status> {
         let peer = request.extensions().get::<PeerInfo>().cloned();
         Ok(Self {
-            peer: peer.ok_or_else(|| Status::internal("the listener gave no peer"))?,
+            peer: peer.ok_or_else(|| Status::internal("the connection has no peer information"))?,
             call: security::Call::of(request)
                 .cloned()
                 .map_err(|error| error.to_status())?,
@@ -117,7 +117,7 @@ impl Names {
         partner: &str,
     ) -> Result<Self, Close> {
         if version != PROTOCOL_VERSION {
-            return Err(not_valid("the level of the protocol"));
+            return Err(not_valid("the protocol version"));
         }
         let name = |text: &str| {
             QueueManagerName::new(text).map_err(|_| not_valid("a queue manager's name"))
@@ -219,7 +219,7 @@ async fn converse(
     let protocol = |text: String| Close::new(CloseReason::ProtocolError, text);
     let first = tokio::time::timeout(BIND_TIMEOUT, frames.next())
         .await
-        .map_err(|_| protocol("no bind came".to_owned()))?;
+        .map_err(|_| protocol("no bind was received".to_owned()))?;
     let Some(Ok(first)) = first else {
         return Ok(());
     };
@@ -267,7 +267,7 @@ async fn answer_call(
     let call = match first {
         Ok(Some(Ok(frame))) => frame.frame,
         Ok(Some(Err(_)) | None) => return Ok(()),
-        Err(_) => return Err(not_valid("a call that never came")),
+        Err(_) => return Err(not_valid("a connection without a call frame")),
     };
     let Some(pb::run_response::Frame::Call(call)) = call else {
         return Err(not_valid("the first frame"));
@@ -318,7 +318,7 @@ fn admit(
     if let Some(wanted) = caller.partner
         && candidates.is_empty()
     {
-        let text = format!("queue manager {wanted} is not here");
+        let text = format!("queue manager {wanted} is not hosted on this node");
         return Err(Close::new(CloseReason::WrongQueueManager, text));
     }
     let found = candidates.into_iter().find_map(|initiator| {

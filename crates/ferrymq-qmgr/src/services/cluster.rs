@@ -62,7 +62,7 @@ impl pb::cluster_server::Cluster for ClusterService {
         let node = &self.0.node;
         let tls = node
             .tls()
-            .ok_or_else(|| refused("[tls] is missing: nodes of a cluster talk over mutual TLS"))?;
+            .ok_or_else(|| refused("[tls] is missing: cluster nodes require mutual TLS"))?;
         let terms = TokenTerms {
             valid_for: Duration::from_millis(request.valid_ms),
             replaces,
@@ -76,7 +76,7 @@ impl pb::cluster_server::Cluster for ClusterService {
             who,
             replaces,
             valid_ms = request.valid_ms,
-            "a token to join the cluster was made"
+            "join token created"
         );
         Ok(Response::new(pb::CreateJoinTokenResponse {
             token: token.to_text(),
@@ -97,7 +97,7 @@ impl pb::cluster_server::Cluster for ClusterService {
             who,
             node = member.id,
             name = member.name,
-            "a node was taken out of the cluster"
+            "a node was removed from the cluster"
         );
         Ok(Response::new(pb::RemoveMemberResponse {
             node_id: member.id,
@@ -116,7 +116,7 @@ impl pb::cluster_server::Cluster for ClusterService {
                 let members = metadata.members().await.members.into_iter();
                 let mut others = members.filter(|m| m.voter && !m.leader && m.reachable);
                 let next = others.next().map(|m| m.member.id);
-                next.ok_or_else(|| refused("no other node that votes can be reached"))?
+                next.ok_or_else(|| refused("no other voter is reachable"))?
             }
             called => self.find(called)?.id,
         };

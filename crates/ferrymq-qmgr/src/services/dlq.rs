@@ -121,7 +121,7 @@ impl pb::dlq_server::Dlq for DlqService {
         let order = &asked.order;
         tracing::info!(
             id = "FMQ9070I", qmgr = %name, who = %order.who, queue, to = ?order.to,
-            dry_run = order.dry_run, "messages are moved"
+            dry_run = order.dry_run, "an operator is moving or removing messages"
         );
         let state = Moving::new(Pages::new(local.handle.connect(), asked));
         let stream = futures::stream::try_unfold(state, Moving::next);
@@ -148,7 +148,7 @@ impl pb::dlq_server::Dlq for DlqService {
         let name = local.handle.name();
         tracing::info!(
             id = "FMQ9071I", qmgr = %name, who, job = request.id, control = ?request.control(),
-            "a redrive job is told what to do"
+            "an operator sent a command to a redrive job"
         );
         let job = jobs::control(&local.handle.connect(), &request).await;
         let explain = |failure: &Failure| jobs::explain_control(request.id, failure);

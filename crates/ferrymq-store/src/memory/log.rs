@@ -241,7 +241,7 @@ impl RecordLog for MemoryLog {
         state.log.check()?;
         if state.log.guard.checkpoint < position {
             return Err(StoreError::Failed {
-                cause: format!("recycle up to {position} before the guard names it"),
+                cause: format!("cannot recycle up to {position} before the guard file records it"),
             });
         }
         // The last record stays: it says where positions go on.

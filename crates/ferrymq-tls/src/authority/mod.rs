@@ -89,7 +89,7 @@ pub fn parse_subject(text: &str) -> Result<DistinguishedName, TlsError> {
         let (min, max) = length_bounds(&attribute.kind);
         if length < min || length > max {
             return Err(TlsError::Request(format!(
-                "subject {text:?}: {attribute} has {length} characters, allowed are {min} to {max}"
+                "subject {text:?}: {attribute} has {length} characters; it must have {min} to {max}"
             )));
         }
     }
@@ -131,11 +131,12 @@ fn alternative_name(host: &str) -> Result<SanType, TlsError> {
     if let Ok(address) = host.parse::<IpAddr>() {
         return Ok(SanType::IpAddress(address));
     }
-    rustls_pki_types::DnsName::try_from(host.strip_prefix("*.").unwrap_or(host))
-        .map_err(|_| TlsError::Request(format!("{host:?} is no host name and no IP address")))?;
-    let name = host
-        .try_into()
-        .map_err(|_| TlsError::Request(format!("{host:?} is no host name and no IP address")))?;
+    rustls_pki_types::DnsName::try_from(host.strip_prefix("*.").unwrap_or(host)).map_err(|_| {
+        TlsError::Request(format!("{host:?} is not a valid host name or IP address"))
+    })?;
+    let name = host.try_into().map_err(|_| {
+        TlsError::Request(format!("{host:?} is not a valid host name or IP address"))
+    })?;
     Ok(SanType::DnsName(name))
 }
 

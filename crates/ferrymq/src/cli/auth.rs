@@ -132,7 +132,7 @@ pub(crate) struct ExplainArgs {
     /// Object [default: the queue manager]
     #[arg(value_name = "OBJECT")]
     pub(crate) object: Option<String>,
-    /// Its kind
+    /// Object type
     #[arg(
         long = "type",
         value_name = "KIND",

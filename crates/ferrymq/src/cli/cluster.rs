@@ -9,61 +9,61 @@ use crate::parse;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum ClusterCommand {
-    /// The nodes, as the one that answers sees them
+    /// List the cluster's nodes, as seen by the connected node
     Members,
-    /// Whether definitions can change, and what is wrong; ends with 1 if something is
+    /// Report quorum and cluster problems; exits with status 1 if there are any
     Health,
-    /// Make a token with which one machine can join, at the node that makes it and while that runs
+    /// Create a single-use join token, valid at the issuing node until that node stops
     Token {
-        /// How long it can be used; at most 7d
+        /// Token lifetime, at most 7d
         #[arg(long, value_name = "DURATION", default_value = "1h", value_parser = parse::duration)]
         valid: Duration,
-        /// The machine comes in place of this node, whose disk or machine is lost: name or number
+        /// Name or id of the node to replace after the loss of its disk or machine
         #[arg(long, value_name = "NODE")]
         replace: Option<String>,
-        /// Write it into a new file with mode 0600 [default: stdout]
+        /// Write the token to a new file with mode 0600 [default: stdout]
         #[arg(long, value_name = "FILE")]
         out: Option<PathBuf>,
     },
-    /// Make this machine the first node of a new cluster; start it afterwards, and let others join
+    /// Initialise this machine as the first node of a new cluster; then start it and join the others
     Init {
         #[command(flatten)]
         node: NodeArgs,
-        /// Where the other nodes reach this one's peer listener [default: listen.peer]
+        /// Peer address to advertise to other nodes [default: listen.peer]
         #[arg(long, value_name = "HOST:PORT")]
         address: Option<String>,
     },
-    /// Make this machine a node of the cluster that a token is for; start it afterwards
+    /// Join this machine to a cluster with a token; then start it
     Join {
         #[command(flatten)]
         node: NodeArgs,
-        /// File with the token, - is stdin. It is a secret: it is never an argument
+        /// Token file, or - for stdin. The token is secret, so it cannot be an argument
         #[arg(long, value_name = "FILE", default_value = "-")]
         token_file: PathBuf,
-        /// Where the other nodes reach this one's peer listener [default: listen.peer]
+        /// Peer address to advertise to other nodes [default: listen.peer]
         #[arg(long, value_name = "HOST:PORT")]
         address: Option<String>,
-        /// Only follow, and never vote
+        /// Join as a non-voting member
         #[arg(long)]
         learner: bool,
     },
-    /// Take a node out of the cluster; the others go on
+    /// Remove a node from the cluster; the other nodes keep running
     Leave {
-        /// Name or number
+        /// Node name or id
         #[arg(value_name = "NODE")]
         node: String,
     },
-    /// Who takes changes of definitions
+    /// Manage the leader, which coordinates definition changes
     #[command(subcommand)]
     Leader(LeaderCommand),
-    /// Let the node that answers make a snapshot of its definitions
+    /// Take a snapshot of the definitions on the connected node
     Snapshot,
 }
 
 /// The machine that is to be a node.
 #[derive(Debug, Args)]
 pub(crate) struct NodeArgs {
-    /// Configuration of the node
+    /// Node configuration file
     #[arg(
         long,
         value_name = "FILE",
@@ -75,9 +75,9 @@ pub(crate) struct NodeArgs {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum LeaderCommand {
-    /// Hand leadership to another node
+    /// Transfer leadership to another node
     Transfer {
-        /// Name or number [default: any other that votes]
+        /// Node name or id [default: any other voter]
         #[arg(value_name = "NODE")]
         node: Option<String>,
     },

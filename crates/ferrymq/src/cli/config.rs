@@ -6,38 +6,38 @@ use clap::{Args, Subcommand, ValueEnum};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum ConfigCommand {
-    /// Print the definitions of a queue manager as MQSC that makes them: for `config apply` on another one, or to keep
+    /// Print a queue manager's definitions as MQSC, for `config apply` or as a backup
     Export,
-    /// What became of the scripts that the node ran when it started; ends with 10 if commands of them failed
+    /// Show the results of the node's startup scripts; exits with status 10 if any command failed
     Autoconfig,
-    /// Name what of the definitions has no effect or leads nowhere
+    /// Report definitions that have no effect or refer to missing objects
     Check {
-        /// A script of definitions, as a new queue manager would have them [default: the definitions of the queue manager]
+        /// MQSC script to check against a new queue manager [default: the queue manager's current definitions]
         #[arg(value_name = "FILE")]
         file: Option<PathBuf>,
     },
-    /// Show what `config apply` would change; ends with 9 if there is anything
+    /// Show the changes that `config apply` would make; exits with status 9 if there are any
     Diff(PlanArgs),
-    /// Make the definitions of a script true: each object that it names is then as it says
+    /// Create or update objects to match an MQSC script
     Apply {
         #[command(flatten)]
         plan: PlanArgs,
-        /// Refuse what somebody changed after this version of the definitions, which `config diff` names [default: as they are now]
+        /// Do not overwrite objects changed after this definitions version, which `config diff` prints [default: the current version]
         #[arg(long, value_name = "VERSION")]
         based_on: Option<u64>,
-        /// Show what would change, and change nothing
+        /// Show the changes without applying them
         #[arg(long)]
         dry_run: bool,
     },
-    /// Run a script or configuration of another product, and say line by line what becomes of it
+    /// Import another product's script or configuration, and report the result of each line
     Import {
-        /// The product
+        /// Source product
         #[arg(long, value_enum, value_name = "PRODUCT")]
         from: Origin,
-        /// The script, or the configuration in XML
+        /// MQSC script or XML configuration
         #[arg(value_name = "FILE")]
         file: PathBuf,
-        /// Judge it for a new queue manager, without asking one
+        /// Check the file offline against a new queue manager
         #[arg(long)]
         dry_run: bool,
     },
@@ -45,10 +45,10 @@ pub(crate) enum ConfigCommand {
 
 #[derive(Debug, Args)]
 pub(crate) struct PlanArgs {
-    /// A script of definitions, such as `config export` prints
+    /// MQSC script, such as the output of `config export`
     #[arg(value_name = "FILE")]
     pub(crate) file: PathBuf,
-    /// Remove what the script does not name, but for SYSTEM.* objects; queues that have messages stay
+    /// Delete objects that are not in the script, except SYSTEM.* objects and non-empty queues
     #[arg(long)]
     pub(crate) prune: bool,
 }
@@ -56,10 +56,10 @@ pub(crate) struct PlanArgs {
 /// Where a script comes from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Origin {
-    /// IBM MQ: MQSC as for runmqsc, or what dmpmqcfg writes.
+    /// IBM MQ: a runmqsc script or dmpmqcfg output.
     Ibm,
-    /// ActiveMQ Classic: activemq.xml, for what becomes of messages that fail.
+    /// ActiveMQ Classic: redelivery and dead-letter settings of activemq.xml.
     Activemq,
-    /// ActiveMQ Artemis: broker.xml, for what becomes of messages that fail.
+    /// ActiveMQ Artemis: redelivery and dead-letter settings of broker.xml.
     Artemis,
 }

@@ -216,7 +216,7 @@ pub(crate) struct JobArgs {
     /// Source queue
     #[arg(value_parser = parse::name::<QueueName>)]
     pub(crate) queue: QueueName,
-    /// Target queue [default: each to where it failed]
+    /// Target queue [default: each message's origin queue]
     #[arg(long, value_name = "QUEUE", value_parser = parse::name::<QueueName>)]
     pub(crate) to: Option<QueueName>,
     #[command(flatten)]
@@ -287,7 +287,7 @@ pub(crate) struct EditArgs {
     /// Show the difference without changing anything
     #[arg(long)]
     pub(crate) dry_run: bool,
-    /// Target queue [default: where it failed]
+    /// Target queue [default: the origin queue]
     #[arg(long, value_name = "QUEUE", value_parser = parse::name::<QueueName>)]
     pub(crate) to: Option<QueueName>,
     #[command(flatten)]
@@ -322,7 +322,7 @@ pub(crate) struct AccountArgs {
     /// Only entries with this cause hash, as `dlq groups` shows
     #[arg(long, value_name = "HASH", value_parser = parse::cause_hash)]
     pub(crate) cause: Option<u64>,
-    /// Only entries of messages that left this queue or came to it
+    /// Only entries with this source or target queue
     #[arg(long, value_name = "QUEUE", value_parser = parse::name::<QueueName>)]
     pub(crate) queue: Option<QueueName>,
 }

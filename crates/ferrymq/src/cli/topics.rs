@@ -13,10 +13,10 @@ pub(crate) struct PublishArgs {
     pub(crate) topic: String,
     #[command(flatten)]
     pub(crate) data: DataArgs,
-    /// TOPIC object whose topic string comes in front
+    /// TOPIC object whose topic string is the prefix
     #[arg(long, value_name = "NAME")]
     pub(crate) object: Option<String>,
-    /// Keep it for subscriptions to come, in the place of the one before it
+    /// Retain the publication for future subscribers, replacing the previous one
     #[arg(long)]
     pub(crate) retain: bool,
     #[command(flatten)]
@@ -27,28 +27,28 @@ pub(crate) struct PublishArgs {
 pub(crate) struct SubscribeArgs {
     /// Topic string; # stands for any number of levels, + for one
     pub(crate) topic: String,
-    /// TOPIC object whose topic string comes in front
+    /// TOPIC object whose topic string is the prefix
     #[arg(long, value_name = "NAME")]
     pub(crate) object: Option<String>,
-    /// Keep the subscription under this name, and go on with it if it is there
+    /// Create or resume a durable subscription with this name
     #[arg(long, value_name = "NAME")]
     pub(crate) durable: Option<String>,
     /// Remove the durable subscription at the end
     #[arg(long, requires = "durable")]
     pub(crate) remove: bool,
-    /// Not what was retained before
+    /// Skip retained publications
     #[arg(long)]
     pub(crate) new_only: bool,
-    /// How many messages: a number, or all that come
+    /// Number of messages, or all
     #[arg(long, value_name = "N|all", default_value = "all", value_parser = parse::Count::parse)]
     pub(crate) count: parse::Count,
-    /// End when no message has come for so long [default: wait without end]
+    /// Exit after this long without a message [default: wait forever]
     #[arg(long, value_name = "DURATION", value_parser = parse::duration)]
     pub(crate) wait: Option<Duration>,
     /// Only messages that satisfy this selector: "colour = 'red' AND Root.MQMD.Priority > 4"
     #[arg(long = "where", value_name = "SELECTOR", value_parser = parse::selector)]
     pub(crate) selector: Option<String>,
-    /// Give the data as it was put, instead of text in UTF-8
+    /// Do not convert the body to UTF-8
     #[arg(long)]
     pub(crate) no_convert: bool,
 }

@@ -104,7 +104,7 @@ async fn explain(invocation: &mut Invocation, args: ExplainArgs) -> Result<(), F
     }
     output.remark("add --via CHANNEL to check the certificate, CHLAUTH and CONNAUTH too");
     if !document.records_decide {
-        output.remark("AUTHREC of the queue manager is not ENABLED: whoever is let in may do what applications do");
+        output.remark("AUTHREC of the queue manager is not ENABLED: every admitted client has full application access");
     }
     Ok(())
 }

@@ -174,7 +174,7 @@ async fn create(invocation: &mut Invocation, directory: &Path) -> Result<(), Fai
     }
     for store in &stores {
         output.line(&format!(
-            "{}: everything up to position {}",
+            "{}: copied up to position {}",
             store.qmgr, store.position
         ))?;
     }

@@ -118,7 +118,7 @@ pub(crate) async fn run(
             let cluster = connected.client.cluster();
             let leader = cluster.lead(&node.unwrap_or_default()).await?;
             say(invocation, &NodeDocument { node_id: leader }, || {
-                format!("node {leader} leads")
+                format!("node {leader} is the leader")
             })
         }
         ClusterCommand::Snapshot => {
@@ -227,8 +227,12 @@ fn stage_secret_file(path: &Path) -> Result<NamedTempFile, Failure> {
 }
 
 async fn read_token(path: &Path) -> Result<String, Failure> {
-    let wrong =
-        |what: &str| Failure::Usage(format!("read the token from {}: {what}", path.display()));
+    let wrong = |what: &str| {
+        Failure::Usage(format!(
+            "cannot read the token from {}: {what}",
+            path.display()
+        ))
+    };
     let bytes = if path == Path::new("-") {
         input::all().await?
     } else {
@@ -238,7 +242,7 @@ async fn read_token(path: &Path) -> Result<String, Failure> {
         read.map_err(|error| wrong(&error.to_string()))?;
         bytes
     };
-    String::from_utf8(bytes).map_err(|_| wrong("it is no text"))
+    String::from_utf8(bytes).map_err(|_| wrong("it is not UTF-8 text"))
 }
 
 async fn join(
@@ -321,7 +325,8 @@ async fn holdings(client: &ferrymq_client::Client, node: &str) -> Result<Vec<Str
 async fn leave(invocation: &mut Invocation, node: &str) -> Result<(), Failure> {
     if !invocation.options.yes {
         let text = format!(
-            "node {node} would be taken out of the cluster, and can come back only with an empty data directory; confirm with --yes"
+            "node {node} would be removed from the cluster, and can rejoin only with an empty \
+             data directory; confirm with --yes"
         );
         return Err(Failure::Usage(text));
     }
@@ -332,7 +337,8 @@ async fn leave(invocation: &mut Invocation, node: &str) -> Result<(), Failure> {
     let left = connected.client.cluster().remove(node).await?;
     if !left.queue_managers.is_empty() {
         invocation.output.remark(&format!(
-            "{} refuses new messages there and can still be drained; another node takes it over once it names it in node.qmgrs",
+            "{} refuses new messages there and can still be drained; to move it, add it to \
+             node.qmgrs of another node",
             left.queue_managers.join(", ")
         ));
     }
@@ -350,7 +356,7 @@ impl HealthDocument {
         let mut problems = Vec::new();
         if members.removed {
             problems.push(format!(
-                "node {} was taken out of the cluster",
+                "node {} was removed from the cluster",
                 members.node_id
             ));
         }
@@ -366,7 +372,7 @@ impl HealthDocument {
             } else if !member.problem.is_empty() {
                 problems.push(format!("{called}: {}", member.problem));
             } else if lag > LAG_MAX {
-                problems.push(format!("{called} lacks {lag} log entries"));
+                problems.push(format!("{called} is {lag} log entries behind"));
             }
         }
         let voters = members.members.iter().filter(|m| m.voter);

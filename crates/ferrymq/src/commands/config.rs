@@ -54,7 +54,7 @@ async fn rehearsal(connected: &Connected) -> Result<(Rehearsal, u64), Failure> {
     let (lines, version) = exported(connected).await?;
     let rehearsal = Rehearsal::of_export(&lines).map_err(|why| {
         Failure::System(format!(
-            "the definitions of the queue manager are not understood: {why}"
+            "cannot parse the queue manager's definitions: {why}"
         ))
     })?;
     Ok((rehearsal, version))
@@ -126,7 +126,7 @@ async fn autoconfig(invocation: &mut Invocation) -> Result<(), Failure> {
         return Err(Failure::SomeCommandsFailed);
     }
     if documents.is_empty() {
-        let text = "the configuration of the node names no scripts (autoconfig.mqsc)";
+        let text = "the node has no startup scripts (autoconfig.mqsc)";
         return Err(Failure::NothingThere(text.to_owned()));
     }
     Ok(())
@@ -226,7 +226,7 @@ async fn check(invocation: &mut Invocation, file: Option<&Path>) -> Result<(), F
             output.remark(&format!("warning: {warning}"));
         }
         if !failed && found.is_empty() {
-            output.remark("everything has an effect and leads somewhere");
+            output.remark("no problems found in the definitions");
         }
     } else {
         let findings = found.into_iter().map(|finding| FindingDocument {
@@ -301,7 +301,7 @@ async fn planned(
     for left_out in &proposal.left_out {
         let (line, text) = (left_out.line, &left_out.text);
         output.remark(&format!(
-            "line {line} defines nothing and is left out: {text}"
+            "skipped line {line}, which is not a definition: {text}"
         ));
     }
     for wrong in &proposal.wrong {
@@ -311,7 +311,7 @@ async fn planned(
         return Ok((connected, proposal.changes, version));
     }
     let (count, path) = (proposal.wrong.len(), args.file.display());
-    let text = format!("{count} commands of {path} cannot be done, so nothing is changed");
+    let text = format!("{count} commands of {path} cannot be applied; nothing was changed");
     Err(Failure::Usage(text))
 }
 
@@ -327,7 +327,7 @@ async fn diff(invocation: &mut Invocation, args: &PlanArgs) -> Result<(), Failur
         print_plan(invocation, &changes)?;
         if !changes.is_empty() {
             invocation.output.remark(&format!(
-                "version {version}: `config apply --based-on {version}` refuses what others change from now on"
+                "version {version}: use `config apply --based-on {version}` to avoid overwriting later changes"
             ));
         }
     } else {
@@ -375,7 +375,7 @@ async fn apply(
             let subject = &document.subject;
             invocation
                 .output
-                .remark(&format!("{subject} stays as it was: {why}"));
+                .remark(&format!("{subject} was not changed: {why}"));
         }
     }
     if !is_text {
@@ -389,14 +389,14 @@ async fn apply(
         return Ok(());
     }
     let made = changes.len().saturating_sub(refused);
-    let done = format!("{made} of {} changes made", changes.len());
+    let done = format!("{made} of {} changes applied", changes.len());
     Err(Failure::Partly { done, cause: None })
 }
 
 /// Whether the user means it.
 fn confirm(invocation: &Invocation, removed: usize) -> Result<(), Failure> {
     let refused = || {
-        let text = "definitions are removed only with --yes, or when their number is typed";
+        let text = "removing definitions needs confirmation: pass --yes, or type their number at the prompt";
         Failure::Usage(text.to_owned())
     };
     if !std::io::stdin().is_terminal() {
@@ -407,7 +407,7 @@ fn confirm(invocation: &Invocation, removed: usize) -> Result<(), Failure> {
     let mut line = String::new();
     std::io::stdin()
         .read_line(&mut line)
-        .map_err(|error| Failure::System(format!("read the answer: {error}")))?;
+        .map_err(|error| Failure::System(format!("cannot read the confirmation: {error}")))?;
     if line.trim() == removed.to_string() {
         Ok(())
     } else {

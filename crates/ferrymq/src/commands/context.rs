@@ -100,8 +100,9 @@ fn save(
     }
     let mut context: Context =
         serde_json::from_value(json!(values)).map_err(|error| Failure::Usage(error.to_string()))?;
-    let directory = std::env::current_dir()
-        .map_err(|error| Failure::System(format!("find the current directory: {error}")))?;
+    let directory = std::env::current_dir().map_err(|error| {
+        Failure::System(format!("cannot determine the current directory: {error}"))
+    })?;
     context.resolve_paths(&directory);
     let settings = Settings::of_context(&context, name)?;
     if !settings.has_route() {

@@ -175,7 +175,7 @@ impl Getter<'_> {
             let Some(wire::get_response::Result::Message(message)) = response.result else {
                 if self.args.selector.is_some() {
                     invocation.output.remark(&format!(
-                        "no more of them match: {} messages judged",
+                        "no further messages match ({} examined)",
                         response.examined
                     ));
                 }
@@ -202,7 +202,10 @@ impl Getter<'_> {
         if let Some(directory) = &self.args.out {
             let name = message_id(&descriptor);
             write_file(directory, &name, &message.data).map_err(|error| {
-                Failure::System(format!("write {name} in {}: {error}", directory.display()))
+                Failure::System(format!(
+                    "cannot write {name} in {}: {error}",
+                    directory.display()
+                ))
             })?;
         }
         let output = &mut invocation.output;

@@ -76,7 +76,7 @@ fn in_runtime(invocation: &mut Invocation, command: Command) -> Result<(), Failu
         .is_err()
     {
         return Err(Failure::System(
-            "another TLS library is installed already".to_owned(),
+            "another TLS provider is already installed".to_owned(),
         ));
     }
     let mut builder = Builder::new_multi_thread();
@@ -87,7 +87,7 @@ fn in_runtime(invocation: &mut Invocation, command: Command) -> Result<(), Failu
     }
     let runtime = builder
         .build()
-        .map_err(|error| Failure::System(format!("start the runtime: {error}")))?;
+        .map_err(|error| Failure::System(format!("cannot start the runtime: {error}")))?;
     let is_node = is_node(&command);
     let result = runtime.block_on(until_over(invocation, command));
     if is_node {

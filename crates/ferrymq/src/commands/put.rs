@@ -87,7 +87,8 @@ pub(super) async fn source(args: &DataArgs) -> Result<(Source, &'static str), Fa
         ),
         (None | Some("-"), None) => (repeated(input::all().await?), bytes),
         (Some(_), None) if args.lines => {
-            let why = "--lines reads stdin or @FILE; a text is one message".to_owned();
+            let why =
+                "--lines needs stdin or @FILE; a text argument is always one message".to_owned();
             return Err(Failure::Usage(why));
         }
         (Some(body), None) => (repeated(body.as_bytes().to_vec()), text),

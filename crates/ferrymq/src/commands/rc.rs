@@ -43,7 +43,11 @@ pub(crate) fn run(invocation: &mut Invocation, args: &RcArgs) -> Result<(), Fail
             .try_for_each(|point| output.line(point));
     }
     let code = args.code.as_deref().unwrap_or_default();
-    let unknown = || Failure::Usage(format!("`{code}` is no reason code and no message id"));
+    let unknown = || {
+        Failure::Usage(format!(
+            "`{code}` is not a known reason code or message id; examples: 2053, MQRC_Q_FULL, AMQ8147E"
+        ))
+    };
     match subject(code).ok_or_else(unknown)? {
         Subject::Message(id, meaning) if output.is_text() => {
             output.line(&format!("{id}: {meaning}"))
@@ -53,7 +57,7 @@ pub(crate) fn run(invocation: &mut Invocation, args: &RcArgs) -> Result<(), Fail
             (Some(page), _) => output.exact(page.trim_end()),
             (None, meaning) => output.line(&format!(
                 "{reason}: {}",
-                meaning.unwrap_or("no meaning is known")
+                meaning.unwrap_or("no description is available")
             )),
         },
         Subject::Reason(reason) => output.document(&ReasonDocument {

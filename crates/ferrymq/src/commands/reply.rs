@@ -149,7 +149,7 @@ async fn answer(
             let output = tokio::task::spawn_blocking(move || execute(&command, request.data));
             let output = output
                 .await
-                .map_err(|error| Failure::System(format!("run the command: {error}")))??;
+                .map_err(|error| Failure::System(format!("cannot run the command: {error}")))??;
             text_message(output.into())
         }
         (None, None) => request,
@@ -211,10 +211,10 @@ fn execute(command: &str, data: Bytes) -> Result<Vec<u8>, Failure> {
     let status = child.wait().map_err(failed)?;
     let written = writer
         .join()
-        .unwrap_or_else(|_| Err(io::Error::other("the writer of its input ended")));
+        .unwrap_or_else(|_| Err(io::Error::other("the thread that writes its input failed")));
     read.map_err(failed)?;
     if output.len() as u64 > limit {
-        let text = format!("`{command}` wrote more than the {limit} bytes of a message");
+        let text = format!("the output of `{command}` exceeds the message limit of {limit} bytes");
         return Err(Failure::System(text));
     }
     if !status.success() {

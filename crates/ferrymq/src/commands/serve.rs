@@ -118,7 +118,7 @@ pub(crate) async fn run(invocation: &mut Invocation, args: ServeArgs) -> Result<
 /// Makes SIGHUP reload the TLS files, until the process ends.
 fn reload_on_hangup() -> Result<(), Failure> {
     let mut hangup = tokio::signal::unix::signal(tokio::signal::unix::SignalKind::hangup())
-        .map_err(|error| Failure::System(format!("watch for signals: {error}")))?;
+        .map_err(|error| Failure::System(format!("cannot install signal handlers: {error}")))?;
     tokio::spawn(async move {
         while hangup.recv().await.is_some() {
             ferrymq_qmgr::request_reload();
@@ -132,7 +132,8 @@ pub(crate) fn until_told_to_stop() -> Result<CancellationToken, Failure> {
     let token = CancellationToken::new();
     let cancel = token.clone();
     #[cfg(unix)]
-    let refused = |error: std::io::Error| Failure::System(format!("watch for signals: {error}"));
+    let refused =
+        |error: std::io::Error| Failure::System(format!("cannot install signal handlers: {error}"));
     #[cfg(unix)]
     let mut terminate = tokio::signal::unix::signal(tokio::signal::unix::SignalKind::terminate())
         .map_err(refused)?;

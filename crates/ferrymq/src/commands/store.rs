@@ -106,7 +106,8 @@ pub(crate) fn check(invocation: &mut Invocation, directory: &Path) -> Result<(),
     let damaged = reports.iter().filter(|r| r.refuses_open()).count();
     if damaged > 0 {
         return Err(Failure::System(format!(
-            "{damaged} of {} stores are damaged: the node refuses to start with them; restore them from a backup, or take their queue managers out of its configuration",
+            "{damaged} of {} stores are damaged, so the node will not start; restore them \
+             from a backup, or remove their queue managers from node.qmgrs",
             reports.len()
         )));
     }
@@ -143,11 +144,7 @@ pub(crate) fn lines(report: &StoreReport) -> Vec<String> {
         } else {
             "queue"
         };
-        let closed = if queue.closed {
-            ", whose deletion is under way"
-        } else {
-            ""
-        };
+        let closed = if queue.closed { ", being deleted" } else { "" };
         lines.push(format!(
             "  {kind} {name}{closed}: {} messages, {} bytes",
             queue.messages, queue.bytes
@@ -155,7 +152,7 @@ pub(crate) fn lines(report: &StoreReport) -> Vec<String> {
     }
     if let Some(cut) = &report.torn_tail {
         lines.push(format!(
-            "  torn tail, never acknowledged, cut off at the next start: {cut}"
+            "  torn tail, never acknowledged, truncated at the next start: {cut}"
         ));
     }
     for finding in &report.findings {

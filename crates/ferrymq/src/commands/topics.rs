@@ -50,7 +50,7 @@ pub(crate) async fn subscribe(
         .output
         .remark(&format!("subscribed to {}", subscription.topic()));
     let queue = QueueName::new(&subscription.queue().name())
-        .map_err(|error| Failure::System(format!("the queue of the subscription: {error}")))?;
+        .map_err(|error| Failure::System(format!("invalid subscription queue: {error}")))?;
     let from = GetArgs {
         queue,
         count: args.count,

@@ -189,7 +189,9 @@ impl Settings {
             let password =
                 rpassword::prompt_password(format!("Password for {}: ", user.escape_debug()));
             let password = password.map_err(|error| {
-                Failure::Usage(format!("read the password: {error}; use --password-file"))
+                Failure::Usage(format!(
+                    "cannot read the password: {error}; use --password-file"
+                ))
             })?;
             options.credentials = Some(Credentials::password(user, password));
         }

@@ -27,7 +27,7 @@ impl Run {
     pub(super) fn begin() -> Result<Self, Failure> {
         let mut id = [0; 4];
         getrandom::fill(&mut id)
-            .map_err(|error| Failure::System(format!("no random numbers: {error}")))?;
+            .map_err(|error| Failure::System(format!("cannot generate random numbers: {error}")))?;
         Ok(Self {
             id: u32::from_le_bytes(id),
             began: Instant::now(),

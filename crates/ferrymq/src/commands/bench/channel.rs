@@ -41,13 +41,13 @@ impl Wanted {
 
 const fn what(row: ChannelRow) -> &'static str {
     match row {
-        ChannelRow::Persistent => "one channel, of put and get in one queue manager",
-        ChannelRow::Cpu => "CPU of both MCAs, us a message",
-        ChannelRow::Distance => "200 ms round trip, of none",
-        ChannelRow::Fast => "fast non-persistent, of persistent",
-        ChannelRow::Quiet => "100 channels with a message a second each, % of a core",
-        ChannelRow::Reconnect => "first message after a link is healed, s",
-        ChannelRow::Single => "BATCHSZ(1) BATCHWND(1), of put one by one",
+        ChannelRow::Persistent => "one channel, relative to local put and get",
+        ChannelRow::Cpu => "CPU of both MCAs, us per message",
+        ChannelRow::Distance => "200 ms round trip, relative to no delay",
+        ChannelRow::Fast => "fast non-persistent, relative to persistent",
+        ChannelRow::Quiet => "100 channels at 1 message/s each, % of a core",
+        ChannelRow::Reconnect => "first message after a link recovers, s",
+        ChannelRow::Single => "BATCHSZ(1) BATCHWND(1), relative to sequential puts",
     }
 }
 
@@ -145,7 +145,7 @@ pub(super) async fn run(
     if !output.is_text() {
         return output.document(&report);
     }
-    let heading = ["ROW", "WHAT", "WANTED", "REACHED", "IS", "OF"];
+    let heading = ["ROW", "MEASUREMENT", "TARGET", "RESULT", "MET", "DETAILS"];
     let cells: Vec<Vec<String>> = report.rows.iter().map(Line::cells).collect();
     output.table(&heading, &cells)
 }

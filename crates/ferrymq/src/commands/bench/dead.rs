@@ -168,15 +168,15 @@ pub(super) async fn run(invocation: &mut Invocation, args: &DeadBenchArgs) -> Re
         ..DeadReport::default()
     };
     let progress = |invocation: &Invocation, what: &str| invocation.output.remark(what);
-    progress(invocation, "messages fail");
+    progress(invocation, "dead-lettering messages");
     let filling = bench.deaths(&session, &mut report).await?;
-    progress(invocation, "groups are asked for");
+    progress(invocation, "listing dead-letter groups");
     bench.groups(&client, &mut report).await?;
-    progress(invocation, "they go back to where they failed");
+    progress(invocation, "retrying dead letters");
     bench.redrive(invocation, &client, &mut report).await?;
-    progress(invocation, "messages wait for their next delivery");
+    progress(invocation, "delaying redeliveries");
     bench.delays(&session, &mut report).await?;
-    progress(invocation, "messages expire");
+    progress(invocation, "expiring messages");
     let time = filling.saturating_mul(2).saturating_add(QUIET * 3);
     bench.expiry(&client, &session, time, &mut report).await?;
     drop(bench);
@@ -320,7 +320,7 @@ impl Bench {
             let id = got.and_then(|m| m.descriptor).map(|d| d.message_id);
             let failed = failed.lock().unwrap_or_else(PoisonError::into_inner);
             let at = id.and_then(|id| failed.get(&id).copied());
-            let at = at.ok_or_else(|| Failure::System("a message did not come again".into()))?;
+            let at = at.ok_or_else(|| Failure::System("a message was not redelivered".into()))?;
             let mut tally = tally.lock().unwrap_or_else(PoisonError::into_inner);
             // The answer came a moment after its time began: one may seem to be early.
             tally
@@ -398,20 +398,20 @@ fn print(invocation: &mut Invocation, report: &DeadReport) -> Result<(), Failure
         report.messages, report.size
     ))?;
     output.line(&format!(
-        "CPU of a rollback that moves: {:.1} us, {:.2} times that of a commit ({:.1} us)",
+        "CPU per dead-lettering rollback: {:.1} us, {:.2} times that of a commit ({:.1} us)",
         report.death_us, report.death_to_commit, report.commit_us
     ))?;
     output.line(&format!(
-        "{} groups of dead messages: {:.1} ms",
+        "listing {} dead-letter groups: {:.1} ms",
         report.groups, report.groups_ms
     ))?;
     output.line(&format!(
-        "back to where they failed: {:.0}/s, {:.2} times put and get ({:.0}/s)",
+        "retry to the origin queue: {:.0}/s, {:.2} times put and get ({:.0}/s)",
         report.redrive_rate, report.redrive_to_put_get, report.put_get_rate
     ))?;
     let p99 = |latency: &Option<Latency>| latency.as_ref().map_or(0.0, Latency::p99_ms);
     output.line(&format!(
-        "{} that wait: {:.1} % of a core until they are due; then {:.0}/s, 99 of 100 at most {:.1} ms late",
+        "{} delayed messages: {:.1} % of a core until due; then {:.0}/s, p99 lateness {:.1} ms",
         report.delayed,
         report.waiting_cpu_percent,
         report.due_rate,
@@ -419,7 +419,7 @@ fn print(invocation: &mut Invocation, report: &DeadReport) -> Result<(), Failure
     ))?;
     let (quiet, expiring) = (p99(&report.quiet_us), p99(&report.expiring_us));
     output.line(&format!(
-        "put and got on another queue while all expire: 99 of 100 in {expiring:.1} ms, {:.2} times quiet ({quiet:.1} ms)",
+        "put and get on another queue during mass expiry: p99 {expiring:.1} ms, {:.2} times idle ({quiet:.1} ms)",
         expiring / quiet
     ))
 }

@@ -198,7 +198,10 @@ async fn spread(group: &Group, victim: &Node, clients: u32) -> Result<Measuremen
         if started.elapsed() > Duration::from_secs(120) {
             return Err(system(
                 "reconnect",
-                &format!("only {counts:?} of {} clients did", connections.len()),
+                &format!(
+                    "only {counts:?} of {} clients reconnected",
+                    connections.len()
+                ),
             ));
         }
         tokio::time::sleep(Duration::from_millis(50)).await;

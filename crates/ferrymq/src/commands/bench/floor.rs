@@ -430,7 +430,9 @@ struct Floor {
 }
 
 fn not_here<T>() -> Result<T, Status> {
-    Err(Status::unimplemented("the floor has sessions only"))
+    Err(Status::unimplemented(
+        "the baseline server supports only sessions",
+    ))
 }
 
 type Answers<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;

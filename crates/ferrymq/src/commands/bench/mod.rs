@@ -65,7 +65,7 @@ pub(crate) async fn run(invocation: &mut Invocation, command: BenchCommand) -> R
     };
     if workload == Workload::Get && args.duration.is_some() {
         return Err(Failure::Usage(
-            "get ends when all messages are got: say how many with --messages, not --duration"
+            "bench get does not accept --duration; give the number of messages with --messages"
                 .to_owned(),
         ));
     }
@@ -79,12 +79,15 @@ fn judge(report: &Report) -> Result<(), Failure> {
     let failed: u64 = report.errors.values().sum();
     if report.verified.is_some_and(|verdict| !verdict.is_clean()) {
         return Err(Failure::System(
-            "messages were lost, doubled, damaged or left".to_owned(),
+            "verification failed: messages were lost, duplicated, damaged or left on the queue"
+                .to_owned(),
         ));
     }
     if report.missing > 0 {
         let missing = report.missing;
-        return Err(Failure::System(format!("{missing} messages did not come")));
+        return Err(Failure::System(format!(
+            "{missing} messages did not arrive"
+        )));
     }
     if failed > 0 {
         let done = format!("{} messages", report.messages);

@@ -157,7 +157,7 @@ impl Node {
         let mut first = String::new();
         lines
             .read_line(&mut first)
-            .map_err(|e| system("read where a node listens", &e))?;
+            .map_err(|e| system("read the node's address", &e))?;
         // The rest is read so that it never waits for a reader.
         std::thread::spawn(move || std::io::copy(&mut lines, &mut std::io::sink()));
         let address = first.split_whitespace().last().unwrap_or_default();

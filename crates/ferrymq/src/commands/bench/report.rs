@@ -141,7 +141,7 @@ impl Report {
             return output.document(self);
         }
         output.line(&format!(
-            "{}: {} messages of {} bytes in {:.2} s: {:.0}/s, {:.1} MB/s, {:.1} us of CPU each here",
+            "{}: {} messages of {} bytes in {:.2} s: {:.0}/s, {:.1} MB/s, {:.1} us of client CPU each",
             self.workload,
             self.messages,
             self.size,

@@ -253,7 +253,7 @@ impl<'a> Bench<'a> {
         command(&near, &format!("START CHANNEL({channel})")).await?;
         while depth(&near, &transmission_queue).await? > 0 {
             if began.elapsed() > PATIENCE {
-                let text = format!("{transmission_queue} does not become empty");
+                let text = format!("transmission queue {transmission_queue} did not drain");
                 return Err(Failure::System(text));
             }
             tokio::time::sleep(LOOK).await;
@@ -287,7 +287,7 @@ impl<'a> Bench<'a> {
         relay.heal();
         let healed = Instant::now();
         if far.get(get(queue, PATIENCE), None).await?.is_none() {
-            return Err(Failure::System("the channel does not run again".to_owned()));
+            return Err(Failure::System("the channel did not restart".to_owned()));
         }
         Ok(Sample {
             reached: healed.elapsed().as_secs_f64(),

@@ -218,5 +218,5 @@ impl Node {
 /// Makes this node stop when the `dev` command that started it is killed.
 pub(crate) fn stop_with_parent() -> Result<(), Failure> {
     nix::sys::prctl::set_pdeathsig(Signal::SIGTERM)
-        .map_err(|error| Failure::System(format!("watch the parent process: {error}")))
+        .map_err(|error| Failure::System(format!("cannot watch the parent process: {error}")))
 }

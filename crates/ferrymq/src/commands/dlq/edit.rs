@@ -43,7 +43,7 @@ pub(super) async fn run(invocation: &mut Invocation, args: &EditArgs) -> Result<
     };
     if data == old && args.property.is_empty() {
         return Err(Failure::NothingThere(
-            "nothing was changed: the message stays where it is".to_owned(),
+            "nothing was changed, so the message was not retried".to_owned(),
         ));
     }
     let request = EditMessageRequest {
@@ -148,7 +148,7 @@ fn edited(data: &[u8]) -> Result<Bytes, Failure> {
     edit(&editor, &draft.0)?;
     let read = std::fs::read(&draft.0);
     Ok(read
-        .map_err(|error| system("read the message again", error))?
+        .map_err(|error| system("read the edited message", error))?
         .into())
 }
 

@@ -102,7 +102,10 @@ async fn dead_letter_queue(connected: &Connected, queue_manager: &str) -> Result
     let name = found.and_then(|attribute| attribute.value.as_deref());
     let name = name.map(|name| name.trim().to_owned());
     name.filter(|name| !name.is_empty()).ok_or_else(|| {
-        Failure::Usage("the queue manager has no dead-letter queue: name one".to_owned())
+        Failure::Usage(
+            "the queue manager has no dead-letter queue; name the source queue or set DEADQ"
+                .to_owned(),
+        )
     })
 }
 

@@ -131,7 +131,7 @@ async fn list(invocation: &mut Invocation, id: Option<u32>) -> Result<(), Failur
             return output.document(&documents);
         }
         if documents.is_empty() {
-            return Err(Failure::NothingThere("there is no job".to_owned()));
+            return Err(Failure::NothingThere("there are no jobs".to_owned()));
         }
         let rows: Vec<Vec<String>> = documents.iter().map(JobDocument::row).collect();
         return output.table(HEADING, &rows);

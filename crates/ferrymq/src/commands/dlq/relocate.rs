@@ -386,7 +386,8 @@ fn finish(
 
 fn not_confirmed() -> Failure {
     Failure::Usage(
-        "messages are removed only with --yes, or when the name of the queue is typed".to_owned(),
+        "removing messages needs confirmation: pass --yes, or type the queue name at the prompt"
+            .to_owned(),
     )
 }
 
@@ -397,7 +398,7 @@ fn confirm(invocation: &Invocation, queue: &str, meant: u64) -> Result<(), Failu
     let mut line = String::new();
     std::io::stdin()
         .read_line(&mut line)
-        .map_err(|error| Failure::System(format!("read the answer: {error}")))?;
+        .map_err(|error| Failure::System(format!("cannot read the confirmation: {error}")))?;
     if line.trim() == queue {
         Ok(())
     } else {

@@ -168,7 +168,7 @@ fn on_free_ports(hosts: &[&str]) -> Result<Vec<Node>, Failure> {
     for _ in 0..FREE_PORT_ATTEMPTS {
         let mut random = [0; 2];
         getrandom::fill(&mut random)
-            .map_err(|error| Failure::System(format!("no random numbers: {error}")))?;
+            .map_err(|error| Failure::System(format!("cannot generate random numbers: {error}")))?;
         let port =
             FREE_PORTS.start + u16::from_le_bytes(random) % (FREE_PORTS.end - FREE_PORTS.start);
         let nodes = on_port(hosts, port);

@@ -74,7 +74,7 @@ impl Editor {
         });
         let (mut editor, read) = reading
             .await
-            .map_err(|error| Failure::System(format!("read a command: {error}")))?;
+            .map_err(|error| Failure::System(format!("cannot read a command: {error}")))?;
         let typed = match read {
             Ok(text) => {
                 editor.remember(&text);
@@ -101,7 +101,7 @@ impl Editor {
 }
 
 fn failed(error: &ReadlineError) -> Failure {
-    Failure::System(format!("use the terminal: {error}"))
+    Failure::System(format!("cannot use the terminal: {error}"))
 }
 
 /// Whether a password may be in it, on one line or over several.

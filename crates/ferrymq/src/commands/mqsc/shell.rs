@@ -17,14 +17,13 @@ use crate::invocation::Invocation;
 use crate::text_input::read_file;
 
 /// What the shell understands beside MQSC.
-const HELP: &str = "\
-Commands of MQSC, + or - at the end of a line goes on in the next; Tab completes; a ? at the end says what can follow.
-\\w SECONDS COMMAND   run a command again and again, until Enter
-\\o json | \\o text    how answers look
+const HELP: &str = "Enter MQSC commands. A trailing + or - continues a line, Tab completes, and a trailing ? lists the valid keywords.
+\\w SECONDS COMMAND   repeat a command until Enter is pressed
+\\o json | \\o text    set the output format
 \\i FILE              run a script
 \\e                   edit the last command in $VISUAL or $EDITOR, and run it
-\\t                   say how long commands take, or no longer
-\\q                   leave, as END, QUIT and EXIT do";
+\\t                   turn command timing on or off
+\\q                   quit (also END, QUIT or EXIT)";
 
 /// Something that begins with a backslash.
 #[derive(Debug, PartialEq, Eq)]
@@ -62,7 +61,7 @@ impl Special {
             ("\\e", "") => Ok(Self::Edit),
             ("\\t", "") => Ok(Self::Timing),
             ("\\q", "") => Ok(Self::Quit),
-            _ => Err(format!("{word} is not known; ? says what there is")),
+            _ => Err(format!("unknown command {word}; type ? for help")),
         }
     }
 }
@@ -215,7 +214,8 @@ async fn edited(invocation: &Invocation, text: &str) -> Result<Option<String>, F
     let editor = get("VISUAL").or_else(|| get("EDITOR"));
     let editor = editor.unwrap_or_else(|| "vi".to_owned());
     let file = tempfile::Builder::new().suffix(".mqsc").tempfile();
-    let file = file.map_err(|error| Failure::System(format!("make a file to edit: {error}")))?;
+    let file =
+        file.map_err(|error| Failure::System(format!("cannot create a file to edit: {error}")))?;
     let path = file.path().to_owned();
     let system =
         |error: std::io::Error| Failure::System(format!("edit {}: {error}", path.display()));
@@ -284,7 +284,7 @@ async fn commands(
     if script.reader.finish().is_err() {
         invocation
             .output
-            .remark("the last command goes on in a line that is not there: it was not run");
+            .remark("the last command was not run: its continuation line is missing");
     }
     Ok(())
 }
@@ -292,7 +292,7 @@ async fn commands(
 async fn confirmed(invocation: &mut Invocation) -> Result<bool, Failure> {
     invocation
         .output
-        .ask("This is production. Type yes to go on: ");
+        .ask("This is production. Type yes to continue: ");
     let answer = input::line().await?;
     Ok(answer.is_some_and(|line| line.trim_ascii() == b"yes"))
 }

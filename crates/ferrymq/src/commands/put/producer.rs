@@ -123,7 +123,7 @@ impl Producer<'_> {
                 biased;
                 Some(settled) = self.settling.join_next() => match settled {
                     Ok(settled) => batch.extend(self.settled(settled)),
-                    Err(error) => self.stop_on(Err(Failure::System(format!("settle a put: {error}")))),
+                    Err(error) => self.stop_on(Err(Failure::System(format!("cannot complete a put: {error}")))),
                 },
                 first = source.next(), if !at_end && self.stopped.is_none() => next = Some(first),
                 else => return,
