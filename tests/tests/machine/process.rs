@@ -8,7 +8,6 @@ use std::process::Command;
 use ferrymq_client::wire;
 use ferrymq_tests::cluster::wall_clock;
 use ferrymq_tests::traffic::{get_from, put_to};
-use ferrymq_types::ReasonCode;
 use tonic_health::pb::{
     HealthCheckRequest, health_check_response::ServingStatus, health_client::HealthClient,
 };
@@ -46,6 +45,7 @@ async fn idle_connections_leave_the_store_its_descriptors() {
     node.wait_problem("connections", Some(503)).await;
     put_all(&client, "Q", 0..55, 100_000).await;
     assert_eq!(drain(&client, "Q").await, Vec::from_iter(0..55));
+    assert!(!node.log().contains("FMQ9014E"), "the store ran short");
     drop(idle);
     node.wait_problem("connections", None).await;
 }
@@ -66,18 +66,7 @@ async fn a_store_without_descriptors_waits_for_them() {
     let client = node.client().await;
     put_all(&client, "Q", 0..1, 10).await;
     limit(3);
-    let puts = async {
-        for n in 1..50 {
-            eventually("the put is taken", async || {
-                match client.put(put_to("Q", body(n, 100_000))).await {
-                    Ok(_) => true,
-                    Err(error) if error.reason() == ReasonCode::STORAGE_MEDIUM_FULL => false,
-                    Err(error) => panic!("{error}"),
-                }
-            })
-            .await;
-        }
-    };
+    let puts = put_all(&client, "Q", 1..50, 100_000);
     let relief = async {
         eventually("it says so", async || node.log().contains("FMQ9014E")).await;
         limit(1024);

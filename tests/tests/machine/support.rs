@@ -11,6 +11,7 @@ use ferrymq_client::{Client, ConnectOptions};
 use ferrymq_tests::cluster::{PATIENCE, binary};
 use ferrymq_tests::command_line::{Home, check, json};
 use ferrymq_tests::traffic::{get_from, put_to};
+use ferrymq_types::ReasonCode;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
@@ -50,6 +51,8 @@ pub(crate) fn body(number: u32, length: usize) -> Vec<u8> {
     data
 }
 
+/// Puts each message once. The small journal refuses puts with 2192 whenever a checkpoint or a rebuild falls behind; the refusal
+/// must end by itself.
 pub(crate) async fn put_all(
     client: &Client,
     queue: &str,
@@ -57,10 +60,14 @@ pub(crate) async fn put_all(
     length: usize,
 ) {
     for number in numbers {
-        client
-            .put(put_to(queue, body(number, length)))
-            .await
-            .expect("put");
+        eventually("puts are accepted again", async || {
+            match client.put(put_to(queue, body(number, length))).await {
+                Ok(_) => true,
+                Err(error) if error.reason() == ReasonCode::STORAGE_MEDIUM_FULL => false,
+                Err(error) => panic!("put {number}: {error}"),
+            }
+        })
+        .await;
     }
 }
 
