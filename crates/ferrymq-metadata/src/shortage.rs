@@ -1,5 +1,5 @@
-//! Writes that wait for disk space or file descriptors. openraft takes every storage error for fatal, so these errors must not
-//! reach it (rule U18).
+//! Writes that wait for disk space, for file descriptors or for a failing device. openraft takes every storage error for fatal, so
+//! these errors must not reach it (rule U18). A store that cannot safely repeat a write answers [`StoreError::Failed`].
 
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -12,6 +12,16 @@ use ferrymq_store::StoreError;
 use crate::types::with_cause;
 
 const RETRY_PAUSE: Duration = Duration::from_millis(500);
+
+/// Whether the cause is `EIO`, which RocksDB reports only as text.
+fn is_device_error(error: &StoreError) -> bool {
+    const EIO: i32 = 5;
+    match error {
+        StoreError::Io { source, .. } => source.raw_os_error() == Some(EIO),
+        StoreError::Rows { message, .. } => message.contains("Input/output error"),
+        _ => false,
+    }
+}
 
 /// Shared by all writers of one node's metadata.
 #[derive(Debug, Default)]
@@ -29,7 +39,7 @@ impl Shortage {
     ) -> Result<T, StoreError> {
         // A full log is relieved by the thread that would wait here.
         let passes = |error: &StoreError| {
-            error.is_no_space()
+            (error.is_no_space() || is_device_error(error))
                 && !matches!(error, StoreError::LogFull { .. })
                 && !self.is_stopping.load(Ordering::Relaxed)
         };

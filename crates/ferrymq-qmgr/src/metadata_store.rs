@@ -1,14 +1,18 @@
 //! Log and state of the definitions: a journal of their own, and RocksDB under the state machine.
 
+mod log;
+
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use ferrymq_journal::{Journal, JournalOptions, JournalSync, OsDisk};
+use ferrymq_journal::JournalOptions;
 use ferrymq_metadata::{StateBatch, StateStore, VisitRow};
 use ferrymq_store::StoreError;
 use ferrymq_store_rocksdb::{Durability, Kv, KvBatch, RocksOptions};
 
 use crate::queue_manager::open_journal;
+
+use log::{DefinitionsLog, LogHandle};
 
 /// Size of a segment of the definitions' log, in bytes: a command has at most 64 KiB.
 const SEGMENT_BYTES: u64 = 4 * 1024 * 1024;
@@ -31,7 +35,7 @@ pub(crate) struct RocksState {
 }
 
 /// Opens both under `directory`.
-pub(crate) fn open(directory: &Path) -> Result<(Journal<OsDisk>, RocksState), StoreError> {
+pub(crate) fn open(directory: &Path) -> Result<(DefinitionsLog, RocksState), StoreError> {
     let options = JournalOptions {
         segment_bytes: SEGMENT_BYTES,
         segments_max: SEGMENTS,
@@ -42,7 +46,7 @@ pub(crate) fn open(directory: &Path) -> Result<(Journal<OsDisk>, RocksState), St
     let state = Kv::open(&directory.join("state"), &[TABLE], RocksOptions::default())?;
     let reserve = directory.join("log").join(ferrymq_journal::RESERVE_FILE);
     Ok((
-        log,
+        DefinitionsLog::new(log, &directory.join("log"), options),
         RocksState {
             rows: state,
             reserve,
@@ -66,7 +70,7 @@ pub(crate) fn check_state(directory: &Path) -> Result<(), StoreError> {
 /// What a backup of the definitions is made from.
 #[derive(Debug, Clone)]
 pub(crate) struct CopyDefinitions {
-    pub(crate) log: JournalSync<OsDisk>,
+    pub(crate) log: LogHandle,
     pub(crate) state: Arc<RocksState>,
     pub(crate) directory: PathBuf,
 }
@@ -76,7 +80,7 @@ impl CopyDefinitions {
     /// and not behind what the log has given up.
     pub(crate) fn copy(&self, to: &Path, pace: &mut dyn FnMut(usize)) -> Result<(), StoreError> {
         std::fs::create_dir_all(to).map_err(|e| StoreError::io("create", to.display(), e))?;
-        let log = self.log.begin_copy()?;
+        let log = self.log.current()?.begin_copy()?;
         log.write(&to.join("log"), pace)?;
         self.state.rows.checkpoint(&to.join("state"))?;
         let list = |e| StoreError::io("list", self.directory.display(), e);
@@ -114,6 +118,11 @@ impl StateStore for RocksState {
             Err(error) if error.is_no_space() => {
                 // A failure means that the reserve is used up already.
                 drop(std::fs::remove_file(&self.reserve));
+                self.rows.reopen()?;
+                self.rows.write(&out, Durability::Synced)
+            }
+            // After a failed sync too: reopening moves the write-ahead log into new, synced files.
+            Err(StoreError::Rows { .. }) => {
                 self.rows.reopen()?;
                 self.rows.write(&out, Durability::Synced)
             }

@@ -1,14 +1,16 @@
 //! Full and failing disks.
 
 use std::fs;
-use std::path::PathBuf;
-use std::process::Command;
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command};
 
 use ferrymq_client::Client;
 use ferrymq_tests::skip::skipped;
 use ferrymq_tests::small_disk::SmallDisk;
 use ferrymq_tests::traffic::{get_from, put_to};
 use ferrymq_types::ReasonCode;
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
 
 use crate::support::{Node, body, drain, eventually, http, put_all};
 
@@ -95,6 +97,81 @@ async fn u18_definitions_wait_out_a_full_disk() {
     node.mqsc("DEFINE QLOCAL(R)");
     node.run(&["cluster", "snapshot"], 0);
     assert_eq!(node.problem("definitions"), None);
+}
+
+/// Fails every sync of one file with `EIO` until it is dropped.
+struct FailingSyncs(Child);
+
+impl FailingSyncs {
+    async fn of(node: &Node, file: &Path) -> Option<Self> {
+        let strace = Command::new("strace")
+            .args(["-f", "-e", "trace=fsync,fdatasync"])
+            .args(["-e", "inject=fsync,fdatasync:error=EIO"])
+            .args(["-p", &node.pid().to_string(), "-P"])
+            .arg(file)
+            .stderr(fs::File::create(node.path("trace")).expect("create"))
+            .spawn();
+        let strace = strace.map_err(|error| skipped(format!("cannot run strace: {error}")));
+        let mut failing = Self(strace.ok()?);
+        let is_attached = || trace(node).contains(" attached");
+        eventually("strace attaches or exits", async || {
+            is_attached() || failing.0.try_wait().expect("wait").is_some()
+        })
+        .await;
+        if !is_attached() {
+            skipped(format!("strace cannot attach: {}", trace(node)));
+            return None;
+        }
+        Some(failing)
+    }
+}
+
+impl Drop for FailingSyncs {
+    fn drop(&mut self) {
+        // SIGTERM lets it detach. An error means that it has exited.
+        if kill(Pid::from_raw(self.0.id().cast_signed()), Signal::SIGTERM).is_ok() {
+            drop(self.0.wait());
+        }
+    }
+}
+
+fn trace(node: &Node) -> String {
+    fs::read_to_string(node.path("trace")).expect("read the trace")
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn inv_s2_definitions_recover_from_failed_syncs_without_a_restart() {
+    let mut node = Node::started();
+    let segment = node.path("data/metadata/log/segment-00000001.journal");
+    let Some(failing) = FailingSyncs::of(&node, &segment).await else {
+        return;
+    };
+    let in_doubt = node.output(&["mqsc", "-e", "DEFINE QLOCAL(DURING)"]);
+    assert!(!in_doubt.status.success());
+    assert!(node.problem("definition changes").is_some());
+    put_all(&node.client().await, "Q", 0..3, 10).await;
+    drop(failing);
+    node.wait_problem("definition changes", None).await;
+    node.mqsc("DEFINE QLOCAL(AFTER.LOG)");
+
+    let write_ahead_log = fs::read_dir(node.path("data/metadata/state"))
+        .unwrap()
+        .map(|entry| entry.unwrap().path())
+        .filter(|path| path.extension().is_some_and(|end| end == "log"))
+        .max();
+    let failing = FailingSyncs::of(&node, &write_ahead_log.unwrap()).await;
+    // In doubt if the rows take long to reopen; applied in either case.
+    node.output(&["mqsc", "-e", "DEFINE QLOCAL(DURING.ROWS)"]);
+    eventually("a sync fails", async || trace(&node).contains("INJECTED")).await;
+    drop(failing);
+    node.mqsc("DEFINE QLOCAL(AFTER.ROWS)");
+    node.run(&["backup", "create", "backup"], 0);
+    node.kill();
+    node.start();
+    for queue in ["DURING", "AFTER.LOG", "DURING.ROWS", "AFTER.ROWS"] {
+        node.mqsc(&format!("DISPLAY QLOCAL({queue})"));
+    }
+    assert_eq!(drain(&node.client().await, "Q").await, [0, 1, 2]);
 }
 
 /// Runs a script in the node's directory.

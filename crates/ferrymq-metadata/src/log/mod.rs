@@ -2,7 +2,7 @@
 //!
 //! Every entry that is not purged is in memory; the record log holds what memory is rebuilt from at open. One thread owns the record
 //! log: it takes all writes that wait, appends them, syncs once, and answers them in order. So entries, votes, truncations and purges
-//! become durable in the order in which Raft asked for them, and a failed sync is the last thing that the log does.
+//! become durable in the order in which Raft asked for them. A failed sync ends the log, unless the record log recovers from it.
 
 mod replay;
 mod writer;

@@ -164,7 +164,7 @@ impl<L: RecordLog> Writer<L> {
         }
         if must_sync && self.failed.is_none() {
             crash_point("raft.before_sync");
-            if let Err(error) = self.sync.sync() {
+            if let Err(error) = self.shortage.wait_out(|| self.sync.sync()) {
                 self.fail(&error);
             }
             crash_point("raft.after_sync");
@@ -343,7 +343,7 @@ impl<L: RecordLog> Writer<L> {
         let entries: Vec<Entry> = self.contents.entries.values().cloned().collect();
         self.append(&entries)?;
         self.write_small()?;
-        self.sync.sync().map(drop)
+        self.shortage.wait_out(|| self.sync.sync()).map(drop)
     }
 
     /// Gives back every segment before the first record that is needed.
@@ -363,8 +363,10 @@ impl<L: RecordLog> Writer<L> {
         if free <= self.log.recovered().guard.checkpoint {
             return Ok(());
         }
-        self.sync.checkpoint(free, &RowCounts::default())?;
-        self.log.recycle(free)?;
+        self.shortage.wait_out(|| {
+            self.sync.checkpoint(free, &RowCounts::default())?;
+            self.log.recycle(free)
+        })?;
         crash_point("raft.after_purge");
         Ok(())
     }
