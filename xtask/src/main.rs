@@ -2,6 +2,7 @@
 
 mod bench;
 mod demo;
+mod dist;
 mod fuzz;
 mod lint;
 mod python;
@@ -51,11 +52,15 @@ const COMMANDS: &[(&str, &str)] = &[
     ),
     (
         "bench",
-        "a table of speeds beside what wire and disk allow: [--runs N] [--shorter N] [--deep N, such as 5000000]",
+        "a table of speeds beside what wire and disk allow: [--runs N] [--shorter N] [--deep N, such as 5000000] [--binary PATH]",
     ),
     (
         "upgrade",
         "upgrade three nodes of the first release under load: --from OLD_BINARY [--to NEW_BINARY]",
+    ),
+    (
+        "dist",
+        "write a tarball, a Debian package and the Python wheel to dist/",
     ),
     ("setup", "install what the build needs, where it is missing"),
     ("docs", "build the documentation of the workspace"),
@@ -84,6 +89,7 @@ struct Options {
     deep: Option<u64>,
     from: Option<PathBuf>,
     to: Option<PathBuf>,
+    binary: Option<PathBuf>,
 }
 
 fn binary_path(option: &str, value: Option<&String>) -> Result<PathBuf, String> {
@@ -115,6 +121,9 @@ fn parse(command: &str, arguments: &[String]) -> Result<Options, String> {
             ("bench", "--runs") => options.runs = Some(number()?.max(1)),
             ("bench", "--shorter") => options.shorter = Some(number()?.max(1)),
             ("bench", "--deep") => options.deep = Some(number()?.max(100)),
+            ("bench", "--binary") => {
+                options.binary = Some(binary_path(argument, arguments.next())?)
+            }
             ("upgrade", "--from") => options.from = Some(binary_path(argument, arguments.next())?),
             ("upgrade", "--to") => options.to = Some(binary_path(argument, arguments.next())?),
             _ => return Err(format!("{command} does not know {argument}")),
@@ -126,6 +135,7 @@ fn parse(command: &str, arguments: &[String]) -> Result<Options, String> {
 fn execute(command: &str, options: &Options) -> Result<ExitCode, Outcome> {
     let builds = match command {
         "tidy" => false,
+        "bench" => options.binary.is_none(),
         "upgrade" => options.from.is_some() && options.to.is_none(),
         _ => COMMANDS.iter().any(|(name, _)| *name == command),
     };
@@ -138,7 +148,7 @@ fn execute(command: &str, options: &Options) -> Result<ExitCode, Outcome> {
         setup::ensure_test_tools(&mut workspace)?;
     }
     if builds && command != "fuzz" {
-        let release = options.release || command == "bench";
+        let release = options.release || matches!(command, "bench" | "dist");
         workspace.set(rocksdb::environment(&workspace, release)?);
     }
     match command {
@@ -166,7 +176,10 @@ fn execute(command: &str, options: &Options) -> Result<ExitCode, Outcome> {
             options.seed.unwrap_or(1),
         )?,
         "bench" => {
-            let binary = suites::build_release_binary(&workspace)?;
+            let binary = match &options.binary {
+                Some(binary) => binary.clone(),
+                None => suites::build_release_binary(&workspace)?,
+            };
             let plan = bench::Plan {
                 runs: options.runs.unwrap_or(5),
                 shorter: options.shorter.unwrap_or(1),
@@ -174,6 +187,7 @@ fn execute(command: &str, options: &Options) -> Result<ExitCode, Outcome> {
             };
             bench::run(&binary, &workspace.target, &plan)?;
         }
+        "dist" => dist::run(&workspace, &suites::build_release_binary(&workspace)?)?,
         "fuzz" => fuzz::run(&workspace, options.minutes.unwrap_or(1))?,
         "upgrade" => {
             let Some(old) = &options.from else {

@@ -1,6 +1,6 @@
 //! The virtual environment for the Python client and for tests written in Python.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use crate::run::{Outcome, Workspace};
@@ -53,6 +53,12 @@ impl<'a> Python<'a> {
             .arg("-m")
             .args(arguments);
         command
+    }
+
+    /// Builds the client's wheel in `folder`.
+    pub(crate) fn wheel(&self, folder: &Path) -> Result<(), Outcome> {
+        let build = ["pip", "wheel", "--quiet", "--no-deps", ".", "--wheel-dir"];
+        self.workspace.step(self.module(CLIENT, &build).arg(folder))
     }
 
     /// ruff on all Python code, mypy on the client's source.

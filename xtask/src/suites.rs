@@ -1,8 +1,7 @@
 //! Building and testing.
 //!
-//! Every step selects the whole workspace with its tests' dependencies. Cargo unites features over what is
-//! selected, and the code generators that RocksDB's build script uses are among them: a step that selected less
-//! (`-p ferrymq`) would get another build script and build RocksDB a second time.
+//! Every debug build selects the whole workspace with its tests' dependencies. Cargo unites features over what is
+//! selected, so a step that selected less (`-p ferrymq`) would build many dependencies a second time.
 
 mod runner;
 

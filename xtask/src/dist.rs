@@ -1,0 +1,47 @@
+//! `cargo xtask dist`: the tarball, the Debian package and the Python wheel.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use crate::python::Python;
+use crate::run::{Outcome, Workspace};
+
+/// Writes the packages of `binary` to `dist/`, and runs a cluster from each package that contains it.
+pub(crate) fn run(workspace: &Workspace, binary: &Path) -> Result<(), Outcome> {
+    let script = |name: &str| workspace.command(workspace.root.join("deploy/packages").join(name));
+    let out = emptied(workspace.root.join("dist"))?;
+    workspace.step(script("build.sh").arg(binary).arg(&out))?;
+    Python::prepare(workspace)?.wheel(&out)?;
+    let listed = fs::read_dir(&out).map_err(|error| format!("{}: {error}", out.display()))?;
+    let packages: Vec<PathBuf> = listed.flatten().map(|entry| entry.path()).collect();
+    for package in &packages {
+        let (program, arguments, inside) = match package.extension().and_then(|end| end.to_str()) {
+            Some("deb") => ("dpkg-deb", ["--extract", "."], "usr/bin/ferrymq"),
+            Some("gz") => ("tar", ["-xf", "--strip-components=1"], "bin/ferrymq"),
+            _ => continue,
+        };
+        let unpacked = emptied(workspace.target.join("unpacked"))?;
+        let ([before, after], mut unpack) = (arguments, workspace.command(program));
+        workspace.step(
+            unpack
+                .current_dir(&unpacked)
+                .arg(before)
+                .arg(package)
+                .arg(after),
+        )?;
+        workspace.step(script("smoke-test.sh").arg(unpacked.join(inside)))?;
+    }
+    for package in packages {
+        eprintln!("xtask: wrote {}", package.display());
+    }
+    Ok(())
+}
+
+fn emptied(folder: PathBuf) -> Result<PathBuf, String> {
+    let failed = |error| format!("{}: {error}", folder.display());
+    if folder.exists() {
+        fs::remove_dir_all(&folder).map_err(failed)?;
+    }
+    fs::create_dir_all(&folder).map_err(failed)?;
+    Ok(folder)
+}
