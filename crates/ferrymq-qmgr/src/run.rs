@@ -116,14 +116,28 @@ pub fn check_with_warnings(config: &NodeConfig) -> Result<Vec<String>, RunError>
     let joined =
         Joined::read(&metadata_directory(config)).map_err(|error| RunError::metadata(&error))?;
     Security::check(config).map_err(RunError::Config)?;
-    let warnings = certificates::check(config, joined.as_ref())?;
+    let mut warnings = certificates::check(config, joined.as_ref())?;
     create_data_directory(config)?;
     let peer = (!config.cluster.peers.is_empty()).then_some(("listen.peer", config.listen.peer));
     for (key, address) in [("listen.mq", config.listen.mq)].into_iter().chain(peer) {
         // Bound and let go of again; plain or not was checked with the configuration.
         let security = ListenerSecurity::PlainLoopback;
         if address.ip().is_loopback() {
-            bind(key, address, security, ServerLimits::default())?;
+            match bind(key, address, security, ServerLimits::default()) {
+                Ok(_) => {}
+                Err(RunError::Listen {
+                    source: ListenError::Bind { source, .. },
+                    ..
+                }) if source.kind() == std::io::ErrorKind::AddrInUse
+                    && data_directory::is_in_use(config) =>
+                {
+                    warnings.push(format!(
+                        "{key}: {address} is in use and this node is running; \
+                         if you changed the address, check that no other program uses it"
+                    ));
+                }
+                Err(error) => return Err(error),
+            }
         }
     }
     Ok(warnings)

@@ -79,6 +79,34 @@ fn dashboards_and_alerts_use_metrics_that_a_node_exports() {
 }
 
 #[test]
+fn a_configuration_is_checked_while_its_node_runs() {
+    let script = r#"
+        printf 'node = { name = "n", data_dir = "own", qmgrs = ["Q"] }\n' >own.toml
+        printf 'listen.mq = "127.0.0.1:0"\n' >>own.toml
+        printf 'storage = { segment = "8MiB", journal = "64MiB" }\n' >>own.toml
+        ferrymq serve --config own.toml >serve.out &
+        eventually 'grep listens serve.out'
+        sed -i "s/127.0.0.1:0/$(sed -n 's/.*listens on //p' serve.out)/" own.toml
+        ferrymq serve --check --config own.toml 2>&1
+
+        # The same port is an error for a stopped node, whose lock file remains.
+        sed 's/"own"/"other"/' own.toml >other.toml
+        mkdir -p other/metadata/log
+        cp own/metadata/log/LOCK other/metadata/log
+        ferrymq serve --check --config other.toml 2>other.err || echo "other: status $?"
+        grep 'listen.mq.*in use' other.err
+    "#;
+    let out = shell::run(&Home::new(), script);
+    for part in [
+        "this node is running",
+        "own.toml is valid",
+        "other: status 2",
+    ] {
+        assert!(out.contains(part), "{part}: {out}");
+    }
+}
+
+#[test]
 fn the_compose_setup_writes_valid_configurations() {
     let script = format!(
         "cp '{}' . && ./setup.sh

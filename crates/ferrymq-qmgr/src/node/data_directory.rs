@@ -1,5 +1,6 @@
 //! Checks of a data directory as a whole: missing or partial state is not taken for a new node.
 
+use std::fs::{File, TryLockError};
 use std::path::Path;
 
 use ferrymq_store::{Finding, StoreError};
@@ -48,6 +49,12 @@ pub(crate) fn check(config: &NodeConfig) -> Result<(), RunError> {
         return Ok(());
     }
     check_may_create(config, &metadata).map_err(|error| RunError::metadata(&error))
+}
+
+/// Whether a running node holds the lock of this data directory's metadata log.
+pub(crate) fn is_in_use(config: &NodeConfig) -> bool {
+    File::open(metadata_directory(config).join("log/LOCK"))
+        .is_ok_and(|file| matches!(file.try_lock_shared(), Err(TryLockError::WouldBlock)))
 }
 
 /// Refuses to create a store in `directory` under `storage.require_existing`.
