@@ -470,6 +470,36 @@ fn a_load_is_measured_and_every_message_of_it_arrives_once() {
     assert!(report["latency_us"].is_null(), "{report}");
 }
 
+#[test]
+fn bench_defines_its_default_queues_and_reports_other_missing_queues() {
+    let home = Home::new();
+    let dev = Dev::start(&home);
+    let bench = |words: &str, code| {
+        let line = format!("bench {words} --messages 5 --idle 2m --verify -o json");
+        dev.check(&line.split(' ').collect::<Vec<_>>(), code)
+    };
+    for (words, code, queue) in [
+        ("get", 1, "BENCH"),
+        ("put --queue TYPO", 3, "TYPO"),
+        ("putget --queue TYPO", 1, "TYPO"),
+        ("roundtrip --queue TYPO", 1, "TYPO"),
+    ] {
+        let (_, err) = bench(words, code);
+        assert_eq!(json(&err)["error"]["mqrc"], 2085, "{words}: {err}");
+        let expected = format!("queue {queue} does not exist; define it");
+        assert!(err.contains(&expected), "{words}: {err}");
+    }
+    for words in ["put", "get", "putget --queues 2", "roundtrip"] {
+        let (out, _) = bench(&format!("{words} --clients 2"), 0);
+        assert_eq!(json(&out)["messages"], 10, "{words}: {out}");
+    }
+    let (out, _) = dev.check(&["mqsc", "-e", "DISPLAY QLOCAL(BENCH*) MAXDEPTH"], 0);
+    assert_eq!(out.matches("MAXDEPTH(999999999)").count(), 5, "{out}");
+    // An existing queue keeps its definition.
+    dev.check(&["mqsc", "-e", "ALTER QLOCAL(BENCH) MAXDEPTH(2)"], 0);
+    assert_eq!(json(&bench("put", 3).1)["error"]["mqrc"], 2053);
+}
+
 /// Gets one message of LOAD into a file and returns the file.
 fn take_one(dev: &Dev<'_>, home: &Home) -> std::path::PathBuf {
     let into = tempfile::tempdir_in(home.directory.path()).expect("a directory");

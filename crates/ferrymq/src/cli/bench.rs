@@ -13,7 +13,7 @@ use crate::parse;
 pub(crate) enum BenchCommand {
     /// Put messages
     Put(BenchArgs),
-    /// Get and acknowledge existing messages with a push consumer
+    /// Get and acknowledge the messages of an earlier `bench put`, with a push consumer
     Get(BenchArgs),
     /// Put and get at the same time
     Putget(BenchArgs),
@@ -43,8 +43,8 @@ pub(crate) enum BenchCommand {
 
 #[derive(Debug, Clone, Args)]
 pub(crate) struct BenchArgs {
-    /// Queue, or with --queues the beginning of QUEUE.1, QUEUE.2 and so on; they must exist
-    #[arg(long, value_name = "QUEUE", default_value = "BENCH", value_parser = parse::name::<QueueName>)]
+    /// Queue, or with --queues the prefix of QUEUE.1, QUEUE.2 and so on. put, putget and roundtrip define missing BENCH queues; other queues must exist
+    #[arg(long, value_name = "QUEUE", default_value = BenchArgs::DEFAULT_QUEUE, value_parser = parse::name::<QueueName>)]
     pub(crate) queue: QueueName,
     /// Number of producer connections, and of consumer connections
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=1000))]
@@ -90,6 +90,10 @@ pub(crate) struct BenchArgs {
     /// Print the result as CSV with a header row
     #[arg(long)]
     pub(crate) csv: bool,
+}
+
+impl BenchArgs {
+    pub(crate) const DEFAULT_QUEUE: &str = "BENCH";
 }
 
 #[derive(Debug, Args)]

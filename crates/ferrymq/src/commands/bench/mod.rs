@@ -7,6 +7,7 @@ mod failover;
 mod floor;
 mod load;
 mod nodes;
+mod queues;
 mod refusals;
 mod relay;
 mod report;
@@ -69,7 +70,10 @@ pub(crate) async fn run(invocation: &mut Invocation, command: BenchCommand) -> R
                 .to_owned(),
         ));
     }
-    let report = measure(invocation, workload, &args).await?;
+    queues::define_missing(invocation, &args, workload).await?;
+    let report = measure(invocation, workload, &args)
+        .await
+        .map_err(queues::explain_missing)?;
     report.print(&mut invocation.output, args.csv)?;
     judge(&report)
 }
@@ -90,8 +94,12 @@ fn judge(report: &Report) -> Result<(), Failure> {
         )));
     }
     if failed > 0 {
-        let done = format!("{} messages", report.messages);
-        return Err(Failure::Partly { done, cause: None });
+        let done = format!("{} messages transferred", report.messages);
+        let cause = report
+            .first_error
+            .clone()
+            .map(|error| Box::new(queues::explain_missing(error.into())));
+        return Err(Failure::Partly { done, cause });
     }
     Ok(())
 }
@@ -178,6 +186,7 @@ fn report_of(load: &Load, workload: Workload, tally: Tally, cpu: f64) -> Report 
         missing,
         verified: checked.then(|| load.ledger().verdict(load.expected())),
         errors: tally.errors,
+        first_error: tally.first_error,
     }
 }
 
@@ -244,13 +253,7 @@ async fn look_at_rest(
         Workload::Put | Workload::Get => Others::MayBeThere,
         Workload::PutGet | Workload::RoundTrip => Others::AreWrong,
     };
-    let mut queues: Vec<String> = (0..args.queues)
-        .map(|n| load::queue_name(args, n))
-        .collect();
-    if workload == Workload::RoundTrip {
-        queues.extend((0..args.clients).map(|n| load::reply_queue_name(args, n)));
-    }
-    for queue in queues {
+    for queue in queues::names(args, workload) {
         for message in browse(client, queue_manager, &queue, REST_MAX).await? {
             let seen = load.read(&message.data);
             load.ledger().find_left(seen, others);

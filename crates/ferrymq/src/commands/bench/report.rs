@@ -20,6 +20,7 @@ pub(super) struct Tally {
     pub(super) messages: u64,
     latencies: Histogram<u64>,
     pub(super) errors: BTreeMap<String, u64>,
+    pub(super) first_error: Option<ClientError>,
 }
 
 impl Default for Tally {
@@ -29,6 +30,7 @@ impl Default for Tally {
             latencies: Histogram::new_with_bounds(1, LATENCY_MAX_US, 3)
                 .expect("the bounds are in order and three digits are allowed"),
             errors: BTreeMap::new(),
+            first_error: None,
         }
     }
 }
@@ -40,6 +42,7 @@ impl Tally {
     }
 
     pub(super) fn failed(&mut self, error: &ClientError) {
+        self.first_error.get_or_insert_with(|| error.clone());
         let count = self.errors.entry(error.reason().to_string()).or_default();
         *count = count.saturating_add(1);
     }
@@ -53,6 +56,9 @@ impl Tally {
     }
 
     pub(super) fn add_errors(&mut self, other: &Self) {
+        if self.first_error.is_none() {
+            self.first_error.clone_from(&other.first_error);
+        }
         for (reason, count) in &other.errors {
             let sum = self.errors.entry(reason.clone()).or_default();
             *sum = sum.saturating_add(*count);
@@ -82,6 +88,8 @@ pub(super) struct Report {
     /// Messages that were waited for and did not come.
     pub(super) missing: u64,
     pub(super) errors: BTreeMap<String, u64>,
+    #[serde(skip)]
+    pub(super) first_error: Option<ClientError>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) verified: Option<Verdict>,
 }
