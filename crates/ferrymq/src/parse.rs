@@ -128,11 +128,18 @@ pub(crate) fn reason(text: &str) -> Result<ReasonCode, String> {
 }
 
 /// A hash of causes: up to 16 hexadecimal digits.
-pub(crate) fn cause_hash(text: &str) -> Result<u64, String> {
+pub(crate) fn cause_hash(text: &str) -> Option<u64> {
     u64::from_str_radix(text, 16)
         .ok()
         .filter(|_| !text.starts_with('+'))
-        .ok_or_else(|| "expected up to 16 hexadecimal digits".to_owned())
+}
+
+/// Shorter hexadecimal words, such as `503` or `bad`, are texts and not cause hashes.
+const HASH_DIGITS_MIN: usize = 12;
+
+/// The hash in a `--cause` value, unless the value could be a cause text.
+pub(crate) fn unambiguous_cause_hash(text: &str) -> Option<u64> {
+    cause_hash(text).filter(|hash| *hash == 0 || text.len() >= HASH_DIGITS_MIN)
 }
 
 /// A correlation id in hexadecimal digits.

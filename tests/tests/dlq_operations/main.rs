@@ -3,6 +3,7 @@
 mod channels;
 mod definitions;
 mod export;
+mod log;
 mod messages;
 mod previews;
 mod rules_tables;

@@ -319,9 +319,9 @@ pub(crate) struct AccountArgs {
     /// Only entries of the message with this id
     #[arg(long, value_name = "HEX", value_parser = parse::message_id)]
     pub(crate) id: Option<MessageId>,
-    /// Only entries with this cause hash, as `dlq groups` shows
-    #[arg(long, value_name = "HASH", value_parser = parse::cause_hash)]
-    pub(crate) cause: Option<u64>,
+    /// Only entries with this cause: its complete text, its hash, or part of a cause that `dlq groups` lists
+    #[arg(long, value_name = "TEXT|HASH", value_parser = cause)]
+    pub(crate) cause: Option<String>,
     /// Only entries with this source or target queue
     #[arg(long, value_name = "QUEUE", value_parser = parse::name::<QueueName>)]
     pub(crate) queue: Option<QueueName>,

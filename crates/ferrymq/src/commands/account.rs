@@ -1,5 +1,7 @@
 //! `ferrymq log account`, `ferrymq dlq log`: what became of messages but for committed gets.
 
+use std::collections::BTreeSet;
+
 use bytes::Bytes;
 use ferrymq_client::admin_wire::{DescribeLogResponse, ListAccountRequest, ListAccountResponse};
 use ferrymq_types::{MessageId, ReasonCode, Timestamp};
@@ -8,7 +10,8 @@ use serde::Serialize;
 use crate::cli::AccountArgs;
 use crate::commands::TIMEOUT_DEFAULT;
 use crate::failure::Failure;
-use crate::invocation::{Invocation, Retry, now};
+use crate::invocation::{Connected, Invocation, Retry, now};
+use crate::parse;
 
 /// An entry as JSON.
 #[derive(Debug, Serialize)]
@@ -84,11 +87,16 @@ pub(crate) async fn run(invocation: &mut Invocation, args: &AccountArgs) -> Resu
     let since = since.map_err(Failure::Usage)?;
     let connected = invocation.connect(Retry::Yes, TIMEOUT_DEFAULT).await?;
     let admin = connected.client.admin();
+    let causes = match &args.cause {
+        Some(cause) => cause_hashes(invocation, &connected, cause).await?,
+        None => BTreeSet::new(),
+    };
     let wanted = ListAccountRequest {
         queue_manager: connected.queue_manager(),
         since_ms: since.as_millis(),
         message_id: args.id.map(|id| Bytes::copy_from_slice(id.as_bytes())),
-        cause_hash: args.cause,
+        // The node filters by one hash; several are filtered below.
+        cause_hash: causes.first().copied().filter(|_| causes.len() == 1),
         queue: args.queue.as_ref().map(ToString::to_string),
         ..ListAccountRequest::default()
     };
@@ -96,6 +104,9 @@ pub(crate) async fn run(invocation: &mut Invocation, args: &AccountArgs) -> Resu
     let output = &mut invocation.output;
     let mut rows = Vec::new();
     while let Some(entry) = entries.next().await? {
+        if args.cause.is_some() && !causes.contains(&entry.cause_hash) {
+            continue;
+        }
         let document = EntryDocument::new(&entry);
         if output.is_text() {
             rows.push(document.row());
@@ -122,6 +133,39 @@ pub(crate) async fn run(invocation: &mut Invocation, args: &AccountArgs) -> Resu
         output.remark(&reach(&log));
     }
     Ok(())
+}
+
+/// The hashes that `--cause` selects. Log entries store only the hash, so partial text is looked up in the dead-letter groups.
+async fn cause_hashes(
+    invocation: &mut Invocation,
+    connected: &Connected,
+    cause: &str,
+) -> Result<BTreeSet<u64>, Failure> {
+    if let Some(hash) = parse::unambiguous_cause_hash(cause) {
+        return Ok(BTreeSet::from([hash]));
+    }
+    let groups = match connected
+        .client
+        .dlq()
+        .groups(&connected.queue_manager())
+        .await
+    {
+        // A role may read the log without being allowed to list dead letters.
+        Err(error) if error.reason() == ReasonCode::NOT_AUTHORIZED => Vec::new(),
+        groups => groups?,
+    };
+    invocation.output.remark(
+        "partial text matches only the causes that `ferrymq dlq groups` shows you; \
+         for other causes, give the complete text or the hash",
+    );
+    let part = cause.to_lowercase();
+    Ok(groups
+        .iter()
+        .filter(|group| group.cause.to_lowercase().contains(&part))
+        .filter_map(|group| group.cause_hash)
+        .chain([ferrymq_deadletter::cause_hash(cause)])
+        .chain(parse::cause_hash(cause))
+        .collect())
 }
 
 /// Where the log begins, so that a missing entry is not taken for proof that nothing happened.

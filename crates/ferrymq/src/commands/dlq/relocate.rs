@@ -23,9 +23,6 @@ use crate::progress::Progress;
 /// A retry of more messages than this, without `--rate`, draws a warning.
 const BULK_RETRY_MIN: u64 = 100;
 
-/// Shorter hexadecimal words, such as `503` or `bad`, are texts and not cause hashes.
-const HASH_DIGITS_MIN: usize = 12;
-
 impl MessageFilter {
     const fn is_empty(&self) -> bool {
         self.id.is_none()
@@ -48,11 +45,7 @@ impl MessageFilter {
                 .map_err(Failure::Usage)
         });
         let cause = self.cause.as_deref();
-        let hash = cause.and_then(|text| {
-            parse::cause_hash(text)
-                .ok()
-                .filter(|hash| *hash == 0 || text.len() >= HASH_DIGITS_MIN)
-        });
+        let hash = cause.and_then(parse::unambiguous_cause_hash);
         Ok(MoveFilter {
             message_id: self.id.as_ref().map(|id| bytes(id.as_bytes())),
             correlation_id: self.correl.as_ref().map(|id| bytes(id.as_bytes())),
