@@ -22,29 +22,33 @@ use run::{Outcome, Workspace};
 const COMMANDS: &[(&str, &str)] = &[
     (
         "demo",
-        "build, run three queue managers and show what they promise [--keep]; demo deadletter: what becomes of messages that fail; demo console: a cluster to explore in a browser",
+        "build and demonstrate a three-node cluster [--keep]; demo deadletter: redelivery and \
+         dead letters; demo console: a cluster to explore in a browser",
     ),
     (
         "test",
-        "tidy, build, then every suite (the build server runs this)",
+        "run tidy, build, then run every test suite (as CI does)",
     ),
     (
         "ci",
-        "lint, docs, tidy, deny where it is installed, then test",
+        "run lint, docs, tidy, cargo-deny if installed, then test",
     ),
     (
         "lint",
-        "rustfmt, clippy, ruff and mypy (the build server runs this first)",
+        "run rustfmt, clippy, ruff and mypy (CI runs this first)",
     ),
-    ("tidy", "house rules: layers, lints, file sizes, documents"),
-    ("fix", "fmt and clippy --fix: edits files"),
+    (
+        "tidy",
+        "check crate layers, lint settings, file sizes and documents",
+    ),
+    ("fix", "apply rustfmt and clippy --fix to the source files"),
     (
         "sim",
-        "the simulator alone: --seeds N [--first S] [--release]",
+        "run the simulator: --seeds N [--first S] [--release]",
     ),
     (
         "chaos",
-        "three nodes in a network that fails: [--minutes N] [--seed S]",
+        "test three nodes under network faults: [--minutes N] [--seed S]",
     ),
     (
         "fuzz",
@@ -62,7 +66,7 @@ const COMMANDS: &[(&str, &str)] = &[
         "dist",
         "write a tarball, a Debian package and the Python wheel to dist/",
     ),
-    ("setup", "install what the build needs, where it is missing"),
+    ("setup", "install missing build dependencies"),
     ("docs", "build the documentation of the workspace"),
 ];
 
@@ -126,7 +130,7 @@ fn parse(command: &str, arguments: &[String]) -> Result<Options, String> {
             }
             ("upgrade", "--from") => options.from = Some(binary_path(argument, arguments.next())?),
             ("upgrade", "--to") => options.to = Some(binary_path(argument, arguments.next())?),
-            _ => return Err(format!("{command} does not know {argument}")),
+            _ => return Err(format!("{command} has no option {argument}")),
         }
     }
     Ok(options)
@@ -200,7 +204,7 @@ fn execute(command: &str, options: &Options) -> Result<ExitCode, Outcome> {
             upgrade::run(&workspace, old, &new)?;
         }
         "docs" => suites::docs(&workspace)?,
-        _ => return Err(Outcome::Usage(format!("there is no command {command}"))),
+        _ => return Err(Outcome::Usage(format!("unknown command {command}"))),
     }
     Ok(ExitCode::SUCCESS)
 }
@@ -242,7 +246,7 @@ mod tests {
         assert!(parse("demo", &words("--keep")).unwrap().keep);
         assert_eq!(
             parse("test", &words("--keep")),
-            Err("test does not know --keep".to_owned())
+            Err("test has no option --keep".to_owned())
         );
         assert!(parse("sim", &words("--seeds many")).is_err());
         assert!(parse("sim", &words("--seeds")).is_err());
@@ -251,6 +255,6 @@ mod tests {
     #[test]
     fn an_unknown_command_is_a_usage_error() {
         let error = execute("tets", &Options::default()).unwrap_err();
-        assert_eq!(error, Outcome::Usage("there is no command tets".to_owned()));
+        assert_eq!(error, Outcome::Usage("unknown command tets".to_owned()));
     }
 }

@@ -25,7 +25,7 @@ pub enum ClientError {
     #[error("an https:// address needs a file of trusted CA certificates")]
     NoAuthorities,
     /// A file for TLS cannot be used.
-    #[error("set up TLS")]
+    #[error("cannot set up TLS")]
     TlsFiles(#[source] Arc<TlsError>),
     /// The connection is lost. What was under way may have taken effect; open units of work are backed out.
     #[error("the connection to the queue manager is lost: {0}")]
@@ -201,7 +201,10 @@ mod tests {
     #[test]
     fn causes_are_told_once() {
         let error = unreachable(io::ErrorKind::ConnectionRefused);
-        assert_eq!(error.with_causes(), "connect to h:1: connection refused");
+        assert_eq!(
+            error.with_causes(),
+            "cannot connect to h:1: connection refused"
+        );
     }
 
     #[test]

@@ -49,7 +49,7 @@ impl Shortage {
         };
         tracing::error!(
             id = "FMQ9508E",
-            "changes of definitions wait for resources; messaging goes on: {cause}"
+            "definition changes are waiting for resources; messaging continues: {cause}"
         );
         self.waiting.send_modify(|all| all.push(cause.clone()));
         let result = loop {
@@ -64,9 +64,7 @@ impl Shortage {
                 all.remove(own);
             }
         });
-        result.inspect(|_| {
-            tracing::info!(id = "FMQ9509I", "changes of definitions are written again")
-        })
+        result.inspect(|_| tracing::info!(id = "FMQ9509I", "definition changes have resumed"))
     }
 
     /// As [`Shortage::wait_out`], for the snapshot file.

@@ -9,7 +9,7 @@ use ferrymq_types::ReasonCode;
 #[derive(Debug, thiserror::Error)]
 pub enum TlsError {
     /// A file could not be opened or read.
-    #[error("read {path}")]
+    #[error("cannot read {path}")]
     Read {
         /// The file.
         path: PathBuf,
@@ -17,7 +17,7 @@ pub enum TlsError {
         source: io::Error,
     },
     /// A file could not be written.
-    #[error("write {path}")]
+    #[error("cannot write {path}")]
     Write {
         /// The file.
         path: PathBuf,
@@ -60,7 +60,7 @@ pub enum TlsError {
     #[error("{0}")]
     Request(String),
     /// The signing library refused.
-    #[error("create certificate")]
+    #[error("cannot create the certificate")]
     Create(#[source] rcgen::Error),
 }
 

@@ -17,7 +17,7 @@ pub enum ListenError {
     #[error("{0} is not a loopback address: without TLS a listener is for this machine only")]
     PlainText(SocketAddr),
     /// The address cannot be used.
-    #[error("listen on {address}")]
+    #[error("cannot listen on {address}")]
     Bind {
         /// The address.
         address: SocketAddr,
@@ -30,7 +30,7 @@ pub enum ListenError {
 #[derive(Debug, thiserror::Error)]
 pub enum ConnectError {
     /// No address, nobody listens, or the network is down.
-    #[error("connect to {target}")]
+    #[error("cannot connect to {target}")]
     Unreachable {
         /// What was dialled.
         target: String,
@@ -48,7 +48,7 @@ pub enum ConnectError {
         address: SocketAddr,
     },
     /// The deadline passed.
-    #[error("connect to {target}: no answer within {after:?}")]
+    #[error("cannot connect to {target}: no answer within {after:?}")]
     Timeout {
         /// What was dialled.
         target: String,
@@ -57,7 +57,7 @@ pub enum ConnectError {
     },
     /// The handshake failed, or the server ended the connection with a TLS alert: it does so after the client's handshake if it does not
     /// accept the client's certificate.
-    #[error("TLS with {target}")]
+    #[error("TLS with {target} failed")]
     Tls {
         /// What was dialled.
         target: String,

@@ -114,7 +114,7 @@ impl Alias {
 /// Makes a link of each name in a directory; says which.
 pub(crate) fn install(directory: &Path) -> Result<Vec<&'static str>, Failure> {
     let wrong = |path: &Path, error: &std::io::Error| {
-        Failure::System(format!("link {}: {error}", path.display()))
+        Failure::System(format!("cannot link {}: {error}", path.display()))
     };
     let program = std::env::current_exe().map_err(|error| {
         Failure::System(format!("cannot locate the ferrymq executable: {error}"))

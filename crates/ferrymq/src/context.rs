@@ -201,7 +201,7 @@ impl Environment {
             Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Vec::new()),
             Err(error) => {
                 return Err(Failure::System(format!(
-                    "read {}: {error}",
+                    "cannot read {}: {error}",
                     directory.display()
                 )));
             }
@@ -237,7 +237,7 @@ impl Environment {
         }
         let path = self.contexts_directory()?.join(DEFAULT_FILE);
         replace_private(&path, name.as_bytes())
-            .map_err(|e| Failure::System(format!("write {}: {e}", path.display())))
+            .map_err(|e| Failure::System(format!("cannot write {}: {e}", path.display())))
     }
 
     /// Deletes a context, even one that cannot be parsed.
@@ -245,7 +245,7 @@ impl Environment {
         let path = self.context_file(name)?;
         fs::remove_file(&path).map_err(|error| match error.kind() {
             ErrorKind::NotFound => unknown_context(name),
-            _ => Failure::System(format!("remove {}: {error}", path.display())),
+            _ => Failure::System(format!("cannot remove {}: {error}", path.display())),
         })?;
         if self.default_context()?.as_deref() == Some(name) {
             self.set_default_context(DEV_CONTEXT)?;
@@ -258,7 +258,7 @@ impl Environment {
         let path = self.context_file(name)?;
         let text = toml::to_string(context).map_err(|e| Failure::System(e.to_string()))?;
         replace_private(&path, text.as_bytes())
-            .map_err(|e| Failure::System(format!("write {}: {e}", path.display())))
+            .map_err(|e| Failure::System(format!("cannot write {}: {e}", path.display())))
     }
 
     /// Removes a context if it still is as `context` says.
@@ -266,7 +266,7 @@ impl Environment {
         let path = self.context_file(name)?;
         if read_context(&path)?.as_ref() == Some(context) {
             fs::remove_file(&path)
-                .map_err(|e| Failure::System(format!("remove {}: {e}", path.display())))?;
+                .map_err(|e| Failure::System(format!("cannot remove {}: {e}", path.display())))?;
         }
         Ok(())
     }

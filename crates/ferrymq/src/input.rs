@@ -66,7 +66,7 @@ pub(crate) fn at_most_one_message(name: &str, from: impl io::Read) -> Result<Vec
     let mut bytes = Vec::new();
     from.take(u64::from(MESSAGE_LENGTH_MAX) + 1)
         .read_to_end(&mut bytes)
-        .map_err(|error| Failure::Usage(format!("read {name}: {error}")))?;
+        .map_err(|error| Failure::Usage(format!("cannot read {name}: {error}")))?;
     if bytes.len() as u64 > u64::from(MESSAGE_LENGTH_MAX) {
         let text = format!("{name} is longer than {MESSAGE_LENGTH_MAX} bytes");
         return Err(Failure::Usage(text));

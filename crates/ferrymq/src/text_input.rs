@@ -21,7 +21,7 @@ pub(crate) fn read_file(path: &Path, syntax: Syntax) -> io::Result<String> {
 /// As [`read_file`], with a usage error that names the file.
 pub(crate) fn read_text(path: &Path, syntax: Syntax) -> Result<String, Failure> {
     read_file(path, syntax)
-        .map_err(|error| Failure::Usage(format!("read {}: {error}", path.display())))
+        .map_err(|error| Failure::Usage(format!("cannot read {}: {error}", path.display())))
 }
 
 /// The lines of a script on stdin. At most `ahead` lines are buffered.

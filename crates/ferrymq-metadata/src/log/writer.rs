@@ -189,7 +189,7 @@ impl<L: RecordLog> Writer<L> {
     /// What was written since the last sync that succeeded is not known; nothing more is written. Raft hears of it at its next write.
     fn fail(&mut self, error: &StoreError) {
         let cause = with_cause(error);
-        tracing::error!(%cause, "the Raft log failed: this node's metadata stops");
+        tracing::error!(%cause, "the Raft log failed; stopping this node's metadata service");
         self.failed.get_or_insert(cause);
     }
 

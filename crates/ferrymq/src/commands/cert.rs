@@ -67,7 +67,7 @@ pub(crate) fn run(invocation: &mut Invocation, command: CertCommand) -> Result<(
 
 fn create_directory(directory: &Path) -> Result<(), Failure> {
     std::fs::create_dir_all(directory)
-        .map_err(|error| Failure::System(format!("create {}: {error}", directory.display())))
+        .map_err(|error| Failure::System(format!("cannot create {}: {error}", directory.display())))
 }
 
 fn authority(leaf: &LeafArgs) -> Result<Authority, Failure> {

@@ -64,7 +64,7 @@ pub(super) async fn source(args: &DataArgs) -> Result<(Source, &'static str), Fa
     Ok(match (args.body.as_deref(), file) {
         (_, Some(path)) => {
             let open = File::open(path)
-                .map_err(|error| Failure::Usage(format!("open {path}: {error}")))?;
+                .map_err(|error| Failure::Usage(format!("cannot open {path}: {error}")))?;
             if args.lines {
                 (Source::File(BufReader::new(open)), text)
             } else {

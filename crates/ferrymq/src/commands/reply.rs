@@ -181,7 +181,7 @@ fn text_message(data: Bytes) -> wire::Message {
 
 /// Runs a shell command with the data on stdin. Returns what it writes to stdout, at most as much as a message holds.
 fn execute(command: &str, data: Bytes) -> Result<Vec<u8>, Failure> {
-    let failed = |error: io::Error| Failure::System(format!("run `{command}`: {error}"));
+    let failed = |error: io::Error| Failure::System(format!("cannot run `{command}`: {error}"));
     let mut child = Command::new("sh")
         .args(["-c", command])
         .stdin(Stdio::piped())

@@ -91,7 +91,7 @@ async fn data(body: Option<&str>) -> Result<(Bytes, &'static str), Failure> {
     Ok(match (body, file) {
         (_, Some(path)) => {
             let open = std::fs::File::open(path)
-                .map_err(|error| Failure::Usage(format!("open {path}: {error}")))?;
+                .map_err(|error| Failure::Usage(format!("cannot open {path}: {error}")))?;
             let bytes = input::at_most_one_message(path, open)?;
             (bytes.into(), MessageDescriptor::FORMAT_NONE)
         }

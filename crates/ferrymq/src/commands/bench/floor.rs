@@ -44,8 +44,9 @@ struct Peer {
 type Arrived = (Arc<Peer>, Vec<SessionCall>);
 
 pub(crate) async fn run(invocation: &mut Invocation, args: FloorArgs) -> Result<(), Failure> {
-    let system =
-        |what: &str, error: &dyn std::fmt::Display| Failure::System(format!("{what}: {error}"));
+    let system = |what: &str, error: &dyn std::fmt::Display| {
+        Failure::System(format!("cannot {what}: {error}"))
+    };
     let log = Log::create(&args.file, args.length).map_err(|e| system("write the file", &e))?;
     let (arrivals, arrived) = std::sync::mpsc::channel();
     let mut writer = Writer::new(log);

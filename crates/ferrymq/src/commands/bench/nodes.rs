@@ -30,7 +30,7 @@ pub(super) const CONNECTIONS: &str = "BENCH.SVRCONN";
 const SECURE: &str = "SSLCIPH(ANY_TLS12_OR_HIGHER)";
 
 pub(super) fn system(what: &str, error: &dyn std::fmt::Display) -> Failure {
-    Failure::System(format!("{what}: {error}"))
+    Failure::System(format!("cannot {what}: {error}"))
 }
 
 /// A directory that goes with everything in it.
@@ -226,7 +226,8 @@ impl Node {
     /// Its resident memory now.
     pub(super) fn resident_mib(&self) -> Result<f64, Failure> {
         let path = format!("/proc/{}/status", self.process.0.id());
-        let status = std::fs::read_to_string(&path).map_err(|error| system(&path, &error))?;
+        let status = std::fs::read_to_string(&path)
+            .map_err(|error| system(&format!("read {path}"), &error))?;
         let kib = status
             .split_whitespace()
             .skip_while(|word| *word != "VmRSS:")
@@ -234,7 +235,7 @@ impl Node {
         let kib: f64 = kib
             .unwrap_or_default()
             .parse()
-            .map_err(|error| system(&path, &error))?;
+            .map_err(|error| system(&format!("read {path}"), &error))?;
         Ok(kib / 1024.0)
     }
 

@@ -108,7 +108,7 @@ pub(super) async fn run(
 }
 
 fn system(error: impl std::fmt::Display) -> Failure {
-    Failure::System(format!("cannot open connections: {error}"))
+    Failure::System(format!("the connection load failed: {error}"))
 }
 
 /// Clients that cost a whole handshake before the channel refuses them: one without a certificate, and one that fails SSLPEER.

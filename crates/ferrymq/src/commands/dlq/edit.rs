@@ -90,7 +90,8 @@ async fn data(text: &str) -> Result<Bytes, Failure> {
     let Some(path) = text.strip_prefix('@') else {
         return Ok(Bytes::copy_from_slice(text.as_bytes()));
     };
-    let file = File::open(path).map_err(|error| Failure::Usage(format!("open {path}: {error}")))?;
+    let file =
+        File::open(path).map_err(|error| Failure::Usage(format!("cannot open {path}: {error}")))?;
     Ok(input::at_most_one_message(path, file)?.into())
 }
 
@@ -128,7 +129,8 @@ impl Drop for Draft {
 
 /// What the user's editor makes of the data.
 fn edited(data: &[u8]) -> Result<Bytes, Failure> {
-    let system = |what: &str, error: std::io::Error| Failure::System(format!("{what}: {error}"));
+    let system =
+        |what: &str, error: std::io::Error| Failure::System(format!("cannot {what}: {error}"));
     let editor = ["VISUAL", "EDITOR"]
         .iter()
         .find_map(|name| std::env::var(name).ok())
@@ -160,6 +162,6 @@ fn edit(editor: &str, file: &Path) -> Result<(), Failure> {
     match status {
         Ok(status) if status.success() => Ok(()),
         Ok(status) => Err(Failure::System(format!("{program} ended with {status}"))),
-        Err(error) => Err(Failure::System(format!("start {program}: {error}"))),
+        Err(error) => Err(Failure::System(format!("cannot start {program}: {error}"))),
     }
 }

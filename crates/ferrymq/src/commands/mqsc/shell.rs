@@ -218,7 +218,7 @@ async fn edited(invocation: &Invocation, text: &str) -> Result<Option<String>, F
         file.map_err(|error| Failure::System(format!("cannot create a file to edit: {error}")))?;
     let path = file.path().to_owned();
     let system =
-        |error: std::io::Error| Failure::System(format!("edit {}: {error}", path.display()));
+        |error: std::io::Error| Failure::System(format!("cannot edit {}: {error}", path.display()));
     std::fs::write(&path, text).map_err(system)?;
     let mut words = editor.split_whitespace();
     let mut command = std::process::Command::new(words.next().unwrap_or("vi"));
