@@ -7,7 +7,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::config::{
     AuthConfig, AutoconfigSection, ByteSize, ClusterConfig, LimitsSection, ListenConfig, LogConfig,
-    MetricsSection, NodeConfig, NodeSection, SessionsSection, StorageConfig,
+    MetricsSection, NodeConfig, NodeSection, ReplicationSection, SessionsSection, StorageConfig,
 };
 use crate::run::{Ready, RunError, run_with};
 use crate::web::WebApp;
@@ -68,6 +68,7 @@ pub fn config(options: &DevOptions) -> NodeConfig {
         log: LogConfig::default(),
         autoconfig: AutoconfigSection::default(),
         metrics: MetricsSection::default(),
+        replication: ReplicationSection::default(),
     }
 }
 

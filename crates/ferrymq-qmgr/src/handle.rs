@@ -85,6 +85,7 @@ struct Shared {
     copy: CopyStore,
     /// Milliseconds that a put waits before it is sent: back pressure of a journal that fills up (rule U19).
     put_delay_ms: Arc<AtomicU64>,
+    epoch: Arc<AtomicU64>,
     instances: Arc<Instances>,
     sessions: Arc<Sessions>,
     started: Timestamp,
@@ -149,6 +150,7 @@ impl QueueManagerHandle {
                 reader,
                 copy,
                 put_delay_ms: Arc::default(),
+                epoch: Arc::default(),
                 instances: Arc::default(),
                 sessions: Arc::default(),
                 started: clock.now(),
@@ -191,6 +193,11 @@ impl QueueManagerHandle {
     /// Where its thread says how many milliseconds a put waits.
     pub(crate) fn put_delay_ms(&self) -> Arc<AtomicU64> {
         self.shared.put_delay_ms.clone()
+    }
+
+    /// The epoch in which this replica took over; 0 for a single copy.
+    pub(crate) fn epoch(&self) -> u64 {
+        self.shared.epoch.load(Ordering::Acquire)
     }
 
     /// For its thread to cancel when it has let go of its store.

@@ -32,6 +32,7 @@ mod network;
 mod node;
 mod queue_manager;
 mod reload;
+mod replication;
 mod run;
 mod security;
 mod services;

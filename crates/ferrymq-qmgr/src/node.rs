@@ -32,6 +32,7 @@ use crate::engine_thread::Condition;
 use crate::handle::QueueManagerHandle;
 use crate::ids;
 use crate::metadata_store::CopyDefinitions;
+use crate::replication::Registry;
 use crate::run::RunError;
 use crate::security::Security;
 
@@ -76,6 +77,7 @@ pub(crate) struct Node {
     was_removed: bool,
     listener_limits: ListenerLimits,
     observations: Observations,
+    replication: Registry,
     /// What became of the scripts that are run at the start.
     autoconfig: OnceLock<Reports>,
 }
@@ -120,6 +122,7 @@ impl Node {
             restarting: tokio::sync::Mutex::default(),
             listener_limits: ListenerLimits::default(),
             observations: Observations::default(),
+            replication: Registry::default(),
             autoconfig: OnceLock::new(),
         })
     }
@@ -216,6 +219,15 @@ impl Node {
         &self.observations
     }
 
+    pub(crate) fn replication(&self) -> &Registry {
+        &self.replication
+    }
+
+    /// Changes when a queue manager starts or ends here.
+    pub(crate) fn role_changes(&self) -> watch::Receiver<BTreeMap<QueueManagerName, String>> {
+        self.failed.subscribe()
+    }
+
     /// The queue managers that run here.
     pub(crate) fn all_local(&self) -> Vec<LocalQueueManager> {
         let local = self
@@ -234,20 +246,36 @@ impl Node {
         local.get(name).cloned()
     }
 
+    /// The name that a caller means: an empty one stands for the only entry of `node.qmgrs`.
+    pub(crate) fn resolve_name(&self, name: &str) -> Option<QueueManagerName> {
+        match self.config.node.qmgrs.as_slice() {
+            [only] if name.is_empty() => QueueManagerName::new(only).ok(),
+            _ => QueueManagerName::new(name).ok(),
+        }
+    }
+
+    /// Whether `node.qmgrs` names a queue manager.
+    pub(crate) fn is_configured(&self, name: &QueueManagerName) -> bool {
+        self.config
+            .node
+            .qmgrs
+            .iter()
+            .any(|own| own == name.as_str())
+    }
+
     /// The queue manager that a caller means: by name, or the only one.
     pub(crate) fn queue_manager(&self, name: &str) -> Result<QueueManagerHandle, CallError> {
         let unknown = || CallError::new(ReasonCode::Q_MGR_NAME_ERROR, None, None);
-        let configured = self.config.node.qmgrs.as_slice();
-        let name = match configured {
-            [only] if name.is_empty() => only.as_str(),
-            _ => name,
-        };
-        match self.local(&QueueManagerName::new(name).map_err(|_| unknown())?) {
+        let name = self.resolve_name(name).ok_or_else(unknown)?;
+        if let Some(error) = self.not_active(&name) {
+            return Err(error);
+        }
+        match self.local(&name) {
             Some(local) => Ok(local.handle),
-            None if configured.iter().any(|own| own == name) => Err(CallError::new(
+            None if self.is_configured(&name) || self.is_replicated(&name) => Err(CallError::new(
                 ReasonCode::Q_MGR_NOT_AVAILABLE,
                 None,
-                Some(name.to_owned()),
+                Some(name.to_string()),
             )),
             None => Err(unknown()),
         }

@@ -6,6 +6,7 @@ mod auth;
 mod cluster;
 mod limits;
 mod node;
+mod replication;
 mod tls;
 mod units;
 
@@ -20,6 +21,7 @@ pub use node::{
     AutoconfigSection, ListenConfig, LogConfig, LogFormat, MetricsSection, NodeConfig, NodeSection,
     SessionsSection, StorageConfig,
 };
+pub use replication::ReplicationSection;
 pub use tls::{LabelConfig, TlsConfig};
 pub use units::{ByteSize, Interval};
 

@@ -12,8 +12,8 @@ use serde::Deserialize;
 use crate::queue_manager::WRITE_SETS_IN_JOURNAL;
 
 use super::{
-    AuthConfig, ByteSize, ClusterConfig, ConfigError, Interval, LimitsSection, TlsConfig, parse,
-    read,
+    AuthConfig, ByteSize, ClusterConfig, ConfigError, Interval, LimitsSection, ReplicationSection,
+    TlsConfig, parse, read,
 };
 
 /// A node's whole configuration.
@@ -41,6 +41,8 @@ pub struct NodeConfig {
     pub autoconfig: AutoconfigSection,
     /// `[metrics]`.
     pub metrics: MetricsSection,
+    /// `[replication]`.
+    pub replication: ReplicationSection,
 }
 
 /// `[metrics]`: what monitoring is told.
@@ -103,6 +105,8 @@ struct NodeFile {
     autoconfig: AutoconfigSection,
     #[serde(default)]
     metrics: MetricsSection,
+    #[serde(default)]
+    replication: ReplicationSection,
 }
 
 #[derive(Deserialize)]
@@ -272,6 +276,7 @@ impl NodeConfig {
             log: file.log,
             autoconfig: file.autoconfig,
             metrics: file.metrics,
+            replication: file.replication,
         };
         let scripts = config.autoconfig.mqsc.iter_mut();
         for script in scripts.chain(&mut config.autoconfig.first_start) {
@@ -313,6 +318,7 @@ impl NodeConfig {
 
     fn validate(&self) -> Result<(), String> {
         self.cluster.validate()?;
+        self.replication.validate(&self.node.name)?;
         if self.queue_managers()?.is_empty() {
             return Err(
                 "node.qmgrs names no queue manager; name at least one, such as [\"QM1\"]".into(),

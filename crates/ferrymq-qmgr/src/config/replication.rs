@@ -1,0 +1,69 @@
+//! Settings of replicated queue managers.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use serde::Deserialize;
+
+use super::Interval;
+
+/// `[replication]`.
+#[derive(Debug, Clone, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+#[non_exhaustive]
+pub struct ReplicationSection {
+    /// The initial `REPLICAS` of the queue managers in `node.qmgrs`. The first node listed creates them. Default: none.
+    pub nodes: Vec<String>,
+    /// The shortest election timeout of a replica. A failover takes three to four times as long. Default `400ms`.
+    pub election_timeout: Interval,
+}
+
+impl Default for ReplicationSection {
+    fn default() -> Self {
+        Self {
+            nodes: Vec::new(),
+            election_timeout: Interval(Duration::from_millis(400)),
+        }
+    }
+}
+
+impl ReplicationSection {
+    pub(super) fn validate(&self, own_name: &String) -> Result<(), String> {
+        let distinct: BTreeSet<&String> = self.nodes.iter().collect();
+        if distinct.len() != self.nodes.len() || ![0, 1, 3, 5].contains(&distinct.len()) {
+            return Err("replication.nodes must name 1, 3 or 5 different nodes".into());
+        }
+        if !distinct.is_empty() && !distinct.contains(own_name) {
+            return Err(format!(
+                "replication.nodes must include this node, {own_name:?}"
+            ));
+        }
+        if !(100..=60_000).contains(&self.election_timeout.0.as_millis()) {
+            return Err("replication.election_timeout must be between 100ms and 60s".into());
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn wrong_settings_are_refused_by_key() {
+        let check = |text| {
+            toml::from_str::<ReplicationSection>(text)
+                .unwrap()
+                .validate(&"a".to_owned())
+        };
+        assert_eq!(check("nodes = ['b', 'a', 'c']"), Ok(()));
+        for (text, expected) in [
+            ("nodes = ['a', 'b']", "1, 3 or 5"),
+            ("nodes = ['a', 'a', 'a']", "different"),
+            ("nodes = ['b']", "this node"),
+            ("election_timeout = '0s'", "between"),
+        ] {
+            assert!(check(text).unwrap_err().contains(expected), "{text}");
+        }
+    }
+}

@@ -1,0 +1,107 @@
+//! Replicated queue managers on this node. One task per replica owns its store, and runs the engine while the replica leads.
+
+mod registry;
+mod status;
+
+use ferrymq_proto::status::CallError;
+use ferrymq_types::{QueueManagerName, ReasonCode};
+use tokio::sync::oneshot;
+
+use crate::node::Node;
+
+use registry::Order;
+pub(crate) use registry::Registry;
+pub(crate) use status::{ReplicaRole, ReplicaStatus, ReplicationStatus};
+
+/// `MQRC_STANDBY_Q_MGR`.
+const STANDBY: ReasonCode = ReasonCode::new(2543);
+
+/// `MQRCCF_COMMAND_FAILED`.
+const COMMAND_FAILED: ReasonCode = ReasonCode::new(3008);
+
+fn call_error(reason: ReasonCode, name: &QueueManagerName, text: String) -> CallError {
+    CallError {
+        text,
+        ..CallError::new(reason, None, Some(name.to_string()))
+    }
+}
+
+impl Node {
+    /// `REPLICAS` of a queue manager; empty for a single copy.
+    pub(crate) fn replica_nodes(&self, name: &QueueManagerName) -> Vec<String> {
+        let definitions = self.metadata().definitions();
+        let objects = definitions.queue_managers.get(name);
+        objects.map_or_else(Vec::new, |q| q.attributes.replicas().to_vec())
+    }
+
+    pub(crate) fn is_replicated(&self, name: &QueueManagerName) -> bool {
+        !self.replica_nodes(name).is_empty()
+    }
+
+    /// The queue managers that have a replica on this node.
+    pub(crate) fn replicated(&self) -> Vec<QueueManagerName> {
+        self.replication().held()
+    }
+
+    /// This node's view of a replicated queue manager; `None` for a single copy.
+    pub(crate) fn replication_status(&self, name: &QueueManagerName) -> Option<ReplicationStatus> {
+        let status = self.replication().status(name);
+        status.or_else(|| self.is_replicated(name).then(ReplicationStatus::default))
+    }
+
+    /// Why a replicated queue manager takes no calls here: 2543 with the address of the active replica as its object, or 2059.
+    pub(crate) fn not_active(&self, name: &QueueManagerName) -> Option<CallError> {
+        if self.local(name).is_some() {
+            return None;
+        }
+        let status = self.replication_status(name)?;
+        let text = match status.active.filter(|_| status.quorum) {
+            Some(active) if active != self.config().node.name => {
+                let text = format!(
+                    "{name} is active on node {active}; connect there, or give the client the addresses of all replicas"
+                );
+                return Some(CallError {
+                    object: status.active_address,
+                    ..call_error(STANDBY, name, text)
+                });
+            }
+            Some(_) => format!("{name} is changing its active replica; try again"),
+            None => format!(
+                "{name} has no active replica: an election is in progress, or no majority of its nodes ({}) is reachable; try again, and check `ferrymq status`",
+                self.replica_nodes(name).join(", ")
+            ),
+        };
+        Some(call_error(ReasonCode::Q_MGR_NOT_AVAILABLE, name, text))
+    }
+
+    /// Hands a queue manager that is active here over to node `to`, or to the best replica. Returns the new active node.
+    pub(crate) async fn switch_active(
+        &self,
+        name: &QueueManagerName,
+        to: Option<&str>,
+    ) -> Result<String, CallError> {
+        let to = to.map(str::to_owned);
+        self.order(name, |done| Order::Switch { to, done }).await
+    }
+
+    /// Starts a new group from this node's copy. Acknowledged messages that only the lost replicas had are gone.
+    pub(crate) async fn force_recovery(&self, name: &QueueManagerName) -> Result<(), CallError> {
+        self.order(name, |done| Order::Recover { done }).await
+    }
+
+    async fn order<T>(
+        &self,
+        name: &QueueManagerName,
+        order: impl FnOnce(oneshot::Sender<Result<T, String>>) -> Order,
+    ) -> Result<T, CallError> {
+        let (done, result) = oneshot::channel();
+        self.replication().send(name, order(done)).await;
+        let result = result.await.unwrap_or_else(|_| {
+            let node = &self.config().node.name;
+            Err(format!(
+                "node {node} runs no replica of {name}; check DISPLAY QMGR REPLICAS"
+            ))
+        });
+        result.map_err(|text| call_error(COMMAND_FAILED, name, text))
+    }
+}

@@ -1,0 +1,135 @@
+//! What the tasks of replicas share with the rest of the node.
+
+use std::collections::BTreeMap;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use ferrymq_types::QueueManagerName;
+use tokio::sync::{mpsc, oneshot};
+
+use super::ReplicationStatus;
+use crate::handle::CopyStore;
+
+/// An operator's request to the task of a replica.
+#[derive(Debug)]
+pub(super) enum Order {
+    Switch {
+        to: Option<String>,
+        done: oneshot::Sender<Result<String, String>>,
+    },
+    Recover {
+        done: oneshot::Sender<Result<(), String>>,
+    },
+}
+
+#[derive(Debug, Default)]
+struct Entry {
+    status: Option<ReplicationStatus>,
+    /// Open while a task holds the replica.
+    orders: Option<mpsc::Sender<Order>>,
+    /// Set while the replica's store is open.
+    copy: Option<CopyStore>,
+    problem: Option<String>,
+}
+
+impl Entry {
+    fn is_held(&self) -> bool {
+        self.orders
+            .as_ref()
+            .is_some_and(|orders| !orders.is_closed())
+    }
+}
+
+/// The replicated queue managers of the cluster, with or without a replica here.
+#[derive(Debug, Default)]
+pub(crate) struct Registry(Mutex<BTreeMap<QueueManagerName, Entry>>);
+
+impl Registry {
+    fn entries(&self) -> MutexGuard<'_, BTreeMap<QueueManagerName, Entry>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn with<T>(&self, name: &QueueManagerName, change: impl FnOnce(&mut Entry) -> T) -> T {
+        change(self.entries().entry(name.clone()).or_default())
+    }
+
+    /// Makes the caller the task of a replica until it drops the receiver; `None` if there is one already.
+    pub(super) fn claim(&self, name: &QueueManagerName) -> Option<mpsc::Receiver<Order>> {
+        self.with(name, |entry| {
+            (!entry.is_held()).then(|| {
+                let (orders, receiver) = mpsc::channel(1);
+                entry.orders = Some(orders);
+                receiver
+            })
+        })
+    }
+
+    pub(super) fn held(&self) -> Vec<QueueManagerName> {
+        let entries = self.entries();
+        let held = entries.iter().filter(|(_, entry)| entry.is_held());
+        held.map(|(name, _)| name.clone()).collect()
+    }
+
+    /// Without a task the order is dropped, which its sender notices.
+    pub(super) async fn send(&self, name: &QueueManagerName, order: Order) {
+        let orders = self.entries().get(name).and_then(|e| e.orders.clone());
+        if let Some(orders) = orders {
+            drop(orders.send(order).await);
+        }
+    }
+
+    /// Waits until the tasks of all replicas have ended.
+    pub(crate) async fn stopped(&self) {
+        let all: Vec<_> = self
+            .entries()
+            .values()
+            .filter_map(|e| e.orders.clone())
+            .collect();
+        for orders in all {
+            orders.closed().await;
+        }
+    }
+
+    pub(super) fn status(&self, name: &QueueManagerName) -> Option<ReplicationStatus> {
+        self.entries().get(name)?.status.clone()
+    }
+
+    pub(super) fn set_status(&self, name: &QueueManagerName, status: ReplicationStatus) {
+        self.with(name, |entry| entry.status = Some(status));
+    }
+
+    /// Copies the store of a replica, if that is open.
+    pub(crate) fn copier(&self, name: &QueueManagerName) -> Option<CopyStore> {
+        self.entries().get(name)?.copy.clone()
+    }
+
+    pub(super) fn set_copier(&self, name: &QueueManagerName, copy: Option<CopyStore>) {
+        self.with(name, |entry| entry.copy = copy);
+    }
+
+    /// Returns whether the problem has changed.
+    pub(super) fn set_problem(&self, name: &QueueManagerName, problem: Option<&str>) -> bool {
+        let before = self.with(name, |entry| {
+            std::mem::replace(&mut entry.problem, problem.map(str::to_owned))
+        });
+        before.as_deref() != problem
+    }
+
+    /// What is wrong with the replicas of this node.
+    pub(crate) fn problems(&self) -> Vec<String> {
+        let describe = |(name, entry): (&QueueManagerName, &Entry)| {
+            let status = entry.status.as_ref().filter(|_| entry.is_held());
+            let of_group = status.and_then(|status| match status {
+                ReplicationStatus { quorum: false, .. } => {
+                    Some("no majority of its replicas is reachable")
+                }
+                _ if status.settled && status.replicas.iter().all(|r| r.in_sync) => None,
+                _ => Some("not all replicas are in sync"),
+            });
+            Some(format!(
+                "{name}: {}",
+                entry.problem.as_deref().or(of_group)?
+            ))
+        };
+        self.entries().iter().filter_map(describe).collect()
+    }
+}
