@@ -20,7 +20,7 @@ pub struct AuthConfig {
     pub password_checks: usize,
     /// Disk space for the audit log; beyond it the oldest entries are deleted. At least `4MiB`. Default `256MiB`.
     pub audit_size: ByteSize,
-    /// `[auth.jwt]`; `None`: tokens are refused.
+    /// Token verification; without it, tokens are refused. A claim name that starts with `/` is a JSON pointer.
     pub jwt: Option<JwtConfig>,
 }
 

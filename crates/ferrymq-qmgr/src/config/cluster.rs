@@ -10,15 +10,15 @@ use super::Interval;
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct ClusterConfig {
-    /// The cluster's name: nodes of another cluster are refused.
+    /// The cluster's name: nodes of another cluster are refused. Default `ferrymq`.
     pub name: String,
-    /// Every node. Empty: this node is alone.
+    /// The initial nodes, including this one. Not needed for a standalone node, or with `cluster init` and `cluster join`.
     pub peers: Vec<PeerConfig>,
     /// How long a follower waits for its leader before it stands for election. Default `1s`.
     pub election_timeout: Interval,
-    /// How often a leader shows that it is there. Default `150ms`.
+    /// The interval of the leader's heartbeats, at most a third of `election_timeout`. Default `150ms`.
     pub heartbeat: Interval,
-    /// A snapshot is made each time so many commands were applied. Default 100000.
+    /// Commands applied between two snapshots of the definitions. Default 100000.
     pub snapshot_every: u64,
 }
 
@@ -26,7 +26,7 @@ pub struct ClusterConfig {
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct PeerConfig {
-    /// Its number, never used again in this cluster.
+    /// The node's id, which is never reused in this cluster.
     pub id: u64,
     /// Its name.
     pub name: String,

@@ -49,11 +49,11 @@ pub struct NodeConfig {
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct MetricsSection {
-    /// Queues and channels that have metrics: patterns with `*`, those behind `!` taken out again. Default `["*", "!SYSTEM.*"]`.
+    /// Queues and channels to export, as patterns with `*`; a leading `!` excludes. Default `["*", "!SYSTEM.*"]`.
     pub objects: Vec<String>,
-    /// Most queues of a queue manager that have metrics of their own; the others are summed up. Default 10000.
+    /// Queues per queue manager with their own series; the rest are summed. Default 10000.
     pub max_objects: usize,
-    /// Who may read them over TLS, beside administrators: `SSLPEER` patterns.
+    /// Certificates that may scrape over TLS, besides administrators': `SSLPEER` patterns.
     pub peers: Vec<String>,
 }
 
@@ -71,27 +71,29 @@ impl Default for MetricsSection {
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct AutoconfigSection {
-    /// Scripts, and directories of them, that are run at each start of each queue manager of the node. Relative paths count from the
-    /// file.
+    /// Scripts, and directories of them, that run on each queue manager at every start of the node.
     pub mqsc: Vec<PathBuf>,
     /// Scripts, and directories of them, that run once, when a queue manager is created. A failing command stops the start.
     pub first_start: Vec<PathBuf>,
-    /// Whether the node does not start if a command fails. Default false.
+    /// Refuse to start if a command of `mqsc` fails. Default false.
     pub strict: bool,
-    /// What is put in where a script says `+NAME+`, by name in upper case. `+QMNAME+` is the queue manager.
+    /// Values for `+NAME+` in scripts, by upper-case name. `+QMNAME+` is the queue manager's name.
     pub inserts: BTreeMap<String, String>,
 }
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct NodeFile {
+    /// A file that holds the `[cluster]` table, in place of one in this file.
     include: Option<PathBuf>,
     node: NodeSection,
     #[serde(default)]
     listen: ListenConfig,
+    /// Files are PEM, DER or PKCS#12. Without this table the node is standalone, and listens in plain text on loopback only.
     tls: Option<TlsConfig>,
     #[serde(default)]
     auth: AuthConfig,
+    /// These settings must be the same on every node.
     cluster: Option<ClusterConfig>,
     #[serde(default)]
     storage: StorageConfig,
@@ -121,9 +123,9 @@ struct ClusterFile {
 pub struct NodeSection {
     /// The node's name.
     pub name: String,
-    /// Its number in the cluster. Default 1. A node that joins with a token has none here: the cluster gives it one.
+    /// Its id in `cluster.peers`. Default 1. Omit it on a node that joins with a token.
     pub id: Option<u64>,
-    /// Where it keeps everything. Default `/var/lib/ferrymq`. A relative path counts from the file.
+    /// The directory for all persistent data. Default `/var/lib/ferrymq`.
     #[serde(default = "data_dir")]
     pub data_dir: PathBuf,
     /// The queue managers that it runs; created at the first start.
@@ -140,9 +142,9 @@ fn data_dir() -> PathBuf {
 pub struct ListenConfig {
     /// Clients and channels. Default `127.0.0.1:1414`.
     pub mq: SocketAddr,
-    /// A Unix socket for applications on this machine, with mode 0660. A relative path counts from the file. Not opened unless it is given.
+    /// A Unix socket for applications on this machine, with mode 0660. Default: none.
     pub bindings: Option<PathBuf>,
-    /// Raft, between nodes; mutual TLS always. Default `127.0.0.1:9414`. Not opened by a node that is alone.
+    /// Other nodes, always over mutual TLS. Default `127.0.0.1:9414`. A standalone node does not open it.
     pub peer: SocketAddr,
     /// Monitoring: `/metrics`, `/livez`, `/startupz` and `/readyz` over HTTP. Off loopback, `/metrics` needs TLS and a client
     /// certificate. Not opened unless it is given.
@@ -172,12 +174,11 @@ impl Default for ListenConfig {
 pub struct StorageConfig {
     /// Longest message, in bytes; at most 100 MiB. Default `4MiB`.
     pub max_message: ByteSize,
-    /// Memory for non-persistent messages of a queue manager; beyond it they are written aside. Default `256MiB`.
+    /// Memory for the non-persistent messages of a queue manager; beyond it they spill to disk. Default `256MiB`.
     pub non_persistent_memory: ByteSize,
-    /// Disk for non-persistent messages that do not fit in memory; 0 is none: then puts beyond are refused with 2071. What is
-    /// there is gone after a restart. Default `8GiB`.
+    /// Disk for spilled non-persistent messages, cleared at a restart. Beyond it puts fail with 2071; 0 disables spilling. Default `8GiB`.
     pub spill: ByteSize,
-    /// Size of one journal segment. Default `64MiB`.
+    /// Size of one journal segment, at most a quarter of `journal`. Default `64MiB`.
     pub segment: ByteSize,
     /// Size of a queue manager's journal. A message, or the messages of a unit of work, take at most a quarter of it. Default
     /// `512MiB`.
@@ -206,8 +207,8 @@ impl Default for StorageConfig {
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct SessionsSection {
-    /// How long a unit of work, or a consumer, may hold messages without anything happening in it. Beyond, they are backed out and have
-    /// failed, and the application hears 2003. `0s` is for ever, else at least a second. Default `30m`.
+    /// How long an idle unit of work or consumer may hold messages. Then they are backed out as failed deliveries, and the
+    /// application gets 2003. At least `1s`, or `0s` for no limit. Default `30m`.
     pub unit_of_work_idle: Interval,
 }
 

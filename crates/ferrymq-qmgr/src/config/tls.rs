@@ -27,7 +27,7 @@ pub struct TlsConfig {
     /// `refuse` (default) or `accept` a certificate whose CA's list is past its next update.
     #[serde(default, deserialize_with = "verdict")]
     pub crl_outdated: Verdict,
-    /// `[tls.labels.NAME]`: further certificates, selected by `CERTLABL`.
+    /// Further certificates, selected by `CERTLABL`.
     #[serde(default)]
     pub labels: BTreeMap<String, LabelConfig>,
 }
