@@ -54,7 +54,7 @@ impl Home {
     /// Runs it to its end with `input` on stdin.
     ///
     /// # Panics
-    /// If it cannot be started, or does not read.
+    /// If it cannot be started.
     #[must_use]
     pub fn run_with_input(&self, arguments: &[&str], input: &[u8]) -> Output {
         let mut command = self.command(arguments);
@@ -63,12 +63,11 @@ impl Home {
             .stdout(Stdio::piped())
             .stderr(Stdio::piped());
         let mut child = command.spawn().expect("run ferrymq");
-        child
-            .stdin
-            .take()
-            .expect("stdin is piped")
-            .write_all(input)
-            .expect("write to ferrymq");
+        let written = child.stdin.take().expect("stdin is piped").write_all(input);
+        // A command that refuses its arguments may exit before the write. The caller checks its status.
+        if let Err(error) = written {
+            assert_eq!(error.kind(), std::io::ErrorKind::BrokenPipe, "{error}");
+        }
         child.wait_with_output().expect("wait for ferrymq")
     }
 

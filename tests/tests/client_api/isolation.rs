@@ -79,6 +79,12 @@ async fn regression_crashes_of_the_node_move_only_the_message_that_was_delivered
         .wait_for(1, "DISPLAY QLOCAL(B) CURDEPTH", "CURDEPTH", "1")
         .await;
     assert_eq!(settled_depths(&nodes).await, [99, 1]);
+    // A message that has used up its attempts may stay until a get reaches it.
+    for _ in 0..99 {
+        let got = stub.get(get_from("A")).await.unwrap().into_inner();
+        assert_eq!(data(got).unwrap(), "x");
+    }
+    assert_eq!(settled_depths(&nodes).await, [0, 1]);
 }
 
 #[tokio::test]
