@@ -56,7 +56,7 @@ const COMMANDS: &[(&str, &str)] = &[
     ),
     (
         "bench",
-        "a table of speeds beside what wire and disk allow: [--runs N] [--shorter N] [--deep N, such as 5000000] [--binary PATH]",
+        "measure throughput against the network and disk baseline: [--runs N] [--shorter N] [--deep N, such as 5000000] [--binary PATH]",
     ),
     (
         "upgrade",
