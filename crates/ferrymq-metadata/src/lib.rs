@@ -16,6 +16,7 @@ mod join;
 mod log;
 mod membership;
 mod network;
+mod peer_access;
 mod peers;
 mod propose;
 mod service;

@@ -183,20 +183,25 @@ impl Peers {
             Ok(Some(Err(problem))) => return Err(problem.clone()),
             Ok(None) | Err(_) => return Err("no connection was opened".to_owned()),
         };
-        let introduce = Introduce {
-            cluster: Self::header(self.identity.cluster.clone())?,
-            node: self.identity.node.into(),
-            instance: Self::header(hex::encode(self.identity.instance))?,
-            target: member.id.into(),
-            target_instance: self
-                .identity
-                .known(member.id)
-                .map(|instance| Self::header(hex::encode(instance)))
-                .transpose()?,
-        };
+        let introduce = self.introduce(member.id)?;
         Ok(RaftServiceClient::with_interceptor(channel, introduce)
             .max_decoding_message_size(PEER_MESSAGE_BYTES_MAX)
             .max_encoding_message_size(PEER_MESSAGE_BYTES_MAX))
+    }
+
+    /// The headers of a call to `node`.
+    pub(crate) fn introduce(&self, node: u64) -> Result<Introduce, String> {
+        Ok(Introduce {
+            cluster: Self::header(self.identity.cluster.clone())?,
+            node: self.identity.node.into(),
+            instance: Self::header(hex::encode(self.identity.instance))?,
+            target: node.into(),
+            target_instance: self
+                .identity
+                .known(node)
+                .map(|instance| Self::header(hex::encode(instance)))
+                .transpose()?,
+        })
     }
 
     /// Checks that an answer comes from the node that was asked (invariant R4).

@@ -44,7 +44,7 @@ pub struct PeerService {
 pub type PeerServer = RaftServiceServer<PeerService>;
 
 pub(crate) fn server(inner: Arc<Inner>) -> PeerServer {
-    RaftServiceServer::new(PeerService { inner })
+    RaftServiceServer::new(PeerService::new(inner))
         .max_decoding_message_size(PEER_MESSAGE_BYTES_MAX)
         .max_encoding_message_size(PEER_MESSAGE_BYTES_MAX)
 }
@@ -147,8 +147,12 @@ fn stopped(error: impl ToString) -> Status {
 }
 
 impl PeerService {
+    pub(crate) fn new(inner: Arc<Inner>) -> Self {
+        Self { inner }
+    }
+
     /// Whether the caller is who it says, and means this node.
-    async fn admit(
+    pub(crate) async fn admit(
         &self,
         metadata: &MetadataMap,
         extensions: &Extensions,

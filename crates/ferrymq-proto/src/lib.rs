@@ -46,6 +46,11 @@ mod generated {
             tonic::include_proto!("ferrymq.raft.v1");
         }
     }
+    pub mod replica {
+        pub mod v1 {
+            tonic::include_proto!("ferrymq.replica.v1");
+        }
+    }
     pub mod storage {
         pub mod v1 {
             tonic::include_proto!("ferrymq.storage.v1");
@@ -61,6 +66,7 @@ pub use properties::{
 pub use generated::admin::v1 as admin_v1;
 pub use generated::channel::v1 as channel_v1;
 pub use generated::raft::v1 as raft_v1;
+pub use generated::replica::v1 as replica_v1;
 pub use generated::storage::v1 as storage_v1;
 pub use generated::v1;
 

@@ -82,6 +82,15 @@ const TABLE: &[(&str, &str)] = &[
     ("RaftService/GetStatus", ""),
     ("RaftService/ChangeMembers", ""),
     ("RaftService/Join", ""),
+    ("ReplicaService/Append", ""),
+    ("ReplicaService/Heartbeat", ""),
+    ("ReplicaService/Vote", ""),
+    ("ReplicaService/TransferLeader", ""),
+    ("ReplicaService/OfferSnapshot", ""),
+    ("ReplicaService/WriteSnapshot", ""),
+    ("ReplicaService/InstallSnapshot", ""),
+    ("ReplicaService/Describe", ""),
+    ("ReplicaService/FetchBody", ""),
 ];
 
 const OBJECTS: &str = "ALTER QMGR AUTHREC(ENABLED);DEFINE QLOCAL(FAILED);ALTER QLOCAL(Q) BOQNAME(FAILED);\
