@@ -7,7 +7,7 @@ use ferrymq_store::{Finding, Recovered, StoreError};
 use crate::{
     disk::{Disk, OsDisk},
     inspect,
-    meta::Meta,
+    meta::{Meta, REPLICA_FORMAT},
 };
 
 /// What an examination found.
@@ -41,7 +41,7 @@ pub fn check_on<D: Disk>(disk: &D) -> Result<Examination, StoreError> {
         .ok_or(StoreError::InUse { directory })?;
     disk.drop_cache()
         .map_err(|e| StoreError::io("sync", disk.path(""), e))?;
-    let found = Meta::read(disk).and_then(|meta| inspect::inspect(disk, &meta));
+    let found = Meta::read(disk, REPLICA_FORMAT).and_then(|meta| inspect::inspect(disk, &meta));
     match found {
         Ok(inspection) => Ok(Examination {
             segments: (inspection.live.len(), inspection.free.len()),

@@ -62,7 +62,7 @@ impl JournalOptions {
         prepare_in_background: true,
     };
 
-    fn checked(self) -> Self {
+    pub(crate) fn checked(self) -> Self {
         let bytes = self.segment_bytes.clamp(64 * 1024, 1024 * 1024 * 1024);
         Self {
             segment_bytes: bytes.next_multiple_of(BLOCK_BYTES),
@@ -129,6 +129,14 @@ impl<D: Disk> Journal<D> {
     /// [`StoreError::InUse`]; [`StoreError::NewerFormat`]; [`StoreError::Corrupt`] for damage to anything that was acknowledged,
     /// naming the file; what the disk says.
     pub fn open(disk: D, options: JournalOptions) -> Result<Self, StoreError> {
+        Self::open_format(disk, options, meta::FORMAT)
+    }
+
+    pub(crate) fn open_format(
+        disk: D,
+        options: JournalOptions,
+        supported: u32,
+    ) -> Result<Self, StoreError> {
         let options = options.checked();
         let directory = disk.path("");
         let lock = disk
@@ -137,7 +145,7 @@ impl<D: Disk> Journal<D> {
             .ok_or(StoreError::InUse { directory })?;
         disk.drop_cache()
             .map_err(|e| StoreError::io("sync", disk.path(""), e))?;
-        let meta = Self::meta(&disk, options)?;
+        let meta = Self::meta(&disk, options, supported)?;
         let found = inspect::inspect(&disk, &meta)?;
         if let Some(refusal) = found.refusal() {
             return Err(refusal);
@@ -228,7 +236,7 @@ impl<D: Disk> Journal<D> {
     }
 
     /// Reads what stays the same, or creates the journal. The files of a creation that did not end were never used.
-    fn meta(disk: &D, options: JournalOptions) -> Result<Meta, StoreError> {
+    fn meta(disk: &D, options: JournalOptions, supported: u32) -> Result<Meta, StoreError> {
         let names = disk
             .list()
             .map_err(|e| StoreError::io("list", disk.path(""), e))?;
@@ -239,7 +247,7 @@ impl<D: Disk> Journal<D> {
                 disk.remove(unfinished)
                     .map_err(|e| StoreError::io("remove", disk.path(unfinished), e))?;
             }
-            return Meta::read(disk);
+            return Meta::read(disk, supported);
         }
         let segments = names.iter().any(|n| segment::number(n).is_some());
         if segments || (has(guard::NAME) && !has(CREATING)) {

@@ -24,6 +24,7 @@ mod inspect;
 mod journal;
 mod meta;
 mod record;
+mod replica;
 mod segment;
 mod shared;
 pub mod sim;
@@ -34,6 +35,7 @@ pub use disk::{Disk, DiskFile, OsDisk, OsFile, create_directory};
 pub use guard::SEGMENTS_MAX;
 pub use journal::{Journal, JournalOptions, RESERVE_FILE};
 pub use record::HEADER_BYTES;
+pub use replica::{create_at_checkpoint, is_replica};
 pub use segment::BLOCK_BYTES;
 pub use shared::{JournalRead, JournalSync};
 

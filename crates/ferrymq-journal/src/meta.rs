@@ -14,8 +14,11 @@ pub(crate) const NAME: &str = "journal.meta";
 const MAGIC: &[u8; 8] = b"FERRYMQJ";
 const BYTES: usize = 4096;
 
-/// The newest format of the directory that this release knows.
+/// The format of a new journal.
 pub(crate) const FORMAT: u32 = 1;
+
+/// The format of a replica's journal. Its files have the same layout, but its records are not write sets.
+pub(crate) const REPLICA_FORMAT: u32 = 2;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Meta {
@@ -23,6 +26,7 @@ pub(crate) struct Meta {
     /// record.
     pub(crate) secret: u64,
     pub(crate) segment_bytes: u64,
+    pub(crate) format: u32,
 }
 
 impl Meta {
@@ -34,13 +38,14 @@ impl Meta {
         Ok(Self {
             secret,
             segment_bytes,
+            format: FORMAT,
         })
     }
 
     pub(crate) fn create<D: Disk>(&self, disk: &D) -> Result<(), StoreError> {
         let mut bytes = Vec::with_capacity(BYTES);
         bytes.extend_from_slice(MAGIC);
-        bytes.extend_from_slice(&FORMAT.to_le_bytes());
+        bytes.extend_from_slice(&self.format.to_le_bytes());
         bytes.extend_from_slice(&[0; 4]);
         bytes.extend_from_slice(&self.segment_bytes.to_le_bytes());
         bytes.extend_from_slice(&self.secret.to_le_bytes());
@@ -50,7 +55,7 @@ impl Meta {
         Ok(())
     }
 
-    pub(crate) fn read<D: Disk>(disk: &D) -> Result<Self, StoreError> {
+    pub(crate) fn read<D: Disk>(disk: &D, supported: u32) -> Result<Self, StoreError> {
         let file = disk.path(NAME);
         let bytes = disk
             .open_read_only(NAME)
@@ -79,11 +84,11 @@ impl Meta {
         checksum.copy_from_slice(&bytes[32..48]);
         // The format comes first: a newer one may have its checksum elsewhere.
         let found = u32::try_from(number(8) & u64::from(u32::MAX)).unwrap_or(u32::MAX);
-        if found > FORMAT {
+        if found > supported {
             return Err(StoreError::NewerFormat {
                 file,
                 found,
-                supported: FORMAT,
+                supported,
             });
         }
         if u128::from_le_bytes(checksum) != xxh3_128(&bytes[..32]) || found == 0 {
@@ -92,6 +97,7 @@ impl Meta {
         Ok(Self {
             segment_bytes: number(16),
             secret: number(24),
+            format: found,
         })
     }
 }

@@ -10,12 +10,14 @@ mod codec;
 mod database;
 mod kv;
 mod maintenance;
+mod managed;
 mod rebuild;
 mod rows;
 
 pub use database::{RocksOptions, Visit};
 pub use kv::{Durability, Kv, KvBatch};
 pub use maintenance::RowUsage;
+pub use managed::{ManagedStore, UpkeepTask};
 pub use rows::RocksRows;
 
 #[cfg(test)]

@@ -134,6 +134,19 @@ impl RocksRows {
         self.database.is_damaged()
     }
 
+    /// Closes it, lets `replace` exchange its directory, and opens it again. Reads wait meanwhile.
+    ///
+    /// # Errors
+    /// What `replace` returned; [`StoreError::NoSpace`] if the disk is full or a read does not end: it may be tried again.
+    pub fn replace(
+        &self,
+        replace: impl FnOnce() -> Result<(), StoreError>,
+    ) -> Result<(), StoreError> {
+        self.database.reopen_as(Mode::Normal, replace)?;
+        self.database.set_damaged(false);
+        Ok(())
+    }
+
     /// Closes it, although readers may still hold it, so that the directory can be opened again.
     pub fn close(&self) {
         self.database.close();

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use xxhash_rust::xxh3::xxh3_64;
 
-use ferrymq_proto::storage::{EncodedBatch, FormatError, decode_write_sets};
-use ferrymq_types::{BodyId, WriteSet};
+use ferrymq_proto::storage::{EncodedBatch, FormatError, decode_write_sets, encode_write_sets};
+use ferrymq_types::{BodyId, Position, WriteSet};
 
 use crate::{LogRead, Place, Record, RowKey, RowStore, StoreError, Table, overlay::BodyPlace};
 
@@ -40,6 +40,33 @@ pub(crate) fn payload_bytes(encoded: &EncodedBatch) -> u64 {
         .map(|b| b.bytes.len() as u64)
         .fold(encoded.batch.len() as u64, u64::saturating_add)
         .saturating_add(4)
+}
+
+/// Encodes write sets as the payload of one record, which is the concatenation of the result. Bodies are not copied.
+///
+/// # Errors
+/// [`StoreError::TooLarge`] for 4 GiB of rows.
+pub fn encode_payload(sets: &[WriteSet]) -> Result<Vec<Bytes>, StoreError> {
+    let encoded = encode_write_sets(sets, checksum);
+    let head = Bytes::copy_from_slice(&payload_head(&encoded)?);
+    let bodies = encoded.bodies.into_iter().map(|body| body.bytes);
+    Ok([head, encoded.batch.into()]
+        .into_iter()
+        .chain(bodies)
+        .collect())
+}
+
+impl Record {
+    /// A record whose payload is read from `places` of the log, in order.
+    #[must_use]
+    pub fn in_parts(first: Position, last: Position, places: &[Place]) -> Self {
+        Self {
+            first,
+            last,
+            payload: parts_to_payload(places).into(),
+            place: Places::Several(places.into()).first(),
+        }
+    }
 }
 
 /// In place of the length of a batch: what follows are the places of the parts that the payload is in.

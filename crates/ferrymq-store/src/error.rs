@@ -131,6 +131,15 @@ impl StoreError {
         }
     }
 
+    /// The error and its cause in one line.
+    #[must_use]
+    pub fn with_cause(&self) -> String {
+        match std::error::Error::source(self) {
+            Some(cause) => format!("{self}: {cause}"),
+            None => self.to_string(),
+        }
+    }
+
     /// The reason code for programs: 2192 when there is no room, 2031 for what is too large, 2195 for the rest.
     #[must_use]
     pub fn reason(&self) -> ReasonCode {

@@ -4,24 +4,29 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, RwLock};
 
 use bytes::Bytes;
-use prost::Message as _;
 
-use ferrymq_proto::storage::{EncodedBatch, StoredRow, encode_write_sets};
-use ferrymq_proto::storage_v1 as pb;
-use ferrymq_types::{BodyId, Change, ChannelName, Epoch, Position, Standing, WriteSet};
+use ferrymq_proto::storage::{EncodedBatch, encode_write_sets};
+use ferrymq_types::{Change, Epoch, Position, WriteSet};
 
 use crate::{
-    CheckpointBacklog, CheckpointDone, CheckpointJob, LogSync, LogUsage, Reader, RecordLog,
+    CheckpointBacklog, CheckpointDone, CheckpointJob, LogSync, LogUsage, Reader, Record, RecordLog,
     Recovered, RecoveredRow, RowCounts, RowKey, RowStore, StoreError, Table, body,
     body::Places,
+    changes::{receiver_key, receivers_of, row_changes},
     compare_with_guard, crash_point,
-    overlay::{BodyPlace, Ceilings, Frozen, Layers, RowChange},
+    overlay::{Ceilings, Frozen, Layers},
     reader::{Shared, poisoned},
     recovery::{Visit, compare_counts, replay},
 };
 
 /// Bytes of a record: a payload that is larger goes in parts, so that no more than this has to be gathered in memory at once.
 const RECORD_BYTES: u64 = 8 * 1024 * 1024;
+
+/// Above this fraction of the journal puts are slowed, the more the fuller it is.
+const PUTS_SLOWED_ABOVE: f64 = 0.75;
+
+/// Above this fraction of the journal puts are refused; gets and commits keep the rest.
+const PUTS_REFUSED_ABOVE: f64 = 0.90;
 
 /// Settings of a store.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -80,6 +85,18 @@ impl Pressure {
         }
         // Sizes of disks are far below 2^53.
         self.used.saturating_add(self.reserved) as f64 / self.limit as f64
+    }
+
+    /// How much puts are to be slowed: not at all up to 0, the most at 1.
+    #[must_use]
+    pub fn slowdown(&self) -> f64 {
+        (self.fraction() - PUTS_SLOWED_ABOVE) / (PUTS_REFUSED_ABOVE - PUTS_SLOWED_ABOVE)
+    }
+
+    /// Whether puts are to be refused.
+    #[must_use]
+    pub fn is_full(&self) -> bool {
+        self.fraction() >= PUTS_REFUSED_ABOVE
     }
 }
 
@@ -420,6 +437,55 @@ impl<L: RecordLog, R: RowStore> QueueManagerStore<L, R> {
         Ok(Places::Several(places.into()))
     }
 
+    /// Shows readers the write sets of a record that is already in the log. A replica calls this in place of
+    /// [`append`](Self::append), once the record is committed.
+    ///
+    /// # Errors
+    /// [`StoreError::Position`] if it does not follow the last write set; [`StoreError::Format`]; what reading met.
+    pub fn apply(&mut self, record: &Record) -> Result<(), StoreError> {
+        self.check()?;
+        let (sets, bodies) = body::read_payload(record, &self.log.reader())?;
+        let mut bodies = bodies.into_iter();
+        let mut layers = self.shared.layers.write().map_err(poisoned)?;
+        for set in sets {
+            if set.position != layers.position.next() {
+                return Err(StoreError::Position {
+                    last: layers.position,
+                    found: set.position,
+                });
+            }
+            let receivers = receivers_of(&set, &layers, &self.shared.rows)?;
+            let changes =
+                row_changes(&set, &receivers, &mut bodies, &mut |encode| encode().into())?;
+            layers.apply(changes, set.position);
+        }
+        Ok(())
+    }
+
+    /// Drops the overlay after the row store's content was replaced by a snapshot. No checkpoint may be running.
+    ///
+    /// # Errors
+    /// What reading the rows met.
+    pub fn reload(&mut self) -> Result<(), StoreError> {
+        let state = self.shared.rows.state()?;
+        let mut layers = Layers {
+            position: state.position,
+            ..Layers::default()
+        };
+        self.row_ceilings = Self::visit(&self.shared.rows, &layers, &state, &mut |_| Ok(()))?;
+        layers.below = self.row_ceilings.clone();
+        *self.shared.layers.write().map_err(poisoned)? = layers;
+        self.checkpoint = state.position;
+        self.attempt = None;
+        Ok(())
+    }
+
+    /// Whether the row store holds every write set.
+    #[must_use]
+    pub fn is_checkpointed(&self) -> bool {
+        self.checkpoint == self.log.last()
+    }
+
     /// A handle that makes write sets durable, for any thread.
     #[must_use]
     pub fn syncer(&self) -> L::Sync {
@@ -439,6 +505,12 @@ impl<L: RecordLog, R: RowStore> QueueManagerStore<L, R> {
     #[must_use]
     pub fn rows(&self) -> &R {
         &self.shared.rows
+    }
+
+    /// The log.
+    #[must_use]
+    pub fn log(&self) -> &L {
+        &self.log
     }
 
     /// The log, to manage its disk space. Only the store appends to it.
@@ -588,7 +660,8 @@ impl<L: RecordLog, R: RowStore> QueueManagerStore<L, R> {
 }
 
 /// Bytes of the bodies of a write set.
-fn body_bytes(set: &WriteSet) -> u64 {
+#[must_use]
+pub fn body_bytes(set: &WriteSet) -> u64 {
     let lengths = set.changes.iter().map(|c| match c {
         Change::SetBody { body, .. } => body.len() as u64,
         _ => 0,
@@ -601,173 +674,4 @@ fn bodies_in(set: &WriteSet) -> usize {
         .iter()
         .filter(|c| matches!(c, Change::SetBody { .. }))
         .count()
-}
-
-fn receiver_key(change: &Change) -> Option<RowKey> {
-    match change {
-        Change::SetReceiver(row) => Some(RowKey::receiver(&row.channel, row.sender)),
-        _ => None,
-    }
-}
-
-/// The receiver rows of the channels that a write set deletes: they are keyed by their senders, which the change does not name.
-fn receivers_of<R: RowStore>(
-    set: &WriteSet,
-    layers: &Layers,
-    rows: &R,
-) -> Result<BTreeSet<RowKey>, StoreError> {
-    let mut found = BTreeSet::new();
-    for change in &set.changes {
-        let Change::DeleteChannel { channel } = change else {
-            continue;
-        };
-        let (from, to) = receiver_range(channel);
-        found.extend(
-            layers
-                .merged(Table::Receivers)
-                .range(from..to)
-                .map(|(key, _)| *key),
-        );
-        rows.view(&mut |view| {
-            view.scan(Table::Receivers, &from, Some(&to), &mut |key, _| {
-                found.insert(key);
-                Ok(())
-            })
-        })?;
-    }
-    Ok(found)
-}
-
-/// The keys of a channel's receivers: the name, a zero byte, anything.
-fn receiver_range(channel: &ChannelName) -> (RowKey, RowKey) {
-    let key = |end: u8| {
-        let bytes = [channel.as_str().as_bytes(), &[end]].concat();
-        RowKey::new(&bytes).expect("a channel name has at most 20 bytes")
-    };
-    (key(0), key(1))
-}
-
-/// A write set as changes of rows. `bodies` gives the places of its bodies in order, `row_bytes` the bytes of those rows in turn that a batch
-/// keeps encoded ([`EncodedBatch::rows`]).
-fn row_changes(
-    set: &WriteSet,
-    receivers: &BTreeSet<RowKey>,
-    bodies: &mut std::vec::IntoIter<(BodyId, BodyPlace)>,
-    row_bytes: &mut impl FnMut(&dyn Fn() -> Vec<u8>) -> Bytes,
-) -> Result<Vec<RowChange>, StoreError> {
-    let mut known = receivers.clone();
-    let mut out = Vec::with_capacity(set.changes.len());
-    for change in &set.changes {
-        let next = match change {
-            Change::SetMessage {
-                queue,
-                sequence,
-                row,
-            } => RowChange::Put(
-                Table::Messages,
-                RowKey::message(*queue, *sequence),
-                row_bytes(&|| row.to_stored()),
-            ),
-            Change::DeleteMessage { queue, sequence } => {
-                let key = RowKey::message(*queue, *sequence);
-                out.push(RowChange::Delete(Table::DeliveryCounts, key));
-                RowChange::Delete(Table::Messages, key)
-            }
-            Change::SetDeliveryCount {
-                queue,
-                sequence,
-                delivery,
-            } => put(
-                Table::DeliveryCounts,
-                RowKey::message(*queue, *sequence),
-                delivery.to_stored(),
-            ),
-            Change::SetBody { id, .. } => match bodies.next() {
-                Some((found, place)) if found == *id => RowChange::PutBody(*id, place),
-                Some(_) | None => {
-                    return Err(StoreError::Failed {
-                        cause: format!("the record of write set {} lacks body {id}", set.position),
-                    });
-                }
-            },
-            Change::DeleteBody { id } => RowChange::DeleteBody(*id),
-            Change::SetQueue { queue, row } => {
-                put(Table::Queues, RowKey::queue(*queue), row.to_stored())
-            }
-            Change::DeleteQueue { queue } => {
-                RowChange::Delete(Table::Queues, RowKey::queue(*queue))
-            }
-            Change::SetCounters { sequence, body } => put(
-                Table::Counters,
-                RowKey::EMPTY,
-                pb::Counters {
-                    sequence: sequence.get(),
-                    body: body.get(),
-                }
-                .encode_to_vec(),
-            ),
-            Change::SetSender(row) => put(
-                Table::Senders,
-                RowKey::channel(&row.channel),
-                row.to_stored(),
-            ),
-            Change::SetReceiver(row) => {
-                let key = RowKey::receiver(&row.channel, row.sender);
-                known.insert(key);
-                put(Table::Receivers, key, row.to_stored())
-            }
-            Change::SetStanding(row) => {
-                let key = RowKey::channel(&row.channel);
-                match row.standing {
-                    Standing::Idle => RowChange::Delete(Table::Standings, key),
-                    Standing::Started | Standing::Stopped => {
-                        put(Table::Standings, key, row.to_stored())
-                    }
-                }
-            }
-            Change::DeleteChannel { channel } => {
-                let (from, to) = receiver_range(channel);
-                for key in known.range(from..to) {
-                    out.push(RowChange::Delete(Table::Receivers, *key));
-                }
-                out.push(RowChange::Delete(
-                    Table::Standings,
-                    RowKey::channel(channel),
-                ));
-                RowChange::Delete(Table::Senders, RowKey::channel(channel))
-            }
-            Change::SetUnitOfWork(row) => RowChange::Put(
-                Table::UnitsOfWork,
-                RowKey::unit_of_work(row.id),
-                row_bytes(&|| row.to_stored()),
-            ),
-            Change::DeleteUnitOfWork { id } => {
-                RowChange::Delete(Table::UnitsOfWork, RowKey::unit_of_work(*id))
-            }
-            Change::SetAccount(row) => RowChange::Put(
-                Table::Accounts,
-                RowKey::account(row.number),
-                row_bytes(&|| row.to_stored()),
-            ),
-            Change::DeleteAccount { number } => {
-                RowChange::Delete(Table::Accounts, RowKey::account(*number))
-            }
-            Change::SetJob(row) => put(Table::Jobs, RowKey::job(row.id), row.to_stored()),
-            Change::DeleteJob { id } => RowChange::Delete(Table::Jobs, RowKey::job(*id)),
-            Change::SetSubscription(row) => put(
-                Table::Subscriptions,
-                RowKey::subscription(row.number),
-                row.to_stored(),
-            ),
-            Change::DeleteSubscription { number } => {
-                RowChange::Delete(Table::Subscriptions, RowKey::subscription(*number))
-            }
-        };
-        out.push(next);
-    }
-    Ok(out)
-}
-
-fn put(table: Table, key: RowKey, value: Vec<u8>) -> RowChange {
-    RowChange::Put(table, key, Bytes::from(value))
 }

@@ -7,10 +7,12 @@
 //! **Invariant:** this crate knows no RocksDB, no file of its own, no thread and no clock: who calls decides when and where.
 
 mod body;
+mod changes;
 mod checkpoint;
 pub mod conformance;
 mod crash_point;
 mod error;
+mod gate;
 mod join;
 mod log;
 pub mod memory;
@@ -19,13 +21,14 @@ mod reader;
 mod recovery;
 mod rows;
 
-pub use body::stored_body_bytes;
+pub use body::{encode_payload, stored_body_bytes};
 pub use checkpoint::{CheckpointDone, CheckpointJob};
 pub use crash_point::{
     CRASH_POINTS, FAULT_POINTS, crash_point, crash_points, fault_point, register_crash_points,
 };
 pub use error::{Finding, StoreError};
-pub use join::{Job, Opened, Pressure, QueueManagerStore, StoreOptions};
+pub use gate::ReplyGate;
+pub use join::{Job, Opened, Pressure, QueueManagerStore, StoreOptions, body_bytes};
 pub use log::{Appended, Guard, LogRead, LogSync, LogUsage, Place, Record, RecordLog, Recovered};
 pub use overlay::CheckpointBacklog;
 pub use reader::Reader;

@@ -182,7 +182,11 @@ fn u11_a_record_that_does_not_name_the_one_before_it_is_not_of_the_chain() {
         durable: Position::new(1),
         length: 1,
     }
-    .write(Meta::read(&disk).unwrap().secret, &[b"x"], &mut other);
+    .write(
+        Meta::read(&disk, crate::meta::FORMAT).unwrap().secret,
+        &[b"x"],
+        &mut other,
+    );
     let file = segment::name(b.place.segment);
     let mut bytes = disk.read(&file).unwrap();
     let start = usize::try_from(offset).unwrap();

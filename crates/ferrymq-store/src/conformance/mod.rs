@@ -11,7 +11,9 @@ pub use model::{Harness, Model, message, row_of};
 pub use random::random_runs_equal_the_model;
 pub use rules::*;
 
-use crate::{RecordLog, Recovered, RowStore, StoreError};
+use ferrymq_types::{Position, WriteSet};
+
+use crate::{QueueManagerStore, RecordLog, Recovered, RowStore, StoreError};
 
 /// Makes stores on a disk of its own, and loses its power.
 pub trait Factory {
@@ -31,6 +33,17 @@ pub trait Factory {
     /// # Errors
     /// As the row store says.
     fn open_rows(&mut self, recovered: &Recovered) -> Result<Self::Rows, StoreError>;
+
+    /// Appends write sets. A replica's store gets them through its Raft log.
+    ///
+    /// # Errors
+    /// As [`QueueManagerStore::append`].
+    fn append(
+        store: &mut QueueManagerStore<Self::Log, Self::Rows>,
+        sets: &[WriteSet],
+    ) -> Result<Position, StoreError> {
+        store.append(sets)
+    }
 
     /// The power fails while log and rows are open: what is opened from now on has what was durable, and of the rest what `seed`
     /// chooses.

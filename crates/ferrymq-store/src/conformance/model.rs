@@ -298,7 +298,7 @@ impl<F: Factory> Harness<F> {
         self.history.extend(sets.iter().cloned());
         let mut rest = &sets[..];
         for _ in 0..100 {
-            match self.store.append(rest) {
+            match F::append(&mut self.store, rest) {
                 Ok(last) => {
                     assert_eq!(last, position);
                     return last;

@@ -460,7 +460,7 @@ pub fn u20_a_write_set_larger_than_half_the_log_is_refused<F: Factory>(make: fn(
         changes: message(Q1, 1, vec![0; max]),
     };
     assert!(matches!(
-        harness.store.append(&[set]),
+        F::append(&mut harness.store, &[set]),
         Err(StoreError::TooLarge { .. })
     ));
     assert_eq!(harness.store.position(), Position::ZERO);
@@ -556,7 +556,7 @@ pub fn write_sets_follow_each_other_without_a_gap<F: Factory>(make: fn() -> F) {
             changes: message(Q1, 2, "y"),
         };
         assert!(matches!(
-            harness.store.append(&[set]),
+            F::append(&mut harness.store, &[set]),
             Err(StoreError::Position { .. })
         ));
     }

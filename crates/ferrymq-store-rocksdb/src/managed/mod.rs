@@ -1,0 +1,314 @@
+//! The store of a running queue manager, with the rules for a journal or a disk that fills up (rules U18, U19).
+
+mod disk_space;
+mod reserve;
+mod upkeep;
+
+use std::path::Path;
+use std::time::{Duration, Instant};
+
+use ferrymq_store::{QueueManagerStore, RecordLog, StoreError};
+use ferrymq_types::{QueueManagerName, WriteSet};
+use tracing::{debug, error, info, warn};
+
+use self::disk_space::{DiskSpace, Level, MIB};
+use self::upkeep::{Background, Upkeep};
+use crate::RocksRows;
+
+type Store<L> = QueueManagerStore<L, RocksRows>;
+
+/// A checkpoint or a maintenance task, to be run on a thread that may block.
+pub type UpkeepTask = Box<dyn FnOnce() + Send>;
+
+/// Above this fraction of the journal a checkpoint goes as fast as it can: before puts have to wait for it.
+const CHECKPOINT_HURRIES_ABOVE: f64 = 0.60;
+
+/// Under load, free space is measured this often, and after each mebibyte of new messages.
+const MEASURE_INTERVAL: Duration = Duration::from_millis(100);
+
+/// How often an append that found no room is tried again.
+const APPEND_RETRY: Duration = Duration::from_millis(200);
+
+/// Why puts are refused.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Refusal {
+    Journal,
+    Resources,
+}
+
+/// A store that schedules its checkpoints and compactions and manages its disk space.
+#[derive(Debug)]
+pub struct ManagedStore<L: RecordLog> {
+    name: QueueManagerName,
+    store: Store<L>,
+    space: DiskSpace,
+    upkeep: Upkeep,
+    segment_bytes: u64,
+    /// Space is measured again at this time, or at this backlog.
+    next_measure: (Instant, u64),
+    /// Why the last append failed, and when it is tried again.
+    stall: Option<(String, Instant)>,
+    refusal: Option<Refusal>,
+    /// The journal's reserve may have been given up.
+    was_short: bool,
+    is_checkpoint_requested: bool,
+}
+
+impl<L: RecordLog> ManagedStore<L> {
+    /// Manages the store in `directory`. `spawn` runs a task in the background and then has [`upkeep_done`](Self::upkeep_done) called.
+    pub fn new(
+        name: QueueManagerName,
+        mut store: Store<L>,
+        directory: &Path,
+        spawn: impl Fn(UpkeepTask) + Send + 'static,
+    ) -> Self {
+        let segment_bytes =
+            store.log_mut().payload_bytes_max() + ferrymq_journal::HEADER_BYTES as u64;
+        Self {
+            space: DiskSpace::new(directory, segment_bytes),
+            upkeep: Upkeep::new(name.clone(), Background(Box::new(spawn)), &store),
+            name,
+            store,
+            segment_bytes,
+            next_measure: (Instant::now(), 0),
+            stall: None,
+            refusal: None,
+            was_short: false,
+            is_checkpoint_requested: false,
+        }
+    }
+
+    /// The store.
+    pub fn store(&self) -> &Store<L> {
+        &self.store
+    }
+
+    /// The store, for a replica that applies committed records.
+    pub fn store_mut(&mut self) -> &mut Store<L> {
+        &mut self.store
+    }
+
+    /// Never drops damaged bodies from the row store: a replica gets them back from its peers.
+    pub fn disable_rebuild(&mut self) {
+        self.upkeep.disable_rebuild();
+    }
+
+    /// Whether a background task is running.
+    pub fn is_busy(&self) -> bool {
+        self.upkeep.is_running()
+    }
+
+    /// Makes the next [`review`](Self::review) start a checkpoint, or hurry the running task.
+    pub fn request_checkpoint(&mut self) {
+        self.is_checkpoint_requested = true;
+    }
+
+    /// Why the last checkpoint failed for want of resources.
+    pub fn checkpoint_failure(&self) -> Option<&str> {
+        self.upkeep.failure()
+    }
+
+    /// Starts over from a row store whose content was replaced. No background task may be running.
+    ///
+    /// # Errors
+    /// What reading the rows met.
+    pub fn reload(&mut self) -> Result<(), StoreError> {
+        self.upkeep.reset(self.store.rows().usage()?);
+        self.store.reload()
+    }
+
+    /// Reports why another thread's write to the journal waits for room, if it does.
+    ///
+    /// # Errors
+    /// A failure after which the store must be opened again.
+    pub fn set_stall(&mut self, cause: Option<String>) -> Result<(), StoreError> {
+        let is_retry = self.stall.is_some();
+        self.stall = cause.map(|cause| (cause, Instant::now()));
+        if is_retry && self.stall.is_some() && self.is_beyond_checkpoints() {
+            self.grow_journal()?;
+        }
+        Ok(())
+    }
+
+    /// Appends write sets and removes them. Those without room stay, and so do their answers, until there is some.
+    ///
+    /// # Errors
+    /// A failure after which the store must be opened again.
+    pub fn append(&mut self, sets: &mut Vec<WriteSet>) -> Result<(), StoreError> {
+        if sets.is_empty()
+            || self
+                .stall
+                .as_ref()
+                .is_some_and(|(_, at)| Instant::now() < *at)
+        {
+            return Ok(());
+        }
+        let is_retry = self.stall.is_some();
+        self.try_append(sets)?;
+        if is_retry && self.stall.is_some() && self.is_beyond_checkpoints() {
+            self.grow_journal()?;
+            self.try_append(sets)?;
+        }
+        Ok(())
+    }
+
+    fn try_append(&mut self, sets: &mut Vec<WriteSet>) -> Result<(), StoreError> {
+        self.stall = match self.store.append(sets) {
+            Ok(_) => None,
+            Err(error) if error.is_no_space() => {
+                Some((error.with_cause(), Instant::now() + APPEND_RETRY))
+            }
+            Err(error) => return Err(error),
+        };
+        let appended = self.store.position();
+        sets.retain(|set| set.position > appended);
+        Ok(())
+    }
+
+    /// Whether no checkpoint can make room in the journal.
+    fn is_beyond_checkpoints(&self) -> bool {
+        !self.upkeep.is_running()
+            && (self.upkeep.failure().is_some() || self.store.backlog().bytes == 0)
+    }
+
+    /// Lets the journal take another segment, from the reserve if need be.
+    fn grow_journal(&mut self) -> Result<(), StoreError> {
+        // Recycles the parts of a large write set whose append failed.
+        self.store.copied()?;
+        let log = self.store.log_mut();
+        log.allow_growth(true);
+        if self.space.available() < self.segment_bytes + MIB
+            && let Err(error) = log.release_reserve()
+        {
+            debug!(%error, "release the journal's reserve");
+        }
+        Ok(())
+    }
+
+    /// The last append, which cannot wait.
+    ///
+    /// # Errors
+    /// A failure after which the store must be opened again.
+    pub fn append_now(&mut self, sets: &[WriteSet]) -> Result<(), StoreError> {
+        self.store.log_mut().allow_growth(true);
+        self.store.append(sets).map(drop)
+    }
+
+    /// Measures journal and disk, starts the background work that is due, and decides whether puts are taken. `uncommitted` is the
+    /// bytes of open units of work. Returns how much puts are to be slowed: not at all up to 0, the most at 1.
+    ///
+    /// # Errors
+    /// A failure after which the store must be opened again.
+    pub fn review(&mut self, uncommitted: u64) -> Result<f64, StoreError> {
+        self.store.set_reserved(uncommitted);
+        self.measure(self.store.backlog().bytes + uncommitted);
+        let (pressure, level) = (self.store.pressure(), self.space.level());
+        let fraction = pressure.fraction();
+        let is_urgent = std::mem::take(&mut self.is_checkpoint_requested)
+            || self.stall.is_some()
+            || (level <= Level::Low && pressure.used > self.segment_bytes);
+        self.store.log_mut().allow_growth(level > Level::Tight);
+        self.upkeep
+            .set_hurry(is_urgent || fraction > CHECKPOINT_HURRIES_ABOVE);
+        self.upkeep
+            .start(&mut self.store, &mut self.space, is_urgent)?;
+        let lacks = self.space.level() == Level::Full
+            || self.stall.is_some()
+            || self.upkeep.failure().is_some();
+        self.set_refusal(if lacks {
+            Some(Refusal::Resources)
+        } else {
+            pressure.is_full().then_some(Refusal::Journal)
+        });
+        Ok(pressure.slowdown())
+    }
+
+    fn measure(&mut self, backlog: u64) {
+        let now = Instant::now();
+        if now < self.next_measure.0 && backlog < self.next_measure.1 {
+            return;
+        }
+        self.next_measure = (now + MEASURE_INTERVAL, backlog + MIB);
+        let is_writing = self.upkeep.is_running() || self.stall.is_some();
+        self.space
+            .measure(backlog, self.upkeep.stored_bytes(), is_writing);
+        if self.space.level() < Level::Ample {
+            self.was_short = true;
+        } else if self.was_short {
+            self.was_short = !self.store.log_mut().restore_reserve().unwrap_or(false);
+        }
+    }
+
+    fn set_refusal(&mut self, refusal: Option<Refusal>) {
+        let before = std::mem::replace(&mut self.refusal, refusal);
+        if before == refusal {
+            return;
+        }
+        let (qmgr, why) = (&self.name, self.problem().unwrap_or_default());
+        match (before, refusal) {
+            (_, Some(Refusal::Resources)) => error!(id = "FMQ9014E", %qmgr, "{why}"),
+            (_, Some(Refusal::Journal)) => warn!(id = "FMQ9012W", %qmgr, "{why}"),
+            (Some(Refusal::Resources), None) => {
+                info!(id = "FMQ9013I", %qmgr, "there is room again: puts are accepted")
+            }
+            (_, None) => {
+                info!(id = "FMQ9011I", %qmgr, "the journal has room: puts are accepted again")
+            }
+        }
+    }
+
+    /// Whether persistent puts are accepted.
+    pub fn takes_puts(&self) -> bool {
+        self.refusal.is_none()
+    }
+
+    /// Why puts are refused, for the operator.
+    pub fn problem(&self) -> Option<String> {
+        if self.refusal? == Refusal::Journal {
+            return Some("the journal is nearly full: puts are refused with 2192 until a checkpoint makes room".to_owned());
+        }
+        let cause = self
+            .space
+            .shortage()
+            .or_else(|| self.upkeep.failure().map(str::to_owned));
+        Some(match &self.stall {
+            Some((why, _)) => format!(
+                "{}: persistent puts are refused with 2192, and other calls wait",
+                cause.as_ref().unwrap_or(why)
+            ),
+            None => format!(
+                "{}: persistent puts are refused with 2192; consume messages or add resources",
+                cause?
+            ),
+        })
+    }
+
+    /// A background task has ended.
+    ///
+    /// # Errors
+    /// A failure after which the store must be opened again.
+    pub fn upkeep_done(&mut self) -> Result<(), StoreError> {
+        let now = Instant::now();
+        self.next_measure.0 = now;
+        if let Some((_, retry)) = &mut self.stall {
+            *retry = now;
+        }
+        self.upkeep.finish(&mut self.store)
+    }
+
+    /// A backup has ended.
+    ///
+    /// # Errors
+    /// A failure after which the store must be opened again.
+    pub fn copied(&mut self) -> Result<(), StoreError> {
+        self.store.copied()
+    }
+}
+
+impl<L: RecordLog> Drop for ManagedStore<L> {
+    /// Handles of the queue manager outlive it, and its successor opens the same directory.
+    fn drop(&mut self) {
+        self.store.rows().close();
+        self.upkeep.abandon();
+    }
+}
