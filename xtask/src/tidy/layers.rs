@@ -104,7 +104,12 @@ const CRATES: &[(&str, Layer, May)] = &[
     (
         "ferrymq-store-rocksdb",
         Layer::Edges,
-        May::Use(&["ferrymq-types", "ferrymq-store", "ferrymq-proto"]),
+        May::Use(&[
+            "ferrymq-types",
+            "ferrymq-store",
+            "ferrymq-journal",
+            "ferrymq-proto",
+        ]),
     ),
     (
         "ferrymq-tls",
@@ -131,6 +136,18 @@ const CRATES: &[(&str, Layer, May)] = &[
             "ferrymq-journal",
             "ferrymq-transport",
             "ferrymq-proto",
+        ]),
+    ),
+    (
+        "ferrymq-replica",
+        Layer::Edges,
+        May::Use(&[
+            "ferrymq-types",
+            "ferrymq-proto",
+            "ferrymq-store",
+            "ferrymq-journal",
+            "ferrymq-store-rocksdb",
+            "ferrymq-metadata",
         ]),
     ),
     ("ferrymq-qmgr", Layer::Runtime, May::UseEveryLayerBelow),
@@ -179,10 +196,10 @@ const NOT_IN_CORE: &[&str] = &[
     "getrandom",
 ];
 
-/// Libraries that one crate keeps from all others.
-const KEPT: &[(&str, &str)] = &[
-    ("rocksdb", "ferrymq-store-rocksdb"),
-    ("openraft", "ferrymq-metadata"),
+/// Libraries that only the named crates may use.
+const KEPT: &[(&str, &[&str])] = &[
+    ("rocksdb", &["ferrymq-store-rocksdb"]),
+    ("openraft", &["ferrymq-metadata", "ferrymq-replica"]),
 ];
 
 /// The layer of one of our crates.
@@ -224,8 +241,9 @@ fn arrow(name: &str, layer: Layer, may: May, kind: Kind, dependency: &str) -> Op
     if layer == Layer::Free && matches!(may, May::UseAll) {
         return None;
     }
-    if let Some((_, keeper)) = KEPT.iter().find(|(kept, _)| *kept == dependency) {
-        return (*keeper != name).then(|| {
+    if let Some((_, keepers)) = KEPT.iter().find(|(kept, _)| *kept == dependency) {
+        return (!keepers.contains(&name)).then(|| {
+            let keeper = keepers.join(" or ");
             Finding::new(
                 name,
                 "one keeper",

@@ -1,0 +1,17 @@
+//! Replicates a queue manager's store with Raft. The design is in `docs/adr/0012-replicated-queue-managers.md`.
+//!
+//! The active replica turns write sets into [`Command`]s. Every replica writes them to its journal, which is the Raft log, and
+//! applies those that are committed and pass the [`Fence`] to its [`ReplicaStore`].
+//!
+//! **Invariant:** applying an entry depends on no configuration, clock or definition.
+
+mod command;
+mod fence;
+mod storage;
+mod types;
+
+pub use command::Command;
+pub use fence::{AppliedState, Fence, Verdict};
+pub use storage::{
+    ReplicaOptions, ReplicaReader, ReplicaStore, StoreHealth, StoreKind, StoredReplica, inspect,
+};

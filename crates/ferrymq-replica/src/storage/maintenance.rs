@@ -1,0 +1,210 @@
+//! The thread that schedules all work on a replica's row store: checkpoints, compactions, snapshots and the scrub.
+
+use std::sync::mpsc::Receiver;
+use std::time::Duration;
+
+use tokio::sync::oneshot;
+use tracing::info;
+
+use ferrymq_store::{LogSync as _, RecordLog as _, RowStore as _, StoreError, crash_point};
+
+use super::scrub::Scrub;
+use super::shared::{Shared, Store};
+use super::snapshot::SnapshotFiles;
+use super::{directory, lock};
+use crate::types::LogId;
+
+/// The journal and the disk are measured at least this often.
+const REVIEW_INTERVAL: Duration = Duration::from_millis(100);
+
+type ReplyTo<T> = oneshot::Sender<Result<T, StoreError>>;
+
+pub(super) enum Request {
+    Review,
+    TaskDone,
+    /// Checkpoint all that is applied now.
+    Checkpoint(AfterCheckpoint),
+    Install(Box<SnapshotFiles>, ReplyTo<()>),
+}
+
+pub(super) enum AfterCheckpoint {
+    Report(ReplyTo<Option<LogId>>),
+    Export(ReplyTo<SnapshotFiles>),
+}
+
+pub(super) fn run(shared: &Shared, requests: &Receiver<Request>) {
+    let mut maintenance = Maintenance {
+        shared,
+        waiting: Vec::new(),
+        install: None,
+        scrub: Scrub::new(),
+    };
+    let error = loop {
+        let request = requests
+            .recv_timeout(REVIEW_INTERVAL)
+            .unwrap_or(Request::Review);
+        if let Err(error) = maintenance.step(request) {
+            break error;
+        }
+    };
+    shared.fail(&error);
+    let store = lock(&shared.store).take();
+    drop(store);
+}
+
+struct Maintenance<'a> {
+    shared: &'a Shared,
+    /// Each with the entry that the checkpoint must reach.
+    waiting: Vec<(Option<LogId>, AfterCheckpoint)>,
+    install: Option<(Box<SnapshotFiles>, ReplyTo<()>)>,
+    scrub: Scrub,
+}
+
+impl Maintenance<'_> {
+    fn step(&mut self, request: Request) -> Result<(), StoreError> {
+        let shared = self.shared;
+        let is_idle = shared.with_store(|store| {
+            shared.check()?;
+            self.accept(store, request)?;
+            if !store.is_busy() {
+                self.between_tasks(store)?;
+            }
+            Ok(!store.is_busy() && store.checkpoint_failure().is_none())
+        })?;
+        if is_idle {
+            // Only this thread starts tasks, so the rows stay as they are while entries are applied.
+            self.answer_waiting();
+        }
+        shared.with_store(|store| self.review(store))?;
+        if let Err(error @ StoreError::Corrupt { .. }) = self.scrub.step_if_due(&shared.reader) {
+            shared.report_damage(error.to_string());
+        }
+        Ok(())
+    }
+
+    fn accept(&mut self, store: &mut Store, request: Request) -> Result<(), StoreError> {
+        match request {
+            Request::Review => {}
+            Request::Checkpoint(then) => self
+                .waiting
+                .push((store.store().log().settled().meta.last_log_id, then)),
+            Request::Install(files, reply) => self.install = Some((files, reply)),
+            Request::TaskDone => {
+                store.upkeep_done()?;
+                if store.checkpoint_failure().is_some() {
+                    self.refuse_waiting();
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn between_tasks(&mut self, store: &mut Store) -> Result<(), StoreError> {
+        if let Some((files, reply)) = self.install.take() {
+            install(self.shared, store, &files)?;
+            drop(reply.send(Ok(())));
+        }
+        // Entries without write sets change no row, so no checkpoint job would ever release them.
+        let store = store.store_mut();
+        let holds_segments = store.pressure().used > store.log().raft_log().segment_bytes();
+        if store.is_checkpointed() && (holds_segments || !self.waiting.is_empty()) {
+            let position = store.position();
+            store
+                .syncer()
+                .checkpoint(position, &store.rows().state()?.counts)?;
+            store.log_mut().recycle(position)?;
+        }
+        Ok(())
+    }
+
+    fn answer_waiting(&mut self) {
+        let shared = self.shared;
+        let checkpoint = shared.log.state_file().state().checkpoint.clone();
+        let reached = checkpoint.applied.meta.last_log_id;
+        for (_, then) in self
+            .waiting
+            .extract_if(.., |(target, _)| *target <= reached)
+        {
+            match then {
+                AfterCheckpoint::Report(reply) => drop(reply.send(Ok(reached))),
+                AfterCheckpoint::Export(reply) => drop(
+                    reply.send(
+                        shared
+                            .snapshots
+                            .export(shared.reader.rows(), checkpoint.clone()),
+                    ),
+                ),
+            }
+        }
+    }
+
+    fn refuse_waiting(&mut self) {
+        for (_, then) in self.waiting.drain(..) {
+            let error = StoreError::NoSpace {
+                operation: "checkpoint",
+                file: self.shared.reader.rows().name(),
+            };
+            match then {
+                AfterCheckpoint::Report(reply) => drop(reply.send(Err(error))),
+                AfterCheckpoint::Export(reply) => drop(reply.send(Err(error))),
+            }
+        }
+    }
+
+    fn review(&self, store: &mut Store) -> Result<(), StoreError> {
+        let shared = self.shared;
+        shared.check()?;
+        let stall = lock(&shared.stall).clone();
+        if stall.is_some() || self.install.is_some() || !self.waiting.is_empty() {
+            store.request_checkpoint();
+        }
+        store.review(0)?;
+        store.set_stall(stall)?;
+        let problem = store.problem();
+        shared.health.send_if_modified(|health| {
+            std::mem::replace(&mut health.problem, problem.clone()) != problem
+        });
+        let rows = store.store().rows();
+        if rows.is_damaged() {
+            shared.report_damage(format!("a checksum failed in {}", rows.name()));
+        }
+        Ok(())
+    }
+}
+
+/// Replaces the rows by a snapshot. The update of the state file is the commit point: recovery completes the rest.
+fn install(shared: &Shared, store: &mut Store, files: &SnapshotFiles) -> Result<(), StoreError> {
+    let (log, applied) = (&shared.log, &files.checkpoint().applied);
+    let installs = log.state_file().state().installs + 1;
+    directory::stage_install(&shared.directory, files.directory(), installs)?;
+    crash_point("replica.install_staged");
+    log.state_file().update(|state| {
+        state.installs = installs;
+        state.checkpoint = files.checkpoint().clone();
+        state.purged = applied.meta.last_log_id;
+    })?;
+    crash_point("replica.install_committed");
+    while let Err(error) = store
+        .store()
+        .rows()
+        .replace(|| directory::finish_install(&shared.directory, installs))
+    {
+        if !error.is_no_space() {
+            return Err(error);
+        }
+        shared.check()?;
+        shared
+            .health
+            .send_modify(|health| health.problem = Some(error.with_cause()));
+        std::thread::sleep(REVIEW_INTERVAL);
+    }
+    crash_point("replica.install_swapped");
+    store.store_mut().log_mut().reset(applied.clone());
+    store.reload()?;
+    log.index().release(applied.next_index());
+    log.index().purge(applied.meta.last_log_id);
+    shared.written.notify_waiters();
+    lock(&shared.state).clone_from(&applied.state);
+    info!(id = "FMQ9803I", qmgr = %shared.name, position = %applied.state.position, "installed a snapshot from the active replica");
+    Ok(())
+}

@@ -1,0 +1,350 @@
+//! The store of one replica: a journal that holds the Raft log, and a row store that holds its checkpoints.
+//!
+//! A message is written once, as part of a log entry, and is read from there until a checkpoint moves it. Only committed entries
+//! reach the overlay, so a truncation undoes nothing. Each replica checkpoints and purges by itself: no peer can fill its journal.
+
+mod applied_log;
+mod directory;
+mod index;
+mod log_storage;
+mod maintenance;
+mod offline;
+mod raft_log;
+mod record;
+mod scrub;
+mod shared;
+mod snapshot;
+mod state_file;
+mod state_machine;
+mod writer;
+
+use std::path::{Path, PathBuf};
+use std::sync::atomic::AtomicBool;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, mpsc};
+use std::thread::{self, JoinHandle};
+
+use tokio::sync::{Notify, watch};
+use tracing::{debug, info};
+
+use ferrymq_journal::{JournalOptions, JournalRead, OsDisk};
+use ferrymq_store::{
+    LogUsage, Pressure, QueueManagerStore, Reader, Recovered, StoreError, StoreOptions,
+};
+use ferrymq_store_rocksdb::{ManagedStore, RocksOptions, RocksRows, UpkeepTask};
+use ferrymq_types::{Position, QueueManagerName};
+
+use self::applied_log::AppliedLog;
+use self::maintenance::{AfterCheckpoint, Request};
+use self::raft_log::RaftLog;
+use self::shared::Shared;
+use self::snapshot::Snapshots;
+use self::state_machine::Snapshot;
+use crate::AppliedState;
+use crate::types::LogId;
+
+pub use directory::{StoreKind, inspect};
+pub(crate) use log_storage::LogStorage;
+pub use offline::StoredReplica;
+pub(crate) use state_machine::{SnapshotData, StateMachine};
+
+/// A follower accepts no more entries while this many bytes wait to be written.
+const UNWRITTEN_BYTES_MAX: u64 = 16 * 1024 * 1024;
+
+/// Reads a replica's messages.
+pub type ReplicaReader = Reader<JournalRead<OsDisk>, RocksRows>;
+
+/// Settings of a replica's store.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct ReplicaOptions {
+    journal: JournalOptions,
+    rocks: RocksOptions,
+    store: StoreOptions,
+}
+
+impl ReplicaOptions {
+    /// The same settings as for a single copy.
+    #[must_use]
+    pub const fn new(journal: JournalOptions, rocks: RocksOptions, store: StoreOptions) -> Self {
+        Self {
+            journal,
+            rocks,
+            store,
+        }
+    }
+}
+
+/// What is wrong with a replica's store, in words for the operator.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+#[non_exhaustive]
+pub struct StoreHealth {
+    /// The disk or the journal is full, and puts must be refused.
+    pub problem: Option<String>,
+    /// Data is damaged, and the replica must be rebuilt from its peers.
+    pub damage: Option<String>,
+    /// The store has stopped, and must be opened again.
+    pub failure: Option<String>,
+}
+
+/// The open store of a replica. It closes when the last clone is dropped.
+#[derive(Debug, Clone)]
+pub struct ReplicaStore {
+    replica_id: u64,
+    shared: Arc<Shared>,
+    threads: Arc<Threads>,
+}
+
+impl ReplicaStore {
+    /// Opens a replica's store. An empty directory becomes a new replica, and a single copy is converted with its messages.
+    ///
+    /// # Errors
+    /// [`StoreError::Corrupt`] for damage; [`StoreError::InUse`]; [`StoreError::NewerFormat`]; I/O errors.
+    pub fn open(
+        directory: &Path,
+        name: QueueManagerName,
+        options: ReplicaOptions,
+    ) -> Result<Self, StoreError> {
+        let disk = OsDisk::existing(&directory.join(directory::JOURNAL));
+        let open_rows = |recovered: &Recovered| {
+            RocksRows::open(&directory.join(directory::ROWS), recovered, options.rocks)
+        };
+        match inspect(directory)? {
+            StoreKind::Empty => directory::create(directory, options.journal)?,
+            StoreKind::Single => {
+                directory::convert(&disk, open_rows, &options)?;
+                info!(id = "FMQ9800I", qmgr = %name, "converted the message store to the replica format");
+            }
+            StoreKind::Replica => {}
+        }
+        let log = Arc::new(RaftLog::open(&disk, options.journal)?);
+        let durable = log.state_file().state().clone();
+        directory::finish_install(directory, durable.installs)?;
+        let snapshots = Snapshots::open(directory)?;
+        let (store, _) = QueueManagerStore::open(
+            AppliedLog::open(log.clone())?,
+            open_rows,
+            options.store,
+            &mut |_| Ok(()),
+        )?;
+
+        let ((writes, write_queue), (requests, request_queue)) = (mpsc::channel(), mpsc::channel());
+        let (tasks, task_queue) = mpsc::channel::<UpkeepTask>();
+        let (reader, state) = (store.reader(), store.log().settled().state);
+        let mut store = ManagedStore::new(name.clone(), store, directory, move |task| {
+            drop(tasks.send(task))
+        });
+        store.disable_rebuild();
+        let shared = Arc::new(Shared {
+            name,
+            directory: directory.to_owned(),
+            options,
+            log,
+            store: Mutex::new(Some(store)),
+            reader,
+            snapshots,
+            writes,
+            requests,
+            vote: Mutex::new(durable.vote),
+            state: Mutex::new(state),
+            stall: Mutex::default(),
+            written: Notify::new(),
+            purged: watch::Sender::new(durable.purged.map(|id| id.index)),
+            health: watch::Sender::default(),
+            is_stopped: AtomicBool::new(false),
+        });
+        let threads = Arc::new(Threads {
+            shared: shared.clone(),
+            handles: Mutex::default(),
+        });
+        threads.spawn("replica-log", move |shared| {
+            writer::run(shared, &write_queue)
+        })?;
+        threads.spawn("replica-store", move |shared| {
+            maintenance::run(shared, &request_queue)
+        })?;
+        threads.spawn("replica-upkeep", move |shared| {
+            for task in task_queue {
+                task();
+                shared.request(Request::TaskDone);
+            }
+        })?;
+        Ok(Self {
+            replica_id: durable.replica_id,
+            shared,
+            threads,
+        })
+    }
+
+    /// Closes the store and unlocks its directory, even if clones or readers remain. Blocks until its threads have ended.
+    pub fn close(&self) {
+        self.threads.join();
+    }
+
+    /// The random id that this store was created with. A wiped directory gets a new one.
+    #[must_use]
+    pub fn replica_id(&self) -> u64 {
+        self.replica_id
+    }
+
+    /// Reads what has been applied.
+    #[must_use]
+    pub fn reader(&self) -> ReplicaReader {
+        self.shared.reader.clone()
+    }
+
+    /// The state after the last applied entry.
+    #[must_use]
+    pub fn state(&self) -> AppliedState {
+        lock(&self.shared.state).clone()
+    }
+
+    /// How full the journal is, with `reserved` bytes for open units of work.
+    #[must_use]
+    pub fn pressure(&self, reserved: u64) -> Pressure {
+        let LogUsage { used, limit } = self.shared.log.usage();
+        Pressure {
+            used,
+            reserved,
+            limit,
+        }
+    }
+
+    /// Bytes that one write set may have.
+    #[must_use]
+    pub fn write_set_bytes_max(&self) -> u64 {
+        self.shared.log.usage().limit / 2
+    }
+
+    /// What is wrong with the store now.
+    #[must_use]
+    pub fn health(&self) -> StoreHealth {
+        self.shared.health.borrow().clone()
+    }
+
+    /// Follows [`Self::health`].
+    #[must_use]
+    pub fn watch_health(&self) -> watch::Receiver<StoreHealth> {
+        self.shared.health.subscribe()
+    }
+
+    /// Records damage that a reader found.
+    pub fn report_damage(&self, what: String) {
+        self.shared.report_damage(what);
+    }
+
+    /// Writes all that is applied to `directory` as a single-copy store, and returns its position. `pace` is told the size of each
+    /// copied file. Blocks.
+    ///
+    /// # Errors
+    /// [`StoreError::NoSpace`]; I/O errors; [`StoreError::Failed`] if the store stops.
+    pub fn copy(
+        &self,
+        directory: &Path,
+        pace: &mut dyn FnMut(usize),
+    ) -> Result<Position, StoreError> {
+        let files = futures::executor::block_on(SnapshotData::Local(self.machine()).files())?;
+        files.write_store(directory, self.shared.options.journal, pace)?;
+        Ok(files.checkpoint().applied.state.position)
+    }
+
+    pub(crate) fn log(&self) -> LogStorage {
+        LogStorage(self.shared.clone())
+    }
+
+    pub(crate) fn machine(&self) -> StateMachine {
+        StateMachine(self.shared.clone())
+    }
+
+    /// Approximate bytes of the entries after `index` that are still in the log.
+    pub(crate) fn bytes_after(&self, index: Option<u64>) -> u64 {
+        self.shared
+            .log
+            .index()
+            .bytes_from(index.map_or(0, |index| index + 1))
+    }
+
+    /// Waits until a follower may accept more entries, or the store has stopped. This bounds its memory when its disk is slow or full.
+    pub(crate) async fn wait_for_room(&self) {
+        let has_room = |index: &index::LogIndex| index.unwritten_bytes() < UNWRITTEN_BYTES_MAX;
+        // Raft reports a stopped store at the append.
+        drop(self.shared.wait_for_writer(has_room).await);
+    }
+
+    /// Follows the index of the last entry that the store has purged. Raft must be told of it.
+    pub(crate) fn watch_purged(&self) -> watch::Receiver<Option<u64>> {
+        self.shared.purged.subscribe()
+    }
+
+    /// Checkpoints all complete batches that are applied, and returns the last entry in the checkpoint.
+    pub(crate) async fn checkpoint(&self) -> Result<Option<LogId>, StoreError> {
+        self.shared
+            .ask(|reply| Request::Checkpoint(AfterCheckpoint::Report(reply)))
+            .await
+    }
+
+    /// Where the files of a snapshot are received. Table files in it must not be changed in place: the rows may link to them.
+    pub(crate) fn incoming_dir(&self) -> PathBuf {
+        self.shared.snapshots.incoming()
+    }
+
+    /// Verifies the files in [`Self::incoming_dir`] and returns them as a snapshot to install. They remain for the next transfer.
+    pub(crate) async fn received_snapshot(&self) -> Result<Snapshot, StoreError> {
+        let files = self
+            .shared
+            .blocking(|shared| shared.snapshots.import(shared.options.rocks))
+            .await?;
+        Ok(Snapshot {
+            meta: files.meta().clone(),
+            snapshot: SnapshotData::Received(Box::new(files)),
+        })
+    }
+}
+
+#[derive(Debug)]
+struct Threads {
+    shared: Arc<Shared>,
+    handles: Mutex<Vec<JoinHandle<()>>>,
+}
+
+impl Threads {
+    fn spawn(
+        &self,
+        name: &str,
+        run: impl FnOnce(&Shared) + Send + 'static,
+    ) -> Result<(), StoreError> {
+        let shared = self.shared.clone();
+        let spawned = thread::Builder::new()
+            .name(name.to_owned())
+            .spawn(move || run(&shared));
+        lock(&self.handles).push(spawned.map_err(|e| StoreError::io("start thread", name, e))?);
+        Ok(())
+    }
+
+    fn join(&self) {
+        self.shared.stop();
+        for handle in lock(&self.handles).drain(..) {
+            if handle.join().is_err() {
+                debug!("a thread of the replica's store panicked");
+            }
+        }
+        self.shared.log.close();
+    }
+}
+
+impl Drop for Threads {
+    fn drop(&mut self) {
+        self.join();
+    }
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+fn closed() -> StoreError {
+    StoreError::Failed {
+        cause: "the replica's store is closed".to_owned(),
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,156 @@
+//! What the threads and the Raft adapters of one replica's store share.
+
+use std::io;
+use std::path::PathBuf;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, mpsc};
+
+use tokio::sync::{Notify, oneshot, watch};
+use tracing::error;
+
+use ferrymq_journal::OsDisk;
+use ferrymq_store::StoreError;
+use ferrymq_store_rocksdb::ManagedStore;
+use ferrymq_types::QueueManagerName;
+
+use super::applied_log::AppliedLog;
+use super::index::LogIndex;
+use super::maintenance::Request;
+use super::raft_log::RaftLog;
+use super::snapshot::Snapshots;
+use super::writer::Write;
+use super::{ReplicaOptions, ReplicaReader, StoreHealth, closed, lock};
+use crate::AppliedState;
+use crate::types::Vote;
+
+pub(super) type Store = ManagedStore<AppliedLog<OsDisk>>;
+
+#[derive(Debug)]
+pub(super) struct Shared {
+    pub(super) name: QueueManagerName,
+    pub(super) directory: PathBuf,
+    pub(super) options: ReplicaOptions,
+    pub(super) log: Arc<RaftLog<OsDisk>>,
+    /// `None` once closed.
+    pub(super) store: Mutex<Option<Store>>,
+    pub(super) reader: ReplicaReader,
+    pub(super) snapshots: Snapshots,
+    pub(super) writes: mpsc::Sender<Write>,
+    pub(super) requests: mpsc::Sender<Request>,
+    /// Copies that are read without waiting for the disk.
+    pub(super) vote: Mutex<Option<Vote>>,
+    pub(super) state: Mutex<AppliedState>,
+    /// Why the writer waits for room.
+    pub(super) stall: Mutex<Option<String>>,
+    /// Notified when entries were written, and when the store stops.
+    pub(super) written: Notify,
+    pub(super) purged: watch::Sender<Option<u64>>,
+    pub(super) health: watch::Sender<StoreHealth>,
+    pub(super) is_stopped: AtomicBool,
+}
+
+impl Shared {
+    pub(super) fn with_store<T>(
+        &self,
+        work: impl FnOnce(&mut Store) -> Result<T, StoreError>,
+    ) -> Result<T, StoreError> {
+        work(
+            lock(&self.store)
+                .as_mut()
+                .ok_or_else(|| self.stop_cause())?,
+        )
+    }
+
+    /// Sends a request to the maintenance thread. If that has ended, the request is dropped, which its sender notices.
+    pub(super) fn request(&self, request: Request) {
+        drop(self.requests.send(request));
+    }
+
+    pub(super) async fn ask<T>(
+        &self,
+        request: impl FnOnce(oneshot::Sender<Result<T, StoreError>>) -> Request,
+    ) -> Result<T, StoreError> {
+        let (reply, answer) = oneshot::channel();
+        self.request(request(reply));
+        answer.await.map_err(|_| self.stop_cause())?
+    }
+
+    /// Waits until the writer has made `condition` true.
+    pub(super) async fn wait_for_writer(
+        &self,
+        condition: impl Fn(&LogIndex) -> bool,
+    ) -> Result<(), StoreError> {
+        loop {
+            let written = self.written.notified();
+            self.check()?;
+            if condition(&self.log.index()) {
+                return Ok(());
+            }
+            written.await;
+        }
+    }
+
+    pub(super) fn publish_purged(&self) {
+        let purged = self.log.index().purged().map(|id| id.index);
+        self.purged
+            .send_if_modified(|shown| std::mem::replace(shown, purged) != purged);
+    }
+
+    pub(super) fn report_damage(&self, what: String) {
+        if self.health.borrow().damage.is_none() {
+            error!(id = "FMQ9801E", qmgr = %self.name, "this replica's store is damaged and must be rebuilt from the other replicas: {what}");
+            self.health.send_modify(|health| health.damage = Some(what));
+        }
+    }
+
+    /// Stops the store after an error, and returns the error for Raft.
+    pub(super) fn fail(&self, error: &StoreError) -> io::Error {
+        let cause = error.with_cause();
+        if self.check().is_ok() {
+            if matches!(error, StoreError::Corrupt { .. }) {
+                self.report_damage(cause.clone());
+            }
+            error!(id = "FMQ9802E", qmgr = %self.name, "this replica's store has stopped: {cause}");
+            self.health
+                .send_modify(|health| health.failure = Some(cause.clone()));
+            self.stop();
+        }
+        io::Error::other(cause)
+    }
+
+    /// Tells both threads to end.
+    pub(super) fn stop(&self) {
+        self.is_stopped.store(true, Ordering::Release);
+        self.written.notify_waiters();
+        self.request(Request::Review);
+        drop(self.writes.send(Write::Stop));
+    }
+
+    /// Fails once the store has stopped.
+    pub(super) fn check(&self) -> Result<(), StoreError> {
+        if self.is_stopped.load(Ordering::Acquire) {
+            return Err(self.stop_cause());
+        }
+        Ok(())
+    }
+
+    pub(super) fn stop_cause(&self) -> StoreError {
+        self.health
+            .borrow()
+            .failure
+            .clone()
+            .map_or_else(closed, |cause| StoreError::Failed { cause })
+    }
+
+    /// Runs work that waits for the disk off the async runtime.
+    pub(super) async fn blocking<T: Send + 'static>(
+        self: &Arc<Self>,
+        work: impl FnOnce(&Self) -> Result<T, StoreError> + Send + 'static,
+    ) -> Result<T, StoreError> {
+        let shared = self.clone();
+        let done = tokio::task::spawn_blocking(move || work(&shared)).await;
+        done.map_err(|e| StoreError::Failed {
+            cause: e.to_string(),
+        })?
+    }
+}

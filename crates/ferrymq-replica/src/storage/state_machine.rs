@@ -1,0 +1,171 @@
+//! openraft's state machine traits over the queue manager's store.
+
+use std::io;
+use std::sync::Arc;
+
+use futures::{Stream, TryStreamExt as _};
+use openraft::OptionalSend;
+use openraft::storage::{EntryResponder, RaftSnapshotBuilder, RaftStateMachine};
+use openraft::type_config::alias::SnapshotOf;
+
+use ferrymq_store::StoreError;
+
+use super::maintenance::{AfterCheckpoint, Request};
+use super::shared::{Shared, Store};
+use super::snapshot::SnapshotFiles;
+use super::{applied_log, lock};
+use crate::types::{Entry, LogId, Reply, SnapshotMeta, StoredMembership, TypeConfig};
+
+pub(super) type Snapshot = SnapshotOf<TypeConfig, SnapshotData>;
+
+/// A snapshot as Raft holds it. That of the local store has no files until they are needed, so it pins no disk space.
+#[derive(Debug)]
+pub(crate) enum SnapshotData {
+    Local(StateMachine),
+    Received(Box<SnapshotFiles>),
+}
+
+impl SnapshotData {
+    /// The files. For the local store they come from a fresh checkpoint, which may be newer than the one that Raft knows.
+    pub(crate) async fn files(self) -> Result<SnapshotFiles, StoreError> {
+        match self {
+            Self::Local(machine) => {
+                machine
+                    .0
+                    .ask(|reply| Request::Checkpoint(AfterCheckpoint::Export(reply)))
+                    .await
+            }
+            Self::Received(files) => Ok(*files),
+        }
+    }
+}
+
+/// A replica's state machine.
+#[derive(Debug, Clone)]
+pub(crate) struct StateMachine(pub(super) Arc<Shared>);
+
+impl StateMachine {
+    async fn apply_entry(&self, entry: Entry) -> Result<Reply, StoreError> {
+        // The other replicas may commit an entry before it is written here, and its bodies need their places.
+        let index = entry.log_id.index;
+        self.0
+            .wait_for_writer(|log| !log.is_unwritten(index))
+            .await?;
+        // The lock is nearly always free, and a change of threads would add to the latency of every commit.
+        if let Ok(Some(store)) = self.0.store.try_lock().as_deref_mut() {
+            return apply(&self.0, store, &entry);
+        }
+        self.0
+            .blocking(move |shared| shared.with_store(|store| apply(shared, store, &entry)))
+            .await
+    }
+
+    async fn last_checkpoint(&self) -> io::Result<Snapshot> {
+        let meta = self.0.blocking(|shared| {
+            Ok(shared
+                .log
+                .state_file()
+                .state()
+                .checkpoint
+                .applied
+                .meta
+                .clone())
+        });
+        Ok(Snapshot {
+            meta: meta.await.map_err(io::Error::other)?,
+            snapshot: SnapshotData::Local(self.clone()),
+        })
+    }
+}
+
+fn apply(shared: &Shared, store: &mut Store, entry: &Entry) -> Result<Reply, StoreError> {
+    // Stops the store while it is locked: no checkpoint may record a half-applied entry.
+    let reply = applied_log::apply(store.store_mut(), entry)
+        .inspect_err(|error| drop(shared.fail(error)))?;
+    if let Reply::Applied(state) = &reply {
+        lock(&shared.state).clone_from(state);
+    }
+    Ok(reply)
+}
+
+impl RaftStateMachine<TypeConfig> for StateMachine {
+    type SnapshotData = SnapshotData;
+    type SnapshotBuilder = SnapshotBuilder;
+
+    async fn applied_state(&mut self) -> io::Result<(Option<LogId>, StoredMembership)> {
+        let meta = self
+            .0
+            .blocking(|shared| shared.with_store(|store| Ok(store.store().log().meta().clone())));
+        let meta = meta.await.map_err(io::Error::other)?;
+        Ok((meta.last_log_id, meta.last_membership))
+    }
+
+    async fn apply<S>(&mut self, mut entries: S) -> io::Result<()>
+    where
+        S: Stream<Item = io::Result<EntryResponder<TypeConfig>>> + Unpin + OptionalSend,
+    {
+        while let Some((entry, responder)) = entries.try_next().await? {
+            let reply = self
+                .apply_entry(entry)
+                .await
+                .map_err(|error| self.0.fail(&error))?;
+            if let Some(responder) = responder {
+                responder.send(reply);
+            }
+        }
+        Ok(())
+    }
+
+    async fn try_create_snapshot_builder(&mut self, force: bool) -> Option<SnapshotBuilder> {
+        Some(SnapshotBuilder {
+            machine: self.clone(),
+            forces_checkpoint: force,
+        })
+    }
+
+    async fn get_snapshot_builder(&mut self) -> SnapshotBuilder {
+        SnapshotBuilder {
+            machine: self.clone(),
+            forces_checkpoint: true,
+        }
+    }
+
+    async fn install_snapshot(
+        &mut self,
+        _meta: &SnapshotMeta,
+        snapshot: SnapshotData,
+    ) -> io::Result<()> {
+        let files = Box::new(snapshot.files().await.map_err(io::Error::other)?);
+        self.0
+            .ask(|reply| Request::Install(files, reply))
+            .await
+            .map_err(io::Error::other)
+    }
+
+    async fn get_current_snapshot(&mut self) -> io::Result<Option<Snapshot>> {
+        Ok(Some(self.last_checkpoint().await?)
+            .filter(|snapshot| snapshot.meta.last_log_id.is_some()))
+    }
+}
+
+/// Reports the last checkpoint to Raft as a snapshot.
+#[derive(Debug)]
+pub(crate) struct SnapshotBuilder {
+    machine: StateMachine,
+    forces_checkpoint: bool,
+}
+
+impl RaftSnapshotBuilder<TypeConfig> for SnapshotBuilder {
+    type SnapshotData = SnapshotData;
+
+    async fn build_snapshot(&mut self) -> io::Result<Snapshot> {
+        if self.forces_checkpoint {
+            let done = self
+                .machine
+                .0
+                .ask(|reply| Request::Checkpoint(AfterCheckpoint::Report(reply)));
+            done.await.map_err(io::Error::other)?;
+        }
+        self.machine.last_checkpoint().await
+    }
+}

@@ -1,0 +1,185 @@
+//! The thread that writes the Raft log. It performs writes in order, and syncs once for all appends that are waiting.
+
+use std::sync::mpsc::Receiver;
+use std::time::Duration;
+
+use openraft::storage::IOFlushed;
+use tokio::sync::oneshot;
+
+use ferrymq_store::{LogSync as _, StoreError};
+
+use super::lock;
+use super::maintenance::Request;
+use super::raft_log::OnFull;
+use super::record::LogRecord;
+use super::shared::Shared;
+use crate::types::{Entry, LogId, TypeConfig, Vote};
+
+/// After this long without a write, the commit index and the journal's guard are saved.
+const IDLE: Duration = Duration::from_secs(1);
+
+/// How often a write that found no room is tried again.
+const RETRY: Duration = Duration::from_millis(20);
+
+pub(super) enum Write {
+    Append(Vec<Entry>, IOFlushed<TypeConfig>),
+    /// Answered once it is durable.
+    Change(Change, oneshot::Sender<()>),
+    Stop,
+}
+
+pub(super) enum Change {
+    Vote(Vote),
+    TruncateFrom(u64),
+    Purge(LogId),
+}
+
+pub(super) fn run(shared: &Shared, writes: &Receiver<Write>) {
+    let mut writer = Writer {
+        shared,
+        saved: (shared.log.committed_end(), 0),
+        segments: (0, 0),
+    };
+    if let Err(error) = writer.run(writes) {
+        shared.fail(&error);
+    }
+    for write in writes.try_iter() {
+        if let Write::Append(_, done) = write {
+            done.io_completed(Err(shared.fail(&shared.stop_cause())));
+        }
+    }
+}
+
+struct Writer<'a> {
+    shared: &'a Shared,
+    /// The commit index and the end of the log when the writer was last idle.
+    saved: (u64, u64),
+    /// The segments that the log occupied and pinned at the last compaction.
+    segments: (u64, u64),
+}
+
+impl Writer<'_> {
+    fn run(&mut self, writes: &Receiver<Write>) -> Result<(), StoreError> {
+        loop {
+            let mut next = writes.recv_timeout(IDLE).ok();
+            if next.is_none() {
+                self.save_progress()?;
+            }
+            let (mut entries, mut callbacks) = (Vec::new(), Vec::new());
+            while let Some(Write::Append(more, done)) = next {
+                entries.extend(more);
+                callbacks.push(done);
+                next = writes.try_recv().ok();
+            }
+            self.append(&entries, callbacks)?;
+            match next {
+                Some(Write::Stop) => return self.save_progress(),
+                Some(Write::Change(change, done)) => {
+                    self.change(change)?;
+                    done.send(()).ok();
+                }
+                Some(Write::Append(..)) | None => {}
+            }
+            self.compact()?;
+        }
+    }
+
+    fn append(
+        &self,
+        entries: &[Entry],
+        callbacks: Vec<IOFlushed<TypeConfig>>,
+    ) -> Result<(), StoreError> {
+        let log = &self.shared.log;
+        let mut result = Ok(());
+        if !entries.is_empty() {
+            let written = self.waiting_for_room(|on_full| log.write(entries, on_full));
+            result = written.and_then(|()| log.syncer().sync().map(drop));
+        }
+        for done in callbacks {
+            done.io_completed(
+                result
+                    .as_ref()
+                    .copied()
+                    .map_err(|error| self.shared.fail(error)),
+            );
+        }
+        result
+    }
+
+    fn change(&self, change: Change) -> Result<(), StoreError> {
+        let log = &self.shared.log;
+        match change {
+            Change::Vote(vote) => {
+                log.state_file().update(|state| state.vote = Some(vote))?;
+                *lock(&self.shared.vote) = Some(vote);
+                Ok(())
+            }
+            Change::TruncateFrom(index) => {
+                self.waiting_for_room(|on_full| log.truncate(index, on_full))
+            }
+            Change::Purge(upto) => {
+                log.index().purge(Some(upto));
+                log.compact(u64::MAX).map(drop)
+            }
+        }
+    }
+
+    /// Runs a write, which waits while the journal or the disk is full: an error would end Raft.
+    fn waiting_for_room(
+        &self,
+        write: impl FnOnce(&mut OnFull<'_>) -> Result<(), StoreError>,
+    ) -> Result<(), StoreError> {
+        let shared = self.shared;
+        let result = write(&mut |error| {
+            // Entries that did fit must be applied, so that a checkpoint can free them.
+            shared.written.notify_waiters();
+            if lock(&shared.stall).replace(error.with_cause()).is_none() {
+                shared.request(Request::Review);
+            }
+            std::thread::sleep(RETRY);
+            shared.check()
+        });
+        *lock(&shared.stall) = None;
+        shared.written.notify_waiters();
+        result
+    }
+
+    /// Keeps a third of the journal for lagging replicas, and two thirds while one of them loads a snapshot.
+    fn compact(&mut self) -> Result<(), StoreError> {
+        let log = &self.shared.log;
+        let measure = || {
+            let pinned = log.usage().used / log.segment_bytes();
+            (log.index().segments_from(0), pinned)
+        };
+        if self.segments != measure() {
+            self.shared.request(Request::Review);
+            let thirds = if self.shared.snapshots.is_catching_up() {
+                2
+            } else {
+                1
+            };
+            log.compact(log.segments_max() * thirds / 3)?;
+            self.segments = measure();
+        }
+        self.shared.publish_purged();
+        Ok(())
+    }
+
+    /// Lets recovery apply all that was committed, and tell damage to the last records from a torn write.
+    fn save_progress(&mut self) -> Result<(), StoreError> {
+        let log = &self.shared.log;
+        let progress = (log.committed_end(), log.index().next_index());
+        if progress == self.saved {
+            return Ok(());
+        }
+        if progress.0 != self.saved.0
+            && let Err(error) = log.write_record(LogRecord::default(), &mut Err)
+            && !error.is_no_space()
+        {
+            return Err(error);
+        }
+        self.saved = progress;
+        log.syncer().sync()?;
+        log.syncer().sync_guard()
+    }
+}
