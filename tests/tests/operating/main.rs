@@ -6,4 +6,5 @@ mod deployment;
 mod files;
 mod first_hour;
 mod impersonation;
+mod manual;
 mod shell;

@@ -1,0 +1,44 @@
+# Helpers of the scenarios. They run in an empty directory, with $REPOSITORY set and each code block of the manual in
+# blocks/PAGE/HEADING.N.sh or .mqsc, where N counts the blocks under that heading.
+
+# doc PAGE/HEADING.N [OLD NEW]...: runs a block after replacing placeholders, and leaves its output in ~/out.
+doc() {
+    local file text
+    file=$(ls ~/blocks/"$1".*)
+    text=$(<"$file")
+    shift
+    while (($#)); do
+        [[ $text == *"$1"* ]]
+        text=${text//"$1"/"$2"}
+        shift 2
+    done
+    # A node that is slow to answer makes this check fail, as documented.
+    text=${text//ferrymq cluster health/eventually \'ferrymq cluster health\'}
+    # A new file, because a background process of an earlier block may still write to the old one.
+    rm -f ~/out
+    if [[ $file == *.mqsc ]]; then ferrymq mqsc <<<"$text"; else eval "$text"; fi >>~/out
+}
+exec 3>&1
+trap 'tail -n 40 ~/out >&3' EXIT
+
+printed() { grep -qF -- "$1" ~/out; }
+mqsc() { ferrymq mqsc -e "$@"; }
+depth() { mqsc "DISPLAY QLOCAL($1) CURDEPTH" | grep -F "CURDEPTH($2)"; }
+
+# fail TIMES CAUSE QUEUE [PUT OPTIONS]...: puts to the queue, then backs out that many gets.
+fail() {
+    ferrymq put "$3" order --persistent "${@:4}"
+    for _ in $(seq "$1"); do ferrymq get "$3" --rollback --cause "$2"; done
+}
+
+# create_cluster NODES: writes cluster/, with small journals that are quick to create, and connects as its administrator.
+create_cluster() {
+    ferrymq init cluster --nodes "$1" --port 0
+    sed -i 's/^\[tls\]/[storage]\nmax_message = "1MiB"\nsegment = "2MiB"\njournal = "16MiB"\n\n&/' cluster/node?/ferrymq.toml
+    # No spontaneous elections on an overloaded machine.
+    sed -i 's/^\[cluster\]/&\nelection_timeout = "20s"/' cluster/node?/ferrymq.toml
+    . cluster/admin.env
+}
+
+# listener NODE KEY: an address from the node's [listen].
+listener() { sed -n "s/^$2 = \"\(.*\)\"/\1/p" ~/cluster/node"$1"/ferrymq.toml | head -1; }
