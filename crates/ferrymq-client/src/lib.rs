@@ -28,6 +28,7 @@ mod credentials;
 mod dlq;
 mod error;
 mod messaging;
+mod replication;
 mod session;
 mod stream;
 
@@ -61,6 +62,7 @@ pub use ferrymq_proto::{properties_from_wire, properties_to_wire};
 pub use ferrymq_tls::{ClientFiles, KeyPassword, RevocationPolicy, ServerRule};
 pub use ferrymq_transport::{ConnectError, Target};
 pub use ferrymq_types::ReasonCode;
+pub use replication::Replication;
 pub use session::{
     Answer, ConsumeMode, Consumer, Delivered, GotMessage, Queue, Reply, ReplyQueue, Requester,
     Session, Subscription, reply_to,

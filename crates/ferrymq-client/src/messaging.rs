@@ -2,8 +2,9 @@
 
 use tonic::{Code, Response};
 
+use ferrymq_proto::v1::discovery_client::DiscoveryClient;
 use ferrymq_proto::v1::{
-    BrowseRequest, BrowseResponse, GetChannelTableRequest, GetRequest, GetUnitOfWorkRequest,
+LocateRequest, Location,    BrowseRequest, BrowseResponse, GetChannelTableRequest, GetRequest, GetUnitOfWorkRequest,
     GetUnitOfWorkResponse, HandshakeRequest, HandshakeResponse, Message, PutRequest, PutResponse,
     ResolveUnitOfWorkRequest, ResolveUnitOfWorkResponse, get_response,
 };
@@ -31,6 +32,21 @@ impl Client {
             }
         };
         Box::pin(self.answer(call)).await
+    }
+
+    /// Where this client's queue manager runs; `None` unless it is replicated.
+    pub(crate) async fn location(&self) -> Result<Option<Location>, ClientError> {
+        self.locate(LocateRequest {
+            queue_manager: self.queue_manager().unwrap_or_default().to_owned(),
+            ..LocateRequest::default()
+        })
+        .await
+    }
+
+    pub(crate) async fn locate(&self, request: LocateRequest) -> Result<Option<Location>, ClientError> {
+        let mut discovery = DiscoveryClient::new(self.service());
+        let answer = Box::pin(self.answer(discovery.locate(self.request(request))));
+        Ok(answer.await?.location)
     }
 
     /// The cluster's CCDT as JSON, built from its `CLNTCONN` definitions.

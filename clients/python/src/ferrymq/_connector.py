@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import contextlib
 import itertools
 import os
 from collections.abc import Iterator
 
 from ._endpoint import Address, Channel, UnixAddress, parse_mqserver, parse_url
+from ._replicas import find_active
 from ._retry import Deadline
 from ._settings import Settings, setting
 from ._tls import TlsFiles
@@ -14,9 +16,11 @@ from ._transport import Transport
 from .ccdt.selection import required_name
 from .ccdt.source import Source, shared_source
 from .errors import ConnectError, MQError, Reason
+from .v1 import messaging_pb2 as pb
 
 _FAILOVER_SILENCE_SECONDS = 2.0
 _SOLE_ADDRESS_SILENCE_SECONDS = 20.0
+_MAY_HAVE_MOVED = (Reason.STANDBY_Q_MGR, Reason.Q_MGR_NOT_AVAILABLE, Reason.Q_MGR_QUIESCING)
 _DEV_URL = "http://127.0.0.1:1414"
 
 
@@ -41,6 +45,18 @@ def _ccdt_from_environment() -> str:
     return os.environ.get("MQCCDTURL") or table
 
 
+def _admit_or_locate(transport: Transport, timeout: float) -> pb.Location | None:
+    """Return None if the client is admitted, or the location that a standby reports."""
+    try:
+        transport.admit(timeout)
+    except MQError as error:
+        with contextlib.suppress(MQError):
+            if error.reason in _MAY_HAVE_MOVED and (location := transport.locate(timeout)):
+                return location
+        raise
+    return None
+
+
 class Connector:
     def __init__(self, settings: Settings, definitions: Channel | Source) -> None:
         self._settings = settings
@@ -50,6 +66,8 @@ class Connector:
         self, deadline: Deadline, lost: Transport | None = None, *, same: bool = False
     ) -> Transport:
         """Try each address once. With `same`, accept only the queue manager of `lost`."""
+        if lost and lost.is_replicated and (successor := self._successor(lost, deadline)):
+            return successor
         wanted = lost.identity if lost and same else None
         name = wanted.queue_manager if wanted else required_name(self._settings.queue_manager)
         attempts: list[tuple[str, MQError]] = []
@@ -65,7 +83,7 @@ class Connector:
             try:
                 if address is None:
                     raise MQError(Reason.CLIENT_CONN_ERROR, channel.unusable)
-                transport = Transport(self._settings, channel, address, name, timeout, silence_max)
+                transport = self._open(channel, address, name, timeout, silence_max)
                 if not wanted or transport.identity.queue_manager_id == wanted.queue_manager_id:
                     return transport
                 transport.close()
@@ -78,6 +96,56 @@ class Connector:
                     self._definitions.report_failure(channel)
         target = name or self._settings.queue_manager or "a queue manager"
         raise ConnectError(attempts[-1][1].reason, f"cannot connect to {target}", attempts)
+
+    def _open(
+        self,
+        channel: Channel,
+        address: Address | UnixAddress,
+        name: str,
+        timeout: float,
+        silence_max: float,
+    ) -> Transport:
+        """Connect to an address or, if it is a standby, to the active replica."""
+        transport = Transport(self._settings, channel, address, name, timeout, silence_max)
+        with contextlib.ExitStack() as cleanup:
+            cleanup.callback(transport.close)
+            location = _admit_or_locate(transport, timeout)
+            if transport.is_replicated and silence_max > self._replica_silence_max():
+                # The sole address has alternatives after all, so it needs the shorter heartbeat.
+                location = transport.identity.location
+            if location:
+                if active := self._follow(channel, location, timeout):
+                    return active
+                # By now the standby can tell whether the majority is lost.
+                transport.admit(timeout)
+            cleanup.pop_all()
+            return transport
+
+    def _replica_silence_max(self) -> float:
+        return self._settings.heartbeat_timeout or _FAILOVER_SILENCE_SECONDS
+
+    def _follow(self, channel: Channel, location: pb.Location, timeout: float) -> Transport | None:
+        def dial(address: Address | UnixAddress) -> Transport:
+            name, silence_max = location.queue_manager, self._replica_silence_max()
+            return Transport(self._settings, channel, address, name, timeout, silence_max)
+
+        if transport := find_active(channel, location, dial, timeout):
+            with contextlib.ExitStack() as cleanup:
+                cleanup.callback(transport.close)
+                transport.admit(timeout)
+                cleanup.pop_all()
+        return transport
+
+    def _successor(self, lost: Transport, deadline: Deadline) -> Transport | None:
+        """The active replica of a lost queue manager. The ordinary search reports any failure."""
+        # Half of the remaining time stays for that search.
+        timeout = min(deadline.remaining() / 2, self._settings.connect_timeout)
+        with contextlib.suppress(MQError):
+            if found := self._follow(lost.channel, lost.identity.location, timeout):
+                if found.identity.queue_manager_id == lost.identity.queue_manager_id:
+                    return found
+                found.close()
+        return None
 
     def _candidates(
         self, lost: Transport | None, same: bool

@@ -72,11 +72,16 @@ def parse_url(url: str, channel: str) -> Channel:
     if match := re.fullmatch(r"unix:(?://)?(.+)", url):
         return Channel(channel, (UnixAddress(match[1]),))
     scheme, _, rest = url.removesuffix("/").partition("://")
-    addresses = _addresses(rest, r"(\[.+\]|[^:]+)(?::([0-9]{1,5}))?")
+    addresses = parse_addresses(rest)
     if scheme not in ("http", "https") or not addresses:
         expected = "https://host:port[,host:port], http://127.0.0.1:port or unix:PATH"
         raise MQError(Reason.CLIENT_CONN_ERROR, f"invalid URL; use {expected}", redacted(url))
     return Channel(channel, addresses, cipher_spec=DEFAULT_CIPHER_SPEC if scheme == "https" else "")
+
+
+def parse_addresses(text: str) -> tuple[Address, ...]:
+    """Parse `host:port[,host:port]`. The result is empty if any item is invalid."""
+    return _addresses(text, r"(\[.+\]|[^:]+)(?::([0-9]{1,5}))?")
 
 
 def parse_mqserver(text: str, tls: bool) -> Channel:

@@ -136,7 +136,8 @@ class Link:
             return self.settings.in_doubt_timeout
         # Waiting is free for a connection that has nowhere else to go.
         mode, named = self._mode(), required_name(self.settings.queue_manager)
-        pinned = mode == "queue_manager" or (mode == "yes" and named)
+        stays = named or self._session.transport.is_replicated
+        pinned = mode == "queue_manager" or (mode == "yes" and stays)
         return _PINNED_IN_DOUBT_SECONDS if pinned else _FAILOVER_IN_DOUBT_SECONDS
 
     def _current(self) -> Session:

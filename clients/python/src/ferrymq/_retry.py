@@ -20,6 +20,7 @@ _TRANSIENT = (
     Reason.STORAGE_MEDIUM_FULL,
     Reason.CHANNEL_NOT_AVAILABLE,
     Reason.HOST_NOT_AVAILABLE,
+    Reason.STANDBY_Q_MGR,
     Reason.IN_DOUBT,
     Reason.LIMIT_EXCEEDED,
     Reason.STOPPING,

@@ -22,6 +22,7 @@ from .v1 import messaging_pb2 as pb
 _Response = TypeVar("_Response", bound=Proto)
 
 _SERVICE = "/ferrymq.v1.Messaging/"
+_DISCOVERY = "/ferrymq.v1.Discovery/"
 _RECEIVE_BYTES_MAX = 128 * 1024 * 1024
 """Above the largest MAXMSGL (100 MiB), so every message fits in one frame."""
 _UNSENT_BYTES_MAX = 32 * 1024
@@ -36,7 +37,7 @@ _REASONS = {
 
 
 class Transport:
-    """Connects and is admitted by queue manager `name` (blank: any), or raises `MQError`."""
+    """Connects for queue manager `name` (blank: any), or raises `MQError`."""
 
     def __init__(
         self,
@@ -63,18 +64,37 @@ class Transport:
         except OSError as error:
             raise socket_error(error, Reason.HOST_NOT_AVAILABLE) from error
         self._grpc = grpc.insecure_channel(self._tunnel.target, self._options(silence_max))
-        try:
-            self.identity = self._handshake(timeout)
-        except BaseException:
-            self.close()
-            raise
+        self.identity = pb.HandshakeResponse()
+
+    @property
+    def is_replicated(self) -> bool:
+        return self.identity.HasField("location")
+
+    def admit(self, timeout: float) -> None:
+        """Ask the queue manager to admit the client, and set `identity`."""
+        self.identity = self._handshake(timeout)
         self._metadata["ferrymq-queue-manager"] = self.identity.queue_manager
 
+    def locate(self, timeout: float, hold: float = 0, min_epoch: int = 0) -> pb.Location | None:
+        """Where the queue manager runs, if it is replicated. A standby waits `hold` seconds."""
+        request = pb.LocateRequest(
+            queue_manager=self._metadata["ferrymq-queue-manager"],
+            wait_ms=int(hold * 1000),
+            min_epoch=min_epoch,
+        )
+        answer = self.call("Locate", request, pb.LocateResponse, timeout + hold, _DISCOVERY)
+        return answer.location if answer.HasField("location") else None
+
     def call(
-        self, method: str, request: Proto, response: type[_Response], timeout: float
+        self,
+        method: str,
+        request: Proto,
+        response: type[_Response],
+        timeout: float,
+        service: str = _SERVICE,
     ) -> _Response:
         rpc = self._grpc.unary_unary(
-            _SERVICE + method, type(request).SerializeToString, response.FromString
+            service + method, type(request).SerializeToString, response.FromString
         )
         try:
             return rpc(request, timeout=timeout, metadata=self._headers())

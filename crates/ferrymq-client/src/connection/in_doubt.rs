@@ -9,13 +9,13 @@ use futures::FutureExt as _;
 use tokio::sync::Mutex;
 
 use ferrymq_proto::v1::{
-    HandshakeResponse, Message, Persistence, PutRequest, ResolveUnitOfWorkRequest, UnitOfWorkState,
+    HandshakeResponse, Location, Message, Persistence, PutRequest, ResolveUnitOfWorkRequest, UnitOfWorkState,
 };
 use ferrymq_types::{ReasonCode, UnitOfWorkId};
 
 use super::Connection;
 use super::backoff::Backoff;
-use crate::{Candidate, Client, ClientError, ConnectionError, Connector};
+use crate::{Candidate, Client, ClientError, ConnectionError, Connector, lock};
 
 /// The default wait when the application could go on: enough to ask a node that is still up.
 const TIMEOUT_SHORT: Duration = Duration::from_millis(500);
@@ -28,6 +28,8 @@ pub(super) struct Origin {
     connector: Connector,
     candidate: Candidate,
     identity: HandshakeResponse,
+    /// The latest report of a replicated queue manager.
+    location: std::sync::Mutex<Option<Location>>,
     /// Shared by all lost calls of the link, so that they need one connection and one backoff.
     resolver: Mutex<Resolver>,
 }
@@ -51,6 +53,7 @@ impl Origin {
         Self {
             connector,
             candidate,
+location: identity.location.clone().into(),
             identity,
             resolver,
         }
@@ -58,6 +61,22 @@ impl Origin {
 
     pub(super) fn candidate(&self) -> &Candidate {
         &self.candidate
+    }
+
+    pub(super) fn location(&self) -> Option<Location> {
+        lock(&self.location).clone()
+    }
+
+    pub(super) fn set_location(&self, location: Location) {
+        *lock(&self.location) = Some(location);
+    }
+
+    /// A new connection to this queue manager.
+    async fn dial(&self) -> Result<Client, ClientError> {
+        match self.location() {
+            Some(location) => Ok(self.connector.follow(&self.candidate, &location).await?.client),
+            None => self.connector.dial(&self.candidate, self.queue_manager(), None).await,
+        }
     }
 
     pub(super) fn queue_manager(&self) -> &str {
@@ -84,7 +103,7 @@ impl Origin {
             ..
         } = self;
         let waits_anyway =
-            connector.reconnect_mode(candidate).is_enabled() && !connector.can_fail_over(candidate);
+            connector.reconnect_mode(candidate).is_enabled() && (self.location().is_some() || !connector.can_fail_over(candidate));
         let default = if waits_anyway {
             connector.options().restart_timeout
         } else {
@@ -253,12 +272,7 @@ impl Connection {
             .filter(|link| origin.is_same_queue_manager(link.origin()));
         let client = match current.map(|link| link.client().clone()).or(cached.take()) {
             Some(client) => client,
-            None => {
-                origin
-                    .connector
-                    .dial(&origin.candidate, origin.queue_manager(), None)
-                    .await?
-            }
+            None => origin.dial().await?,
         };
         let request = ResolveUnitOfWorkRequest {
             queue_manager: origin.identity.queue_manager.clone(),

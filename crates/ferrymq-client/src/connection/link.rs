@@ -10,9 +10,9 @@ use ferrymq_proto::v1::session_call::Call;
 use ferrymq_types::ReasonCode;
 
 use super::in_doubt::Origin;
-use crate::connector::refusal;
+use crate::connector::{Admitted, refusal};
 use crate::{
-    Answer, Candidate, Client, ClientError, ConnectionError, Connector, Reconnect, Session,
+    Answer, Client, ClientError, ConnectionError, Connector, Reconnect, Session,
 };
 
 /// Why a call on a link has no result.
@@ -48,28 +48,36 @@ pub(super) struct Link {
 }
 
 impl Link {
-    /// Tries each address of the route once.
+    /// Follows a replicated queue manager that was lost. Otherwise, or if that fails, tries each address of the route once.
     pub(super) async fn establish(
         connector: &Connector,
         lost: Option<&Origin>,
     ) -> Result<Arc<Self>, ConnectionError> {
+        if let Some(lost) = lost
+            && let Some(location) = lost.location()
+            && let Ok(admitted) = connector.follow(lost.candidate(), &location).boxed().await
+            && let Ok(link) = Self::open(connector, admitted, Some(lost)).boxed().await
+        {
+            return Ok(link);
+        }
         let same = lost
             .filter(|lost| connector.reconnect_mode(lost.candidate()) == Reconnect::QueueManager);
-        let open = |candidate| Self::open(connector, candidate, same).boxed();
+        let name = same.map_or(connector.required_name(), Origin::queue_manager);
+        let open = |candidate| {
+            async move { Self::open(connector, connector.admit(candidate, name).await?, same).await }.boxed()
+        };
         connector.first(lost.map(Origin::candidate), &open).await
     }
 
     async fn open(
         connector: &Connector,
-        candidate: Candidate,
+        admitted: Admitted,
         same: Option<&Origin>,
     ) -> Result<Arc<Self>, ClientError> {
-        let name = same.map_or(connector.required_name(), Origin::queue_manager);
-        let (client, identity) = connector
-            .handshake(&candidate, name, connector.heartbeat_timeout(&candidate))
-            .await?;
+        let Admitted { candidate, client, identity } = admitted;
         let origin = Arc::new(Origin::new(connector.clone(), candidate, identity));
         if same.is_some_and(|same| !same.is_same_queue_manager(&origin)) {
+            let name = origin.queue_manager();
             let text = format!("this is not the same {name} as before: it has another identifier");
             return Err(refusal(ReasonCode::RECONNECT_QMID_MISMATCH, text));
         }
@@ -130,6 +138,7 @@ impl Link {
             ReasonCode::CONNECTION_BROKEN
             | ReasonCode::Q_MGR_NOT_AVAILABLE
             | ReasonCode::Q_MGR_STOPPING
+            | ReasonCode::STANDBY_Q_MGR
             | ReasonCode::STOPPING
             | ReasonCode::IN_DOUBT => self.lose(&error),
             _ => Fault::Refused(error),

@@ -14,6 +14,7 @@ mod request_reply;
 mod requests;
 mod supervisor;
 mod transaction;
+mod watchdog;
 
 use std::sync::Arc;
 

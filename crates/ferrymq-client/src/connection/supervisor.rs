@@ -7,7 +7,7 @@ use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
 
 use super::backoff::Backoff;
-use super::{Link, Registry, State};
+use super::{Link, Registry, State, watchdog};
 use crate::{ClientError, ConnectionError, Connector, Event};
 
 /// The longest pause between two rounds of attempts.
@@ -37,7 +37,13 @@ pub(super) async fn run(
     let mut backoff = Backoff::up_to(DELAY_MAX);
     loop {
         let since = Instant::now();
-        let cause = link.session().ended().await;
+        let cause = tokio::select! {
+            cause = link.session().ended() => cause,
+            cause = watchdog::superseded(&connector, &link) => {
+                link.session().abort(&cause);
+                cause
+            }
+        };
         let enabled = connector
             .reconnect_mode(link.origin().candidate())
             .is_enabled();

@@ -2,6 +2,7 @@
 
 mod error;
 mod options;
+mod replicas;
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -16,7 +17,7 @@ use tonic_health::pb::health_client::HealthClient;
 
 use ferrymq_proto::v1::HandshakeResponse;
 use ferrymq_tls::{ClientTls, ServerRule};
-use ferrymq_transport::{ConnectError, Connection as Transport};
+use ferrymq_transport::{ConnectError, Connection as Transport, Target};
 use ferrymq_types::{ChannelName, ReasonCode};
 
 use crate::ccdt::{Entry, LoadedCcdt};
@@ -26,6 +27,7 @@ use crate::{Client, ClientError, ServerUrl, lock};
 pub(crate) use error::refusal;
 pub use error::{Attempt, Attempts, ConnectionError};
 pub use options::{ConnectionOptions, Event, Reconnect, Route};
+pub(crate) use replicas::Admitted;
 
 /// The default heartbeat timeout when another queue manager could take over.
 const FAILOVER_HEARTBEAT_TIMEOUT: Duration = Duration::from_secs(2);
@@ -38,6 +40,8 @@ pub struct Candidate {
     /// Has one address, or none if the entry is unusable.
     url: ServerUrl,
     entry: Option<(usize, Entry)>,
+    /// All addresses of its URL or entry.
+    siblings: Arc<[Target]>,
     /// Whether the route has other addresses.
     has_alternatives: bool,
 }
@@ -72,9 +76,11 @@ impl Addresses<'_> {
         let split = |url: &ServerUrl, entry: Option<(usize, &Entry)>, several_entries: bool| {
             let has_alternatives = several_entries || url.targets().len() > 1;
             let entry = entry.map(|(index, entry)| (index, entry.clone()));
+            let siblings: Arc<[Target]> = url.targets().into();
             url.split().into_iter().map(move |url| Candidate {
                 url,
                 entry: entry.clone(),
+siblings: siblings.clone(),
                 has_alternatives,
             })
         };
@@ -146,10 +152,7 @@ impl Connector {
     /// # Errors
     /// Why the candidate cannot be reached or does not admit the client.
     pub async fn probe(&self, candidate: &Candidate) -> Result<HandshakeResponse, ClientError> {
-        Ok(self
-            .handshake(candidate, self.required_name(), None)
-            .await?
-            .1)
+        Ok(self.handshake(candidate).await?.identity)
     }
 
     /// Connects for administration: to the node of the requested queue manager if possible, otherwise to any node that answers.
@@ -171,7 +174,7 @@ impl Connector {
             let admit = |candidate| {
                 async move {
                     match &self.options.route {
-                        Route::Ccdt(_) => Ok(self.handshake(&candidate, name, None).await?.0),
+                        Route::Ccdt(_) => Ok(self.handshake(&candidate).await?.client),
                         Route::Url(_) => self.dial_host(&candidate, name).await,
                     }
                 }
@@ -243,7 +246,7 @@ impl Connector {
             && self.reconnect_mode(candidate) == Reconnect::Yes
     }
 
-    pub(crate) fn heartbeat_timeout(&self, candidate: &Candidate) -> Option<Duration> {
+    fn heartbeat_timeout(&self, candidate: &Candidate) -> Option<Duration> {
         let default = self
             .can_fail_over(candidate)
             .then_some(FAILOVER_HEARTBEAT_TIMEOUT);
@@ -326,22 +329,26 @@ impl Connector {
         }
     }
 
-    /// Connects, and asks the queue manager to admit the client. `name` is empty to accept any.
-    pub(crate) async fn handshake(
-        &self,
-        candidate: &Candidate,
-        name: &str,
-        heartbeat_timeout: Option<Duration>,
-    ) -> Result<(Client, HandshakeResponse), ClientError> {
+    /// Connects to exactly this candidate, and asks its queue manager to admit the client.
+    async fn handshake(&self, candidate: &Candidate) -> Result<Admitted, ClientError> {
         let started = Instant::now();
-        let client = self.dial(candidate, name, heartbeat_timeout).await?;
+        let client = self.dial(candidate, self.required_name(), None).await?;
+        self.identify(candidate, &client, started).await
+    }
+
+    /// The connect timeout counts from `started`.
+    async fn identify(&self, candidate: &Candidate, client: &Client, started: Instant) -> Result<Admitted, ClientError> {
         let after = self.options.connect_timeout;
         let answer = timeout(after.saturating_sub(started.elapsed()), client.handshake()).await;
         let identity = answer.map_err(|_| ConnectError::Timeout {
             target: client.address(),
             after,
         })??;
-        Ok((client.with_queue_manager(&identity.queue_manager), identity))
+        Ok(Admitted {
+            candidate: candidate.clone(),
+            client: client.clone().with_queue_manager(&identity.queue_manager),
+            identity,
+        })
     }
 
     pub(crate) async fn dial(
