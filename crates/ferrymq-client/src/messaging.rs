@@ -4,9 +4,9 @@ use tonic::{Code, Response};
 
 use ferrymq_proto::v1::discovery_client::DiscoveryClient;
 use ferrymq_proto::v1::{
-LocateRequest, Location,    BrowseRequest, BrowseResponse, GetChannelTableRequest, GetRequest, GetUnitOfWorkRequest,
-    GetUnitOfWorkResponse, HandshakeRequest, HandshakeResponse, Message, PutRequest, PutResponse,
-    ResolveUnitOfWorkRequest, ResolveUnitOfWorkResponse, get_response,
+    BrowseRequest, BrowseResponse, GetChannelTableRequest, GetRequest, GetUnitOfWorkRequest,
+    GetUnitOfWorkResponse, HandshakeRequest, HandshakeResponse, LocateRequest, Location, Message,
+    PutRequest, PutResponse, ResolveUnitOfWorkRequest, ResolveUnitOfWorkResponse, get_response,
 };
 
 use crate::{Client, ClientError, Responses};
@@ -43,7 +43,10 @@ impl Client {
         .await
     }
 
-    pub(crate) async fn locate(&self, request: LocateRequest) -> Result<Option<Location>, ClientError> {
+    pub(crate) async fn locate(
+        &self,
+        request: LocateRequest,
+    ) -> Result<Option<Location>, ClientError> {
         let mut discovery = DiscoveryClient::new(self.service());
         let answer = Box::pin(self.answer(discovery.locate(self.request(request))));
         Ok(answer.await?.location)

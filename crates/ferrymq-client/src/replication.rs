@@ -4,7 +4,8 @@ use tonic::{Code, Response};
 
 use ferrymq_proto::admin_v1::replication_client::ReplicationClient;
 use ferrymq_proto::admin_v1::{
-    ForceRecoveryRequest, ListReplicasRequest, ListReplicasResponse, ReplicaSet, SwitchActiveRequest, SwitchActiveResponse,
+    ForceRecoveryRequest, ListReplicasRequest, ListReplicasResponse, ReplicaSet,
+    SwitchActiveRequest, SwitchActiveResponse,
 };
 
 use crate::{Client, ClientError};
@@ -30,11 +31,15 @@ impl Replication<'_> {
     /// # Errors
     /// [`ClientError::Refused`], such as 2035 or 2058.
     pub async fn list(&self, queue_manager: &str) -> Result<Vec<ReplicaSet>, ClientError> {
-        let request = self.client.request(ListReplicasRequest { queue_manager: queue_manager.to_owned() });
+        let request = self.client.request(ListReplicasRequest {
+            queue_manager: queue_manager.to_owned(),
+        });
         let mut service = ReplicationClient::new(self.client.service());
         let call = async {
             match service.list_replicas(request).await {
-                Err(status) if status.code() == Code::Unimplemented => Ok(Response::new(ListReplicasResponse::default())),
+                Err(status) if status.code() == Code::Unimplemented => {
+                    Ok(Response::new(ListReplicasResponse::default()))
+                }
                 answer => answer,
             }
         };
@@ -45,8 +50,15 @@ impl Replication<'_> {
     ///
     /// # Errors
     /// [`ClientError::Refused`], such as 2035, or 2059 if no replica is active.
-    pub async fn switch(&self, queue_manager: &str, node: &str) -> Result<SwitchActiveResponse, ClientError> {
-        let request = self.client.request(SwitchActiveRequest { queue_manager: queue_manager.to_owned(), node: node.to_owned() });
+    pub async fn switch(
+        &self,
+        queue_manager: &str,
+        node: &str,
+    ) -> Result<SwitchActiveResponse, ClientError> {
+        let request = self.client.request(SwitchActiveRequest {
+            queue_manager: queue_manager.to_owned(),
+            node: node.to_owned(),
+        });
         let mut service = ReplicationClient::new(self.client.service());
         Box::pin(self.client.answer(service.switch_active(request))).await
     }
@@ -56,8 +68,13 @@ impl Replication<'_> {
     /// # Errors
     /// [`ClientError::Refused`], also while a majority of the replicas is reachable.
     pub async fn force_recovery(&self, queue_manager: &str, node: &str) -> Result<(), ClientError> {
-        let request = self.client.request(ForceRecoveryRequest { queue_manager: queue_manager.to_owned(), node: node.to_owned() });
+        let request = self.client.request(ForceRecoveryRequest {
+            queue_manager: queue_manager.to_owned(),
+            node: node.to_owned(),
+        });
         let mut service = ReplicationClient::new(self.client.service());
-        Box::pin(self.client.answer(service.force_recovery(request))).await.map(drop)
+        Box::pin(self.client.answer(service.force_recovery(request)))
+            .await
+            .map(drop)
     }
 }

@@ -158,6 +158,11 @@ pub fn display(
             .collect(),
         DisplayNoun::ChannelStatus { view } => channel_statuses(display, view, status),
     };
+    selected(display, found)
+}
+
+/// Applies `WHERE` and the choice of attributes.
+pub(crate) fn selected(display: &Display, found: Vec<Found>) -> Vec<DisplayedObject> {
     found
         .into_iter()
         .filter(|f| {

@@ -11,6 +11,7 @@ use ferrymq_objects::{KeptKind, ObjectClass, ObjectKind};
 use ferrymq_types::{ATTRIBUTE_MAX, Timestamp, UnitOfWorkId};
 
 use crate::cluster_display;
+use crate::replica_display::REPLICA_STATUS;
 use crate::runtime_display::{
     CONNECTION_STATUS, HANDLE_STATUS, LISTENER_STATUS, QUEUE_MANAGER_STATUS,
 };
@@ -338,11 +339,13 @@ pub(crate) fn shown(noun: DisplayNoun, word: &str) -> Result<Shown, AttributePro
         },
         DisplayNoun::QueueManagerStatus => match word {
             "QMNAME" => Ok(plain("QMNAME", false)),
-            other => of_status(
-                QUEUE_MANAGER_STATUS,
-                QUEUE_MANAGER_STATUS_NOT_SUPPORTED,
-                other,
-            ),
+            other => of_status(REPLICA_STATUS, &[], other).or_else(|_| {
+                of_status(
+                    QUEUE_MANAGER_STATUS,
+                    QUEUE_MANAGER_STATUS_NOT_SUPPORTED,
+                    other,
+                )
+            }),
         },
         DisplayNoun::Connection => match word {
             "CONN" => Ok(plain("CONN", false)),
@@ -414,6 +417,7 @@ pub(crate) fn shown_words(noun: DisplayNoun) -> Vec<&'static str> {
         }
         DisplayNoun::QueueManagerStatus => {
             words.extend(QUEUE_MANAGER_STATUS.iter().map(|r| r.keyword));
+            words.extend(REPLICA_STATUS.iter().map(|r| r.keyword));
         }
         DisplayNoun::Connection => words.extend(CONNECTION_STATUS.iter().map(|r| r.keyword)),
         DisplayNoun::ConnectionHandles | DisplayNoun::QueueHandles => {

@@ -1,10 +1,11 @@
 //! Applies a channel's `SSLCIPH` and `CERTLABL` to the TLS handshake, at both ends.
 
-use ferrymq_objects::{ChannelBase, QueueManager};
+use ferrymq_objects::{Channel, ChannelBase, QueueManager};
 use ferrymq_tls::{ChannelHint, CipherSpec, ClientTls, HandshakeOptions, ServerRule, TlsIdentity};
 use ferrymq_transport::PeerInfo;
 
 use crate::node::Node;
+use crate::services::discovery;
 
 /// `CERTLABL` of the channel, or else of its queue manager.
 fn label<'a>(objects: &'a QueueManager, channel: Option<&'a ChannelBase>) -> Option<&'a str> {
@@ -46,16 +47,19 @@ pub(crate) fn adapt_handshake(
     hint: Option<ChannelHint>,
     options: &mut HandshakeOptions,
 ) {
-    let mut all: Vec<_> = node
-        .all_local()
-        .iter()
-        .map(|local| local.handle.objects())
-        .collect();
+    let mut all = discovery::present(node);
     if let Some(hint) = hint {
         all.retain(|objects| {
             hint.queue_manager
                 .as_ref()
                 .is_none_or(|name| *name == objects.attributes.name)
+        });
+        // If both ends of the channel are here, the caller means the one that is normally called.
+        all.sort_by_key(|objects| {
+            matches!(
+                objects.channels.get(&hint.channel),
+                Some(Channel::Sender(_) | Channel::Requester(_))
+            )
         });
         if let Some((objects, channel)) = all
             .iter()
@@ -65,6 +69,9 @@ pub(crate) fn adapt_handshake(
             options.cipher_spec = CipherSpec::parse(&channel.ssl_cipher).ok();
             return;
         }
+    }
+    if all.len() > 1 {
+        all.retain(|objects| node.is_configured(&objects.attributes.name));
     }
     if let [only] = all.as_slice() {
         options.fallback_label = label(only, None).map(str::to_owned);

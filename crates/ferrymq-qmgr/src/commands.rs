@@ -394,7 +394,7 @@ impl Executor<'_> {
         let (name, now) = (self.name().clone(), self.node.clock().now());
         let mut action = action.suited_to(version);
         ferrymq_mqsc::fill_own_address(&mut action, &self.objects(), |_| {
-            Some(own_address::connection_name(self.node))
+            Some(own_address::of_queue_manager(self.node, self.name()))
         });
         Ok(Command::new(name, now, request, author, action))
     }

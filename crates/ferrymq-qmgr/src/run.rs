@@ -30,10 +30,12 @@ use crate::services::admin::auth::AuthService;
 use crate::services::admin::{AdminService, Callers};
 use crate::services::channel::ChannelService;
 use crate::services::cluster::ClusterService;
+use crate::services::discovery::DiscoveryService;
 use crate::services::dlq::DlqService;
 use crate::services::messaging::bindings;
 use crate::services::messaging::routes::{application_routes, messaging_routes};
 use crate::services::monitor::MonitorService;
+use crate::services::replication::ReplicationService;
 use crate::web::{WebApp, WebListener};
 use crate::{autoconfig, channel_tls, commands, data_permissions, metadata_store, metrics};
 
@@ -452,6 +454,7 @@ fn peer_routes(node: &Arc<Node>) -> Routes {
     security::accept_forwarded(node, messaging_routes(node))
         .add_service(node.metadata().service())
         .add_service(MonitorService::server(&admin))
+        .add_service(ReplicationService::server(&admin))
         .add_service(admin_v1::auth_server::AuthServer::new(AuthService(
             admin.clone(),
         )))
@@ -481,6 +484,7 @@ async fn mq_routes(
     let dlq = DlqService(admin.clone()).into_server();
     let auth = admin_v1::auth_server::AuthServer::new(AuthService(admin.clone()));
     let monitor = MonitorService::server(&admin);
+    let replication = ReplicationService::server(&admin);
     let cluster = ClusterService(admin.clone());
     let cluster = admin_v1::cluster_server::ClusterServer::new(cluster);
     let admin = admin_v1::admin_server::AdminServer::new(admin);
@@ -491,7 +495,10 @@ async fn mq_routes(
         .add_service(dlq)
         .add_service(auth)
         .add_service(monitor)
+        .add_service(replication)
         .add_service(cluster);
-    let routes = security::guard(node, routes).add_service(health_service);
+    let routes = security::guard(node, routes)
+        .add_service(health_service)
+        .add_service(DiscoveryService::server(node));
     Ok((health, routes))
 }

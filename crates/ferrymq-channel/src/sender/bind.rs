@@ -128,7 +128,8 @@ impl SenderMca {
 
     /// The only queue manager that will do. Whoever else answers is to say so before the numbers are compared: they do not fit,
     /// and nobody has lost anything.
-    fn wanted(&self) -> Option<&QueueManagerName> {
+    #[must_use]
+    pub fn required_partner(&self) -> Option<&QueueManagerName> {
         let sent_to = self.record.as_ref().and_then(|r| r.row.only_partner());
         let partner = self.config.partner.as_ref();
         partner.or(sent_to.map(|(name, _)| name))
@@ -144,7 +145,7 @@ impl SenderMca {
             channel: channel.base.name.clone(),
             queue_manager: self.config.queue_manager.clone(),
             queue_manager_id: self.config.queue_manager_id,
-            partner: self.wanted().cloned(),
+            partner: self.required_partner().cloned(),
             generation: record.row.generation,
             last_confirmed: record.row.last_confirmed,
             last_sent: record.last_sent,
@@ -175,7 +176,7 @@ impl SenderMca {
         let Some(record) = self.record.clone() else {
             return;
         };
-        if let Some(wanted) = self.wanted()
+        if let Some(wanted) = self.required_partner()
             && *wanted != accepted.queue_manager
         {
             let text = format!("connected to {}, expected {wanted}", accepted.queue_manager);

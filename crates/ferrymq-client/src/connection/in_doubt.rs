@@ -9,7 +9,8 @@ use futures::FutureExt as _;
 use tokio::sync::Mutex;
 
 use ferrymq_proto::v1::{
-    HandshakeResponse, Location, Message, Persistence, PutRequest, ResolveUnitOfWorkRequest, UnitOfWorkState,
+    HandshakeResponse, Location, Message, Persistence, PutRequest, ResolveUnitOfWorkRequest,
+    UnitOfWorkState,
 };
 use ferrymq_types::{ReasonCode, UnitOfWorkId};
 
@@ -53,7 +54,7 @@ impl Origin {
         Self {
             connector,
             candidate,
-location: identity.location.clone().into(),
+            location: identity.location.clone().into(),
             identity,
             resolver,
         }
@@ -74,8 +75,16 @@ location: identity.location.clone().into(),
     /// A new connection to this queue manager.
     async fn dial(&self) -> Result<Client, ClientError> {
         match self.location() {
-            Some(location) => Ok(self.connector.follow(&self.candidate, &location).await?.client),
-            None => self.connector.dial(&self.candidate, self.queue_manager(), None).await,
+            Some(location) => Ok(self
+                .connector
+                .follow(&self.candidate, &location)
+                .await?
+                .client),
+            None => {
+                self.connector
+                    .dial(&self.candidate, self.queue_manager(), None)
+                    .await
+            }
         }
     }
 
@@ -102,8 +111,8 @@ location: identity.location.clone().into(),
             candidate,
             ..
         } = self;
-        let waits_anyway =
-            connector.reconnect_mode(candidate).is_enabled() && (self.location().is_some() || !connector.can_fail_over(candidate));
+        let waits_anyway = connector.reconnect_mode(candidate).is_enabled()
+            && (self.location().is_some() || !connector.can_fail_over(candidate));
         let default = if waits_anyway {
             connector.options().restart_timeout
         } else {

@@ -11,9 +11,7 @@ use ferrymq_types::ReasonCode;
 
 use super::in_doubt::Origin;
 use crate::connector::{Admitted, refusal};
-use crate::{
-    Answer, Client, ClientError, ConnectionError, Connector, Reconnect, Session,
-};
+use crate::{Answer, Client, ClientError, ConnectionError, Connector, Reconnect, Session};
 
 /// Why a call on a link has no result.
 #[derive(Debug)]
@@ -74,7 +72,11 @@ impl Link {
         admitted: Admitted,
         same: Option<&Origin>,
     ) -> Result<Arc<Self>, ClientError> {
-        let Admitted { candidate, client, identity } = admitted;
+        let Admitted {
+            candidate,
+            client,
+            identity,
+        } = admitted;
         let origin = Arc::new(Origin::new(connector.clone(), candidate, identity));
         if same.is_some_and(|same| !same.is_same_queue_manager(&origin)) {
             let name = origin.queue_manager();

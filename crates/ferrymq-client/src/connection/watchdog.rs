@@ -21,14 +21,22 @@ pub(super) async fn superseded(connector: &Connector, link: &Link) -> ClientErro
     let origin = link.origin();
     loop {
         let location = origin.location();
-        sleep(location.as_ref().map_or(SINGLE_COPY_INTERVAL, |_| PROBE_INTERVAL)).await;
+        sleep(
+            location
+                .as_ref()
+                .map_or(SINGLE_COPY_INTERVAL, |_| PROBE_INTERVAL),
+        )
+        .await;
         let successor = async {
             let Some(location) = &location else {
                 return std::future::pending().await;
             };
             sleep(SILENCE_MAX).await;
             let next_epoch = location.epoch.saturating_add(1);
-            connector.active_replica(origin.candidate(), location, next_epoch).await.1
+            connector
+                .active_replica(origin.candidate(), location, next_epoch)
+                .await
+                .1
         };
         tokio::select! {
             answer = link.client().location() => {

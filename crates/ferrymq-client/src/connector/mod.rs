@@ -80,7 +80,7 @@ impl Addresses<'_> {
             url.split().into_iter().map(move |url| Candidate {
                 url,
                 entry: entry.clone(),
-siblings: siblings.clone(),
+                siblings: siblings.clone(),
                 has_alternatives,
             })
         };
@@ -337,7 +337,12 @@ impl Connector {
     }
 
     /// The connect timeout counts from `started`.
-    async fn identify(&self, candidate: &Candidate, client: &Client, started: Instant) -> Result<Admitted, ClientError> {
+    async fn identify(
+        &self,
+        candidate: &Candidate,
+        client: &Client,
+        started: Instant,
+    ) -> Result<Admitted, ClientError> {
         let after = self.options.connect_timeout;
         let answer = timeout(after.saturating_sub(started.elapsed()), client.handshake()).await;
         let identity = answer.map_err(|_| ConnectError::Timeout {

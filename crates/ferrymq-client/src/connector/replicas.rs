@@ -69,7 +69,11 @@ impl Connector {
     /// As [`Connector::client`].
     pub async fn active_client(&self) -> Result<Client, ConnectionError> {
         let client = self.client().await?;
-        if self.location(&client).await.is_none_or(|location| location.active) {
+        if self
+            .location(&client)
+            .await
+            .is_none_or(|location| location.active)
+        {
             return Ok(client);
         }
         let admit = |candidate| self.admit(candidate, self.required_name()).boxed();
@@ -77,9 +81,15 @@ impl Connector {
     }
 
     /// Connects to a candidate or, if it is a standby, to the active replica. `name` is empty to accept any queue manager.
-    pub(crate) async fn admit(&self, candidate: Candidate, name: &str) -> Result<Admitted, ClientError> {
+    pub(crate) async fn admit(
+        &self,
+        candidate: Candidate,
+        name: &str,
+    ) -> Result<Admitted, ClientError> {
         let started = Instant::now();
-        let client = self.dial(&candidate, name, self.heartbeat_timeout(&candidate)).await?;
+        let client = self
+            .dial(&candidate, name, self.heartbeat_timeout(&candidate))
+            .await?;
         let refused = match self.identify(&candidate, &client, started).await {
             Err(error) if may_have_moved(&error) => error,
             result => return result,
@@ -89,13 +99,19 @@ impl Connector {
         };
         match self.follow(&candidate, &location).boxed().await {
             // By now the standby can tell whether the majority is lost.
-            Err(error) if may_have_moved(&error) => self.identify(&candidate, &client, Instant::now()).await,
+            Err(error) if may_have_moved(&error) => {
+                self.identify(&candidate, &client, Instant::now()).await
+            }
             result => result,
         }
     }
 
     /// Waits for the connect timeout until a replica with at least the epoch of `location` admits the client.
-    pub(crate) async fn follow(&self, via: &Candidate, location: &Location) -> Result<Admitted, ClientError> {
+    pub(crate) async fn follow(
+        &self,
+        via: &Candidate,
+        location: &Location,
+    ) -> Result<Admitted, ClientError> {
         let search = async {
             loop {
                 let (candidate, client) = self.active_replica(via, location, location.epoch).await;
@@ -107,13 +123,21 @@ impl Connector {
         };
         let found = timeout(self.options.connect_timeout, search).await;
         found.unwrap_or_else(|_| {
-            let text = format!("no reachable replica of {} is active", location.queue_manager);
+            let text = format!(
+                "no reachable replica of {} is active",
+                location.queue_manager
+            );
             Err(refusal(ReasonCode::Q_MGR_NOT_AVAILABLE, text))
         })
     }
 
     /// Waits, without limit, until a replica is active with at least `min_epoch`.
-    pub(crate) async fn active_replica(&self, via: &Candidate, location: &Location, min_epoch: u64) -> (Candidate, Client) {
+    pub(crate) async fn active_replica(
+        &self,
+        via: &Candidate,
+        location: &Location,
+        min_epoch: u64,
+    ) -> (Candidate, Client) {
         let request = LocateRequest {
             queue_manager: location.queue_manager.clone(),
             wait_ms: HOLD_MS,
@@ -121,15 +145,21 @@ impl Connector {
             ..LocateRequest::default()
         };
         let replicas = via.replicas(location).into_iter();
-        select_all(replicas.map(|replica| self.takeover(replica, &request).boxed())).await.0
+        select_all(replicas.map(|replica| self.takeover(replica, &request).boxed()))
+            .await
+            .0
     }
 
     async fn takeover(&self, replica: Candidate, request: &LocateRequest) -> (Candidate, Client) {
         let heartbeat_timeout = self.heartbeat_timeout(&replica);
         loop {
-            if let Ok(client) = self.dial(&replica, &request.queue_manager, heartbeat_timeout).await {
+            if let Ok(client) = self
+                .dial(&replica, &request.queue_manager, heartbeat_timeout)
+                .await
+            {
                 while let Ok(answer) = client.locate(request.clone()).await {
-                    if answer.is_some_and(|found| found.active && found.epoch >= request.min_epoch) {
+                    if answer.is_some_and(|found| found.active && found.epoch >= request.min_epoch)
+                    {
                         return (replica, client);
                     }
                     pause().await;
@@ -140,6 +170,9 @@ impl Connector {
     }
 
     async fn location(&self, client: &Client) -> Option<Location> {
-        timeout(self.options.connect_timeout, client.location()).await.ok()?.ok()?
+        timeout(self.options.connect_timeout, client.location())
+            .await
+            .ok()?
+            .ok()?
     }
 }

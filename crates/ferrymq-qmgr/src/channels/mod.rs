@@ -3,9 +3,11 @@
 mod compression;
 mod events;
 mod initiator;
+mod locator;
 mod ping;
 mod receiver_task;
 mod requester_task;
+mod sender_epochs;
 mod sender_task;
 mod totals;
 mod unsent;
@@ -27,6 +29,7 @@ pub(crate) use compression::{CompressionStatus, Packing};
 pub(crate) use initiator::{ChannelCommandError, ChannelInitiator, Partner};
 pub(crate) use ping::PING_BYTES_MAX;
 pub(crate) use receiver_task::{Bound, converse};
+pub(crate) use sender_epochs::{EPOCH_KEY, SenderEpochs};
 pub(crate) use sender_task::{Call, Dialer, Link};
 pub(crate) use totals::{Total, Totals};
 pub(crate) use wire::{

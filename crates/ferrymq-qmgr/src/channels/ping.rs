@@ -10,6 +10,7 @@ use ferrymq_proto::channel_v1::channel_client::ChannelClient;
 use ferrymq_types::ReasonCode;
 
 use crate::channels::Dialer;
+use crate::channels::locator::{Destination, Locator};
 use crate::channels::sender_task::CONNECT_TIMEOUT;
 use crate::channels::wire;
 
@@ -99,9 +100,16 @@ pub(crate) async fn ping(
             .unwrap_or_default(),
         data: data.clone(),
     };
+    let destination = Destination {
+        channel: config.channel.base,
+        addresses: config.addresses.clone(),
+        partner: config.partner,
+        is_requester: false,
+    };
+    let locator = Locator::new(dialer.clone(), destination, None);
     let mut unreachable = Vec::new();
     for address in &config.addresses {
-        match call(dialer, &config, address, request.clone()).await {
+        match call(&locator, address, request.clone()).await {
             Ok(response) => return compare(response, &data),
             Err(text) => unreachable.push(format!("{address}: {text}")),
         }
@@ -110,15 +118,14 @@ pub(crate) async fn ping(
 }
 
 async fn call(
-    dialer: &Dialer,
-    config: &SenderConfig,
+    locator: &Locator,
     address: &Address,
-    request: pb::PingRequest,
+    mut request: pb::PingRequest,
 ) -> Result<pb::PingResponse, String> {
-    let connection = dialer
-        .connect(address, &config.channel.base)
-        .await
-        .map_err(|error| error.text)?;
+    let connection = locator.connect(address).await.map_err(|error| error.text)?;
+    if let Some(partner) = locator.partner() {
+        request.partner = partner.to_string();
+    }
     let mut client = ChannelClient::new(connection.channel())
         .max_decoding_message_size(wire::FRAME_BYTES_MAX)
         .max_encoding_message_size(wire::FRAME_BYTES_MAX);

@@ -49,6 +49,8 @@ pub(crate) struct Bound {
     pub(crate) responses: mpsc::Sender<Result<pb::RunResponse, Status>>,
     /// The connection, if it was made here: it lasts as long as the conversation.
     pub(crate) connection: Option<ferrymq_transport::Connection>,
+    /// A replicated server also ends the channel in good order when it hands over, so its requester must not forget its start.
+    pub(crate) stays_started: bool,
 }
 
 /// Runs the conversation of a partner that has bound, to its end.
@@ -75,7 +77,7 @@ pub(crate) async fn converse(initiator: &Arc<ChannelInitiator>, bound: Bound) {
     let first = SenderFrame::Bind(bound.bind);
     let (frames, in_order) = run(conversation, ReceiverInput::FrameReceived(first)).await;
     drop(registration);
-    if in_order {
+    if in_order && !bound.stays_started {
         initiator.partner_ended(&channel).await;
     }
     if let Some(connection) = bound.connection {

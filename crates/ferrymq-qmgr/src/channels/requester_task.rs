@@ -16,11 +16,11 @@ use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 
 use crate::authorities::ReceiverAuthority;
+use crate::channels::locator::{Destination, Locator};
 use crate::channels::receiver_task::{Bound, converse};
 use crate::channels::sender_task::{DialError, FRAMES_MAX, maybe, server_status};
 use crate::channels::{
-    Assembler, ChannelInitiator, Dialer, FRAME_BYTES_MAX, Shown, Status as _, report, wire,
-    with_causes,
+    Assembler, ChannelInitiator, FRAME_BYTES_MAX, Shown, Status as _, report, wire, with_causes,
 };
 use crate::clock::Clock;
 use crate::security;
@@ -46,7 +46,7 @@ enum Answered {
 
 /// Who calls whom.
 struct Calling {
-    dialer: Dialer,
+    locator: Locator,
     clock: Clock,
     address: Address,
     channel: ReceiverChannel,
@@ -58,6 +58,9 @@ impl RequesterTask {
     pub(crate) async fn run(mut self) {
         let mut timer: Option<tokio::time::Instant> = None;
         let mut calling: Option<BoxFuture<'static, Answered>> = None;
+        let mut locator: Option<Locator> = None;
+        // A server cannot restart the channel after a failover, so this end calls again.
+        let mut takeover: Option<BoxFuture<'static, ()>> = None;
         loop {
             let Some(initiator) = self.initiator.upgrade() else {
                 return;
@@ -76,8 +79,13 @@ impl RequesterTask {
                     Some(input) => input,
                     None => return,
                 },
+                () = maybe(&mut takeover) => {
+                    takeover = None;
+                    RequesterInput::StartRequested
+                }
                 answered = maybe(&mut calling) => {
                     calling = None;
+                    takeover = locator.clone().map(|locator| locator.takeover(None).boxed());
                     match answered {
                         Answered::Closed(close) => RequesterInput::CallClosed(close),
                         Answered::Failed(DialError { text, refused }) => {
@@ -98,12 +106,18 @@ impl RequesterTask {
                     RequesterInput::TimerFired
                 }
             };
+            if matches!(input, RequesterInput::StopRequested(_)) {
+                takeover = None;
+            }
             let mut effects = Vec::new();
             self.machine
                 .with(|m| m.handle(clock.now(), input, &mut effects));
             for effect in effects {
                 match effect {
-                    RequesterEffect::Call { address } => calling = self.call(address),
+                    RequesterEffect::Call { address } => {
+                        takeover = None;
+                        calling = self.call(address, &mut locator);
+                    }
                     RequesterEffect::HangUp => calling = None,
                     RequesterEffect::SetTimer { at } => timer = Some(clock.instant(at)),
                     RequesterEffect::CancelTimer => timer = None,
@@ -120,11 +134,22 @@ impl RequesterTask {
         }
     }
 
-    fn call(&self, address: Address) -> Option<BoxFuture<'static, Answered>> {
+    fn call(
+        &self,
+        address: Address,
+        locator: &mut Option<Locator>,
+    ) -> Option<BoxFuture<'static, Answered>> {
         let initiator = self.initiator.upgrade()?;
         let config = self.machine.with(|m| m.config().receiver.clone());
+        let destination = Destination {
+            channel: config.channel.base.clone(),
+            addresses: self.machine.with(|m| m.config().addresses.clone()),
+            partner: None,
+            is_requester: true,
+        };
+        let current = Locator::new(initiator.dialer().clone(), destination, locator.take());
         let calling = Calling {
-            dialer: initiator.dialer().clone(),
+            locator: locator.insert(current).clone(),
             clock: initiator.handle().clock(),
             address,
             channel: config.channel,
@@ -144,13 +169,17 @@ impl RequesterTask {
 impl Calling {
     async fn call(self) -> Result<Answered, DialError> {
         let base = &self.channel.base;
-        let connection = self.dialer.connect(&self.address, base).await?;
+        let connection = self.locator.connect(&self.address).await?;
         let (responses, frames) = mpsc::channel(FRAMES_MAX);
         let call = pb::run_response::Frame::Call(pb::Call {
             version: PROTOCOL_VERSION,
             channel: base.name.to_string(),
             queue_manager: self.queue_manager.to_string(),
-            partner: String::new(),
+            partner: self
+                .locator
+                .partner()
+                .map(|name| name.to_string())
+                .unwrap_or_default(),
         });
         // It is the first frame: there is room.
         drop(responses.try_send(Ok(pb::RunResponse { frame: Some(call) })));
@@ -189,6 +218,7 @@ impl Calling {
                     assembler,
                     responses,
                     connection: Some(connection),
+                    stays_started: self.locator.partner().is_some(),
                 })))
             }
             Some(SenderFrame::Close(close)) => Ok(Answered::Closed(close)),

@@ -26,9 +26,10 @@ use tonic::Streaming;
 use tracing::error;
 
 use crate::channel_tls;
+use crate::channels::locator::{Destination, Locator};
 use crate::channels::unsent::Unsent;
 use crate::channels::{
-    ConnectionStatus, Packing, Shown, Status as _, events, health, report, wire,
+    ConnectionStatus, EPOCH_KEY, Packing, Shown, Status as _, events, health, report, wire,
 };
 use crate::connections::Connections;
 use crate::handle::{Asked, Connection, QueueManagerHandle, stopping};
@@ -130,13 +131,17 @@ impl Dialer {
             .map_err(DialError::from_connect)
     }
 
-    async fn dial(self, address: Address, channel: ChannelBase) -> Result<Link, DialError> {
-        let connection = self.connect(&address, &channel).await?;
+    async fn dial(self, address: Address, locator: Locator) -> Result<Link, DialError> {
+        let connection = locator.connect(&address).await?;
         let (send, frames) = mpsc::channel(FRAMES_MAX);
         let mut client = ChannelClient::new(connection.channel())
             .max_decoding_message_size(wire::FRAME_BYTES_MAX)
             .max_encoding_message_size(wire::FRAME_BYTES_MAX);
-        let stream = tokio::time::timeout(CONNECT_TIMEOUT, client.run(ReceiverStream::new(frames)))
+        let mut request = tonic::Request::new(ReceiverStream::new(frames));
+        request
+            .metadata_mut()
+            .insert(EPOCH_KEY, self.handle.epoch().into());
+        let stream = tokio::time::timeout(CONNECT_TIMEOUT, client.run(request))
             .await
             .map_err(|_| DialError::unreachable(format!("{address}: no answer")))?
             .map_err(|status| match connection.failure() {
@@ -219,6 +224,12 @@ struct Running {
     asked: BTreeMap<AskId, Asked>,
     dialing: Option<BoxFuture<'static, Result<Link, DialError>>>,
     link: Option<Link>,
+    /// Of the latest connection that was made here.
+    locator: Option<Locator>,
+    /// Ends when a replicated partner has failed over.
+    takeover: Option<BoxFuture<'static, ()>>,
+    /// The partner's successor is ready, so the next retry does not wait.
+    retries_at_once: bool,
     /// What the connection has no room for. Until it has, answers of the queue manager wait, so that no more is taken from the
     /// transmission queue; the partner, who is slow or dead, is the machine's to judge.
     unsent: Unsent,
@@ -244,6 +255,9 @@ impl SenderTask {
             asked: BTreeMap::new(),
             dialing: None,
             link: None,
+            locator: None,
+            takeover: None,
+            retries_at_once: false,
             unsent: Unsent::default(),
             ends: None,
             lost: 0,
@@ -304,6 +318,7 @@ impl Running {
                         Ok(link) => {
                             let peer = link.peer.clone();
                             self.task.machine.connected(link.status.clone());
+                            self.watch_partner(link.connection.clone());
                             self.link = Some(link);
                             SenderInput::Connected { peer }
                         }
@@ -312,6 +327,7 @@ impl Running {
                         }
                     });
                 }
+                () = maybe(&mut self.takeover) => return Some(self.partner_moved()),
                 Some(()) = self.leaving.next(), if !self.leaving.is_empty() => {}
                 has_room = room(send), if waits && self.ends.is_none() => {
                     if has_room {
@@ -351,6 +367,37 @@ impl Running {
         }
     }
 
+    fn dial(&mut self, address: Address) {
+        let destination = self.task.machine.with(|m| Destination {
+            channel: m.config().channel.base.clone(),
+            addresses: m.config().addresses.clone(),
+            partner: m.required_partner().cloned(),
+            is_requester: false,
+        });
+        let dialer = self.task.dialer.clone();
+        let locator = Locator::new(dialer.clone(), destination, self.locator.take());
+        self.dialing = Some(dialer.dial(address, locator.clone()).boxed());
+        self.locator = Some(locator);
+    }
+
+    fn watch_partner(&mut self, current: Option<ferrymq_transport::Connection>) {
+        self.takeover = self
+            .locator
+            .clone()
+            .map(|locator| locator.takeover(current).boxed());
+    }
+
+    /// Leaves the former active replica, or ends the wait for the next retry.
+    fn partner_moved(&mut self) -> SenderInput {
+        if self.hang_up().is_some() {
+            self.retries_at_once = true;
+            let text = "another replica of the partner has taken over".to_owned();
+            return SenderInput::Disconnected { text };
+        }
+        self.timers.remove(&SenderTimer::Retry);
+        SenderInput::TimerFired(SenderTimer::Retry)
+    }
+
     fn at_rest(&self) -> bool {
         match self.task.machine.with(|m| m.state()) {
             ChannelState::Inactive | ChannelState::Stopped | ChannelState::Retrying => true,
@@ -367,12 +414,12 @@ impl Running {
         match effect {
             SenderEffect::Connect { address } => {
                 self.leave();
-                let machine = &self.task.machine;
-                let channel = machine.with(|m| m.config().channel.base.clone());
-                self.dialing = Some(self.task.dialer.clone().dial(address, channel).boxed());
+                self.retries_at_once = false;
+                self.dial(address);
             }
             SenderEffect::TakeCall => {
                 self.leave();
+                self.locator = None;
                 let call = self.called.take();
                 let call = call.ok_or_else(|| DialError::unreachable("the requester disconnected"));
                 self.dialing = Some(std::future::ready(call).boxed());
@@ -387,7 +434,10 @@ impl Running {
                     }
                 }
             }
-            SenderEffect::Send(frame) => {
+            SenderEffect::Send(mut frame) => {
+                if let (SenderFrame::Bind(bind), Some(locator)) = (&mut frame, &self.locator) {
+                    bind.partner = bind.partner.take().or_else(|| locator.partner());
+                }
                 ferrymq_store::crash_point("channel.before_send");
                 if self.link.is_some() {
                     self.unsent.push(frame, now, self.task.machine.packing());
@@ -420,12 +470,20 @@ impl Running {
             // Dropping it cancels; an answer that is under way still comes.
             SenderEffect::Cancel { ask } => drop(self.asked.remove(&ask)),
             SenderEffect::SetTimer { timer, at } => {
+                let is_due =
+                    timer == SenderTimer::Retry && std::mem::take(&mut self.retries_at_once);
+                let at = if is_due { now } else { at };
                 self.timers.insert(timer, crate::clock::timer(now, at));
             }
             SenderEffect::CancelTimer { timer } => {
                 self.timers.remove(&timer);
             }
             SenderEffect::StateChanged(state) => {
+                if state == ChannelState::Retrying {
+                    self.watch_partner(None);
+                } else if self.link.is_none() {
+                    self.takeover = None;
+                }
                 events::follow(
                     &self.task.machine,
                     self.task.connection.queue_manager(),
@@ -466,6 +524,7 @@ impl Running {
     /// The connection is over.
     fn hang_up(&mut self) -> Option<Link> {
         self.ends = None;
+        self.takeover = None;
         self.lost = self.lost.saturating_add(self.unsent.give_up());
         self.link.take()
     }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use ferrymq_engine::{Failure, InputUse, QueueStatistics, Reply, Request};
 use ferrymq_mqsc::{
     Answer, ChannelState, ChannelStatus, Display, DisplayNoun, OpenObject, Pattern,
-    QueueManagerStatus, QueueStatus, RuntimeStatus,
+    QueueManagerStatus, QueueStatus, ReplicaSummary, RuntimeStatus,
 };
 use ferrymq_objects::{AuthorityObject, BASE_TOPIC, ObjectKind, QueueManager};
 use ferrymq_types::{ChannelName, ReasonCode, Timestamp};
@@ -16,6 +16,7 @@ use super::channel_status::{
 };
 use super::{Executor, rights, topics};
 use crate::authorities::Asker;
+use crate::services::replication::replica_set;
 
 impl Executor<'_> {
     /// `DISPLAY`: of the definitions, and of what runs.
@@ -37,7 +38,18 @@ impl Executor<'_> {
         if let Some(asker) = self.asker {
             objects = rights::visible(asker, &self.local.handle, objects);
         }
-        let found = ferrymq_mqsc::display(display, &objects, &status);
+        let found = if display.noun == DisplayNoun::QueueManagerStatus
+            && let Some(replicas) = self.replica_summary()
+        {
+            ferrymq_mqsc::display_replicated_status(
+                display,
+                &objects,
+                &status.queue_manager,
+                &replicas,
+            )
+        } else {
+            ferrymq_mqsc::display(display, &objects, &status)
+        };
         Ok(Answer::displayed(display, found))
     }
 
@@ -60,6 +72,18 @@ impl Executor<'_> {
             connections: self.local.handle.sessions().all(),
             open: Vec::new(),
         }
+    }
+
+    fn replica_summary(&self) -> Option<ReplicaSummary> {
+        let replicas = replica_set(self.node, self.name())?.replicas;
+        let mut summary = ReplicaSummary::default();
+        summary
+            .active_node
+            .clone_from(&self.node.config().node.name);
+        summary.in_sync = replicas.iter().filter(|replica| replica.in_sync).count();
+        summary.total = replicas.len();
+        summary.lag_bytes = replicas.iter().map(|replica| replica.lag_bytes).max()?;
+        Some(summary)
     }
 
     async fn open_queues(&self) -> Result<Vec<OpenObject>, Failure> {

@@ -1,6 +1,7 @@
 //! Metrics of the node's health, its machine and its view of the cluster.
 
 use ferrymq_journal::{Disk as _, OsDisk};
+use ferrymq_types::ReasonCode;
 
 use super::reading::{Kind, Metric, Reading};
 use crate::logging;
@@ -14,7 +15,7 @@ const DEGRADED: Metric = Metric {
 const QMGR_UP: Metric = Metric {
     name: "qmgr_up",
     kind: Kind::Gauge,
-    help: "1 if the queue manager runs",
+    help: "1 if the queue manager runs, here or on another of its replicas",
 };
 const MEMBER_UP: Metric = Metric {
     name: "cluster_member_up",
@@ -41,10 +42,13 @@ pub(super) fn read(node: &Node, reading: &mut Reading) {
         );
     }
     for name in node.config().queue_managers().unwrap_or_default() {
+        let runs_elsewhere = node
+            .not_active(&name)
+            .is_some_and(|answer| answer.reason == ReasonCode::STANDBY_Q_MGR);
         reading.add(
             QMGR_UP,
             vec![("qmgr", name.to_string())],
-            node.local(&name).is_some().into(),
+            (node.local(&name).is_some() || runs_elsewhere).into(),
         );
     }
     for (member, is_up) in node.observations().members() {

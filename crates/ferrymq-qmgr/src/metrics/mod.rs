@@ -5,6 +5,7 @@ mod dead_letters;
 mod health;
 mod measures;
 mod reading;
+mod replicas;
 
 use std::sync::Arc;
 
@@ -78,6 +79,7 @@ async fn metrics(
     let text = read.and_then(|mut reading| {
         connections::read(node.connections(), &mut reading);
         health::read(&node, &mut reading);
+        replicas::read(&node, &mut reading);
         reading.into_text(node.config())
     });
     match text {

@@ -158,6 +158,10 @@ operations! {
     MoveLeadershipRequest(r) => Operation::new("move-leadership", Administer, "").on(&r.member);
     CreateSnapshotRequest(_) => Operation::new("create-snapshot", Administer, "");
 
+    ListReplicasRequest(r) => Operation::new("list-replicas", Display, &r.queue_manager);
+    SwitchActiveRequest(r) => Operation::new("switch-active", Administer, &r.queue_manager).on(&r.node);
+    ForceRecoveryRequest(r) => Operation::new("force-recovery", Administer, &r.queue_manager).on(&r.node);
+
     GetStatusRequest(r) => Operation::new("get-status", Display, &r.queue_manager);
     ListSchedulesRequest(r) => Operation::new("list-schedules", Display, &r.queue_manager);
 

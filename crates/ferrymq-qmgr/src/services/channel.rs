@@ -21,11 +21,12 @@ use tracing::warn;
 use crate::audit::Actor;
 use crate::authorities::ReceiverAuthority;
 use crate::channels::{
-    self, Assembler, Bound, Call, ChannelInitiator, ConnectionStatus, Link, PING_BYTES_MAX,
-    Packing, close_to_wire, receiver_to_wire, sender_to_wire,
+    self, Assembler, Bound, Call, ChannelInitiator, ConnectionStatus, EPOCH_KEY, Link,
+    PING_BYTES_MAX, Packing, SenderEpochs, close_to_wire, receiver_to_wire, sender_to_wire,
 };
 use crate::node::Node;
 use crate::security;
+use crate::services::discovery;
 
 /// How long a caller may take to send its bind.
 const BIND_TIMEOUT: Duration = Duration::from_secs(10);
@@ -37,11 +38,15 @@ const FRAMES_MAX: usize = 64;
 #[derive(Debug, Clone)]
 pub(crate) struct ChannelService {
     node: Arc<Node>,
+    epochs: Arc<SenderEpochs>,
 }
 
 impl ChannelService {
     pub(crate) fn new(node: Arc<Node>) -> Self {
-        Self { node }
+        Self {
+            node,
+            epochs: Arc::default(),
+        }
     }
 }
 
@@ -53,12 +58,18 @@ type ServeStream = Pin<Box<dyn Stream<Item = Result<pb::RunRequest, Status>> + S
 struct Inbound {
     peer: PeerInfo,
     call: Arc<security::Call>,
+    /// 0 unless the caller is a replicated sender.
+    epoch: u64,
 }
 
 impl Inbound {
     fn of<T>(request: &Request<T>) -> Result<Self, Status> {
         let peer = request.extensions().get::<PeerInfo>().cloned();
+        let epoch = request.metadata().get(EPOCH_KEY);
         Ok(Self {
+            epoch: epoch
+                .and_then(|epoch| epoch.to_str().ok()?.parse().ok())
+                .unwrap_or(0),
             peer: peer.ok_or_else(|| Status::internal("the connection has no peer information"))?,
             call: security::Call::of(request)
                 .cloned()
@@ -69,7 +80,7 @@ impl Inbound {
 
 /// What a partner wants to do here.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Wish {
+pub(super) enum Wish {
     /// To send: RCVR and RQSTR take that.
     Send,
     /// To be sent to: SVR does it, SDR calls back.
@@ -77,6 +88,18 @@ enum Wish {
 }
 
 impl Wish {
+    /// The queue manager that a caller means who names only the channel. A node may hold replicas of both its ends.
+    pub(super) fn partner(self, node: &Node, channel: &ChannelName) -> Option<QueueManagerName> {
+        let mut present = discovery::present(node).into_iter();
+        let found = present.find(|objects| {
+            objects
+                .channels
+                .get(channel)
+                .is_some_and(|channel| self.fits(channel))
+        });
+        found.map(|objects| objects.attributes.name.clone())
+    }
+
     /// Who is at the door, for the log.
     const fn who(self) -> &'static str {
         match self {
@@ -156,10 +179,10 @@ impl pb::channel_server::Channel for ChannelService {
     ) -> Result<Response<Self::RunStream>, Status> {
         let inbound = Inbound::of(&request)?;
         let (responses, receiver) = mpsc::channel(FRAMES_MAX);
-        let node = self.node.clone();
+        let Self { node, epochs } = self.clone();
         let frames = request.into_inner();
         self.node.tasks().spawn(async move {
-            if let Err(close) = converse(&node, &inbound, frames, &responses).await {
+            if let Err(close) = converse(&node, &epochs, &inbound, frames, &responses).await {
                 let frame = receiver_to_wire(ReceiverFrame::Close(close));
                 // A failure means that the caller is gone.
                 drop(responses.send(Ok(frame)).await);
@@ -211,6 +234,7 @@ impl pb::channel_server::Channel for ChannelService {
 /// Runs a conversation, or says why there is none.
 async fn converse(
     node: &Arc<Node>,
+    epochs: &SenderEpochs,
     inbound: &Inbound,
     mut frames: Streaming<pb::RunRequest>,
     responses: &Responses,
@@ -236,6 +260,7 @@ async fn converse(
         partner: bind.partner.as_ref(),
     };
     let (initiator, channel, user, partner) = admit(node, &applicant, inbound)?;
+    let _fence = epochs.bind(bind.queue_manager_id, &bind.channel, inbound.epoch)?;
     let peer = &inbound.peer;
     let definition = channel.receiving().map(Cow::into_owned);
     let definition = definition.ok_or_else(|| not_valid("the channel's type"))?;
@@ -250,6 +275,7 @@ async fn converse(
         frames,
         assembler,
         responses: responses.clone(),
+        stays_started: false,
         connection: None,
     };
     channels::converse(&initiator, bound).await;
@@ -314,7 +340,15 @@ fn admit(
 ) -> Result<(Arc<ChannelInitiator>, Channel, User, Actor), Close> {
     let who = caller.wish.who();
     let peer = &inbound.peer;
-    let candidates = node.initiators_for(caller.partner);
+    let meant = caller
+        .partner
+        .cloned()
+        .or_else(|| caller.wish.partner(node, caller.channel));
+    if let Some(standby) = meant.as_ref().and_then(|name| node.not_active(name)) {
+        // A reason that every release knows: the caller goes on to its next address.
+        return Err(Close::new(CloseReason::QueueManagerStopping, standby.text));
+    }
+    let candidates = node.initiators_for(meant.as_ref());
     if let Some(wanted) = caller.partner
         && candidates.is_empty()
     {

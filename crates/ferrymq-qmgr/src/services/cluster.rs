@@ -10,6 +10,7 @@ use tonic::{Request, Response, Status};
 use tracing::info;
 
 use crate::network::subject_pattern;
+use crate::node::Node;
 use crate::services::admin::{AdminService, hosted};
 
 /// `MQRCCF_COMMAND_FAILED`.
@@ -19,7 +20,7 @@ const COMMAND_FAILED: ReasonCode = ReasonCode::new(3008);
 #[derive(Debug, Clone)]
 pub(crate) struct ClusterService(pub(crate) AdminService);
 
-fn refused(text: impl ToString) -> Status {
+pub(super) fn refused(text: impl ToString) -> Status {
     let text = text.to_string();
     let error = CallError::new(COMMAND_FAILED, None, None);
     CallError { text, ..error }.to_status()
@@ -31,20 +32,18 @@ fn failed(error: &MembershipError) -> Status {
     CallError { text, ..error }.to_status()
 }
 
-impl ClusterService {
-    /// The node that is called so, by name or by number.
-    fn find(&self, called: &str) -> Result<Member, Status> {
-        let nodes = self.0.node.metadata().nodes();
-        let names: Vec<String> = nodes.iter().map(|n| n.name.clone()).collect();
-        let by_name = nodes.iter().find(|n| n.name == called);
-        let by_number = || nodes.iter().find(|n| n.id.to_string() == called);
-        by_name.or_else(by_number).cloned().ok_or_else(|| {
-            refused(format!(
-                "there is no node {called:?} in the cluster: {}",
-                names.join(", ")
-            ))
-        })
-    }
+/// The member with this name or number.
+pub(super) fn find_member(node: &Node, called: &str) -> Result<Member, Status> {
+    let nodes = node.metadata().nodes();
+    let names: Vec<String> = nodes.iter().map(|n| n.name.clone()).collect();
+    let by_name = nodes.iter().find(|n| n.name == called);
+    let by_number = || nodes.iter().find(|n| n.id.to_string() == called);
+    by_name.or_else(by_number).cloned().ok_or_else(|| {
+        refused(format!(
+            "there is no node {called:?} in the cluster: {}",
+            names.join(", ")
+        ))
+    })
 }
 
 #[tonic::async_trait]
@@ -57,7 +56,7 @@ impl pb::cluster_server::Cluster for ClusterService {
         let request = request.into_inner();
         let replaces = match request.replaces.as_str() {
             "" => None,
-            called => Some(self.find(called)?.id),
+            called => Some(find_member(&self.0.node, called)?.id),
         };
         let node = &self.0.node;
         let tls = node
@@ -88,7 +87,7 @@ impl pb::cluster_server::Cluster for ClusterService {
         request: Request<pb::RemoveMemberRequest>,
     ) -> Result<Response<pb::RemoveMemberResponse>, Status> {
         let who = self.0.admit(&request)?;
-        let member = self.find(&request.into_inner().member)?;
+        let member = find_member(&self.0.node, &request.into_inner().member)?;
         let metadata = self.0.node.metadata();
         let removed = metadata.remove(member.id).await;
         removed.map_err(|error| failed(&error))?;
@@ -118,7 +117,7 @@ impl pb::cluster_server::Cluster for ClusterService {
                 let next = others.next().map(|m| m.member.id);
                 next.ok_or_else(|| refused("no other voter is reachable"))?
             }
-            called => self.find(called)?.id,
+            called => find_member(&self.0.node, called)?.id,
         };
         metadata.lead(to).await.map_err(|error| failed(&error))?;
         Ok(Response::new(pb::MoveLeadershipResponse { node_id: to }))

@@ -4,11 +4,13 @@ pub(crate) mod admin;
 mod attributes;
 pub(crate) mod channel;
 pub(crate) mod cluster;
+pub(crate) mod discovery;
 pub(crate) mod dlq;
 mod message_token;
 pub(crate) mod messaging;
 pub(crate) mod monitor;
 mod properties;
+pub(crate) mod replication;
 mod session;
 mod topics;
 

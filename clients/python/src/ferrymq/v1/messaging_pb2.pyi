@@ -1038,20 +1038,18 @@ class GetChannelTableResponse(_message.Message):
     def __init__(self, json: _Optional[str] = ...) -> None: ...
 
 class LocateRequest(_message.Message):
-    __slots__ = ("queue_manager", "channel", "caller", "requester", "wait_ms", "min_epoch")
+    __slots__ = ("queue_manager", "channel", "requester", "wait_ms", "min_epoch")
     QUEUE_MANAGER_FIELD_NUMBER: _ClassVar[int]
     CHANNEL_FIELD_NUMBER: _ClassVar[int]
-    CALLER_FIELD_NUMBER: _ClassVar[int]
     REQUESTER_FIELD_NUMBER: _ClassVar[int]
     WAIT_MS_FIELD_NUMBER: _ClassVar[int]
     MIN_EPOCH_FIELD_NUMBER: _ClassVar[int]
     queue_manager: str
     channel: str
-    caller: str
     requester: bool
     wait_ms: int
     min_epoch: int
-    def __init__(self, queue_manager: _Optional[str] = ..., channel: _Optional[str] = ..., caller: _Optional[str] = ..., requester: bool = ..., wait_ms: _Optional[int] = ..., min_epoch: _Optional[int] = ...) -> None: ...
+    def __init__(self, queue_manager: _Optional[str] = ..., channel: _Optional[str] = ..., requester: bool = ..., wait_ms: _Optional[int] = ..., min_epoch: _Optional[int] = ...) -> None: ...
 
 class LocateResponse(_message.Message):
     __slots__ = ("location",)

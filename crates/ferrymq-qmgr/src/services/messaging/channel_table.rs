@@ -2,15 +2,21 @@
 
 use std::collections::BTreeMap;
 
-use ferrymq_objects::{AttributeValue, Definitions, KeptKind, KeptObject};
+use ferrymq_channel::{Address, parse_connection_name};
+use ferrymq_objects::{AttributeValue, KeptKind, KeptObject};
+use ferrymq_types::QueueManagerName;
 use serde_json::{Value, json};
+
+use crate::node::Node;
+use crate::services::discovery::replica_addresses;
 
 const TEMPLATE_PREFIX: &str = "SYSTEM.DEF.";
 const PORT_DEFAULT: u16 = 1414;
 
 /// The CLNTCONN definitions of all queue managers, sorted by channel name. Definitions that differ only in their description appear once:
 /// a duplicate would double that entry's weight.
-pub(super) fn json(definitions: &Definitions) -> String {
+pub(super) fn json(node: &Node) -> String {
+    let definitions = node.metadata().definitions();
     let mut entries = BTreeMap::new();
     for channel in definitions
         .queue_managers
@@ -25,7 +31,11 @@ pub(super) fn json(definitions: &Definitions) -> String {
         let Some(connections) = text(channel, "CONNAME") else {
             continue;
         };
-        let mut entry = entry(channel, connections);
+        let target = text(channel, "QMNAME").and_then(|name| QueueManagerName::new(name).ok());
+        let replicas = target
+            .map(|name| replica_addresses(node, &name))
+            .unwrap_or_default();
+        let mut entry = entry(channel, &with_replicas(connections, &replicas));
         let key = (name, entry.to_string());
         if let Some(description) = text(channel, "DESCR") {
             entry["general"]["description"] = description.into();
@@ -34,6 +44,17 @@ pub(super) fn json(definitions: &Definitions) -> String {
     }
     let channels: Vec<Value> = entries.into_values().collect();
     format!("{:#}\n", json!({ "channel": channels }))
+}
+
+/// Completes a CONNAME that names some of the replicas. One that names none, such as a proxy's, is left as it is.
+fn with_replicas(connections: &str, replicas: &[Address]) -> String {
+    let listed = parse_connection_name(connections).unwrap_or_default();
+    let mut all = connections.to_owned();
+    if replicas.iter().any(|replica| listed.contains(replica)) {
+        let others = replicas.iter().filter(|replica| !listed.contains(replica));
+        all.extend(others.map(|replica| format!(",{replica}")));
+    }
+    all
 }
 
 /// `None` if the attribute is blank or has its default.

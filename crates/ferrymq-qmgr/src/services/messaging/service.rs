@@ -29,7 +29,7 @@ use crate::handle::QueueManagerHandle;
 use crate::node::Node;
 use crate::security::{self, Client};
 use crate::services::properties::property_option;
-use crate::services::{session, status};
+use crate::services::{discovery, session, status};
 
 /// How long a session that has not named its queue manager, and so is not admitted yet, may take to send its first frame.
 const FIRST_FRAME_DEADLINE: Duration = Duration::from_secs(60);
@@ -187,7 +187,7 @@ impl v1::messaging_server::Messaging for MessagingService {
             user: client.asker.user.name.clone(),
             max_message_length: objects.attributes.max_message_length.min(channel_max),
             version: env!("CARGO_PKG_VERSION").to_owned(),
-            location: None,
+            location: discovery::location(&self.node, handle.name()),
         }))
     }
 
@@ -206,7 +206,7 @@ impl v1::messaging_server::Messaging for MessagingService {
             }
             admitted?;
         }
-        let json = channel_table::json(&self.node.metadata().definitions());
+        let json = channel_table::json(&self.node);
         Ok(Response::new(v1::GetChannelTableResponse { json }))
     }
 

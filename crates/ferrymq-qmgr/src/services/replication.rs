@@ -1,0 +1,155 @@
+//! `ferrymq.admin.v1.Replication`: status and control of replicas.
+
+use ferrymq_proto::admin_v1 as pb;
+use ferrymq_proto::admin_v1::replication_client::ReplicationClient;
+use ferrymq_proto::admin_v1::replication_server::{Replication, ReplicationServer};
+use ferrymq_proto::status::CallError;
+use ferrymq_types::{QueueManagerName, ReasonCode};
+use tonic::{Request, Response, Status};
+
+use super::admin::{AdminService, Place, passed_on};
+use super::cluster::{find_member, refused};
+use crate::node::Node;
+use crate::replication::ReplicaRole;
+
+#[derive(Debug)]
+pub(crate) struct ReplicationService(AdminService);
+
+impl ReplicationService {
+    pub(crate) fn server(admin: &AdminService) -> ReplicationServer<Self> {
+        ReplicationServer::new(Self(admin.clone()))
+    }
+
+    fn defined(&self, name: &str) -> Result<QueueManagerName, Status> {
+        let definitions = self.0.node.metadata().definitions();
+        let name = QueueManagerName::new(name).ok();
+        let unknown = CallError::new(
+            ReasonCode::Q_MGR_NAME_ERROR,
+            name.as_ref().map(ToString::to_string),
+            None,
+        );
+        name.filter(|name| definitions.queue_managers.contains_key(name))
+            .ok_or_else(|| unknown.to_status())
+    }
+
+    fn check_replicated(&self, name: &QueueManagerName) -> Result<(), Status> {
+        match self.0.node.replication_status(name) {
+            Some(_) => Ok(()),
+            None => Err(refused(format!(
+                "{name} is not replicated; convert it with ALTER QMGR REPLICAS"
+            ))),
+        }
+    }
+}
+
+#[tonic::async_trait]
+impl Replication for ReplicationService {
+    async fn list_replicas(
+        &self,
+        request: Request<pb::ListReplicasRequest>,
+    ) -> Result<Response<pb::ListReplicasResponse>, Status> {
+        self.0.admit(&request)?;
+        let node = &self.0.node;
+        let names = match request.get_ref().queue_manager.as_str() {
+            "" => node
+                .metadata()
+                .definitions()
+                .queue_managers
+                .keys()
+                .cloned()
+                .collect(),
+            name => vec![self.defined(name)?],
+        };
+        let replica_sets = names
+            .iter()
+            .filter_map(|name| replica_set(node, name))
+            .collect();
+        Ok(Response::new(pb::ListReplicasResponse { replica_sets }))
+    }
+
+    async fn switch_active(
+        &self,
+        request: Request<pb::SwitchActiveRequest>,
+    ) -> Result<Response<pb::SwitchActiveResponse>, Status> {
+        let who = self.0.admit(&request)?;
+        let (node, mut request) = (&self.0.node, request.into_inner());
+        // Another node would take an empty name for its own queue manager.
+        if let Some(name) = node.resolve_name(&request.queue_manager) {
+            request.queue_manager = name.to_string();
+        }
+        let name = match self.0.place(&request.queue_manager)? {
+            Place::Here(local) => local.handle.name().clone(),
+            Place::There(member) => {
+                let mut other = ReplicationClient::new(self.0.channel_to(&member).await?);
+                return other.switch_active(passed_on(request, &who)).await;
+            }
+        };
+        self.check_replicated(&name)?;
+        let target = match request.node.as_str() {
+            "" => None,
+            target => Some(find_member(node, target)?.name),
+        };
+        let switched = node.switch_active(&name, target.as_deref()).await;
+        Ok(Response::new(pb::SwitchActiveResponse {
+            queue_manager: name.to_string(),
+            active_node: switched.map_err(|error| error.to_status())?,
+        }))
+    }
+
+    async fn force_recovery(
+        &self,
+        request: Request<pb::ForceRecoveryRequest>,
+    ) -> Result<Response<pb::ForceRecoveryResponse>, Status> {
+        let who = self.0.admit(&request)?;
+        let (node, request) = (&self.0.node, request.into_inner());
+        let name = self.defined(&request.queue_manager)?;
+        self.check_replicated(&name)?;
+        let survivor = find_member(node, &request.node)?;
+        if survivor.id != node.config().node_id() {
+            let mut other = ReplicationClient::new(self.0.channel_to(&survivor).await?);
+            return other.force_recovery(passed_on(request, &who)).await;
+        }
+        node.force_recovery(&name)
+            .await
+            .map_err(|error| error.to_status())?;
+        Ok(Response::new(pb::ForceRecoveryResponse {}))
+    }
+}
+
+/// This node's view, with one entry for each node that has or should have a replica. `None` for a single copy.
+pub(crate) fn replica_set(node: &Node, name: &QueueManagerName) -> Option<pb::ReplicaSet> {
+    let status = node.replication_status(name)?;
+    let configured_nodes = node.replica_nodes(name);
+    let members = status.replicas.into_iter().map(|replica| pb::Replica {
+        role: match replica.role {
+            ReplicaRole::Active if status.quorum => "active",
+            ReplicaRole::Active | ReplicaRole::Replica => "replica",
+            ReplicaRole::Learner => "learner",
+        }
+        .to_owned(),
+        node: replica.node,
+        connected: replica.connected,
+        in_sync: replica.in_sync && replica.role != ReplicaRole::Learner,
+        lag_entries: replica.lag_entries,
+        lag_bytes: replica.lag_bytes,
+        problem: replica.problem.unwrap_or_default(),
+    });
+    let missing = configured_nodes.iter().map(|node| pb::Replica {
+        node: node.clone(),
+        role: "missing".to_owned(),
+        ..pb::Replica::default()
+    });
+    let mut replicas: Vec<_> = members.chain(missing).collect();
+    // During a rebuild a node is a member twice. The connected one is the new replica.
+    replicas.sort_by_key(|replica| (replica.node.clone(), !replica.connected));
+    replicas.dedup_by(|later, first| later.node == first.node);
+    Some(pb::ReplicaSet {
+        queue_manager: name.to_string(),
+        active_node: status.active.filter(|_| status.quorum).unwrap_or_default(),
+        quorum: status.quorum,
+        epoch: status.epoch,
+        configured_nodes,
+        settled: status.settled,
+        replicas,
+    })
+}
