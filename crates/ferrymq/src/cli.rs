@@ -6,6 +6,7 @@ mod cluster;
 mod config;
 mod connection;
 mod dlq;
+mod replica;
 mod setup;
 mod topics;
 
@@ -29,6 +30,7 @@ pub(crate) use dlq::{
     AccountArgs, DlqCommand, EditArgs, ExpiryChoice, HandlerArgs, JobArgs, JobCommand,
     MessageFilter, MoveArgs, MoveOptions, PoisonCommand, PolicyCommand, PurgeArgs, RuleCommand,
 };
+pub(crate) use replica::ReplicaCommand;
 pub(crate) use setup::{InitArgs, NODES_MAX, StatusArgs};
 pub(crate) use topics::{PublishArgs, SubscribeArgs};
 
@@ -204,6 +206,9 @@ pub(crate) enum Command {
     /// Show cluster health, and manage members and leadership
     #[command(subcommand)]
     Cluster(ClusterCommand),
+    /// Show, switch, replace and recover the replicas of queue managers
+    #[command(subcommand)]
+    Replica(ReplicaCommand),
     /// Inspect certificates, or create them for try-outs and small installations
     #[command(subcommand)]
     Cert(CertCommand),
@@ -322,6 +327,9 @@ pub(crate) struct DevArgs {
     /// Create and run a TLS cluster of this many nodes, as `ferrymq init` writes it
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u8).range(1..=i64::from(NODES_MAX)))]
     pub(crate) nodes: Option<u8>,
+    /// Keep each queue manager on this many of the nodes: 1, 3 or 5 [default: 1]
+    #[arg(long, value_name = "N", requires = "nodes")]
+    pub(crate) replicas: Option<u8>,
     /// Data directory
     #[arg(long, value_name = "DIR")]
     pub(crate) dir: Option<PathBuf>,

@@ -340,6 +340,7 @@ fn exit_of(error: &ClientError) -> Exit {
             ReasonCode::NO_MSG_AVAILABLE => Exit::NoMessage,
             ReasonCode::Q_MGR_NOT_AVAILABLE
             | ReasonCode::HOST_NOT_AVAILABLE
+            | ReasonCode::STANDBY_Q_MGR
             | ReasonCode::CONNECTION_BROKEN => Exit::Unreachable,
             _ => Exit::Refused,
         },

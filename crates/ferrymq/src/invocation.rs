@@ -125,6 +125,17 @@ impl Invocation {
         })
     }
 
+    /// As [`Invocation::connect`], for messaging calls, which a standby replica does not forward.
+    pub(crate) async fn connect_active(&mut self, retry: Retry) -> Result<Connected, Failure> {
+        let connect = |options| async { Connector::new(options).active_client().await };
+        let (client, destination) =
+            Box::pin(self.when_listening(retry, TIMEOUT_DEFAULT, connect)).await?;
+        Ok(Connected {
+            client: client.with_timeout(self.time_left()),
+            destination,
+        })
+    }
+
     /// Opens a reconnecting connection for messaging.
     pub(crate) async fn open(&mut self) -> Result<(Connection, Destination), Failure> {
         Box::pin(self.when_listening(Retry::Yes, TIMEOUT_DEFAULT, Connection::connect)).await

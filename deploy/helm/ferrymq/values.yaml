@@ -5,6 +5,10 @@ imagePullSecrets: []
 # 1 to 7, fixed at installation. Pod RELEASE-0 is node1 and hosts QM1, and so on.
 nodes: 3
 
+# Copies of each queue manager: 1, 3 or 5, at most `nodes`, fixed at installation. Give `ferrymq init --replicas` the same value.
+# With more than one, each pod needs its own Kubernetes node.
+replicas: 1
+
 tls:
   # A Secret with ca.crt, and nodeN.crt and nodeN.key for each node. Default: RELEASE-tls.
   secret: ""
@@ -20,7 +24,7 @@ mqsc:
 # TOML sections to add to every node's configuration, such as [storage] or [log].
 extraConfig: ""
 
-# Each pod's volume holds the only copy of its messages.
+# Each pod's volume holds the messages of `replicas` queue managers.
 storage:
   size: 20Gi
   className: ""

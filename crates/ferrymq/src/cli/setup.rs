@@ -15,9 +15,12 @@ pub(crate) struct InitArgs {
     /// Directory to write; it must be empty or not exist
     #[arg(value_name = "DIR")]
     pub(crate) directory: PathBuf,
-    /// Number of nodes, 1 to 7, with one queue manager each [default: the number of hosts, or 1]
+    /// Number of nodes, 1 to 7, with one queue manager each [default: the number of hosts, or of replicas]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u8).range(1..=i64::from(NODES_MAX)))]
     pub(crate) nodes: Option<u8>,
+    /// Keep each queue manager on this many of the nodes: 1, 3 or 5
+    #[arg(long, value_name = "N", default_value_t = 1)]
+    pub(crate) replicas: u8,
     /// DNS name or IP address of each node, separated by commas [default: 127.0.0.1 for all]
     #[arg(long, value_name = "HOSTS", value_delimiter = ',')]
     pub(crate) hosts: Vec<String>,

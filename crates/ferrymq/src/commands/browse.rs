@@ -5,7 +5,6 @@ use ferrymq_client::wire;
 use ferrymq_types::{CorrelationId, MessageId};
 
 use crate::cli::BrowseArgs;
-use crate::commands::TIMEOUT_DEFAULT;
 use crate::failure::Failure;
 use crate::invocation::{Invocation, Retry};
 use crate::message::{Decoding, MessageDocument, Place, ROW_HEADING, hexadecimal, row};
@@ -14,7 +13,7 @@ use crate::message::{Decoding, MessageDocument, Place, ROW_HEADING, hexadecimal,
 const ROWS: usize = 256;
 
 pub(crate) async fn run(invocation: &mut Invocation, args: BrowseArgs) -> Result<(), Failure> {
-    let connected = invocation.connect(Retry::Yes, TIMEOUT_DEFAULT).await?;
+    let connected = invocation.connect_active(Retry::Yes).await?;
     let id =
         |bytes: Option<&[u8; 24]>| bytes.map_or_else(Bytes::new, |b| Bytes::copy_from_slice(b));
     let request = wire::BrowseRequest {

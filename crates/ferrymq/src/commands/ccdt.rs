@@ -6,7 +6,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 
 use ferrymq_client::ccdt::{Affinity, Ccdt, Entry};
-use ferrymq_client::{Candidate, CcdtSource, ClientError, Connector, Reconnect, Route};
+use ferrymq_client::{Candidate, CcdtSource, ClientError, Connector, ReasonCode, Reconnect, Route};
 use futures::StreamExt as _;
 use serde::Serialize;
 use serde_json::json;
@@ -71,7 +71,7 @@ async fn export(invocation: &mut Invocation, out: Option<&Path>) -> Result<(), F
     let client = invocation.connect(Retry::No, TIMEOUT_DEFAULT).await?.client;
     // Any node serves the table, whichever queue manager was named.
     let text = match client.channel_table().await {
-        Err(error) if error.reason() == ferrymq_types::ReasonCode::Q_MGR_NAME_ERROR => {
+        Err(error) if error.reason() == ReasonCode::Q_MGR_NAME_ERROR => {
             client.with_queue_manager("").channel_table().await?
         }
         text => text?,
@@ -264,6 +264,7 @@ async fn test(invocation: &mut Invocation, dry_run: bool) -> Result<(), Failure>
     }
     let probes = futures::stream::iter(&candidates).map(|candidate| connector.probe(candidate));
     let results: Vec<_> = probes.buffered(PROBES_MAX).collect().await;
+    let any_connected = results.iter().any(Result::is_ok);
     let mut failures: Vec<ClientError> = Vec::new();
     for (row, result) in rows.iter_mut().zip(results) {
         match result {
@@ -273,6 +274,10 @@ async fn test(invocation: &mut Invocation, dry_run: bool) -> Result<(), Failure>
                     answer.queue_manager, answer.user
                 ));
                 (row.mqrc, row.connected_to) = (Some(0), Some(answer.queue_manager));
+            }
+            Err(error) if error.reason() == ReasonCode::STANDBY_Q_MGR && any_connected => {
+                row.status = Some("standby replica".to_owned());
+                row.mqrc = Some(error.reason().get());
             }
             Err(error) => {
                 row.status = Some(format!("{}: {}", error.reason(), error.with_causes()));

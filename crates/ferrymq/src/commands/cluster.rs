@@ -5,7 +5,7 @@ use std::io::{Read as _, Write as _};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use ferrymq_client::admin_wire::{ListMembersResponse, Member};
+use ferrymq_client::admin_wire::{ListMembersResponse, Member, ReplicaSet};
 use ferrymq_qmgr::config::NodeConfig;
 use ferrymq_qmgr::{JOIN_TOKEN_BYTES_MAX, JoinOptions, Joined};
 use serde::Serialize;
@@ -13,6 +13,7 @@ use tempfile::NamedTempFile;
 
 use crate::cli::{ClusterCommand, LeaderCommand, NodeArgs};
 use crate::commands::TIMEOUT_DEFAULT;
+use crate::commands::replica::report;
 use crate::failure::Failure;
 use crate::input;
 use crate::invocation::{Invocation, Retry};
@@ -352,8 +353,8 @@ async fn leave(invocation: &mut Invocation, node: &str) -> Result<(), Failure> {
 }
 
 impl HealthDocument {
-    fn new(members: &ListMembersResponse) -> Self {
-        let mut problems = Vec::new();
+    fn new(members: &ListMembersResponse, replicas: &[ReplicaSet]) -> Self {
+        let mut problems = report::problems(replicas);
         if members.removed {
             problems.push(format!(
                 "node {} was removed from the cluster",
@@ -391,7 +392,8 @@ impl HealthDocument {
 async fn health(invocation: &mut Invocation) -> Result<(), Failure> {
     let connected = invocation.connect(Retry::No, TIMEOUT_DEFAULT).await?;
     let members = connected.client.admin().members().await?;
-    let health = HealthDocument::new(&members);
+    let replicas = connected.client.replication().list("").await?;
+    let health = HealthDocument::new(&members, &replicas);
     if invocation.output.is_text() {
         for problem in &health.problems {
             invocation.output.line(problem)?;

@@ -45,7 +45,16 @@ pub(crate) async fn run(invocation: &mut Invocation, args: DevArgs) -> Result<()
         }
     };
     let result = match args.nodes {
-        Some(count) => Box::pin(cluster::run(invocation, &data_dir, count, args.port)).await,
+        Some(count) => {
+            Box::pin(cluster::run(
+                invocation,
+                &data_dir,
+                count,
+                args.port,
+                args.replicas,
+            ))
+            .await
+        }
         None => run_single(invocation, data_dir.clone(), args.port).await,
     };
     if !args.ephemeral {

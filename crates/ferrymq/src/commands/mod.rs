@@ -20,6 +20,7 @@ mod man;
 mod mqsc;
 mod put;
 mod rc;
+mod replica;
 mod reply;
 mod request;
 mod seen;
@@ -40,7 +41,7 @@ use tokio::time::{Instant, sleep_until};
 use crate::aliases;
 use crate::cli::{
     AliasesCommand, AuthCommand, BackupCommand, ChannelCommand, Cli, Command, ConfigCommand,
-    DlqCommand, LogCommand, PoisonCommand, StoreCommand,
+    DlqCommand, LogCommand, PoisonCommand, ReplicaCommand, StoreCommand,
 };
 use crate::context::Environment;
 use crate::failure::{Exit, Failure};
@@ -162,6 +163,7 @@ async fn perform(invocation: &mut Invocation, command: Command) -> Result<(), Fa
         Command::Config(command) => config::run(invocation, command).await,
         Command::Auth(command) => auth::run(invocation, command).await,
         Command::Cluster(command) => Box::pin(cluster::run(invocation, command)).await,
+        Command::Replica(command) => Box::pin(replica::run(invocation, command)).await,
         Command::Cert(command) => cert::run(invocation, command),
         Command::Ccdt(command) => Box::pin(ccdt::run(invocation, command)).await,
         Command::Context(command) => context::run(invocation, command),
@@ -236,6 +238,7 @@ fn action(command: &Command) -> String {
         Command::Auth(AuthCommand::Whoami) => "auth whoami".to_owned(),
         Command::Log(LogCommand::Audit(_)) => "log audit".to_owned(),
         Command::Cluster(command) => format!("cluster {}", command.name()),
+        Command::Replica(command) => format!("replica {}", command.name()),
         Command::Cert(_) => "cert".to_owned(),
         Command::Ccdt(_) => "ccdt".to_owned(),
         Command::Context(_) => "context".to_owned(),
@@ -303,6 +306,7 @@ fn limit(cli: &Cli) -> Option<Duration> {
             | Command::Log(_)
             | Command::Auth(AuthCommand::User(_))
             | Command::Backup(_)
+            | Command::Replica(ReplicaCommand::Status { wait: true, .. })
             | Command::Bench(_)
             | Command::Store(_)
             | Command::Dlq(
@@ -350,6 +354,7 @@ fn limit(cli: &Cli) -> Option<Duration> {
             | Command::Auth(_)
             | Command::Channel(_)
             | Command::Cluster(_)
+            | Command::Replica(_)
             | Command::Config(_)
             | Command::Cert(_)
             | Command::Init(_)

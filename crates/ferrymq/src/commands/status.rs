@@ -3,13 +3,14 @@
 use std::time::Duration;
 
 use ferrymq_client::Client;
-use ferrymq_client::admin_wire::Member;
+use ferrymq_client::admin_wire::{Member, ReplicaSet};
 use futures::future::join_all;
 use serde::Serialize;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::cli::StatusArgs;
 use crate::commands::TIMEOUT_DEFAULT;
+use crate::commands::replica::report;
 use crate::failure::Failure;
 use crate::invocation::{Invocation, Retry};
 
@@ -27,6 +28,8 @@ struct Status<'a> {
     connections: Option<u64>,
     started: Option<String>,
     problem: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    replication: Option<Value>,
 }
 
 pub(crate) async fn run(invocation: &mut Invocation, args: &StatusArgs) -> Result<(), Failure> {
@@ -41,12 +44,22 @@ pub(crate) async fn run(invocation: &mut Invocation, args: &StatusArgs) -> Resul
             .as_ref()
             .map(ToString::to_string)
     });
-    let hosted = cluster
-        .members
-        .iter()
-        .flat_map(|member| member.queue_managers.iter().map(move |name| (member, name)));
-    let wanted = hosted.filter(|(_, name)| only.as_ref().is_none_or(|only| only == *name));
-    let statuses = join_all(wanted.map(|(member, name)| Status::ask(&client, member, name))).await;
+    let is_wanted = |name: &String| only.as_ref().is_none_or(|only| only == name);
+    let mut sets = connected.client.replication().list("").await?;
+    sets.retain(|set| is_wanted(&set.queue_manager));
+    let members = cluster.members.iter();
+    let single = members
+        .clone()
+        .flat_map(|member| member.queue_managers.iter().map(move |name| (member, name)))
+        .filter(|(_, name)| is_wanted(name) && sets.iter().all(|set| set.queue_manager != **name))
+        .map(|(member, name)| Status::ask(&client, Some(member), name, None));
+    let replicated = sets.iter().map(|set| {
+        let active = members
+            .clone()
+            .find(|member| member.name == set.active_node);
+        Status::ask(&client, active, &set.queue_manager, Some(set))
+    });
+    let statuses = join_all(single.chain(replicated)).await;
     if let (Some(name), []) = (&only, statuses.as_slice()) {
         return Err(Failure::NothingThere(format!(
             "the cluster has no queue manager {name}; `ferrymq status` lists all"
@@ -61,30 +74,40 @@ pub(crate) async fn run(invocation: &mut Invocation, args: &StatusArgs) -> Resul
         &["QMGR", "STATUS", "NODE", "ROLE", "CONNECTIONS", "STARTED"],
         &rows,
     )?;
+    if !sets.is_empty() {
+        output.line("")?;
+        report::print(output, &sets)?;
+    }
     output.flush()?;
     for Status { qmgr, problem, .. } in &statuses {
         if let Some(problem) = problem {
             output.remark(&format!("{qmgr}: {problem}"));
         }
     }
-    for member in cluster
-        .members
-        .iter()
-        .filter(|member| member.queue_managers.is_empty())
-    {
+    for member in cluster.members.iter().filter(|member| {
+        member.queue_managers.is_empty()
+            && sets
+                .iter()
+                .all(|set| !set.configured_nodes.contains(&member.name))
+    }) {
         output.remark(&format!(
             "{} ({}) has not started a queue manager yet",
             member.name, member.role
         ));
     }
     if !cluster.quorum {
-        output.remark("no quorum: messaging continues, but definitions cannot change until a majority of the nodes is up");
+        output.remark("no quorum: running queue managers continue, but definitions cannot change until a majority of the nodes is up");
     }
     Ok(())
 }
 
 impl<'a> Status<'a> {
-    async fn ask(client: &Client, member: &'a Member, qmgr: &'a str) -> Self {
+    async fn ask(
+        client: &Client,
+        member: Option<&'a Member>,
+        qmgr: &'a str,
+        replicas: Option<&ReplicaSet>,
+    ) -> Self {
         let answer = Box::pin(
             client
                 .admin()
@@ -109,8 +132,9 @@ impl<'a> Status<'a> {
             } else {
                 "unavailable"
             },
-            node: &member.name,
-            role: &member.role,
+            node: member.map_or("-", |member| &member.name),
+            role: member.map_or("-", |member| &member.role),
+            replication: replicas.map(report::document),
             connections: value("CONNS").and_then(|count| count.parse().ok()),
             started: started.map(|(date, time)| format!("{date}T{}Z", time.replace('.', ":"))),
             problem: shown.err(),

@@ -3,6 +3,7 @@ kind: ConfigMap
 metadata:
   name: {{ .Release.Name }}-config
   labels: {{ include "ferrymq.labels" . }}
+  annotations: {ferrymq.dev/replicas: {{ quote .Values.replicas }}}
 data:
 {{- $pods := until (int .Values.nodes) }}
 {{- range $pods }}
@@ -33,6 +34,15 @@ data:
 
     [autoconfig]
     first_start = ["/etc/ferrymq/mqsc/QM{{ $n }}.mqsc"]
+    {{- if gt (int $.Values.replicas) 1 }}
+    {{- $names := list }}
+    {{- range until (int $.Values.replicas) }}
+      {{- $names = append $names (printf "node%d" (add1 (mod (add $n . -1) (len $pods)))) }}
+    {{- end }}
+
+    [replication]
+    nodes = {{ toJson $names }}
+    {{- end }}
 
     [cluster]
     name = "{{ $.Release.Name }}"

@@ -2,6 +2,13 @@
   {{- if ne (len .data) (int $.Values.nodes) }}
     {{- fail (printf "nodes must stay %d: the chart cannot change the members of an installed cluster" (len .data)) }}
   {{- end }}
+  {{- $installed := dig "annotations" "ferrymq.dev/replicas" "1" .metadata }}
+  {{- if ne (int $installed) (int $.Values.replicas) }}
+    {{- fail (printf "replicas must stay %s: change an installed queue manager with ALTER QMGR REPLICAS" $installed) }}
+  {{- end }}
+{{- end }}
+{{- if gt (int .Values.replicas) (int .Values.nodes) }}
+  {{- fail "replicas must not exceed nodes" }}
 {{- end }}
 apiVersion: apps/v1
 kind: StatefulSet
@@ -29,6 +36,15 @@ spec:
       imagePullSecrets: {{ toJson .Values.imagePullSecrets }}
       nodeSelector: {{ toJson .Values.nodeSelector }}
       tolerations: {{ toJson .Values.tolerations }}
+      {{- if gt (int .Values.replicas) 1 }}
+      # Two replicas on one machine would be lost together.
+      affinity:
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector:
+                matchLabels: {{ include "ferrymq.labels" . }}
+      {{- end }}
       topologySpreadConstraints:
         - maxSkew: 1
           topologyKey: kubernetes.io/hostname

@@ -18,7 +18,6 @@ use std::sync::Arc;
 use tokio::task::JoinSet;
 
 use crate::cli::{BenchArgs, BenchCommand};
-use crate::commands::TIMEOUT_DEFAULT;
 use crate::failure::Failure;
 use crate::invocation::{Invocation, Retry};
 use body::{Others, Run};
@@ -105,7 +104,7 @@ fn judge(report: &Report) -> Result<(), Failure> {
 }
 
 async fn connect(invocation: &mut Invocation) -> Result<(Client, String), Failure> {
-    let connected = invocation.connect(Retry::No, TIMEOUT_DEFAULT).await?;
+    let connected = invocation.connect_active(Retry::No).await?;
     let queue_manager = connected.queue_manager();
     Ok((connected.client, queue_manager))
 }

@@ -33,11 +33,12 @@ pub(super) async fn run(
     directory: &Path,
     count: u8,
     port: Option<u16>,
+    replicas: Option<u8>,
 ) -> Result<(), Failure> {
     let shutdown = until_told_to_stop()?;
     let directory = &std::path::absolute(directory)
         .map_err(|error| Failure::Usage(format!("--dir: {error}")))?;
-    prepare(directory, count, port)?;
+    prepare(directory, count, port, replicas)?;
     let nodes = (1..=count).map(|number| {
         Node::start(
             configuration_path(directory, number.into()),
@@ -69,12 +70,28 @@ pub(super) async fn run(
 }
 
 /// Creates the cluster, or checks that the existing one is the one asked for.
-fn prepare(directory: &Path, count: u8, port: Option<u16>) -> Result<(), Failure> {
+fn prepare(
+    directory: &Path,
+    count: u8,
+    port: Option<u16>,
+    replicas: Option<u8>,
+) -> Result<(), Failure> {
     let first = configuration_path(directory, 1);
     if !first.exists() {
-        return init::create(directory, &topology::plan(Some(count), &[], port)?, STORAGE);
+        return init::create(
+            directory,
+            &topology::plan(Some(count), &[], port, replicas.unwrap_or(1))?,
+            STORAGE,
+        );
     }
     let config = NodeConfig::load(&first)?;
+    let copies = config.replication.nodes.len().max(1);
+    if replicas.is_some_and(|replicas| usize::from(replicas) != copies) {
+        return Err(Failure::Usage(format!(
+            "{} holds a cluster created with --replicas {copies}; use this value, another --dir or --ephemeral",
+            directory.display()
+        )));
+    }
     let (nodes, first_port) = (config.cluster.peers.len(), config.listen.mq.port());
     if nodes != usize::from(count) || port.is_some_and(|port| port != 0 && port != first_port) {
         return Err(Failure::Usage(format!(

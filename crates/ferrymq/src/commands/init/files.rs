@@ -24,54 +24,85 @@ pub(super) fn configuration(node: &Node, all: &[Node], extra: &str) -> String {
         peer = node.bind_address(Listener::Peers),
         metrics = node.bind_address(Listener::Metrics),
         https = node.bind_address(Listener::Console),
+        replication = replication(&node.replicas(all)),
         extra = extra,
         peers = all.iter().map(peer).collect::<String>(),
     )
 }
 
+fn replication(replicas: &[&Node]) -> String {
+    if replicas.len() == 1 {
+        return String::new();
+    }
+    let names: Vec<_> = replicas
+        .iter()
+        .map(|node| format!("node{}", node.number()))
+        .collect();
+    format!(
+        "\n[replication]\n# The first replicas of this node's queue manager. Change them later with `ferrymq replica replace`.\nnodes = {names:?}\n"
+    )
+}
+
 pub(super) fn definitions(node: &Node, all: &[Node]) -> String {
+    let connection_names = |node: &Node| {
+        let names: Vec<_> = node
+            .replicas(all)
+            .into_iter()
+            .map(Node::connection_name)
+            .collect();
+        names.join(",")
+    };
     let link = |other: &Node| {
         format!(
             include_str!("link.mqsc"),
             qmgr = node.queue_manager(),
             other = other.queue_manager(),
-            conname = other.connection_name(),
-            subject = other.subject(),
+            conname = connection_names(other),
+            subject = other.peer_pattern(),
         )
     };
     let others = all.iter().filter(|other| other.number() != node.number());
     format!(
         include_str!("objects.mqsc"),
         qmgr = node.queue_manager(),
-        conname = node.connection_name(),
-        subject = node.subject(),
+        conname = connection_names(node),
+        home = node.connection_name(),
+        subject = node.peer_pattern(),
         links = others.map(link).collect::<String>(),
     )
 }
 
 /// The same entries as the CLNTCONN definitions of `objects.mqsc`.
 pub(super) fn ccdt(nodes: &[Node]) -> String {
-    let entry = |node: &Node, channel: &str, name: &str, weight: u8, affinity: &str| {
+    let address = |node: &&Node| json!({"host": node.host(), "port": node.port(Listener::Clients)});
+    let entry = |hosts: &[&Node], channel: &str, name: &str, weight: u8, affinity: &str| {
         json!({
             "name": channel,
             "type": "clientConnection",
             "clientConnection": {
                 "queueManager": name,
-                "connection": [{"host": node.host(), "port": node.port(Listener::Clients)}],
+                "connection": hosts.iter().map(address).collect::<Vec<_>>(),
             },
             "connectionManagement": {"clientWeight": weight, "affinity": affinity, "defaultReconnect": "yes"},
             "transmissionSecurity": {
                 "cipherSpecification": "ANY_TLS12_OR_HIGHER",
-                "certificatePeerName": node.subject(),
+                "certificatePeerName": hosts[0].peer_pattern(),
             },
         })
     };
-    let named = nodes
-        .iter()
-        .map(|node| entry(node, "APP.SVRCONN", &node.queue_manager(), 0, "preferred"));
+    let named = nodes.iter().map(|node| {
+        entry(
+            &node.replicas(nodes),
+            "APP.SVRCONN",
+            &node.queue_manager(),
+            0,
+            "preferred",
+        )
+    });
+    // A client of a group names no queue manager, so each address stands for the one in its `node.qmgrs`.
     let group = nodes
         .iter()
-        .map(|node| entry(node, "APP.ANY.SVRCONN", "ANY", 1, "none"));
+        .map(|node| entry(&[node], "APP.ANY.SVRCONN", "ANY", 1, "none"));
     format!(
         "{:#}\n",
         json!({"channel": named.chain(group).collect::<Vec<_>>()})

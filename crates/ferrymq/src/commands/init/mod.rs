@@ -22,7 +22,7 @@ use topology::{Listener, Node};
 pub(super) const ADMIN_CHANNEL: &str = "ADMIN.SVRCONN";
 
 pub(crate) fn run(invocation: &mut Invocation, args: &InitArgs) -> Result<(), Failure> {
-    let nodes = topology::plan(args.nodes, &args.hosts, args.port)?;
+    let nodes = topology::plan(args.nodes, &args.hosts, args.port, args.replicas)?;
     let directory = &args.directory;
     create(directory, &nodes, "")?;
     let output = &mut invocation.output;

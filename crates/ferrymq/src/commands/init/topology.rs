@@ -29,6 +29,8 @@ pub(crate) struct Node {
     number: usize,
     host: String,
     client_port: u16,
+    /// How many nodes hold its queue manager.
+    replicas: u8,
 }
 
 impl Node {
@@ -59,6 +61,23 @@ impl Node {
         match self.host.parse::<IpAddr>() {
             Ok(ip) => SocketAddr::new(ip, self.port(listener)).to_string(),
             Err(_) => format!("{}:{}", self.host, self.port(listener)),
+        }
+    }
+
+    /// The nodes that hold its queue manager: this one and the next ones.
+    pub(crate) fn replicas<'a>(&self, all: &'a [Self]) -> Vec<&'a Self> {
+        all.iter()
+            .cycle()
+            .skip(self.number - 1)
+            .take(self.replicas.into())
+            .collect()
+    }
+
+    /// An SSLPEER pattern for every node that may run its queue manager, including later replacements.
+    pub(crate) fn peer_pattern(&self) -> String {
+        match self.replicas {
+            1 => self.subject(),
+            _ => "OU=Nodes,O=FerryMQ".to_owned(),
         }
     }
 
@@ -97,21 +116,34 @@ fn loopback(host: &str) -> Option<IpAddr> {
     host.parse().ok().filter(IpAddr::is_loopback)
 }
 
-/// The nodes that `--nodes`, `--hosts` and `--port` describe.
+/// The nodes that `--nodes`, `--hosts`, `--port` and `--replicas` describe.
 pub(crate) fn plan(
     count: Option<u8>,
     hosts: &[String],
     port: Option<u16>,
+    replicas: u8,
 ) -> Result<Vec<Node>, Failure> {
+    if ![1, 3, 5].contains(&replicas) {
+        return Err(Failure::Usage(format!(
+            "--replicas is {replicas}; use 1 for a single copy, 3 to survive the loss of one node, or 5 for two"
+        )));
+    }
+    let count = count.or(hosts.is_empty().then_some(replicas));
     let hosts = checked_hosts(count, hosts).map_err(Failure::Usage)?;
+    if hosts.len() < replicas.into() {
+        return Err(Failure::Usage(format!(
+            "--replicas {replicas} needs at least {replicas} nodes, but the cluster would have {}",
+            hosts.len()
+        )));
+    }
     let highest =
         u16::MAX - (Listener::Console as u16 - Listener::Clients as u16) - u16::from(NODES_MAX);
     match port.unwrap_or(Listener::Clients as u16) {
-        0 => on_free_ports(&hosts),
+        0 => on_free_ports(&hosts, replicas),
         port if port > highest => Err(Failure::Usage(format!(
             "--port {port} leaves no room for the other listeners; use {highest} or less"
         ))),
-        port => Ok(on_port(&hosts, port)),
+        port => Ok(on_port(&hosts, port, replicas)),
     }
 }
 
@@ -149,7 +181,7 @@ fn checked_hosts(count: Option<u8>, hosts: &[String]) -> Result<Vec<&str>, Strin
 }
 
 /// Nodes that share a host get consecutive ports.
-fn on_port(hosts: &[&str], port: u16) -> Vec<Node> {
+fn on_port(hosts: &[&str], port: u16, replicas: u8) -> Vec<Node> {
     let key = |host: &str| loopback(host).ok_or_else(|| host.to_ascii_lowercase());
     let mut nodes: Vec<Node> = Vec::new();
     for (number, &host) in (1..).zip(hosts) {
@@ -159,19 +191,20 @@ fn on_port(hosts: &[&str], port: u16) -> Vec<Node> {
             number,
             host: host.to_owned(),
             client_port,
+            replicas,
         });
     }
     nodes
 }
 
-fn on_free_ports(hosts: &[&str]) -> Result<Vec<Node>, Failure> {
+fn on_free_ports(hosts: &[&str], replicas: u8) -> Result<Vec<Node>, Failure> {
     for _ in 0..FREE_PORT_ATTEMPTS {
         let mut random = [0; 2];
         getrandom::fill(&mut random)
             .map_err(|error| Failure::System(format!("cannot generate random numbers: {error}")))?;
         let port =
             FREE_PORTS.start + u16::from_le_bytes(random) % (FREE_PORTS.end - FREE_PORTS.start);
-        let nodes = on_port(hosts, port);
+        let nodes = on_port(hosts, port, replicas);
         if nodes.iter().all(Node::has_free_ports) {
             return Ok(nodes);
         }

@@ -1,0 +1,111 @@
+//! The state of replicas as a table, as JSON and as a list of problems.
+
+use ferrymq_client::admin_wire::{Replica, ReplicaSet};
+use serde_json::{Value, json};
+
+use crate::failure::Failure;
+use crate::output::Output;
+
+const HEADING: &[&str] = &[
+    "QMGR",
+    "REPLICA",
+    "ROLE",
+    "CONNECTED",
+    "IN SYNC",
+    "LAG BYTES",
+    "QUORUM",
+];
+
+/// Prints a row for each replica, and the problems on stderr.
+pub(crate) fn print(output: &mut Output, sets: &[ReplicaSet]) -> Result<(), Failure> {
+    let rows = sets
+        .iter()
+        .flat_map(|set| set.replicas.iter().map(move |replica| row(set, replica)));
+    output.table(HEADING, &rows.collect::<Vec<_>>())?;
+    output.flush()?;
+    for problem in problems(sets) {
+        output.remark(&problem);
+    }
+    Ok(())
+}
+
+fn row(set: &ReplicaSet, replica: &Replica) -> Vec<String> {
+    let yes_no = |value| if value { "yes" } else { "no" }.to_owned();
+    let in_sync = set
+        .replicas
+        .iter()
+        .filter(|replica| replica.in_sync)
+        .count();
+    // Only an active replica can measure these.
+    let [lag, quorum] = if set.quorum {
+        [
+            replica.lag_bytes.to_string(),
+            format!("{in_sync}/{}", set.replicas.len()),
+        ]
+    } else {
+        ["-", "none"].map(str::to_owned)
+    };
+    vec![
+        set.queue_manager.clone(),
+        replica.node.clone(),
+        replica.role.clone(),
+        yes_no(replica.connected),
+        yes_no(replica.in_sync),
+        lag,
+        quorum,
+    ]
+}
+
+pub(crate) fn document(set: &ReplicaSet) -> Value {
+    let replica = |replica: &Replica| {
+        json!({
+            "node": replica.node,
+            "role": replica.role,
+            "connected": replica.connected,
+            "in_sync": replica.in_sync,
+            "lag_entries": replica.lag_entries,
+            "lag_bytes": replica.lag_bytes,
+            "problem": Some(&replica.problem).filter(|text| !text.is_empty()),
+        })
+    };
+    json!({
+        "qmgr": set.queue_manager,
+        "active": Some(&set.active_node).filter(|node| !node.is_empty()),
+        "quorum": set.quorum,
+        "epoch": set.epoch,
+        "settled": set.settled,
+        "replicas": set.replicas.iter().map(replica).collect::<Vec<_>>(),
+    })
+}
+
+/// Empty if every queue manager has all its configured replicas in sync.
+pub(crate) fn problems(sets: &[ReplicaSet]) -> Vec<String> {
+    sets.iter().flat_map(problems_of).collect()
+}
+
+fn problems_of(set: &ReplicaSet) -> Vec<String> {
+    let (name, nodes) = (&set.queue_manager, set.configured_nodes.join(", "));
+    if set.active_node.is_empty() {
+        return vec![format!(
+            "{name} has no active replica; it needs a majority of {nodes}"
+        )];
+    }
+    let behind = set.replicas.iter().filter(|replica| !replica.in_sync);
+    let mut problems: Vec<_> = behind
+        .map(|replica| {
+            let cause = match replica.problem.as_str() {
+                "" if replica.connected => "it is catching up",
+                "" => "it is not connected",
+                problem => problem,
+            };
+            format!(
+                "the replica of {name} on {} is not in sync: {cause}",
+                replica.node
+            )
+        })
+        .collect();
+    if problems.is_empty() && (!set.settled || set.replicas.len() > set.configured_nodes.len()) {
+        problems.push(format!("{name} is changing its replicas to {nodes}"));
+    }
+    problems
+}
