@@ -59,6 +59,28 @@ groups:
         annotations:
           summary: "The message counts of {{ $labels.qmgr }} do not balance. Keep its log and report the defect."
 
+  - name: ferrymq-replicas
+    rules:
+      - alert: FerryMQReplicaQuorumLost
+        expr: max by (job, qmgr) (ferrymq_replica_quorum) == 0
+        for: 1m
+        labels: {severity: emergency}
+        annotations:
+          summary: "{{ $labels.qmgr }} has no majority of replicas and is unavailable. Run ferrymq replica status."
+
+      - alert: FerryMQReplicaNotInSync
+        expr: min by (job, qmgr, replica) (ferrymq_replica_in_sync) == 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "The replica of {{ $labels.qmgr }} on {{ $labels.replica }} is down or behind. Run ferrymq replica status."
+
+      - alert: FerryMQFrequentFailovers
+        expr: max by (job, qmgr) (changes(ferrymq_replica_epoch[15m])) > 5
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.qmgr }} changed its active replica more than five times in 15 minutes. Check disks, network and CPU."
+
   - name: ferrymq-nodes
     rules:
       - alert: FerryMQScrapeFailing

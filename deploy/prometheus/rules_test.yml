@@ -196,3 +196,38 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, node: "node1"}
             exp_annotations: {summary: "node1 refused its new TLS files. Look for FMQ9047E in its log."}
+
+  - interval: 1m
+    input_series:
+      - {series: 'ferrymq_replica_quorum{node="node1",qmgr="QM1"}', values: 0x40}
+      - {series: 'ferrymq_replica_quorum{node="node2",qmgr="QM1"}', values: 1x9 0x30}
+    alert_rule_test:
+      - {alertname: FerryMQReplicaQuorumLost, eval_time: 10m, exp_alerts: []}
+      - alertname: FerryMQReplicaQuorumLost
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: {severity: emergency, qmgr: "QM1"}
+            exp_annotations: {summary: "QM1 has no majority of replicas and is unavailable. Run ferrymq replica status."}
+
+  - interval: 1m
+    input_series:
+      - {series: 'ferrymq_replica_in_sync{node="node1",qmgr="QM1",replica="node3"}', values: 1x9 0x2 stale}
+      - {series: 'ferrymq_replica_in_sync{node="node2",qmgr="QM1",replica="node3"}', values: _x13 0x20}
+    alert_rule_test:
+      - {alertname: FerryMQReplicaNotInSync, eval_time: 14m, exp_alerts: []}
+      - alertname: FerryMQReplicaNotInSync
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {severity: critical, qmgr: "QM1", replica: "node3"}
+            exp_annotations: {summary: "The replica of QM1 on node3 is down or behind. Run ferrymq replica status."}
+
+  - interval: 1m
+    input_series:
+      - {series: 'ferrymq_replica_epoch{node="node1",qmgr="QM1"}', values: 1x9 2+1x10}
+    alert_rule_test:
+      - {alertname: FerryMQFrequentFailovers, eval_time: 14m, exp_alerts: []}
+      - alertname: FerryMQFrequentFailovers
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {severity: warning, qmgr: "QM1"}
+            exp_annotations: {summary: "QM1 changed its active replica more than five times in 15 minutes. Check disks, network and CPU."}

@@ -142,6 +142,24 @@ impl Client {
             .map(drop)
     }
 
+    pub(crate) async fn replica_sets(&self) -> Result<Vec<pb::ReplicaSet>> {
+        let mut service = pb::replication_client::ReplicationClient::new(self.0.clone());
+        Ok(
+            call(service.list_replicas(pb::ListReplicasRequest::default()))
+                .await?
+                .replica_sets,
+        )
+    }
+
+    pub(crate) async fn switch_active(&self, qmgr: &str, node: &str) -> Result<()> {
+        let mut service = pb::replication_client::ReplicationClient::new(self.0.clone());
+        let request = pb::SwitchActiveRequest {
+            queue_manager: qmgr.to_owned(),
+            node: node.to_owned(),
+        };
+        call(service.switch_active(request)).await.map(drop)
+    }
+
     pub(crate) async fn status(
         &self,
         qmgr: &str,

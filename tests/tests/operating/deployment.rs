@@ -42,15 +42,16 @@ fn metrics_in(text: &str) -> impl Iterator<Item = &str> {
 
 #[test]
 fn dashboards_and_alerts_use_metrics_that_a_node_exports() {
-    // Some series exist only after a channel has dead-lettered a message.
+    // Some series exist only after a channel has dead-lettered a message, and some only for replicas.
     let script = r#"
         ferrymq init c --nodes 2 --port 0
+        printf '[replication]\nnodes = ["node2"]\n' >>c/node2/ferrymq.toml
         for n in 1 2; do ferrymq serve --config c/node$n/ferrymq.toml >$n.out & done
         eventually 'grep metrics 1.out && grep metrics 2.out'
         . c/app.env
         ferrymq put MISSING@QM2 undeliverable --persistent
         url=$(sed -n 's/metrics are on //p' 2.out)/metrics
-        eventually 'curl -f $url -o scrape && grep ^ferrymq_dlq_arrivals scrape && grep ^ferrymq_channel_undelivered scrape'
+        eventually 'curl -f $url -o scrape && grep ^ferrymq_dlq_arrivals scrape && grep ^ferrymq_channel_undelivered scrape && grep ^ferrymq_replica_lag scrape'
         cat scrape
     "#;
     let scrape = shell::run(&Home::new(), script);

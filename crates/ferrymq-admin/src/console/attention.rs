@@ -15,6 +15,7 @@ const SHOWN_MAX: usize = 200;
 
 enum Problem<'a> {
     Down,
+    Replica(&'a pb::Replica),
     Channel(&'a pb::ChannelSummary, u64),
     Filling(&'a pb::QueueSummary),
     Alert(&'a pb::Alert),
@@ -31,12 +32,23 @@ struct Description {
 }
 
 pub(super) fn card(visit: &Visit, snapshot: &Snapshot) -> Html {
+    let sets = visit.app.monitor.replica_sets();
     let mut problems: Vec<_> = snapshot
         .unavailable()
         .map(|(qmgr, _)| (Tone::Bad, qmgr, Problem::Down))
         .collect();
     for (qmgr, sample) in snapshot.available() {
         problems.extend(find(sample).map(|(tone, problem)| (tone, qmgr, problem)));
+    }
+    for set in sets.iter().filter(|set| set.quorum) {
+        let behind = set.replicas.iter().filter(|replica| !replica.in_sync);
+        problems.extend(behind.map(|replica| {
+            (
+                Tone::Warn,
+                set.queue_manager.as_str(),
+                Problem::Replica(replica),
+            )
+        }));
     }
     problems.retain(|(_, qmgr, _)| visit.includes(qmgr));
     problems.sort_by_key(|(tone, ..)| *tone);
@@ -136,6 +148,12 @@ fn describe(visit: &Visit, qmgr: &str, problem: &Problem<'_>) -> Description {
                     .to_owned(),
             since_ms: 0,
             action: ui::button("/console/cluster", "View nodes"),
+        },
+        Problem::Replica(replica) => Description {
+            title: format!("The replica on {} is not in sync", replica.node),
+            detail: format!("{qmgr} has one copy fewer until it catches up or is replaced."),
+            since_ms: 0,
+            action: ui::button("/console/cluster", "View replicas"),
         },
         Problem::Channel(channel, waiting) => Description {
             title: format!(

@@ -4,7 +4,7 @@ use axum::response::Redirect;
 use ferrymq_authority::Permission;
 
 use super::ui::{self, Html, Table, Tone, cells, labelled};
-use super::{Page, Visit};
+use super::{Page, Visit, replicas};
 use crate::error::{Error, Result};
 
 pub(super) async fn show(visit: Visit) -> Result<Page> {
@@ -61,10 +61,16 @@ pub(super) async fn show(visit: Visit) -> Result<Page> {
     .prose(&["Role"])
     .numeric(&["Entries behind"])
     .controls("Actions");
+    let sets = visit.client().replica_sets().await?;
+    let replicas: Html = sets.iter().map(|set| replicas::card(&visit, set)).collect();
     let note = ui::note(
-        "Definitions and users are replicated to every node. Messages are stored only by the node that hosts their queue manager.",
+        "Definitions and users are replicated to every node. Messages are stored by the replicas of their queue manager, or by its one node if it has no REPLICAS.",
     );
-    Ok(Page::new("Cluster", stats + ui::card("Nodes", table) + note).live())
+    Ok(Page::new(
+        "Cluster",
+        stats + ui::card("Nodes", table) + replicas + note,
+    )
+    .live())
 }
 
 pub(super) async fn transfer(visit: Visit) -> Result<Redirect> {

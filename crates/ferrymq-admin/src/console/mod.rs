@@ -21,6 +21,7 @@ mod params;
 mod policies;
 mod queue;
 mod queues;
+mod replicas;
 mod rules;
 mod security;
 mod settings;
@@ -78,6 +79,7 @@ pub(crate) fn routes(app: &Arc<App>) -> Router {
         ("clients", get(clients::list).post(clients::disconnect)),
         ("clients/ccdt.json", get(clients::ccdt)),
         ("cluster", get(cluster::show).post(cluster::transfer)),
+        ("cluster/switch", post(replicas::switch)),
         ("security", get(security::users)),
         (
             "security/user",

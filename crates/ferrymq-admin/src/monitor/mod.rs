@@ -5,7 +5,7 @@ mod events;
 mod history;
 mod sample;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
@@ -97,6 +97,7 @@ pub(crate) struct Monitor {
     client: Client,
     tasks: Tasks,
     members: Mutex<Option<pb::ListMembersResponse>>,
+    replica_sets: Mutex<Vec<pb::ReplicaSet>>,
     trackers: Mutex<BTreeMap<String, Arc<Tracker>>>,
     watched: Mutex<Instant>,
     pub(crate) events: Events,
@@ -108,6 +109,7 @@ impl Monitor {
             client,
             tasks,
             members: Mutex::default(),
+            replica_sets: Mutex::default(),
             trackers: Mutex::new([(local.to_owned(), Tracker::new(local))].into()),
             watched: Mutex::new(Instant::now()),
             events: Events::new(),
@@ -121,7 +123,10 @@ impl Monitor {
 
     async fn follow_members(self: Arc<Self>) {
         loop {
-            // The local node answers this, and fails only while it stops.
+            // The local node answers these, and fails only while it stops.
+            if let Ok(sets) = self.client.replica_sets().await {
+                *lock(&self.replica_sets) = sets;
+            }
             if let Ok(members) = self.client.members().await {
                 self.set_members(members);
             }
@@ -131,11 +136,16 @@ impl Monitor {
 
     fn set_members(&self, members: pb::ListMembersResponse) {
         let mut trackers = lock(&self.trackers);
-        let names = members
+        // A replicated queue manager without a majority is on no node.
+        let sets = self.replica_sets();
+        let names: BTreeSet<_> = members
             .members
             .iter()
-            .flat_map(|member| &member.queue_managers);
+            .flat_map(|member| &member.queue_managers)
+            .chain(sets.iter().map(|set| &set.queue_manager))
+            .collect();
         *trackers = names
+            .into_iter()
             .map(|name| {
                 (
                     name.clone(),
@@ -228,6 +238,10 @@ impl Monitor {
 
     pub(crate) fn members(&self) -> Option<pb::ListMembersResponse> {
         lock(&self.members).clone()
+    }
+
+    pub(crate) fn replica_sets(&self) -> Vec<pb::ReplicaSet> {
+        lock(&self.replica_sets).clone()
     }
 
     /// The last hour of a metric.

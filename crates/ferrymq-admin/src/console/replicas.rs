@@ -1,0 +1,73 @@
+//! The replicas of each replicated queue manager, on the cluster page.
+
+use axum::response::Redirect;
+use ferrymq_proto::admin_v1 as pb;
+
+use super::Visit;
+use super::ui::{self, Html, Table, Tone, cells, format};
+use crate::error::Result;
+
+pub(super) fn card(visit: &Visit, set: &pb::ReplicaSet) -> Html {
+    let (in_sync, total) = (
+        set.replicas
+            .iter()
+            .filter(|replica| replica.in_sync)
+            .count(),
+        set.replicas.len(),
+    );
+    let quorum = if set.quorum {
+        let tone = if in_sync == total {
+            Tone::Good
+        } else {
+            Tone::Warn
+        };
+        ui::badge(tone, &format!("Quorum: {in_sync} of {total} in sync"))
+    } else {
+        ui::badge(Tone::Bad, "No quorum")
+    };
+    let rows = set.replicas.iter().map(|replica| row(visit, set, replica));
+    let table = Table::new(
+        "Replicas",
+        ["Node", "Role", "State", "Lag", "Actions"],
+        rows,
+    )
+    .prose(&["State"])
+    .numeric(&["Lag"])
+    .controls("Actions");
+    ui::card_with(&format!("Replicas of {}", set.queue_manager), quorum, table)
+}
+
+fn row(visit: &Visit, set: &pb::ReplicaSet, replica: &pb::Replica) -> [Html; 5] {
+    let is_active = replica.node == set.active_node;
+    let (tone, state) = match (replica.connected, set.quorum, replica.in_sync) {
+        (false, ..) => (Tone::Bad, "not connected"),
+        (true, false, _) => (Tone::Warn, "waiting for a majority"),
+        (true, true, false) => (Tone::Warn, "catching up"),
+        (true, true, true) => (Tone::Good, "in sync"),
+    };
+    let switch = visit
+        .form("cluster/switch", &set.queue_manager)
+        .hidden([("node", replica.node.as_str())])
+        .button("Make active", "");
+    cells![
+        ui::tag("strong", "", &replica.node),
+        ui::badge(
+            if is_active { Tone::Info } else { Tone::Neutral },
+            &replica.role
+        ),
+        ui::badge(tone, state) + ui::detail(&replica.problem),
+        set.quorum.then(|| format::bytes(replica.lag_bytes)),
+        Html::from(switch).only_if(tone == Tone::Good && !is_active && visit.is_administrator()),
+    ]
+}
+
+pub(super) async fn switch(visit: Visit) -> Result<Redirect> {
+    let (qmgr, node) = (visit.qmgr(), visit.params.required("node")?);
+    visit.client().switch_active(qmgr, node).await?;
+    visit
+        .done(
+            format!("{qmgr} is now active on {node}."),
+            "/console/cluster",
+        )
+        .await
+}
