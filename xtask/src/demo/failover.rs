@@ -1,4 +1,4 @@
-//! The last point of the demo: a client loses its node and carries on at another.
+//! A point of the demo: a client loses its node and carries on at another.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{BufRead as _, BufReader, Write as _};

@@ -7,6 +7,7 @@ mod console;
 mod dead_letters;
 mod failover;
 mod points;
+mod replication;
 
 use std::path::Path;
 use std::process::ExitCode;

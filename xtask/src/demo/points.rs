@@ -11,7 +11,7 @@ use super::cluster::Cluster;
 type Point = (&'static str, fn(&mut Cluster) -> Shown);
 
 /// What the demo shows, in order.
-pub(crate) const POINTS: [Point; 7] = [
+pub(crate) const POINTS: [Point; 8] = [
     (
         "A definition made on one node appears on another",
         definition,
@@ -39,6 +39,10 @@ pub(crate) const POINTS: [Point; 7] = [
     (
         "A client finds a queue manager through the CCDT, loses its node, and carries on",
         super::failover::show,
+    ),
+    (
+        "QM1 is replicated; its active node is killed and erased: every acknowledged message arrives once",
+        super::replication::show,
     ),
 ];
 
