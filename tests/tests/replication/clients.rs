@@ -1,0 +1,145 @@
+//! The Rust client, the Python client and the command line follow the active replica.
+
+use std::process::{Command, Stdio};
+use std::time::Duration;
+
+use ferrymq_client::{Connection, Connector, Put};
+use ferrymq_tests::cluster::PATIENCE;
+use ferrymq_tests::command_line::json;
+use ferrymq_tests::skip::skipped_as;
+use nix::sys::signal::Signal;
+use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
+use tokio::process::Child;
+
+use crate::site::{FAULTS, Flow, Site, eventually};
+
+fn start_python(site: &Site, node: usize) -> Option<Child> {
+    let Some(python) = std::env::var_os("FERRYMQ_PYTHON") else {
+        skipped_as(
+            "replication: Python client",
+            "FERRYMQ_PYTHON is not set; `cargo xtask test` sets it",
+        );
+        return None;
+    };
+    let mut command = Command::new(python);
+    command.args([
+        "-c",
+        include_str!("../../../clients/python/tests/failover_client.py"),
+    ]);
+    site.identify(&mut command, "app");
+    command
+        .env("FERRYMQ_URL", site.url(node))
+        .env("FERRYMQ_CHANNEL", "APP.SVRCONN");
+    command.stdin(Stdio::piped()).stdout(Stdio::piped());
+    Some(
+        tokio::process::Command::from(command)
+            .kill_on_drop(true)
+            .spawn()
+            .unwrap(),
+    )
+}
+
+async fn advance(python: Option<&mut Child>) {
+    let Some(python) = python else { return };
+    python
+        .stdin
+        .as_mut()
+        .unwrap()
+        .write_all(b"\n")
+        .await
+        .unwrap();
+    let mut lines = BufReader::new(python.stdout.as_mut().unwrap()).lines();
+    let line = tokio::time::timeout(PATIENCE, lines.next_line()).await;
+    assert!(
+        matches!(line, Ok(Ok(Some(_)))),
+        "the Python client: {line:?}"
+    );
+}
+
+/// Waits for a standby's answer to a client that does not follow it.
+async fn standby_names_the_active_replica(site: &Site) {
+    eventually(async || {
+        let active = site.in_sync().await;
+        let client = Box::pin(Connector::new(site.options((active + 1) % 3, "QM1")).client()).await;
+        let answer = client.map_err(|error| error.to_string())?.handshake().await;
+        match answer {
+            Err(error)
+                if error.reason().get() == 2543
+                    && error.object() == site.connection_name().split(',').nth(active) =>
+            {
+                Ok(())
+            }
+            other => Err(format!("{other:?}")),
+        }
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn clients_that_know_one_standby_lose_and_repeat_nothing() {
+    let mut site = Site::start().await;
+    site.run(
+        0,
+        &[
+            "mqsc",
+            "QM1",
+            "-e",
+            "DEFINE QLOCAL(PYTHON) DEFPSIST(YES) REPLACE",
+        ],
+    )
+    .await;
+    // A message may be backed out in each failover.
+    site.run(
+        0,
+        &["mqsc", "QM1", "-e", "ALTER QLOCAL(ORDERS) BOTHRESH(0)"],
+    )
+    .await;
+    standby_names_the_active_replica(&site).await;
+    let generated = std::fs::read_to_string(site.path("ccdt.json")).unwrap();
+    let entry = &json(&generated)["channel"][0]["clientConnection"];
+    assert_eq!(entry["connection"].as_array().unwrap().len(), 3);
+
+    let standby = (site.in_sync().await + 1) % 3;
+    let connection = site.connect(standby, "QM1").await;
+    let mut flow = Flow::start((&connection, "ORDERS"), (&connection, "ORDERS"));
+    let mut python = start_python(&site, standby);
+    advance(python.as_mut()).await;
+    for fault in FAULTS {
+        let node = site.inject(fault).await;
+        flow.advance().await;
+        advance(python.as_mut()).await;
+        site.heal(node);
+    }
+    flow.finish().await;
+    if let Some(mut python) = python {
+        assert!(python.wait().await.unwrap().success());
+    }
+
+    connection
+        .put(Put::queue("ORDERS").text("the last order"))
+        .await
+        .unwrap();
+    for node in 0..3 {
+        assert!(
+            site.run(node, &["browse", "ORDERS", "-mQM1"])
+                .await
+                .contains("the last order")
+        );
+    }
+
+    site.signal(0, Signal::SIGKILL);
+    site.signal(1, Signal::SIGKILL);
+    let mut options = site.options(2, "QM1");
+    options.connect_timeout = Duration::from_secs(1);
+    eventually(
+        async || match Box::pin(Connection::connect(options.clone())).await {
+            Err(error)
+                if error.reason().get() == 2059 && error.to_string().contains("majority") =>
+            {
+                Ok(())
+            }
+            other => Err(format!("{:?}", other.map(drop))),
+        },
+    )
+    .await;
+}

@@ -1,0 +1,6 @@
+//! Replicated queue managers, with real processes.
+
+mod channels;
+mod clients;
+mod manual;
+mod site;
