@@ -23,6 +23,7 @@ pub(crate) mod inv_c7_routes;
 pub(crate) mod inv_c8_depth;
 pub(crate) mod inv_d1_evidence;
 pub(crate) mod inv_d7_expiry;
+pub(crate) mod inv_f1_fenced;
 pub(crate) mod inv_g1_groups;
 pub(crate) mod inv_h1_channel_sequence;
 pub(crate) mod inv_h2_delete_after_confirm;

@@ -5,16 +5,17 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ferrymq_engine::{
-    ConnectionId, Effect, EngineBuilder, Event as EngineEvent, FetchId, Fetched, Input, Limits,
-    Object, ObjectName, Request, RequestId,
+    ConnectionId, Effect, EngineBuilder, Event as EngineEvent, Input, Limits, Object, ObjectName,
+    Request, RequestId,
 };
-use ferrymq_store::memory::MemoryOptions;
+use ferrymq_store::memory::{MemoryDisk, MemoryOptions};
 use ferrymq_store::{LogSync as _, QueueManagerStore, RecoveredRow, StoreOptions};
-use ferrymq_types::{AccountEntry, ObjectId, Position, ReasonCode, Sequence, Standing, Timestamp};
+use ferrymq_types::{AccountEntry, Position, ReasonCode, Standing, Timestamp};
 
-use crate::invariants::{Check, inv_s1_store_opens, violated};
+use crate::invariants::{Check, inv_f1_fenced, inv_s1_store_opens, violated};
 use crate::sim::clients::queue_name;
 use crate::sim::node::{Answer, Asked, Asker, Held, Running};
+use crate::sim::replicas::{Group, Trouble};
 use crate::sim::rows::{SimRows, plan};
 use crate::sim::words;
 use crate::sim::world::{Event, Phase, World, after};
@@ -52,16 +53,20 @@ impl World {
 
     pub(crate) fn crash(&mut self, node: usize) {
         self.nodes[node].crash_in = None;
-        let Some(running) = self.nodes[node].running.take() else {
+        let Some(mut running) = self.nodes[node].running.take() else {
             return;
         };
         let (number, unsynced) = (
             running.number,
-            running.store.position().get() - running.durable.get(),
+            running
+                .store
+                .position()
+                .get()
+                .saturating_sub(running.gate.durable().get()),
         );
         let gathered = running.write_sets.len();
         self.statistics.crashes += 1;
-        self.statistics.unknown += running.held.values().map(|h| h.len() as u64).sum::<u64>();
+        self.statistics.unknown += running.gate.abandon().len() as u64;
         drop(running);
         let seed = self.dice.seed();
         self.nodes[node].disk.crash(seed);
@@ -86,10 +91,17 @@ impl World {
         }
         self.nodes[node].runs += 1;
         let number = self.nodes[node].runs;
+        if self.nodes[node].group.is_some() {
+            self.nodes[node].disk = MemoryDisk::new();
+        }
         let disk = self.nodes[node].disk.clone();
         let rows_plan = Arc::clone(&self.nodes[node].rows_plan);
         let log = disk.open_log(MemoryOptions::default());
         let mut rows = Vec::new();
+        let mut collect = |row| {
+            rows.push(row);
+            Ok(())
+        };
         let opened = QueueManagerStore::open(
             log,
             |recovered| {
@@ -101,15 +113,18 @@ impl World {
                 checkpoint_batch_bytes: 2_000,
                 ..StoreOptions::DEFAULTS
             },
-            &mut |row| {
-                rows.push(row);
-                Ok(())
-            },
+            &mut collect,
         );
-        let (store, opened) = match opened {
+        let (mut store, mut opened) = match opened {
             Ok(opened) => opened,
             Err(error) => return inv_s1_store_opens::refused(QMGRS[node], &error),
         };
+        if let Some(epoch) = self.take_over(node, &mut store)? {
+            (opened.epoch, opened.position) = (epoch, store.position());
+            if let Err(error) = store.reader().dump(&mut collect) {
+                return inv_s1_store_opens::refused(QMGRS[node], &error);
+            }
+        }
         let qmgr = self.metadata.of(node);
         let mut builder = EngineBuilder::new(qmgr, opened.epoch, opened.position, self.now);
         builder.limits(Limits {
@@ -131,8 +146,7 @@ impl World {
             write_sets: Vec::new(),
             appending: false,
             syncing: false,
-            durable: opened.position,
-            held: Default::default(),
+            gate: self.new_gate(node, opened.position),
             asked: Default::default(),
             next_request: 0,
             next_connection: 0,
@@ -388,10 +402,7 @@ impl World {
                         return Ok(());
                     };
                     running.write_sets.push(set);
-                    if !running.appending {
-                        running.appending = true;
-                        self.soon(2, Event::Append(node, run));
-                    }
+                    self.append_later(node, run);
                 }
                 Effect::Reply { id, after, reply } => self.reply(node, run, id, after, reply)?,
                 Effect::Report { after, event } => {
@@ -458,18 +469,21 @@ impl World {
     }
 
     fn hold(&mut self, node: usize, run: u64, after: Position, held: Held) -> Check {
+        let is_stale = self.trouble(node) == Some(Trouble::Superseded);
+        self.statistics.stale_replies += u64::from(is_stale);
         let Some(running) = self.running(node, run) else {
             return Ok(());
         };
-        if after <= running.durable {
+        if let Some(held) = running.gate.hold(after, (held, is_stale)) {
             return self.leave(node, run, held);
         }
-        running.held.entry(after).or_default().push(held);
+        self.append_later(node, run);
         Ok(())
     }
 
     /// It leaves the engine's thread.
-    fn leave(&mut self, node: usize, run: u64, held: Held) -> Check {
+    fn leave(&mut self, node: usize, run: u64, (held, is_stale): (Held, bool)) -> Check {
+        inv_f1_fenced::leaves(QMGRS[node], &held, is_stale)?;
         match held {
             Held::Answer { asker, answer, got } => {
                 self.left(&asker, &answer, got)?;
@@ -525,6 +539,16 @@ impl World {
         }
     }
 
+    fn append_later(&mut self, node: usize, run: u64) {
+        if let Some(running) = self.running(node, run)
+            && !running.appending
+            && (!running.write_sets.is_empty() || running.gate.wants_proof())
+        {
+            running.appending = true;
+            self.soon(2, Event::Append(node, run));
+        }
+    }
+
     pub(crate) fn append(&mut self, node: usize, run: u64) -> Check {
         if self.boundary(node) {
             return Ok(());
@@ -540,15 +564,20 @@ impl World {
                 format!("{} cannot append: {error}", QMGRS[node]),
             );
         }
+        self.propose(node, sets);
         self.sync_later(node, run);
         Ok(())
     }
 
     fn sync_later(&mut self, node: usize, run: u64) {
+        let is_proving = self.nodes[node]
+            .group
+            .as_ref()
+            .is_some_and(Group::is_proving);
         let Some(running) = self.running(node, run) else {
             return;
         };
-        if running.syncing || running.store.position() <= running.durable {
+        if running.syncing || (!is_proving && running.store.position() <= running.gate.durable()) {
             return;
         }
         running.syncing = true;
@@ -565,7 +594,11 @@ impl World {
             return Ok(());
         };
         match running.store.syncer().sync() {
-            Ok(position) => {
+            Ok(mut position) => {
+                if let Some(group) = &mut self.nodes[node].group {
+                    group.replicate(&mut self.dice);
+                    position = group.progress().committed;
+                }
                 self.received_until(node, position);
                 self.soon(2, Event::Synced(node, run));
                 Ok(())
@@ -582,85 +615,25 @@ impl World {
         if self.boundary(node) {
             return Ok(());
         }
+        let progress = self.nodes[node].group.as_ref().map(Group::progress);
         let Some(running) = self.running(node, run) else {
             return Ok(());
         };
         running.syncing = false;
-        running.durable = running.store.syncer().durable();
-        let durable = running.durable;
+        let durable = progress.map_or(running.store.syncer().durable(), |p| p.committed);
+        running.gate.committed(durable);
+        running.gate.proved(progress.map_or(0, |p| p.proved));
         self.trace.add(self.now, || {
             format!("{} is durable up to {durable}", QMGRS[node])
         });
-        while let Some(running) = self.running(node, run) {
-            let Some(mut first) = running.held.first_entry().filter(|e| *e.key() <= durable) else {
-                break;
-            };
-            let held = first.get_mut().remove(0);
-            if first.get().is_empty() {
-                first.remove();
-            }
+        while let Some(held) = self.running(node, run).and_then(|r| r.gate.release()) {
             self.leave(node, run, held)?;
             if self.boundary(node) {
                 return Ok(());
             }
         }
+        self.append_later(node, run);
         self.sync_later(node, run);
-        Ok(())
-    }
-
-    pub(crate) fn fetch(
-        &mut self,
-        node: usize,
-        run: u64,
-        fetch: FetchId,
-        queue: ObjectId,
-        sequence: Sequence,
-    ) -> Check {
-        // It is read behind the write sets that came before it.
-        if self.running(node, run).is_some_and(|r| r.appending) {
-            self.append(node, run)?;
-        }
-        let mixed = self.fault == Some(Fault::BodiesMixedUp) && self.dice.percent(30);
-        let Some(running) = self.running(node, run) else {
-            return Ok(());
-        };
-        let result = match running.store.reader().fetch(queue, sequence) {
-            Ok(Some((row, body))) => {
-                let other = running.last_body.replace(body.clone());
-                let body = other.filter(|_| mixed).unwrap_or(body);
-                Fetched::Message(Box::new(row), body)
-            }
-            Ok(None) => Fetched::Damaged(format!(
-                "message {sequence} of queue {queue} is not in the store"
-            )),
-            Err(error) => Fetched::Damaged(error.to_string()),
-        };
-        self.hand_in(node, run, Input::Fetched { fetch, result });
-        Ok(())
-    }
-
-    pub(crate) fn read_ahead(
-        &mut self,
-        node: usize,
-        run: u64,
-        queue: ObjectId,
-        sequences: Vec<Sequence>,
-    ) -> Check {
-        if self.running(node, run).is_some_and(|r| r.appending) {
-            self.append(node, run)?;
-        }
-        let Some(running) = self.running(node, run) else {
-            return Ok(());
-        };
-        let reader = running.store.reader();
-        let messages = sequences
-            .into_iter()
-            .filter_map(|sequence| match reader.fetch(queue, sequence) {
-                Ok(Some((row, body))) => Some((sequence, Box::new(row), body)),
-                Ok(None) | Err(_) => None,
-            })
-            .collect();
-        self.hand_in(node, run, Input::ReadAhead { queue, messages });
         Ok(())
     }
 
@@ -720,7 +693,9 @@ impl World {
         }
         // It synced the journal if that was behind.
         let durable = self.running(node, run).map(|r| r.store.syncer().durable());
-        self.received_until(node, durable.unwrap_or_default());
+        if self.nodes[node].group.is_none() {
+            self.received_until(node, durable.unwrap_or_default());
+        }
         if let Some(running) = self.running(node, run) {
             running.done = Some(done);
         }

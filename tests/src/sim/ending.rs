@@ -21,6 +21,11 @@ impl World {
     pub(crate) fn heal(&mut self) -> Check {
         self.trace
             .add(self.now, || "everything is healed".to_owned());
+        for node in [0, 1] {
+            if self.trouble(node).is_some() {
+                self.crash(node);
+            }
+        }
         self.phase = Phase::Healing;
         self.metadata.heal();
         for node in [0, 1] {
@@ -52,9 +57,9 @@ impl World {
                 node.running.as_ref().is_some_and(|r| {
                     r.engine.open_units_of_work() == 0
                         && r.inbox.is_empty()
-                        && r.held.is_empty()
+                        && r.gate.is_empty()
                         && r.write_sets.is_empty()
-                        && r.durable == r.store.position()
+                        && r.gate.durable() == r.store.position()
                         && !r.receivers.values().any(|end| end.waits())
                 })
             })
@@ -71,7 +76,7 @@ impl World {
                         "; {name} has {} open units of work, {} waiting requests, {} held answers",
                         r.engine.open_units_of_work(),
                         r.engine.waiting_requests(),
-                        r.held.len()
+                        if r.gate.is_empty() { "no" } else { "some" }
                     );
                     if let Some(sender) = &r.sender {
                         let status = sender.machine.status();

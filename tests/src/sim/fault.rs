@@ -73,11 +73,17 @@ pub enum Fault {
     ExpiryIgnored,
     /// That a non-persistent message is no more is told to nobody (invariant N2).
     LossesNotTold,
+    /// A batch is acknowledged once the active replica alone has synced it (invariant C1).
+    AcknowledgedBeforeMajority,
+    /// Replies wait for their position, but for no proof of leadership (invariant F1).
+    RepliesNotFenced,
+    /// Replicas apply batches of an earlier epoch, and batches that follow a gap (invariant S1).
+    BatchesNotFenced,
 }
 
 impl Fault {
     /// Every one.
-    pub const ALL: [Self; 32] = [
+    pub const ALL: [Self; 35] = [
         Self::AnswerBeforeDurable,
         Self::SequenceApart,
         Self::PrepareNotAwaited,
@@ -110,7 +116,17 @@ impl Fault {
         Self::DumpIncomplete,
         Self::ExpiryIgnored,
         Self::LossesNotTold,
+        Self::AcknowledgedBeforeMajority,
+        Self::RepliesNotFenced,
+        Self::BatchesNotFenced,
     ];
+
+    pub(crate) const fn needs_replicas(self) -> bool {
+        matches!(
+            self,
+            Self::AcknowledgedBeforeMajority | Self::RepliesNotFenced | Self::BatchesNotFenced
+        )
+    }
 
     /// The invariants that it breaks, as [`super::Violation::id`] names them. Others may break too, and before them.
     #[must_use]
@@ -121,7 +137,9 @@ impl Fault {
             Self::PrepareNotAwaited | Self::OldStreamAccepted | Self::SettleWithoutComparing => {
                 &["inv_h4_no_disagreement"]
             }
-            Self::RecycledBeforeFlush | Self::DeletionForgotten => &["inv_s1_store_opens"],
+            Self::RecycledBeforeFlush | Self::DeletionForgotten | Self::BatchesNotFenced => {
+                &["inv_s1_store_opens"]
+            }
             Self::DeliveryCountForgotten => &["inv_b1_backout_count"],
             Self::TokenForgotten
             | Self::GetForgotten
@@ -137,7 +155,8 @@ impl Fault {
             Self::FailureForgotten => &["inv_d1_evidence"],
             Self::DelaysCutShort => &["inv_d7_expiry"],
             Self::MovesApart => &["inv_c1_no_loss", "inv_c5_one_place"],
-            Self::RemovalsNotAccounted => &["inv_c1_no_loss"],
+            Self::RepliesNotFenced => &["inv_f1_fenced"],
+            Self::RemovalsNotAccounted | Self::AcknowledgedBeforeMajority => &["inv_c1_no_loss"],
             Self::JobsForgotten => &["inv_r1_jobs"],
             Self::PutsOutsideUnit => &["inv_a1_invisible"],
             Self::HeldMessagesLetGo => &["inv_a4_held"],

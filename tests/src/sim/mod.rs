@@ -4,6 +4,8 @@
 //! simulator's. It performs the effects by the rules of the runtime: write sets are appended and synced, answers are held until
 //! what they depend on is durable. Power fails at any effect, connections are cut at any moment and deliver late what was under
 //! way, and at the end everything is healed, drained and dumped. One seed is one run, the same every time.
+//!
+//! With every third seed both queue managers are replicated, and a crash is a failover.
 
 mod channel;
 mod clients;
@@ -12,12 +14,14 @@ mod dice;
 mod driver;
 mod dynamics;
 mod ending;
+mod failover;
 mod fault;
 mod groups;
 mod node;
 mod observe;
 mod profile;
 mod reads;
+mod replicas;
 mod reports;
 mod rows;
 mod services;
@@ -90,6 +94,12 @@ pub struct Statistics {
     pub in_doubt_together: u64,
     /// Times that power failed.
     pub crashes: u64,
+    /// Takeovers by another replica while clients worked.
+    pub failovers: u64,
+    /// Committed commands that the fence skipped.
+    pub skipped_batches: u64,
+    /// Replies and events that an engine made after another replica had taken over.
+    pub stale_replies: u64,
     /// Connections that were cut.
     pub cuts: u64,
     /// Checkpoints that ended.
@@ -123,6 +133,9 @@ impl std::ops::AddAssign for Statistics {
         self.batches += other.batches;
         self.in_doubt_together += other.in_doubt_together;
         self.crashes += other.crashes;
+        self.failovers += other.failovers;
+        self.skipped_batches += other.skipped_batches;
+        self.stale_replies += other.stale_replies;
         self.cuts += other.cuts;
         self.checkpoints += other.checkpoints;
         self.fetches += other.fetches;

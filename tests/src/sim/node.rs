@@ -9,18 +9,21 @@ use ferrymq_channel::{
 };
 use ferrymq_engine::{ConnectionId, Engine, Event, Failure, Input, Reply, RequestId};
 use ferrymq_store::memory::{MemoryDisk, MemoryLog};
-use ferrymq_store::{CheckpointDone, Job, QueueManagerStore};
+use ferrymq_store::{CheckpointDone, Job, QueueManagerStore, ReplyGate};
 use ferrymq_types::{Change, ObjectId, Position, Sequence, Timestamp, UnitOfWorkId, WriteSet};
 
 use crate::invariants::inv_h1_channel_sequence::Numbers;
 use crate::oracle::Uid;
 use crate::sim::Dynamic;
+use crate::sim::replicas::Group;
 use crate::sim::rows::{RowsPlan, SimRows};
 
 /// What survives a crash, and what the simulator knows of it.
 #[derive(Debug)]
 pub(crate) struct Node {
     pub(crate) disk: MemoryDisk,
+    /// `None` for a single copy.
+    pub(crate) group: Option<Group>,
     pub(crate) rows_plan: Arc<Mutex<RowsPlan>>,
     /// Counted; handles and events of an earlier run are dead.
     pub(crate) runs: u64,
@@ -38,9 +41,10 @@ pub(crate) struct Node {
 }
 
 impl Node {
-    pub(crate) fn new() -> Self {
+    pub(crate) fn new(group: Option<Group>) -> Self {
         Self {
             disk: MemoryDisk::new(),
+            group,
             rows_plan: Arc::default(),
             runs: 0,
             running: None,
@@ -67,8 +71,8 @@ pub(crate) struct Running {
     pub(crate) write_sets: Vec<WriteSet>,
     pub(crate) appending: bool,
     pub(crate) syncing: bool,
-    pub(crate) durable: Position,
-    pub(crate) held: BTreeMap<Position, Vec<Held>>,
+    /// Each reply with whether another replica had taken over when it was made.
+    pub(crate) gate: ReplyGate<(Held, bool)>,
     pub(crate) asked: BTreeMap<RequestId, Asked>,
     pub(crate) next_request: u64,
     pub(crate) next_connection: u64,

@@ -121,7 +121,7 @@ impl World {
             | Fault::PutsGoAstray
             | Fault::DumpIncomplete
             | Fault::ExpiryIgnored
-            | Fault::LossesNotTold => {}
+            | Fault::LossesNotTold | Fault::AcknowledgedBeforeMajority | Fault::RepliesNotFenced | Fault::BatchesNotFenced => {}
         }
         set
     }

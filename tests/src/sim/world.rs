@@ -15,6 +15,7 @@ use crate::sim::definitions::Metadata;
 use crate::sim::dice::Dice;
 use crate::sim::node::{Answer, Asker, Node};
 use crate::sim::profile::Profile;
+use crate::sim::replicas::Group;
 use crate::sim::trace::{START, Trace};
 use crate::sim::{Fault, Settings, Statistics};
 
@@ -50,6 +51,8 @@ pub(crate) enum Event {
     CheckpointEnds(usize, u64),
     CrashSoon(usize),
     Restart(usize),
+    Trouble(usize),
+    Deposed(usize, u64),
     Client(usize, u64),
     ClientLost(usize, u64),
     CutSoon,
@@ -113,12 +116,16 @@ impl World {
             fast: profile.fast[0] && profile.fast[1],
             ..Oracle::default()
         };
+        let is_replicated = settings
+            .fault
+            .map_or(settings.seed.is_multiple_of(3), Fault::needs_replicas);
+        let node = || Node::new(is_replicated.then(|| Group::new(settings.fault)));
         Self {
             now: Timestamp::from_millis(START),
             order: 0,
             schedule: BTreeMap::new(),
             metadata: Metadata::new(&profile),
-            nodes: [Node::new(), Node::new()],
+            nodes: [node(), node()],
             links: BTreeMap::new(),
             next_link: 0,
             refused_until: Timestamp::ZERO,
@@ -190,6 +197,9 @@ impl World {
         for node in [0, 1] {
             for _ in 0..self.profile.crashes[node] {
                 self.soon(horizon, Event::CrashSoon(node));
+                if self.nodes[node].group.is_some() {
+                    self.soon(horizon, Event::Trouble(node));
+                }
             }
             if self.profile.checkpoints {
                 self.soon(1_000, Event::Checkpoint(node));
@@ -256,6 +266,16 @@ impl World {
                     0 => self.crash_when = Some((node, Moment::BatchEnd)),
                     1 => self.crash_when = Some((node, Moment::Confirmation)),
                     _ => self.nodes[node].crash_in = Some(self.dice.below(60)),
+                }
+                Ok(())
+            }
+            Event::Trouble(node) => {
+                self.begin_trouble(node);
+                Ok(())
+            }
+            Event::Deposed(node, run) => {
+                if self.running(node, run).is_some() {
+                    self.crash(node);
                 }
                 Ok(())
             }

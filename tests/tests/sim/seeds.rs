@@ -5,7 +5,7 @@ use ferrymq_tests::sim::{Settings, run};
 use crate::sim::support::{fail, number, run_seeds};
 
 /// How many seeds run if nothing else is asked for.
-const SEEDS: u64 = 50;
+const SEEDS: u64 = 75;
 
 #[test]
 fn simulated_seeds_hold() {
@@ -38,6 +38,9 @@ fn simulated_seeds_hold() {
             ("commits", s.commits),
             ("batches", s.batches),
             ("crashes", s.crashes),
+            ("failovers", s.failovers),
+            ("skipped batches", s.skipped_batches),
+            ("replies of a former leader", s.stale_replies),
             ("cuts", s.cuts),
             ("checkpoints", s.checkpoints),
             ("fetches", s.fetches),
