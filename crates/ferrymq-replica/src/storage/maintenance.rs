@@ -127,13 +127,13 @@ impl Maintenance<'_> {
         {
             match then {
                 AfterCheckpoint::Report(reply) => drop(reply.send(Ok(reached))),
-                AfterCheckpoint::Export(reply) => drop(
-                    reply.send(
-                        shared
-                            .snapshots
-                            .export(shared.reader.rows(), checkpoint.clone()),
-                    ),
-                ),
+                AfterCheckpoint::Export(reply) => {
+                    self.scrub.resume();
+                    let files = shared
+                        .snapshots
+                        .export(shared.reader.rows(), checkpoint.clone());
+                    drop(reply.send(files));
+                }
             }
         }
     }

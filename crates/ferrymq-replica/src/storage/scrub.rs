@@ -29,6 +29,11 @@ impl Scrub {
         }
     }
 
+    /// Ends the pause between two passes. A peer refuses a damaged snapshot, and only the scrub tells its source why.
+    pub(super) fn resume(&mut self) {
+        self.due = self.due.min(Instant::now() + FIRST_PASS_AFTER);
+    }
+
     pub(super) fn step_if_due(&mut self, reader: &ReplicaReader) -> Result<(), StoreError> {
         if Instant::now() < self.due {
             return Ok(());
