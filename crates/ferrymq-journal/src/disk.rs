@@ -19,6 +19,9 @@ pub trait Disk: Clone + Debug + Send + Sync + 'static {
     /// What the operating system says.
     fn lock(&self) -> io::Result<Option<Self::Lock>>;
 
+    /// Releases the lock now. Dropping it is not enough while a child process that is being started shares its descriptor.
+    fn unlock(&self, _lock: &Self::Lock) {}
+
     /// The names of the files, in order.
     ///
     /// # Errors
@@ -165,6 +168,12 @@ impl Disk for OsDisk {
             Ok(()) => Ok(Some(file)),
             Err(TryLockError::WouldBlock) => Ok(None),
             Err(TryLockError::Error(error)) => Err(error),
+        }
+    }
+
+    fn unlock(&self, lock: &File) {
+        if let Err(error) = lock.unlock() {
+            tracing::debug!(%error, "unlock the journal");
         }
     }
 

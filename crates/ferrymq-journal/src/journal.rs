@@ -93,7 +93,7 @@ type Segment<F> = (u32, Arc<F>);
 pub struct Journal<D: Disk = OsDisk> {
     shared: Arc<Shared<D>>,
     /// Keeps other processes out.
-    _lock: D::Lock,
+    lock: D::Lock,
     options: JournalOptions,
     recovered: Recovered,
     started: bool,
@@ -224,7 +224,7 @@ impl<D: Disk> Journal<D> {
                 serial: Mutex::new(serial),
                 segments: RwLock::new(segments),
             }),
-            _lock: lock,
+            lock,
             options,
             started: false,
             may_grow: true,
@@ -499,6 +499,7 @@ impl<D: Disk> Drop for Journal<D> {
         if let Some(Err(_)) = self.spare.take().map(JoinHandle::join) {
             tracing::debug!("the thread that prepares a segment panicked");
         }
+        self.shared.disk.unlock(&self.lock);
     }
 }
 
