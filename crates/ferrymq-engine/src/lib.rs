@@ -2,6 +2,9 @@
 //!
 //! `Engine::step` takes an [`Input`] and appends [`Effect`]s; the caller performs them in their order and adds nothing.
 //!
+//! `Engine` owns the components, each a module with private state. Operations that span components are in `handlers`.
+//! `cargo xtask tidy` checks that a module uses only those below it; ARCHITECTURE.md draws the order.
+//!
 //! **Invariant:** the engine reads no clock, no disk, no socket, spawns nothing and awaits nothing. The same inputs give the
 //! same effects.
 #![warn(
@@ -10,98 +13,43 @@
     clippy::arithmetic_side_effects
 )]
 
-mod account;
-mod admin;
-mod alerts;
-mod back_out_cause;
-mod browse;
-mod channel;
-mod circles;
-mod client_requests;
-mod clock_step;
-mod cluster;
-mod context;
-mod dead_groups;
+mod api;
+mod bodies;
+mod catalog;
+mod channels;
+mod connections;
 mod dead_letters;
-mod definitions;
-mod delays;
-mod dynamic;
-mod effect;
 mod engine;
-mod event_messages;
-mod expiry;
-mod failure;
-mod get;
-mod groups;
-mod handles;
-mod idle_units;
-mod inquire;
+mod entry;
+mod events;
+mod handlers;
 mod jobs;
-mod leaving;
+mod journal;
 mod limits;
-mod logical;
-mod marks;
-mod memory;
-mod messages;
-mod moves;
 mod ordered;
-mod outcomes;
-mod pending;
-mod performance;
-mod presentation;
-mod put;
-mod queue;
-mod read_ahead;
-mod reading;
-mod recovery;
-mod redrive;
-mod redrive_target;
-mod report;
-mod request;
-mod resting;
-mod selection;
-mod service;
-mod service_acts;
-mod settle;
-mod spill;
+mod queues;
+mod requests;
+mod routes;
 #[cfg(test)]
 mod tests;
 mod topics;
-mod trigger;
-mod unit_of_work;
-mod waiters;
-mod wanted;
+mod transactions;
 
-pub use alerts::RaisedAlert;
-pub use back_out_cause::BackOutCause;
-pub use client_requests::{BackoutAction, BackoutResult, ClientReply, ClientRequest};
-pub use cluster::ChannelHealth;
-pub use dead_groups::{DeadGroup, DeadGroupPlace};
-pub use dead_letters::{
-    DeadLetterReply, DeadLetterRequest, DeadLetterStatistics, DeadQueueStatistics, EditSummary,
-    LogCategory, MessageState, Operation,
+pub use api::{
+    BackOutCause, BackoutAction, BackoutResult, Browse, BrowseStep, Browsed, ChannelHealth,
+    ClientReply, ClientRequest, CloseOption, Closing, ConnectionId, Context, ContextUse, Cursor,
+    DeadGroup, DeadGroupPlace, DeadLetterReply, DeadLetterRequest, DeadLetterStatistics,
+    DeadQueueStatistics, DumpItem, EditSummary, Edited, Effect, Event, Failure, FetchId, Fetched,
+    Get, Got, HandleId, Input, InputUse, Inquired, JobControl, LogCategory, Many, MarkOptions,
+    MatchIds, MessageState, Move, MoveFilter, MoveTo, MovedPage, Object, ObjectName, OpenOptions,
+    Opened, Operation, Presentation, PropertyOption, PublisherStatus, Put, PutDone, PutOptions,
+    QueueStatistics, REMOVED_QUEUE, RaisedAlert, ReceiverState, Reply, Request, RequestId,
+    Resolution, Ruling, ScopedId, SenderClaim, SenderState, Settlement, Source, Subscribe,
+    Subscribed, SubscriptionStatus, TopicName, TopicStatus, Transmission,
 };
-pub use effect::{
-    Browsed, Cursor, DumpItem, Effect, Event, Failure, Got, Inquired, MovedPage, Opened, PutDone,
-    QueueStatistics, ReceiverState, Reply, Ruling, SenderState, Transmission,
-};
-pub use engine::Engine;
+pub use engine::{Engine, EngineBuilder};
 pub use ferrymq_types::MoveExpiry;
-pub use inquire::SETTABLE;
-pub use jobs::JobControl;
+pub use handlers::queue_admin::SETTABLE;
+pub use handlers::routing::{REPORT_DATA_LENGTH, report_about};
+pub use journal::account_name;
 pub use limits::{Limits, OUTCOME_KEPT};
-pub use outcomes::ScopedId;
-pub use presentation::{Presentation, PropertyOption};
-pub use reading::{Browse, BrowseStep, Get, Many, MarkOptions, MatchIds, Source};
-pub use recovery::EngineBuilder;
-pub use redrive::{Edited, Move, MoveFilter, MoveTo};
-pub use redrive_target::REMOVED_QUEUE;
-pub use report::{REPORT_DATA_LENGTH, account_name, report_about};
-pub use request::{
-    CloseOption, Closing, ConnectionId, Context, ContextUse, FetchId, Fetched, HandleId, Input,
-    InputUse, Object, ObjectName, OpenOptions, Put, PutOptions, Request, RequestId, Resolution,
-    SenderClaim, Settlement,
-};
-pub use topics::{
-    PublisherStatus, Subscribe, Subscribed, SubscriptionStatus, TopicName, TopicStatus,
-};

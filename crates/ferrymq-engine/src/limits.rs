@@ -1,6 +1,6 @@
 //! What an engine may hold. Each limit has a name, a default and a reason code.
 
-use core::time::Duration;
+use std::time::Duration;
 
 /// Limits of one engine, in bytes and in numbers of things.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -87,6 +87,7 @@ pub(crate) const EXPIRY_SCAN_INTERVAL: Duration = Duration::from_secs(1);
 /// Expired messages that are taken away at once, and how long before the next ones: a million that expire together are gone within half a
 /// minute, and whoever puts and gets elsewhere does not notice.
 pub(crate) const EXPIRED_AT_ONCE: usize = 250;
+
 /// See [`EXPIRED_AT_ONCE`].
 pub(crate) const EXPIRY_PAUSE: Duration = Duration::from_millis(5);
 

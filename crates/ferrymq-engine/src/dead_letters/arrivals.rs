@@ -8,10 +8,8 @@ use ferrymq_types::{
     QueueManagerName, QueueName, Sequence, Timestamp,
 };
 
-use crate::account::{Detail, Note};
-use crate::engine::Step;
-use crate::moves::Plan;
-use crate::{ConnectionId, Engine, Put};
+use super::DeadLetters;
+use crate::journal::{Detail, Note};
 
 /// Message log entries for such dead letters. An entry is written once its put is committed.
 #[derive(Debug, Default)]
@@ -21,37 +19,6 @@ pub(crate) struct Arrivals {
 }
 
 impl Arrivals {
-    /// A message was put on `queue`, which is for failed messages.
-    pub(crate) fn put(&mut self, queue: &QueueName, sequence: Sequence, message: &Message) {
-        let descriptor = &message.descriptor;
-        let Ok(header) = DeadLetterHeader::read(&message.header) else {
-            return;
-        };
-        let record = descriptor.failure.as_deref();
-        if record.is_some_and(|record| record.intervention.is_some()) {
-            // An import has an entry of its own.
-            return;
-        }
-        let death = record.and_then(|record| record.current.as_ref());
-        let is_ours =
-            header.put_application_type == DeadLetterHeader::APPLICATION_TYPE_QUEUE_MANAGER;
-        let note = Note {
-            message_id: descriptor.message_id,
-            from: QueueName::new(&header.destination_queue).unwrap_or_else(|_| queue.clone()),
-            to: Some(queue.to_string()),
-            reason: AccountReason::DeadLettered(header.reason),
-            who: match death {
-                Some(death) => death.by.clone(),
-                None if is_ours => format!("queue manager ({})", header.put_application_name),
-                None => format!("application {}", descriptor.put_application_name),
-            },
-            cause_hash: 0,
-            durable: true,
-            detail: Detail::of_dead_letter(descriptor.persistence),
-        };
-        self.uncommitted.insert(sequence, note);
-    }
-
     pub(crate) fn commit(&mut self, sequence: Sequence) {
         self.committed.extend(self.uncommitted.remove(&sequence));
     }
@@ -74,7 +41,7 @@ pub(crate) fn embedded_header(
 }
 
 /// What a header says, as a failure record; `None` if it names no valid destination.
-pub(super) fn death_from_header(
+pub(crate) fn death_from_header(
     header: &DeadLetterHeader,
     me: &QueueManagerName,
     put_time: Timestamp,
@@ -115,45 +82,40 @@ pub(crate) fn record_channel(
     }
 }
 
-impl Engine {
-    /// Separates the MQDLH of a put from its body, so that the message is grouped, matched and retried like any other dead letter.
-    pub(crate) fn recognise_dead_letter(&self, connection: ConnectionId, put: &mut Put) {
-        if put.descriptor.format != MessageDescriptor::FORMAT_DEAD_LETTER_HEADER {
-            return;
-        }
-        if let Some(header) = embedded_header(&put.descriptor, &put.header, &put.body) {
-            put.body = put.body.slice(header.len()..);
-            put.header = header;
-        }
-        let mut receivers = self.receivers.values();
-        let Some(receiver) = receivers.find(|receiver| receiver.bound == Some(connection)) else {
+impl DeadLetters {
+    /// A message was put on `queue`, which is for failed messages.
+    pub(crate) fn note_put(&mut self, queue: &QueueName, sequence: Sequence, message: &Message) {
+        let descriptor = &message.descriptor;
+        let Ok(header) = DeadLetterHeader::read(&message.header) else {
             return;
         };
-        // A channel signs its own headers; other dead letters are only passing through it.
-        let channel = &receiver.row.channel;
-        if DeadLetterHeader::read(&put.header)
-            .is_ok_and(|header| header.put_application_name == channel.as_str())
-        {
-            record_channel(
-                &mut put.descriptor,
-                &put.header,
-                &self.qmgr.attributes.name,
-                channel,
-            );
-        }
-    }
-
-    /// Logs the dead letters whose puts were committed in this step.
-    pub(crate) fn log_dead_arrivals(&mut self, step: &mut Step<'_>) {
-        if self.dead_arrivals.committed.is_empty() {
+        let record = descriptor.failure.as_deref();
+        if record.is_some_and(|record| record.intervention.is_some()) {
+            // An import has an entry of its own.
             return;
         }
-        let mut plan = Plan::default();
-        plan.notes = std::mem::take(&mut self.dead_arrivals.committed);
-        for note in &mut plan.notes {
-            // Non-persistent puts must not use up the reserve of a full journal.
-            note.durable = self.puts_allowed;
-        }
-        self.carry_out(step, plan);
+        let death = record.and_then(|record| record.current.as_ref());
+        let is_ours =
+            header.put_application_type == DeadLetterHeader::APPLICATION_TYPE_QUEUE_MANAGER;
+        let note = Note {
+            message_id: descriptor.message_id,
+            from: QueueName::new(&header.destination_queue).unwrap_or_else(|_| queue.clone()),
+            to: Some(queue.to_string()),
+            reason: AccountReason::DeadLettered(header.reason),
+            who: match death {
+                Some(death) => death.by.clone(),
+                None if is_ours => format!("queue manager ({})", header.put_application_name),
+                None => format!("application {}", descriptor.put_application_name),
+            },
+            cause_hash: 0,
+            durable: true,
+            detail: Detail::of_dead_letter(descriptor.persistence),
+        };
+        self.dead_arrivals.uncommitted.insert(sequence, note);
+    }
+
+    /// The log entries of the dead letters whose puts were committed.
+    pub(crate) fn take_arrivals(&mut self) -> Vec<Note> {
+        std::mem::take(&mut self.dead_arrivals.committed)
     }
 }

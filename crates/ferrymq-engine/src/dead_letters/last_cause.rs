@@ -4,9 +4,11 @@ use std::collections::BTreeMap;
 
 use ferrymq_types::{ObjectId, Rejection, Sequence};
 
-use crate::failure::Failed;
+use super::DeadLetters;
+use crate::api::{BackOutCause, ConnectionId};
+use crate::connections::Connections;
 use crate::limits::BACKOUT_THRESHOLD_REACHED;
-use crate::{BackOutCause, ConnectionId, Engine};
+use crate::queues::{Failed, Queues};
 
 /// Messages of one queue manager whose cause is remembered; the oldest message is forgotten first.
 const REMEMBERED_MAX: usize = 100_000;
@@ -26,25 +28,13 @@ impl LastCauses {
     pub(crate) fn forget(&mut self, sequence: Sequence) {
         self.0.remove(&sequence);
     }
-
-    /// The cause as it is stored with the delivery count. Recovery tells it from a final failure by the count, which is below the threshold.
-    pub(crate) fn stored(&self, sequence: Sequence) -> Option<Box<Rejection>> {
-        Some(self.0.get(&sequence)?.rejection(false))
-    }
-
-    /// A final failure with the application's last cause in place of one such as "connection lost".
-    pub(crate) fn explain(&self, sequence: Sequence, failed: Failed) -> Failed {
-        match self.0.get(&sequence) {
-            Some(last) => last.for_reason(failed.reason()),
-            None => failed,
-        }
-    }
 }
 
-impl Engine {
+impl DeadLetters {
     /// Remembers why a delivery failed, if the application said why.
     pub(crate) fn remember_cause(
         &mut self,
+        connections: &Connections,
         sequence: Sequence,
         cause: &BackOutCause,
         connection: ConnectionId,
@@ -53,19 +43,37 @@ impl Engine {
             let failed = Failed::new(
                 BACKOUT_THRESHOLD_REACHED,
                 &cause.text,
-                &self.consumer(connection),
+                &connections.consumer(connection),
             );
             self.last_causes.insert(sequence, failed);
         }
     }
 
     /// Why a message last failed on the queue where it is; empty if that is not known.
-    pub(crate) fn last_cause(&self, queue: ObjectId, sequence: Sequence) -> &str {
-        let held = || Some(self.queues.get(&queue)?.poison.get(&sequence)?.failed());
+    pub(crate) fn last_cause<'a>(
+        &'a self,
+        queues: &'a Queues,
+        queue: ObjectId,
+        sequence: Sequence,
+    ) -> &'a str {
+        let held = || Some(queues.get(queue)?.poison().get(&sequence)?.failed());
         self.last_causes
             .0
             .get(&sequence)
             .or_else(held)
             .map_or("", Failed::cause)
+    }
+
+    /// The cause as it is stored with the delivery count. Recovery tells it from a final failure by the count, which is below the threshold.
+    pub(crate) fn stored_cause(&self, sequence: Sequence) -> Option<Box<Rejection>> {
+        Some(self.last_causes.0.get(&sequence)?.rejection(false))
+    }
+
+    /// A final failure with the application's last cause in place of one such as "connection lost".
+    pub(crate) fn explain(&self, sequence: Sequence, failed: Failed) -> Failed {
+        match self.last_causes.0.get(&sequence) {
+            Some(last) => last.for_reason(failed.reason()),
+            None => failed,
+        }
     }
 }

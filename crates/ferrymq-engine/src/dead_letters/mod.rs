@@ -1,133 +1,111 @@
-//! Dead-letter administration: operations and their undo, import, message states and statistics.
+//! What is due for failed messages: rule actions, retries of held messages, and alerts.
+//!
+//! Invariants:
+//! - Nothing here is stored. Recovery derives it from the messages and their delivery counts.
+//! - This component moves no message. It returns those that are due, and a handler moves them.
 
+mod alerts;
 mod arrivals;
-mod faults;
-mod import;
 mod last_cause;
-mod message_state;
-mod operation;
-mod statistics;
-mod subscriptions;
-mod undo;
+mod origin;
+mod recovery;
+mod service;
 
-use ferrymq_types::{Message, ObjectId, Position, QueueName, ReasonCode, Sequence};
+use ferrymq_types::{ObjectId, ReasonCode, Sequence, Timestamp};
 
-use crate::engine::Step;
-use crate::{ConnectionId, DeadGroupPlace, Engine, Move, MovedPage, Reply, RequestId};
-pub(crate) use arrivals::{Arrivals, embedded_header, record_channel};
-pub(crate) use faults::UNTIL_RELEASED;
-pub(crate) use last_cause::LastCauses;
-pub use message_state::MessageState;
-pub use operation::{EditSummary, Operation};
-pub use statistics::{DeadLetterStatistics, DeadQueueStatistics, LogCategory};
-pub(crate) use statistics::{Deaths, Ledger};
-pub(crate) use subscriptions::SubscriptionNames;
-pub(crate) use undo::intervention_of;
+use crate::api::State;
+use crate::limits::POISON_RETRY_INTERVAL;
+use crate::queues::{Available, Failed, Queues};
+use alerts::Alerts;
+use arrivals::Arrivals;
+use last_cause::LastCauses;
+use service::Service;
 
-/// A request about dead letters.
-#[derive(Debug, Clone)]
-#[non_exhaustive]
-pub enum DeadLetterRequest {
-    /// One page of an operation. Reply: [`DeadLetterReply::Page`].
-    Page(Box<Move>, Box<Operation>),
-    /// The dead-letter and backout queues that hold dead letters. Reply: [`DeadLetterReply::Queues`].
-    RetrySources,
-    /// The queues on which an undo of this operation, or of any removal, looks for messages. Reply: [`DeadLetterReply::Queues`].
-    UndoSources(Option<u64>),
-    /// Where each group begins. Reply: [`DeadLetterReply::Positions`].
-    FirstOfGroups(Vec<DeadGroupPlace>),
-    /// The state of one message. Reply: [`DeadLetterReply::State`].
-    State(ObjectId, Sequence),
-    /// Puts exported messages on a queue. Reply: [`DeadLetterReply::Imported`].
-    Import {
-        /// The target.
-        queue: QueueName,
-        /// The messages, with their failure records.
-        messages: Vec<Message>,
-        /// The operator, for the message log.
-        who: String,
-    },
-    /// Lets applications get from a faulted queue again. Reply: [`DeadLetterReply::Released`].
-    ReleaseFault(QueueName),
-    /// How many dead letters a policy change since the last such request has put past `DLQEXPIRY`. Reply: [`DeadLetterReply::Overdue`].
-    TakeOverdue,
-    /// Reply: [`DeadLetterReply::Statistics`].
-    Statistics,
+pub(crate) use arrivals::{death_from_header, embedded_header, record_channel};
+pub(crate) use origin::{Origin, dead_letter_header, origin_of, with_header, without_header};
+pub(crate) use service::{Act, Verdict, by_rule};
+
+#[derive(Debug, Default)]
+pub(crate) struct DeadLetters {
+    /// What is done with dead messages.
+    service: Service,
+    alerts: Alerts,
+    dead_arrivals: Arrivals,
+    last_causes: LastCauses,
+    /// When the moves of poison messages are tried again.
+    poison_retry: Option<Timestamp>,
 }
 
-/// The answer to a [`DeadLetterRequest`].
-#[derive(Debug, Clone)]
-#[non_exhaustive]
-pub enum DeadLetterReply {
-    /// The result of a page, and the operation to pass with the next page.
-    Page(MovedPage, Box<Operation>),
-    /// Positions of messages; zero for a group that is gone.
-    Positions(Vec<Sequence>),
-    /// Queue names.
-    Queues(Vec<QueueName>),
-    /// `None` if the message has left its queue.
-    State(Option<MessageState>),
-    /// How many messages were imported, and why the next one was refused.
-    Imported(u64, Option<ReasonCode>),
-    /// Whether the queue was faulted.
-    Released(bool),
-    /// A number of dead letters.
-    Overdue(u64),
-    /// Numbers for monitoring.
-    Statistics(DeadLetterStatistics),
-}
-
-impl From<DeadLetterReply> for Reply {
-    fn from(reply: DeadLetterReply) -> Self {
-        Self::DeadLetters(Box::new(reply))
+impl DeadLetters {
+    pub(crate) fn next_tick(&self) -> Option<Timestamp> {
+        [self.service.due(), self.alerts.due(), self.poison_retry]
+            .into_iter()
+            .flatten()
+            .min()
     }
-}
 
-impl Engine {
-    pub(crate) fn dead_letter_request(
+    pub(crate) fn became_available(
         &mut self,
-        step: &mut Step<'_>,
-        id: RequestId,
-        connection: ConnectionId,
-        request: DeadLetterRequest,
+        queue: ObjectId,
+        sequence: Sequence,
+        available: Available,
     ) {
-        use DeadLetterReply as Answer;
+        self.dead_arrivals.commit(sequence);
+        if available.needs_ruling {
+            self.service.came(queue, sequence);
+        }
+    }
 
-        let at_once = |reply| (Position::ZERO, reply);
-        let (after, reply) = match request {
-            DeadLetterRequest::Page(page, operation) => {
-                return self.move_messages(step, id, connection, *page, Some(operation));
-            }
-            DeadLetterRequest::RetrySources => at_once(Answer::Queues(self.retry_sources())),
-            DeadLetterRequest::UndoSources(operation) => {
-                at_once(Answer::Queues(self.undo_sources(operation)))
-            }
-            DeadLetterRequest::State(queue, sequence) => {
-                at_once(Answer::State(self.message_state(queue, sequence)))
-            }
-            DeadLetterRequest::Import {
-                queue,
-                messages,
-                who,
-            } => self.import(step, &queue, messages, &who),
-            DeadLetterRequest::ReleaseFault(queue) => {
-                let released = self.release_fault(step, &queue);
-                (
-                    released.unwrap_or(Position::ZERO),
-                    Answer::Released(released.is_some()),
-                )
-            }
-            DeadLetterRequest::FirstOfGroups(places) => {
-                let firsts = places
-                    .into_iter()
-                    .map(|place| self.first_of_group(place).unwrap_or(Sequence::ZERO));
-                at_once(Answer::Positions(firsts.collect()))
-            }
-            DeadLetterRequest::TakeOverdue => at_once(Answer::Overdue(self.service.take_overdue())),
-            DeadLetterRequest::Statistics => {
-                at_once(Answer::Statistics(self.dead_letter_statistics()))
-            }
-        };
-        step.reply(id, after, Ok(reply.into()));
+    /// Forgets a message that has left its queue.
+    pub(crate) fn forget(&mut self, sequence: Sequence) {
+        self.dead_arrivals.forget(sequence);
+        self.last_causes.forget(sequence);
+    }
+
+    pub(crate) fn is_poison_retry_due(&self, now: Timestamp) -> bool {
+        self.poison_retry.is_some_and(|due| due <= now)
+    }
+
+    pub(crate) fn cancel_poison_retry(&mut self) {
+        self.poison_retry = None;
+    }
+
+    /// A message that failed for the last time before a restart had not left its queue yet.
+    fn hold_recovered(
+        &mut self,
+        queues: &mut Queues,
+        queue: ObjectId,
+        sequence: Sequence,
+        failed: Failed,
+        is_accounted: bool,
+    ) {
+        queues.hide(queue, sequence, State::Poison);
+        self.supervise(queues, queue);
+        self.retry_poison_at(Timestamp::ZERO);
+        queues.hold_recovered(queue, sequence, failed, is_accounted);
+    }
+
+    pub(crate) fn retry_poison_at(&mut self, due: Timestamp) {
+        self.poison_retry = Some(self.poison_retry.map_or(due, |at| at.min(due)));
+    }
+
+    /// Keeps a message that stopped its queue out of everybody's reach until an operator sends it on its way again.
+    pub(crate) fn hold_faulted(
+        &mut self,
+        queues: &mut Queues,
+        queue: ObjectId,
+        sequence: Sequence,
+    ) {
+        let cause = "it used up its cycles and stopped the queue";
+        let failed = Failed::new(ReasonCode::QUEUE_FAULTED, cause, "");
+        // The account says how it came here.
+        self.hold_recovered(queues, queue, sequence, failed, true);
+    }
+
+    /// Keeps the timers running after the clock has gone back.
+    pub(crate) fn clamp(&mut self, now: Timestamp) {
+        if let Some(due) = &mut self.poison_retry {
+            *due = (*due).min(now.saturating_add(POISON_RETRY_INTERVAL));
+        }
     }
 }

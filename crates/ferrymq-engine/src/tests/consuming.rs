@@ -154,16 +154,16 @@ fn a_walk_that_came_to_the_end_waits_there_and_goes_with_its_handle() {
     w.put(numbered(3));
     w.put(numbered(7));
     assert_eq!(given(&w, third), (vec!["7".to_owned()], 2));
-    assert_eq!(w.engine.parked.len(), 1);
+    assert_eq!(w.engine.requests().parked_count(), 1);
     let option = CloseOption::None;
     w.done(C1, Request::Close { handle, option });
-    assert!(w.engine.parked.is_empty());
+    assert_eq!(w.engine.requests().parked_count(), 0);
     open(&mut w, "number >= 5");
     let other = open(&mut w, "TRUE");
     let ids = ask(&mut w, other, None);
     assert_eq!(given(&w, ids).0, ["0", "1", "2", "3"]);
     w.disconnect(C1);
-    assert!(w.engine.parked.is_empty());
+    assert_eq!(w.engine.requests().parked_count(), 0);
 }
 
 #[test]

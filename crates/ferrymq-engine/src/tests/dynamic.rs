@@ -380,9 +380,14 @@ fn a_unit_of_work_over_a_queue_that_was_deleted_meanwhile_ends_well() {
         }
         // What it did to other queues counts, and nothing is left of the deleted one.
         assert_eq!(w.depth("A"), u64::from(commits));
-        let left = w.engine.queues.keys().filter(|id| id.get() > u64::MAX / 2);
+        let left = w
+            .engine
+            .queues()
+            .iter()
+            .map(|q| q.id())
+            .filter(|id| id.get() > u64::MAX / 2);
         assert_eq!(left.count(), 0);
-        assert!(w.engine.retiring.is_empty());
+        assert!(!w.engine.queues().has_retiring());
     }
 }
 
@@ -407,7 +412,14 @@ fn a_permanent_queue_survives_a_crash_with_its_attributes_and_messages() {
     w.crash();
     assert!(!is_known(&w, &temporary));
     let id = w.engine.queue_id(&queue_name(&name)).unwrap();
-    let definition = w.engine.queues[&id].definition.clone().unwrap();
+    let definition = w
+        .engine
+        .queues()
+        .get(id)
+        .unwrap()
+        .definition()
+        .cloned()
+        .unwrap();
     assert_eq!(definition.definition_type, DefinitionType::PermanentDynamic);
     assert_eq!(definition.delivery_sequence, DeliverySequence::Fifo);
     // It no longer depends on its model.
@@ -602,7 +614,10 @@ fn dead_letters_do_not_go_to_a_queue_that_ends_with_a_handle() {
     let mut w = world();
     made(&mut w, C1, "TEMP", "TEMPORARY");
     w.alter(|qmgr| qmgr.attributes.dead_letter_queue_name = Some(queue_name("TEMPORARY")));
-    let target = w.engine.dead_letter_target(ObjectId::ZERO, 1);
+    let target = w
+        .engine
+        .queues()
+        .dead_letter_target(w.engine.catalog(), ObjectId::ZERO, 1);
     assert_eq!(target.unwrap_err(), ReasonCode::PERSISTENT_NOT_ALLOWED);
 }
 
@@ -615,5 +630,5 @@ fn a_permanent_queue_that_models_backout_queue_keeps_what_expired() {
         }
     });
     let id = w.engine.queue_id(&queue_name("A")).unwrap();
-    assert!(w.engine.queues[&id].keeps_expired);
+    assert!(w.engine.queues().get(id).unwrap().keeps_expired());
 }

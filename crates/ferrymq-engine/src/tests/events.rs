@@ -259,7 +259,7 @@ fn without_perfmev_nothing_is_watched() {
     });
     w.alter(|qmgr| qmgr.attributes.events.performance = Enabled::No);
     let id = w.engine.queue_id(&queue_name("A")).unwrap();
-    assert!(w.engine.queues[&id].performance.is_none());
+    assert!(!w.engine.queues().get(id).unwrap().is_watched());
     puts(&mut w, 10);
     w.put_refused(put("A", "x"));
     assert_eq!(w.depth(PERFORMANCE), 0);

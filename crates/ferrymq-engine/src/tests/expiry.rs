@@ -96,7 +96,7 @@ fn rule_8_inv_d7_messages_do_not_expire_on_dead_letter_and_backout_queues() {
         let kept = w.browse(queue);
         assert!(kept[0].message.descriptor.expires_at.is_some(), "inv_d1");
     }
-    assert!(w.engine.expiry.is_empty());
+    assert_eq!(w.engine.queues().expiring_count(), 0);
     // A queue that is no such queue any more is as others are.
     w.alter(|qmgr| qmgr.attributes.dead_letter_queue_name = None);
     let due = w.engine.next_tick().unwrap();

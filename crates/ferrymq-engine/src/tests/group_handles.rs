@@ -331,7 +331,7 @@ fn no_index_of_groups_is_left_when_they_are_gone() {
     interleaved(&mut w);
     let h = opened(&mut w, C1, "A", ALL);
     drained(&mut w, &in_order(h));
-    assert!(!w.engine.queues.values().any(|q| q.has_groups()));
+    assert!(!w.engine.queues().iter().any(|q| q.has_groups()));
 }
 
 #[test]

@@ -18,8 +18,8 @@ use ferrymq_types::{
 };
 
 use super::rows::Rows;
-use crate::pending::Pending;
-use crate::queue::State;
+use crate::api::State;
+use crate::requests::Pending;
 use crate::{
     Browse, BrowseStep, Browsed, ConnectionId, Context, Effect, Engine, Event, Failure, FetchId,
     Fetched, Get, Got, Input, Limits, Object, ObjectName, Put, PutDone, Reply, Request, RequestId,
@@ -327,7 +327,7 @@ impl World {
             return Some((Box::new(row.clone()), self.rows.bodies[&row.body].clone()));
         }
         let message = self.disk.get(&sequence)?;
-        let row = crate::messages::row_of(message, ferrymq_types::BodyId::new(0));
+        let row = crate::entry::row_of(message, ferrymq_types::BodyId::new(0));
         Some((Box::new(row), message.body.clone()))
     }
 
@@ -639,25 +639,34 @@ impl World {
             "messages are conserved"
         );
         // Also when only some definitions changed.
-        for queue in e.qmgr.queues.values() {
+        for queue in e.queue_manager().queues.values() {
             if let Queue::Local(definition) = queue {
-                let q = &e.queues[&definition.base.id];
-                assert_eq!(q.definition.as_deref(), Some(definition));
-                assert_eq!(q.keeps_expired, e.keeps_failed(definition), "{}", q.name);
+                let q = e.queues().get(definition.base.id).unwrap();
+                assert_eq!(q.definition(), Some(definition));
+                assert_eq!(
+                    q.keeps_expired(),
+                    e.catalog().keeps_failed(definition),
+                    "{}",
+                    q.name()
+                );
             }
         }
-        let unserved = e.queues.values().filter(|q| q.definition.is_none());
-        let unserved: Vec<_> = unserved.map(|q| q.id).collect();
-        assert!(unserved.iter().eq(&e.unserved), "{unserved:?}");
+        let unserved = e.queues().iter().filter(|q| q.definition().is_none());
+        let unserved: Vec<_> = unserved.map(|q| q.id()).collect();
+        assert!(
+            unserved.iter().copied().eq(e.queues().unserved()),
+            "{unserved:?}"
+        );
         let (mut non_persistent, mut cached, mut available) = (0, 0, 0);
         let mut spilled = 0;
-        for (id, q) in &e.queues {
+        for q in e.queues().iter() {
+            let id = q.id();
             let (mut uncommitted, mut taken, mut stuck, mut above) = (0, 0, 0, 0);
             let (mut shown, mut delayed) = (0, 0);
             assert_eq!(q.entries(Bound::Unbounded).count() as u64, q.depth());
             for (sequence, entry) in q.entries(Bound::Unbounded) {
-                let message = e.memory.get(sequence);
-                let memory = message.map(|m| crate::memory::memory_bytes(m));
+                let message = e.bodies().memory().get(sequence);
+                let memory = message.map(|m| crate::bodies::memory_bytes(m));
                 assert!(message.is_none_or(|m| m.descriptor.message_id == entry.message_id));
                 match entry.state {
                     State::Uncommitted => uncommitted += 1,
@@ -667,21 +676,21 @@ impl World {
                     }
                     State::Available => {
                         shown += 1;
-                        if entry.expires_at.is_some() && !q.keeps_expired {
+                        if entry.expires_at.is_some() && !q.keeps_expired() {
                             available += 1;
                         }
                     }
                     State::Poison => {
                         stuck += 1;
-                        assert!(q.poison.contains_key(&sequence));
+                        assert!(q.poison().contains_key(&sequence));
                     }
                     State::Damaged => stuck += 1,
                     State::Fetching => taken += 1,
                     State::Delayed => {
                         delayed += 1;
                         let due = entry.due.unwrap();
-                        assert!(e.delayed.get((due, *id, sequence)).is_some());
-                        if entry.expires_at.is_some() && !q.keeps_expired {
+                        assert!(e.queues().is_delayed_until(due, id, sequence));
+                        if entry.expires_at.is_some() && !q.keeps_expired() {
                             available += 1;
                         }
                     }
@@ -690,20 +699,20 @@ impl World {
                 let counts = entry.state != State::Delayed && q.triggers_with(entry.priority);
                 above += u64::from(counts);
                 if !entry.is_persistent() {
-                    match e.memory.only_here(sequence) {
-                        Some(message) => non_persistent += crate::memory::memory_bytes(message),
+                    match e.bodies().memory().only_here(sequence) {
+                        Some(message) => non_persistent += crate::bodies::memory_bytes(message),
                         None => {
                             assert!(self.disk.contains_key(&sequence), "it is somewhere");
                             spilled += 1;
                             cached += memory.unwrap_or(0);
                         }
                     }
-                } else if e.memory.is_cached(sequence) {
+                } else if e.bodies().memory().is_cached(sequence) {
                     cached += memory.expect("what is cached is in memory");
                 } else {
                     assert!(memory.is_none() || entry.state == State::Uncommitted);
                 }
-                let written = self.rows.messages.contains_key(&(*id, sequence));
+                let written = self.rows.messages.contains_key(&(id, sequence));
                 assert_eq!(
                     written,
                     entry.is_persistent() && entry.state != State::Uncommitted,
@@ -711,36 +720,41 @@ impl World {
                 );
             }
             assert_eq!(
-                (q.uncommitted, q.taken(), q.stuck()),
+                (q.uncommitted(), q.taken(), q.stuck()),
                 (uncommitted, taken, stuck)
             );
-            if q.trigger.is_some() {
+            if q.has_trigger() {
                 assert!([above, q.depth() - stuck - delayed].contains(&q.counted()));
             }
             assert_eq!(q.available_len(), shown);
         }
         let rows = self.rows.messages.keys();
         for (queue, sequence) in rows {
-            assert!(e.entry(*queue, *sequence).is_some(), "a row without entry");
+            assert!(
+                e.queues().entry(*queue, *sequence).is_some(),
+                "a row without entry"
+            );
         }
-        assert_eq!(e.memory.non_persistent_bytes(), non_persistent);
+        assert_eq!(e.bodies().memory().non_persistent_bytes(), non_persistent);
         let being_written: usize = self.spills.iter().map(Vec::len).sum();
         assert!(
             (spilled..=spilled + being_written).contains(&self.disk.len()),
             "what is on the disk is on a queue, or not confirmed"
         );
-        assert_eq!(e.memory.cache_bytes(), cached);
-        assert_eq!(e.memory.cached().map(|(_, b)| b).sum::<u64>(), cached);
-        assert_eq!(e.expiry.len(), available);
-        assert!(e.woken.is_empty() && e.arrivals.is_empty() && e.trigger_checks.is_empty());
-        assert!(e.browse_again.is_empty());
-        for (id, pending) in &e.pending {
+        assert_eq!(e.bodies().memory().cache_bytes(), cached);
+        assert_eq!(
+            e.bodies().memory().cached().map(|(_, b)| b).sum::<u64>(),
+            cached
+        );
+        assert_eq!(e.queues().expiring_count(), available);
+        assert!(e.queues().facts_are_handled());
+        for (id, pending) in e.requests().iter() {
             // A selector, or marks, may pass over what is there.
             if let Pending::Browse(p) = pending
                 && p.walk.is_none()
                 && !p.browse.marks.unmarked
-                && let Some(q) = e.queues.get(&p.queue)
-                && q.browsers.in_order().contains(id)
+                && let Some(q) = e.queues().get(p.queue)
+                && q.browsers().in_order().contains(id)
             {
                 let found = q.find(&p.wanted, p.after, &BTreeSet::new());
                 assert_eq!(found, None, "a browse waits for what is there");

@@ -71,7 +71,7 @@ fn a_unit_of_work_in_which_nothing_happens_is_backed_out_and_its_messages_have_f
     let foreign = Request::Commit { id };
     assert_eq!(w.refusal(C2, foreign), ReasonCode::UOW_NOT_AVAILABLE);
     w.disconnect(C1);
-    assert!(w.engine.timed_out.is_empty());
+    assert!(w.engine.transactions().timed_out().is_empty());
 }
 
 #[test]

@@ -193,8 +193,11 @@ fn a_mark_goes_with_its_handle_with_the_message_and_when_it_is_taken_away() {
         let option = CloseOption::None;
         w.done(C1, Request::Close { handle, option });
         let queue = w.engine.queue_id(&queue_name("A")).unwrap();
-        assert!(w.engine.queues[&queue].marks.is_none(), "{what}");
-        assert!(w.engine.lapses.next().is_none(), "{what}");
+        assert!(
+            w.engine.queues().get(queue).unwrap().marks().is_none(),
+            "{what}"
+        );
+        assert!(w.engine.queues().next_lapse().is_none(), "{what}");
     }
 }
 

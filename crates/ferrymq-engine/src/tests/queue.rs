@@ -11,9 +11,9 @@ use ferrymq_types::{
 
 use super::harness::{local, queue_name};
 use crate::MatchIds;
-use crate::groups::Member;
-use crate::queue::{Entry, Key, QueueState, State, Wanted};
-use crate::resting::hash_id;
+use crate::api::State;
+use crate::entry::{Entry, Key, Member, hash_id};
+use crate::queues::{QueueState, Wanted};
 
 /// xorshift64.
 struct Chance(u64);
@@ -47,7 +47,7 @@ struct Checked {
 impl Checked {
     fn new() -> Self {
         let mut queue = QueueState::new(ObjectId::new(1), queue_name("A"));
-        queue.definition = Some(Box::new(local(1, "A")));
+        *queue.definition_mut() = Some(Box::new(local(1, "A")));
         Self {
             queue,
             model: BTreeMap::new(),
@@ -211,7 +211,7 @@ impl Checked {
         }
         let uncommitted = |e: &&Entry| matches!(e.state, State::Uncommitted | State::Locked);
         assert_eq!(
-            q.uncommitted,
+            q.uncommitted(),
             self.model.values().filter(uncommitted).count() as u64
         );
         let mut first = BTreeMap::new();
@@ -267,7 +267,7 @@ fn inv_o1_o3_the_index_agrees_with_a_naive_one() {
                 }
                 10 => c.check_find(&mut chance),
                 _ if step % 20 == 0 => {
-                    let definition = c.queue.definition.as_mut().unwrap();
+                    let definition = c.queue.definition_mut().as_mut().unwrap();
                     definition.delivery_sequence = match definition.delivery_sequence {
                         DeliverySequence::Fifo => DeliverySequence::Priority,
                         DeliverySequence::Priority => DeliverySequence::Fifo,

@@ -327,7 +327,7 @@ fn a_walk_ends_with_its_connection_and_with_its_cancellation() {
     assert_eq!(w.engine.waiting_requests(), 0);
     w.read_rows();
     w.read_rows();
-    assert!(w.engine.walks.is_empty() && w.engine.row_reads.is_empty());
+    assert!(w.engine.requests().has_no_walks());
     assert!(
         w.replies
             .values()

@@ -2,11 +2,11 @@
 
 use ferrymq_types::{Position, ReasonCode, Timestamp, TopicString};
 
-use super::publishing::PublishedTo;
-use super::subscription::Origin;
-use super::{TopicName, Topics};
-use crate::engine::{Answer, Step};
-use crate::{CloseOption, ConnectionId, Engine, Failure, HandleId, OpenOptions, Opened, Reply};
+use super::Topics;
+use super::names::{PublishedTo, resolve_topic};
+use crate::api::{Answer, ConnectionId, Failure, HandleId, OpenOptions, Opened, Reply, TopicName};
+use crate::catalog::Catalog;
+use crate::connections::Connections;
 
 /// A topic that is open for publications.
 #[derive(Debug)]
@@ -27,7 +27,7 @@ pub(crate) enum TopicHandle {
 }
 
 impl Topics {
-    fn of(&self, connection: ConnectionId) -> impl Iterator<Item = HandleId> {
+    pub(crate) fn of(&self, connection: ConnectionId) -> impl Iterator<Item = HandleId> {
         let (first, last) = ((connection, HandleId(0)), (connection, HandleId(u64::MAX)));
         self.handles
             .range(first..=last)
@@ -50,39 +50,45 @@ impl Topics {
             TopicHandle::Subscription(_) => None,
         }
     }
-}
 
-impl Engine {
     /// The next handle of a connection: 2017 if it has as many as it may.
-    pub(crate) fn next_handle(&mut self, connection: ConnectionId) -> Result<HandleId, Failure> {
-        let open = self.queues_open(connection);
-        let open = open.saturating_add(self.topics.open(connection));
-        if open as u64 >= u64::from(self.qmgr.attributes.max_handles) {
+    pub(crate) fn next_handle(
+        &self,
+        catalog: &Catalog,
+        connections: &mut Connections,
+        connection: ConnectionId,
+    ) -> Result<HandleId, Failure> {
+        let open = connections.queues_open(connection);
+        let open = open.saturating_add(self.open(connection));
+        if open as u64 >= u64::from(catalog.qmgr().attributes.max_handles) {
             return Err(ReasonCode::HANDLE_NOT_AVAILABLE.into());
         }
         // A number that a refusal uses up is missed by nobody.
-        self.counters.handle = self.counters.handle.saturating_add(1);
-        Ok(HandleId(self.counters.handle))
+        Ok(connections.next_handle())
     }
 
     /// Opens a topic by its names.
     pub(crate) fn open_topic(
         &mut self,
+        catalog: &Catalog,
+        connections: &mut Connections,
         connection: ConnectionId,
         name: &TopicName,
         options: OpenOptions,
     ) -> Answer {
         let to = PublishedTo {
-            topic: self.resolve_topic(name)?,
+            topic: resolve_topic(catalog, name)?,
             alias: None,
             is_from_another: false,
         };
-        self.open_publisher(connection, to, options)
+        self.open_publisher(catalog, connections, connection, to, options)
     }
 
     /// Opens a topic: for publications, and for nothing else.
     pub(crate) fn open_publisher(
         &mut self,
+        catalog: &Catalog,
+        connections: &mut Connections,
         connection: ConnectionId,
         to: PublishedTo,
         options: OpenOptions,
@@ -96,12 +102,12 @@ impl Engine {
         if other || !options.output {
             return Err(Failure::of(ReasonCode::OPTIONS_ERROR, &to.topic));
         }
-        self.check_quiescing(options.fail_if_quiescing)?;
-        let handle = self.next_handle(connection)?;
+        catalog.check_quiescing(options.fail_if_quiescing)?;
+        let handle = self.next_handle(catalog, connections, connection)?;
         let opened = Opened {
             handle,
             resolved_queue: String::new(),
-            resolved_queue_manager: self.qmgr.attributes.name.to_string(),
+            resolved_queue_manager: catalog.qmgr().attributes.name.to_string(),
         };
         let publisher = Publisher {
             to,
@@ -110,56 +116,32 @@ impl Engine {
             last: None,
         };
         let publisher = TopicHandle::Publisher(Box::new(publisher));
-        self.topics.handles.insert((connection, handle), publisher);
+        self.handles.insert((connection, handle), publisher);
         Ok((Position::ZERO, Reply::Opened(opened)))
     }
 
-    /// Closes a handle of a topic or of a subscription; `None` if it is of neither.
-    pub(crate) fn close_topic(
-        &mut self,
-        step: &mut Step<'_>,
-        connection: ConnectionId,
-        handle: HandleId,
-        option: CloseOption,
-    ) -> Option<Answer> {
-        let key = (connection, handle);
-        let number = match self.topics.handles.get(&key)? {
-            TopicHandle::Publisher(_) => None,
-            TopicHandle::Subscription(number) => Some(*number),
-        };
-        let not_valid = || Some(Err(ReasonCode::OPTION_NOT_VALID_FOR_TYPE.into()));
-        let origin = number.and_then(|number| Some(self.topics.subscription(number)?.origin));
-        let ends = match (option, origin) {
-            (CloseOption::Delete | CloseOption::DeletePurge, _) => return not_valid(),
-            (CloseOption::None, Some(Origin::NonDurable)) => true,
-            (CloseOption::None, _) => false,
-            (CloseOption::KeepSubscription, Some(Origin::Durable | Origin::Command(_))) => false,
-            (CloseOption::RemoveSubscription, Some(Origin::Durable | Origin::NonDurable)) => true,
-            // A command made it, and a command removes it.
-            (CloseOption::KeepSubscription | CloseOption::RemoveSubscription, _) => {
-                return not_valid();
-            }
-        };
-        self.topics.handles.remove(&key);
-        let mut after = Position::ZERO;
-        if let Some(number) = number {
-            if let Some(subscription) = self.topics.subscription_mut(number) {
-                subscription.user = None;
-            }
-            if ends {
-                after = self.end_subscription(step, number);
-            }
-        }
-        let warning = ReasonCode::NONE;
-        Some(Ok((after, Reply::Closed { warning })))
+    pub(crate) fn handle(&self, key: (ConnectionId, HandleId)) -> Option<&TopicHandle> {
+        self.handles.get(&key)
     }
 
-    /// The connection is gone: its topics are closed, and its subscriptions that are not durable end.
-    pub(crate) fn close_topics(&mut self, step: &mut Step<'_>, connection: ConnectionId) {
-        let open: Vec<HandleId> = self.topics.of(connection).collect();
-        for handle in open {
-            // It is there.
-            drop(self.close_topic(step, connection, handle, CloseOption::None));
+    pub(crate) fn insert_handle(&mut self, key: (ConnectionId, HandleId), handle: TopicHandle) {
+        self.handles.insert(key, handle);
+    }
+
+    pub(crate) fn remove_handle(&mut self, key: (ConnectionId, HandleId)) {
+        self.handles.remove(&key);
+    }
+
+    pub(crate) fn count_publication(
+        &mut self,
+        connection: ConnectionId,
+        handle: HandleId,
+        now: Timestamp,
+    ) {
+        if let Some(TopicHandle::Publisher(publisher)) = self.handles.get_mut(&(connection, handle))
+        {
+            publisher.publications = publisher.publications.saturating_add(1);
+            publisher.last = Some(now);
         }
     }
 }

@@ -72,7 +72,7 @@ impl TopicPattern {
     }
 
     /// What every topic string begins with that it means.
-    pub(crate) fn prefix(&self) -> &str {
+    pub(super) fn prefix(&self) -> &str {
         match self {
             Self::Characters { prefix, .. } => prefix,
             Self::Levels(text) => {
@@ -92,7 +92,7 @@ impl TopicPattern {
     }
 
     /// The levels that it names before its first wildcard; `None` if it has none.
-    pub(crate) fn levels_named(&self) -> Option<usize> {
+    pub(super) fn levels_named(&self) -> Option<usize> {
         match self {
             Self::Levels(text) => {
                 let mut levels = text.split('/');

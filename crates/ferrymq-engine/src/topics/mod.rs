@@ -5,38 +5,36 @@
 //! a dynamic queue has, since no command made it. The queues of subscriptions that name none are dynamic queues.
 //!
 //! Source: IBM MQ, "MQSUB", "Publishing options", "Subscription options", "DEFINE TOPIC".
+//!
+//! Invariants:
+//! - A subscription is in the matcher from when it is added until it expires or is removed.
+//! - A topic has at most one retained publication.
 
-mod adopting;
-mod copies;
-mod elsewhere;
 mod handles;
 mod matching;
-mod publishing;
-mod request;
+mod names;
 mod retained;
-mod shared_bodies;
-mod status;
-mod subscribing;
 mod subscription;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
-use ferrymq_objects::{QueueManager, TopicTree};
-use ferrymq_types::{ObjectId, Timestamp};
+use ferrymq_objects::{QueueManager, TopicAttributes, TopicTree};
+use ferrymq_types::{ObjectId, Position, Properties, Sequence, SubscriptionRow, Timestamp};
 
-use crate::{ConnectionId, HandleId};
-
-pub(crate) use adopting::Remembered;
-pub(crate) use handles::TopicHandle;
-pub use request::{Subscribe, Subscribed, TopicName};
-pub(crate) use retained::PendingRetained;
-pub(crate) use shared_bodies::SharedBodies;
-pub use status::{PublisherStatus, SubscriptionStatus, TopicStatus};
-pub(crate) use subscribing::is_managed;
-
+use crate::api::{ConnectionId, HandleId, PublisherStatus, Reply, SubscriptionStatus, TopicStatus};
+use crate::catalog::Catalog;
+use crate::queues::Queues;
 use matching::Matcher;
 use retained::Retained;
-use subscription::Subscription;
+
+pub(crate) use handles::TopicHandle;
+pub(crate) use names::{
+    DURABLE_QUEUES, NON_DURABLE_QUEUES, PUBLICATIONS, PublishedTo, TOPIC_PROPERTY, is_managed,
+    resolve_topic, topic_of_alias,
+};
+pub(crate) use retained::{PERSISTENCE_PROPERTY, RETAINED_QUEUE};
+pub(crate) use subscription::{Origin, Subscription};
 
 /// Most subscriptions that applications have. Beyond: 9004.
 pub(crate) const SUBSCRIPTIONS_MAX: usize = 100_000;
@@ -50,7 +48,7 @@ pub(crate) const RETAINED_MAX: u32 = 100_000;
 /// What the engine knows of topics.
 #[derive(Debug)]
 pub(crate) struct Topics {
-    pub(crate) tree: TopicTree,
+    tree: TopicTree,
     subscriptions: BTreeMap<u64, Subscription>,
     by_name: BTreeMap<Box<str>, u64>,
     /// Those that a command defined, by their definitions.
@@ -59,10 +57,10 @@ pub(crate) struct Topics {
     /// When subscriptions end.
     ending: BTreeSet<(Timestamp, u64)>,
     /// Topics and subscriptions that are open.
-    pub(crate) handles: BTreeMap<(ConnectionId, HandleId), TopicHandle>,
-    pub(crate) retained: Retained,
+    handles: BTreeMap<(ConnectionId, HandleId), TopicHandle>,
+    retained: Retained,
     /// Rows that are read before the definitions are looked at.
-    pub(crate) remembered: Remembered,
+    remembered: Vec<SubscriptionRow>,
 }
 
 impl Topics {
@@ -76,7 +74,75 @@ impl Topics {
             ending: BTreeSet::new(),
             handles: BTreeMap::new(),
             retained: Retained::default(),
-            remembered: Remembered::default(),
+            remembered: Vec::new(),
         }
+    }
+
+    pub(crate) fn topic_status(&self, queues: &Queues) -> (Position, Reply) {
+        let mut position = Position::ZERO;
+        let mut status = TopicStatus::default();
+        for (_, s) in self.subscriptions() {
+            position = position.max(s.position);
+            status.subscriptions.push(SubscriptionStatus {
+                definition: s.definition.clone(),
+                is_administrative: match s.origin {
+                    Origin::Command(_) => true,
+                    Origin::Durable | Origin::NonDurable => false,
+                },
+                is_durable: s.is_durable(),
+                id: s.id,
+                topic: s.terms.topic.to_string(),
+                destination: s.destination().queue.to_string(),
+                connection: s.user.map(|(connection, _)| connection),
+                messages: s.messages,
+                last_message: s.last_message,
+                resumed: s.resumed,
+                created: s.created,
+            });
+        }
+        for ((connection, _), handle) in &self.handles {
+            if let TopicHandle::Publisher(publisher) = handle {
+                status.publishers.push(PublisherStatus {
+                    topic: publisher.to.topic.to_string(),
+                    connection: *connection,
+                    publications: publisher.publications,
+                    last: publisher.last,
+                });
+            }
+        }
+        status.retained = self.retained_topics(queues).map(str::to_owned).collect();
+        (position, Reply::Topics(Box::new(status)))
+    }
+
+    /// The attributes that a topic has or inherits.
+    pub(crate) fn attributes(&self, topic: &str) -> &Arc<TopicAttributes> {
+        self.tree.attributes(topic)
+    }
+
+    pub(crate) fn subscription_count(&self) -> usize {
+        self.subscriptions.len()
+    }
+
+    pub(crate) fn recover_subscription(&mut self, row: SubscriptionRow) {
+        self.remembered.push(row);
+    }
+
+    pub(crate) fn recover_message(
+        &mut self,
+        queue: ObjectId,
+        sequence: Sequence,
+        properties: &Properties,
+    ) {
+        self.retained.recover(queue, sequence, properties);
+    }
+
+    pub(crate) fn rebuild_tree(&mut self, catalog: &Catalog) {
+        self.tree = TopicTree::new(catalog.qmgr());
+    }
+
+    /// All rows have been read. Returns those of the subscriptions, which are yet to be made.
+    pub(crate) fn recovered(&mut self, queues: &Queues) -> Vec<SubscriptionRow> {
+        self.retained.recovered(queues);
+        std::mem::take(&mut self.remembered)
     }
 }

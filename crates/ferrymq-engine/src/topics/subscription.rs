@@ -3,12 +3,18 @@
 use std::sync::Arc;
 
 use ferrymq_objects::{KeptObject, SubscriptionTerms};
-use ferrymq_selector::Selector;
-use ferrymq_types::{CorrelationId, ObjectId, Position, QueueName, ReasonCode, Timestamp};
+use ferrymq_selector::{MessageFields, Selector};
+use ferrymq_types::{
+    CorrelationId, MessageDescriptor, ObjectId, Position, QueueName, ReasonCode, SubscriptionRow,
+    Timestamp,
+};
 
 use super::Topics;
 use super::matching::TopicPattern;
-use crate::{ConnectionId, HandleId};
+use crate::api::{ConnectionId, HandleId, ObjectName};
+use crate::catalog::Catalog;
+use crate::journal::account_name;
+use crate::queues::Queues;
 
 /// How a subscription came to be, which says how it ends.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -27,7 +33,7 @@ pub(crate) struct Subscription {
     /// What was asked for: of an application's it is known here alone.
     pub(crate) definition: KeptObject,
     pub(crate) terms: SubscriptionTerms,
-    pub(crate) pattern: TopicPattern,
+    pub(super) pattern: TopicPattern,
     pub(crate) selector: Option<Arc<Selector>>,
     pub(crate) id: CorrelationId,
     pub(crate) origin: Origin,
@@ -40,7 +46,7 @@ pub(crate) struct Subscription {
     pub(crate) position: Position,
     /// `NUMMSGS`, `LMSGDATE`, `RESMDATE`.
     pub(crate) messages: u64,
-    pub(crate) last_message: Option<Timestamp>,
+    pub(super) last_message: Option<Timestamp>,
     pub(crate) resumed: Option<Timestamp>,
 }
 
@@ -88,7 +94,7 @@ impl Subscription {
     }
 
     /// `EXPIRY`, as a time.
-    pub(crate) fn ends_at(&self) -> Option<Timestamp> {
+    fn ends_at(&self) -> Option<Timestamp> {
         Some(self.created.saturating_add(self.terms.expiry?))
     }
 
@@ -97,9 +103,60 @@ impl Subscription {
     }
 
     /// Whether it may have publications on a topic: not if its wildcards begin above an object that blocks them.
-    pub(crate) fn may_match(&self, levels_blocked: usize) -> bool {
+    pub(super) fn may_match(&self, levels_blocked: usize) -> bool {
         let named = self.pattern.levels_named();
         named.is_none_or(|levels| levels >= levels_blocked)
+    }
+}
+
+impl Subscription {
+    /// Where its publications go.
+    pub(crate) fn destination(&self) -> ObjectName {
+        match (&self.managed, &self.terms.destination) {
+            (Some((_, queue)), _) => ObjectName::local(queue.clone()),
+            (None, Some((queue, queue_manager))) => ObjectName {
+                queue: queue.clone(),
+                queue_manager: queue_manager.clone(),
+            },
+            // Its queue could not be made: no queue has this name.
+            (None, None) => ObjectName::local(account_name("")),
+        }
+    }
+}
+
+impl Subscription {
+    /// Whether its selector chooses a message.
+    pub(crate) fn wants(&self, descriptor: &MessageDescriptor, now: Timestamp) -> bool {
+        self.selector.as_ref().is_none_or(|selector| {
+            selector.matches(&MessageFields {
+                descriptor,
+                backout_count: 0,
+                now,
+            })
+        })
+    }
+}
+
+impl Subscription {
+    /// What is stored of it.
+    pub(crate) fn row(&self, number: u64) -> SubscriptionRow {
+        let stored = |object: &KeptObject| {
+            let attributes = object.to_attributes();
+            let pairs = attributes.iter();
+            pairs.map(|(k, v)| (k.to_owned(), v.clone())).collect()
+        };
+        let (object, definition) = match self.origin {
+            Origin::Command(object) => (Some(object), Vec::new()),
+            Origin::Durable | Origin::NonDurable => (None, stored(&self.definition)),
+        };
+        SubscriptionRow {
+            number,
+            id: self.id,
+            object,
+            definition,
+            managed_queue: self.managed.as_ref().map(|(queue, _)| *queue),
+            created: self.created,
+        }
     }
 }
 
@@ -108,7 +165,7 @@ impl Topics {
         self.subscriptions.get(&number)
     }
 
-    pub(crate) fn subscription_mut(&mut self, number: u64) -> Option<&mut Subscription> {
+    fn subscription_mut(&mut self, number: u64) -> Option<&mut Subscription> {
         self.subscriptions.get_mut(&number)
     }
 
@@ -193,5 +250,61 @@ impl Topics {
             .into_iter()
             .filter(may)
             .collect()
+    }
+
+    /// Whether a queue was made for a subscription that is there.
+    pub(crate) fn uses(&self, queue: ObjectId) -> bool {
+        let mut all = self.subscriptions();
+        all.any(|(_, s)| s.managed.as_ref().is_some_and(|(id, _)| *id == queue))
+    }
+
+    /// Applies the policies for its topic to the managed queue of a subscription.
+    pub(crate) fn adopt_subscription_policy(
+        &self,
+        catalog: &Catalog,
+        queues: &mut Queues,
+        number: u64,
+    ) {
+        let Some(subscription) = self.subscription(number) else {
+            return;
+        };
+        let queue: Option<ObjectId> = subscription.managed.as_ref().map(|(queue, _)| *queue);
+        let Some(q) = queue.and_then(|queue| queues.get_mut(queue)) else {
+            return;
+        };
+        let topic = subscription
+            .terms
+            .topic
+            .as_str()
+            .trim_start_matches('/')
+            .replace('/', ".");
+        let durable_name = subscription.is_durable().then(|| subscription.name());
+        q.set_subscription(catalog.qmgr(), &topic, durable_name);
+    }
+
+    pub(crate) fn count_delivery(&mut self, number: u64, now: Timestamp) {
+        if let Some(subscription) = self.subscription_mut(number) {
+            subscription.messages = subscription.messages.saturating_add(1);
+            subscription.last_message = Some(now);
+        }
+    }
+
+    /// Records that an application has opened a subscription.
+    pub(crate) fn attach(
+        &mut self,
+        number: u64,
+        user: (ConnectionId, HandleId),
+        now: Timestamp,
+    ) -> Option<&Subscription> {
+        let subscription = self.subscription_mut(number)?;
+        subscription.user = Some(user);
+        subscription.resumed = Some(now);
+        Some(subscription)
+    }
+
+    pub(crate) fn detach(&mut self, number: u64) {
+        if let Some(subscription) = self.subscription_mut(number) {
+            subscription.user = None;
+        }
     }
 }

@@ -155,9 +155,10 @@ fn g4_policies_for_all_queues_are_not_for_the_one_that_deadq_names() {
     assert_eq!(w.browse_texts("DLQ"), ["x"], "nothing is delayed there");
     w.alter(|qmgr| qmgr.attributes.dead_letter_queue_name = None);
     assert!(
-        w.engine
-            .threshold(w.engine.queue_id(&queue_name("DLQ")).unwrap())
-            == Some(1)
+        w.engine.queues().threshold(
+            w.engine.catalog(),
+            w.engine.queue_id(&queue_name("DLQ")).unwrap()
+        ) == Some(1)
     );
 }
 

@@ -356,8 +356,8 @@ fn inv_b3_what_is_poison_no_more_is_not_counted_as_held() {
     w.put(put("A", "x"));
     fail_once(&mut w, "A", 1);
     let held = |w: &World| {
-        let mut queues = w.engine.queues.values();
-        let a = queues.find(|q| q.name == queue_name("A")).unwrap();
+        let mut queues = w.engine.queues().iter();
+        let a = queues.find(|q| *q.name() == queue_name("A")).unwrap();
         a.held_back()
     };
     assert_eq!((w.browse_texts("A").len(), held(&w)), (0, 1));

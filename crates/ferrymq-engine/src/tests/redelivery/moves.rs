@@ -318,7 +318,7 @@ fn regression_messages_that_were_written_aside_move_whole() {
     w.reads = true;
     let (fetch, _, sequences) = w.row_reads.pop_front().unwrap();
     let row = |sequence| {
-        let row = crate::messages::row_of(w.disk.get(&sequence)?, BodyId::new(0));
+        let row = crate::entry::row_of(w.disk.get(&sequence)?, BodyId::new(0));
         Some((sequence, Box::new(row)))
     };
     let rows = sequences.into_iter().filter_map(row).collect();

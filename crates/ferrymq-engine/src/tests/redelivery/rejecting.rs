@@ -101,7 +101,15 @@ fn what_the_application_was_not_shown_returns_as_it_was() {
             w.get_in("A", unit(1));
         }
         // The first was settled: numbers do not change by it.
-        let first = w.engine.units[&unit(1)].gets.keys().next().copied();
+        let first = w
+            .engine
+            .transactions()
+            .get(unit(1))
+            .unwrap()
+            .gets
+            .keys()
+            .next()
+            .copied();
         let settle = Request::Settle {
             of: unit(1),
             messages: first.into_iter().collect(),

@@ -128,6 +128,6 @@ fn the_conservation_check_notices_a_message_that_vanishes() {
     let mut w = World::new();
     w.put(put("A", "x"));
     let (queue, sequence) = *w.rows.messages.keys().next().unwrap();
-    w.engine.take_off(queue, sequence);
+    w.engine.lose_message(queue, sequence);
     assert_eq!(w.engine.dead_letter_statistics().imbalance(), 1);
 }

@@ -151,9 +151,9 @@ impl Bench {
             && !self
                 .world
                 .engine
-                .queues
-                .values()
-                .any(|q| managed(q.name.as_str()))
+                .queues()
+                .iter()
+                .any(|q| managed(q.name().as_str()))
     }
 }
 

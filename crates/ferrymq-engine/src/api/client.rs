@@ -1,0 +1,140 @@
+//! Requests on behalf of remote applications, and their replies.
+
+use core::fmt;
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use ferrymq_types::{MessageId, QueueName, Sequence, UnitOfWorkId};
+
+use super::back_out_cause::BackOutCause;
+use super::effect::Got;
+
+/// What a backout did with a message.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum BackoutAction {
+    /// The attempt counted, and the message is delivered again after this delay.
+    Redeliver(Duration),
+    /// The attempt did not count.
+    Released,
+    /// Its last attempt did not count, because another message may have caused the failure. It is delivered again alone.
+    Isolated,
+    /// It was moved to this queue.
+    Moved(String),
+    /// It was discarded.
+    Discarded,
+    /// It waits on its queue until it can be moved.
+    Held,
+}
+
+/// The result of a backout for one message. `Display` gives a sentence for people.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct BackoutResult {
+    /// `MsgId`.
+    pub message_id: MessageId,
+    /// Its place on the queue that it was got from.
+    pub sequence: Sequence,
+    /// What happened.
+    pub action: BackoutAction,
+    /// Failed attempts so far.
+    pub attempt: u32,
+    /// Attempts that its queue allows; `None` is unlimited.
+    pub attempts_max: Option<u32>,
+}
+
+impl fmt::Display for BackoutResult {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.action {
+            BackoutAction::Redeliver(delay) => {
+                write!(f, "attempt {}", self.attempt)?;
+                if let Some(max) = self.attempts_max {
+                    write!(f, " of {max}")?;
+                }
+                match delay.as_millis() {
+                    0 => f.write_str(", available again now"),
+                    ms @ 1..1_000 => write!(f, ", next in {ms} ms"),
+                    _ => write!(f, ", next in {:.0} s", delay.as_secs_f64()),
+                }
+            }
+            BackoutAction::Released => f.write_str("released, the attempt did not count"),
+            BackoutAction::Isolated => {
+                f.write_str("failed with other messages, last attempt follows alone")
+            }
+            BackoutAction::Moved(queue) => write!(f, "moved to {queue}"),
+            BackoutAction::Discarded => f.write_str("discarded"),
+            BackoutAction::Held => {
+                f.write_str("held until it can be moved to a backout or dead-letter queue")
+            }
+        }
+    }
+}
+
+/// A request on behalf of a remote application.
+#[derive(Debug, Clone)]
+#[non_exhaustive]
+pub enum ClientRequest {
+    /// Commit, unless more puts and joins have failed than the application knows of: then back out, with 2003. Reply: [`crate::Reply::Done`].
+    Commit {
+        /// The unit of work.
+        id: UnitOfWorkId,
+        /// Failed puts and joins that the application has seen.
+        failures_seen: u32,
+        /// Puts and joins that never reached the engine.
+        failures_outside: u32,
+    },
+    /// As [`crate::Request::BackOut`]. Reply: [`ClientReply::BackedOut`].
+    BackOut {
+        /// The unit of work.
+        id: UnitOfWorkId,
+        /// Why, if the application says so.
+        cause: Option<Box<BackOutCause>>,
+    },
+    /// As [`crate::Request::Settle`] with [`crate::Settlement::BackOut`]. Reply: [`ClientReply::BackedOut`].
+    BackOutDeliveries {
+        /// The unit of work that has the messages locked.
+        of: UnitOfWorkId,
+        /// The messages.
+        messages: Vec<Sequence>,
+        /// The id under which the outcome is kept.
+        id: Option<UnitOfWorkId>,
+        /// Why, if the application says so.
+        cause: Option<Box<BackOutCause>>,
+    },
+    /// Look up a unit of work. Reply: [`ClientReply::Open`] or [`crate::Reply::UnitOfWork`].
+    Inquire {
+        /// The unit of work.
+        id: UnitOfWorkId,
+    },
+    /// Make an outcome final: unless it has committed, the unit of work is backed out and its id is refused from now on.
+    /// Reply: [`crate::Reply::UnitOfWork`], without a row if outcomes of that age are no longer kept.
+    Resolve {
+        /// The unit of work, or the token of a put.
+        id: UnitOfWorkId,
+        /// Time since the client first sent the request whose answer it lost.
+        age: Duration,
+    },
+    /// The client closes in good order: it has reported every message that the application was shown. Reply: [`crate::Reply::Done`].
+    Closing,
+    /// List the stored outcomes whose ids are not a [`crate::ScopedId`]. Reply: [`ClientReply::UnscopedIds`].
+    UnscopedIds,
+    /// Return a message that was got outside a unit of work and never sent. It goes to the end of its queue, whatever `MAXDEPTH` and
+    /// `PUT` say. Reply: [`crate::Reply::Done`].
+    Restore {
+        /// The name that the get used.
+        queue: QueueName,
+        /// The reply of the get.
+        got: Got,
+    },
+}
+
+/// The answer to a [`ClientRequest`].
+#[derive(Debug, Clone)]
+#[non_exhaustive]
+pub enum ClientReply {
+    /// What happened to each message of a backout.
+    BackedOut(Vec<BackoutResult>),
+    /// The unit of work is open.
+    Open,
+    /// Ids of outcomes that an older release stored.
+    UnscopedIds(BTreeSet<UnitOfWorkId>),
+}

@@ -1,0 +1,68 @@
+//! Dead-letter administration: operations and their undo, import, message states and statistics.
+
+use ferrymq_types::{Message, ObjectId, QueueName, ReasonCode, Sequence};
+
+use super::effect::{MovedPage, Reply};
+use super::message_state::MessageState;
+use super::moves::Move;
+use super::operation::Operation;
+use super::statistics::{DeadGroupPlace, DeadLetterStatistics};
+
+/// A request about dead letters.
+#[derive(Debug, Clone)]
+#[non_exhaustive]
+pub enum DeadLetterRequest {
+    /// One page of an operation. Reply: [`DeadLetterReply::Page`].
+    Page(Box<Move>, Box<Operation>),
+    /// The dead-letter and backout queues that hold dead letters. Reply: [`DeadLetterReply::Queues`].
+    RetrySources,
+    /// The queues on which an undo of this operation, or of any removal, looks for messages. Reply: [`DeadLetterReply::Queues`].
+    UndoSources(Option<u64>),
+    /// Where each group begins. Reply: [`DeadLetterReply::Positions`].
+    FirstOfGroups(Vec<DeadGroupPlace>),
+    /// The state of one message. Reply: [`DeadLetterReply::State`].
+    State(ObjectId, Sequence),
+    /// Puts exported messages on a queue. Reply: [`DeadLetterReply::Imported`].
+    Import {
+        /// The target.
+        queue: QueueName,
+        /// The messages, with their failure records.
+        messages: Vec<Message>,
+        /// The operator, for the message log.
+        who: String,
+    },
+    /// Lets applications get from a faulted queue again. Reply: [`DeadLetterReply::Released`].
+    ReleaseFault(QueueName),
+    /// How many dead letters a policy change since the last such request has put past `DLQEXPIRY`. Reply: [`DeadLetterReply::Overdue`].
+    TakeOverdue,
+    /// Reply: [`DeadLetterReply::Statistics`].
+    Statistics,
+}
+
+/// The answer to a [`DeadLetterRequest`].
+#[derive(Debug, Clone)]
+#[non_exhaustive]
+pub enum DeadLetterReply {
+    /// The result of a page, and the operation to pass with the next page.
+    Page(MovedPage, Box<Operation>),
+    /// Positions of messages; zero for a group that is gone.
+    Positions(Vec<Sequence>),
+    /// Queue names.
+    Queues(Vec<QueueName>),
+    /// `None` if the message has left its queue.
+    State(Option<MessageState>),
+    /// How many messages were imported, and why the next one was refused.
+    Imported(u64, Option<ReasonCode>),
+    /// Whether the queue was faulted.
+    Released(bool),
+    /// A number of dead letters.
+    Overdue(u64),
+    /// Numbers for monitoring.
+    Statistics(DeadLetterStatistics),
+}
+
+impl From<DeadLetterReply> for Reply {
+    fn from(reply: DeadLetterReply) -> Self {
+        Self::DeadLetters(Box::new(reply))
+    }
+}

@@ -1,0 +1,107 @@
+//! An operator's retry, move, purge, edit or undo: what its pages have in common.
+
+use std::collections::BTreeMap;
+
+use ferrymq_types::{Intervention, MessageDescriptor, ObjectId, ReasonCode};
+
+/// Options and running totals of an operation. Each page takes it and returns it.
+#[derive(Debug, Clone, Default)]
+pub struct Operation {
+    /// Its id, which is stored with every message that it moves or removes.
+    pub id: Option<u64>,
+    /// Selects only messages that this earlier operation moved or removed.
+    pub of_operation: Option<u64>,
+    /// Selects only messages whose cause contains this text, ignoring case.
+    pub cause_text: Option<String>,
+    /// For an edit: what it changes.
+    pub edit: EditSummary,
+    targets: BTreeMap<String, u64>,
+    refused_by: BTreeMap<ReasonCode, String>,
+    replaced: u64,
+    /// The target of the message that is being planned.
+    target: Option<String>,
+    /// Messages that a dry run would have added to each queue.
+    pub reserved: BTreeMap<ObjectId, u64>,
+}
+
+/// What an edit changes. The caller computes it, because the engine does not read bodies.
+#[derive(Debug, Clone, Default)]
+#[non_exhaustive]
+pub struct EditSummary {
+    /// For the message log, which holds no payload.
+    pub hashes: String,
+    /// Kept with the original.
+    pub difference: String,
+}
+
+impl Operation {
+    /// Messages moved so far, by target: `QUEUE` or `QUEUE@QMGR`.
+    #[must_use]
+    pub const fn targets(&self) -> &BTreeMap<String, u64> {
+        &self.targets
+    }
+
+    /// The target of the first message that was refused for `reason`; empty if it had none.
+    #[must_use]
+    pub fn refused_by(&self, reason: ReasonCode) -> &str {
+        self.refused_by.get(&reason).map_or("", String::as_str)
+    }
+
+    /// Matching originals of edited messages.
+    #[must_use]
+    pub const fn replaced(&self) -> u64 {
+        self.replaced
+    }
+
+    /// Whether a message with this descriptor and failure cause matches.
+    pub(crate) fn selects(&self, descriptor: &MessageDescriptor, cause: &str) -> bool {
+        let last = intervention_of(descriptor).and_then(|done| done.operation);
+        let has = |text: &String| cause.to_lowercase().contains(&text.to_lowercase());
+        self.of_operation.is_none_or(|wanted| last == Some(wanted))
+            && self.cause_text.as_ref().is_none_or(has)
+    }
+
+    pub(crate) fn set_target(&mut self, target: String) {
+        self.target = Some(target);
+    }
+
+    /// Counts the result for the message that was just planned.
+    pub(crate) fn count(&mut self, result: Result<(), ReasonCode>) {
+        match (result, self.target.take()) {
+            (Ok(()), Some(target)) => increment(&mut self.targets, target),
+            (Ok(()), None) => {}
+            (Err(reason), target) => {
+                self.refused_by
+                    .entry(reason)
+                    .or_insert(target.unwrap_or_default());
+            }
+        }
+    }
+
+    pub(crate) fn count_replaced(&mut self) {
+        self.replaced = self.replaced.saturating_add(1);
+    }
+
+    /// Takes one of the `free` places on a queue for a dry run.
+    pub(crate) fn reserve(&mut self, queue: ObjectId, free: u64) -> Result<(), ReasonCode> {
+        if self
+            .reserved
+            .get(&queue)
+            .is_some_and(|taken| *taken >= free)
+        {
+            return Err(ReasonCode::Q_FULL);
+        }
+        increment(&mut self.reserved, queue);
+        Ok(())
+    }
+}
+
+pub(crate) fn increment<K: Ord>(counts: &mut BTreeMap<K, u64>, key: K) {
+    let count = counts.entry(key).or_default();
+    *count = count.saturating_add(1);
+}
+
+/// What was last done to a message.
+pub(crate) fn intervention_of(descriptor: &MessageDescriptor) -> Option<&Intervention> {
+    descriptor.failure.as_ref()?.intervention.as_deref()
+}

@@ -1,0 +1,99 @@
+//! Counting dead letters, and the conservation check: messages in = out + on queues + accounted for.
+
+use std::collections::BTreeMap;
+
+use ferrymq_deadletter::Alert;
+use ferrymq_types::{AccountReason, ObjectId, QueueName, ReasonCode, Timestamp};
+
+/// Numbers for monitoring, since the queue manager started.
+#[derive(Debug, Clone)]
+#[non_exhaustive]
+pub struct DeadLetterStatistics {
+    /// Messages that were recovered, put or received. Moves between queues do not count.
+    pub entered: u64,
+    /// Messages that were got, sent over a channel, withdrawn by a rollback, or replaced as retained publications.
+    pub left: u64,
+    /// Messages whose removal has an entry in the message log.
+    pub accounted: u64,
+    /// Messages on all queues.
+    pub on_queues: u64,
+    /// Entries written to the message log.
+    pub events: BTreeMap<AccountReason, u64>,
+    /// The queues that have had dead letters.
+    pub queues: BTreeMap<QueueName, DeadQueueStatistics>,
+    /// The most entries that the message log keeps.
+    pub log_capacity: usize,
+    /// The categories of the message log that have entries.
+    pub log: Vec<LogCategory>,
+}
+
+/// The dead letters of one queue.
+#[derive(Debug, Clone, Default)]
+#[non_exhaustive]
+pub struct DeadQueueStatistics {
+    /// Bytes of those on the queue.
+    pub bytes: u64,
+    /// Arrivals by origin and reason. The origin is `None` if it is unknown, or beyond the first 1000 pairs.
+    pub arrivals: BTreeMap<(Option<QueueName>, ReasonCode), u64>,
+}
+
+/// How far back one category of the message log reaches.
+#[derive(Debug, Clone)]
+#[non_exhaustive]
+pub struct LogCategory {
+    /// Its name.
+    pub name: &'static str,
+    /// Entries that are kept.
+    pub entries: usize,
+    /// The time of the oldest.
+    pub oldest: Timestamp,
+}
+
+impl DeadLetterStatistics {
+    /// Messages that vanished or appeared without a record. Anything but 0 is a defect.
+    #[must_use]
+    pub const fn imbalance(&self) -> u64 {
+        self.entered.abs_diff(
+            self.left
+                .saturating_add(self.accounted)
+                .saturating_add(self.on_queues),
+        )
+    }
+}
+
+/// An alert that is on.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct RaisedAlert {
+    /// The queue.
+    pub queue: QueueName,
+    /// What is wrong.
+    pub alert: Alert,
+    /// Since when.
+    pub since: Timestamp,
+}
+
+/// Where a group is among all of a queue manager, for the next page.
+pub type DeadGroupPlace = (ObjectId, u32);
+
+/// Dead messages that failed on one queue for one reason and alike causes.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct DeadGroup {
+    /// The queue where they are.
+    pub queue: QueueName,
+    /// Its place.
+    pub place: DeadGroupPlace,
+    /// The queue where they failed, and its queue manager; empty if they are of several.
+    pub origin: (String, String),
+    /// Why; [`ReasonCode::NONE`] if that is empty.
+    pub reason: ReasonCode,
+    /// What their causes have in common; 0 if nothing is known of them, `None` if they are several: the queue has too many groups.
+    pub cause_hash: Option<u64>,
+    /// The cause of one of them.
+    pub cause: String,
+    /// How many.
+    pub count: u64,
+    /// When the first and the last of those that are there died.
+    pub oldest: Timestamp,
+    /// See `oldest`.
+    pub newest: Timestamp,
+}

@@ -1,0 +1,105 @@
+//! What is asked about topics.
+
+use ferrymq_objects::{Attributes, KeptObject};
+use ferrymq_types::{CorrelationId, Timestamp};
+
+use super::effect::Opened;
+use super::request::{ConnectionId, HandleId};
+
+/// What a topic is called: an object, a string, or both, of which the object's topic string comes first. `ObjectName`, `ObjectString`.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct TopicName {
+    /// A TOPIC object; blank is none.
+    pub object: String,
+    /// A topic string; blank is none.
+    pub string: String,
+}
+
+/// A subscription that an application wants. `MQSUB`.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Subscribe {
+    /// `SubName`; blank: it is given one, by which operators find it. A durable one needs a name: 2440.
+    pub name: String,
+    /// What it asks for, by the keywords of `DEFINE SUB`; without `DEST` a queue is made. To resume one nothing need be said.
+    pub attributes: Attributes,
+    /// It is kept when the application goes. `MQSO_DURABLE`.
+    pub durable: bool,
+    /// It may be made, if there is none of the name: 2428 else. `MQSO_CREATE`.
+    pub create: bool,
+    /// It may be there already: 2432 else. `MQSO_RESUME`.
+    pub resume: bool,
+    /// A new one does not get what was published and retained before. `MQSO_NEW_PUBLICATIONS_ONLY`.
+    pub new_publications_only: bool,
+    /// Refused with 2161 while the queue manager quiesces. `MQSO_FAIL_IF_QUIESCING`.
+    pub fail_if_quiescing: bool,
+}
+
+/// An application has a subscription.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Subscribed {
+    /// By which it is closed, and retained publications are asked for.
+    pub handle: HandleId,
+    /// Its name.
+    pub name: String,
+    /// `SUBID`.
+    pub id: CorrelationId,
+    /// The topic string, wildcards included.
+    pub topic: String,
+    /// Its queue, open for input, if the queue manager made it.
+    pub queue: Option<Opened>,
+    /// The name of its queue.
+    pub destination: String,
+    /// Whether it was there already.
+    pub resumed: bool,
+}
+
+/// A subscription, as `DISPLAY SUB` and `DISPLAY SBSTATUS` show it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct SubscriptionStatus {
+    /// What it asks for; of an application's nobody else knows it.
+    pub definition: KeptObject,
+    /// `SUBTYPE(ADMIN)`: a command made it.
+    pub is_administrative: bool,
+    /// `DURABLE`.
+    pub is_durable: bool,
+    /// `SUBID`.
+    pub id: CorrelationId,
+    /// `TOPICSTR`: the whole.
+    pub topic: String,
+    /// `DEST`.
+    pub destination: String,
+    /// `ACTCONN`.
+    pub connection: Option<ConnectionId>,
+    /// `NUMMSGS` since the queue manager started.
+    pub messages: u64,
+    /// `LMSGDATE`, `LMSGTIME`.
+    pub last_message: Option<Timestamp>,
+    /// `RESMDATE`, `RESMTIME`.
+    pub resumed: Option<Timestamp>,
+    /// `CRDATE`, `CRTIME`.
+    pub created: Timestamp,
+}
+
+/// A topic that an application has open.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct PublisherStatus {
+    /// Its topic string.
+    pub topic: String,
+    /// `ACTCONN`.
+    pub connection: ConnectionId,
+    /// `NUMPUBS`.
+    pub publications: u64,
+    /// `LPUBDATE`, `LPUBTIME`.
+    pub last: Option<Timestamp>,
+}
+
+/// Who publishes and subscribes to what.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct TopicStatus {
+    /// Subscriptions, by number.
+    pub subscriptions: Vec<SubscriptionStatus>,
+    /// Topics that are open.
+    pub publishers: Vec<PublisherStatus>,
+    /// Topics with a retained publication, in order.
+    pub retained: Vec<String>,
+}

@@ -1,0 +1,164 @@
+//! Dynamic queues: made by the open of a model queue, and known to this queue manager alone. No command made them, so that
+//! they need no quorum; their definitions are here and, of permanent ones, in the rows of the queues.
+//!
+//! A definition that comes later under the name of a dynamic queue takes the name: the dynamic queue is kept and not served
+//! until that definition is gone, and handles that are open on it fail with 2052.
+//!
+//! Source: IBM MQ, "Dynamic and model queues", "MQCLOSE".
+
+use std::sync::Arc;
+
+use ferrymq_objects::{Attributes, LocalQueue, ModelQueue, Queue, QueueManager, Usage};
+use ferrymq_types::{ChannelName, ObjectId, QueueName, ReasonCode, Timestamp};
+
+use super::Catalog;
+use crate::api::{ConnectionId, Failure, HandleId, ObjectName};
+
+/// Ids of dynamic queues have this bit; those of definitions, which are counted from 1, never do.
+pub(crate) const ID_BIT: u64 = 1 << 63;
+
+/// A dynamic queue.
+#[derive(Debug)]
+pub(crate) struct Dynamic {
+    pub(crate) definition: LocalQueue,
+    /// The handle that made it, with which a temporary one ends.
+    pub(crate) creator: Option<(ConnectionId, HandleId)>,
+}
+
+impl Catalog {
+    /// The definitions of commands, and those of dynamic queues whose names they leave.
+    pub(super) fn all_definitions(&self, defined: &Arc<QueueManager>) -> Arc<QueueManager> {
+        let mut all = Arc::clone(defined);
+        for dynamic in self.dynamic.values() {
+            let name = &dynamic.definition.base.name;
+            if !defined.queues.contains_key(name) {
+                let queue = Queue::Local(dynamic.definition.clone());
+                Arc::make_mut(&mut all).queues.insert(name.clone(), queue);
+            }
+        }
+        all
+    }
+
+    /// The definitions of dynamic queues that are served.
+    fn dynamic_definitions(&self) -> impl Iterator<Item = &LocalQueue> {
+        let all = self.dynamic.values().map(|dynamic| &dynamic.definition);
+        all.filter(|d| {
+            let served = self.qmgr.queues.get(&d.base.name);
+            served.is_some_and(|q| q.base().id == d.base.id)
+        })
+    }
+
+    /// The model queue that an open is of, if it is.
+    pub(crate) fn model(&self, name: &ObjectName) -> Option<ModelQueue> {
+        let me = &self.qmgr.attributes.name;
+        if name.queue_manager.as_ref().is_some_and(|qmgr| qmgr != me) {
+            return None;
+        }
+        match self.qmgr.queues.get(&name.queue) {
+            Some(Queue::Model(model)) => Some(model.clone()),
+            Some(Queue::Local(_) | Queue::Remote(_) | Queue::Alias(_)) | None => None,
+        }
+    }
+
+    /// Whether a dynamic queue has the name, be it served or not.
+    pub(crate) fn is_dynamic_name(&self, name: &QueueName) -> bool {
+        self.dynamic
+            .values()
+            .any(|dynamic| dynamic.definition.base.name == *name)
+    }
+
+    /// Whether a queue is a dynamic one.
+    pub(crate) fn is_dynamic(&self, id: ObjectId) -> bool {
+        self.dynamic.contains_key(&id)
+    }
+
+    /// Records a dynamic queue. Returns whether it is served, which it is unless a definition has its name.
+    pub(crate) fn insert_dynamic(
+        &mut self,
+        definition: &LocalQueue,
+        creator: Option<(ConnectionId, HandleId)>,
+    ) -> bool {
+        let name = &definition.base.name;
+        let is_served = !self.qmgr.queues.contains_key(name);
+        if is_served {
+            let queue = Queue::Local(definition.clone());
+            Arc::make_mut(&mut self.qmgr)
+                .queues
+                .insert(name.clone(), queue);
+        }
+        let definition = definition.clone();
+        self.dynamic.insert(
+            definition.base.id,
+            Dynamic {
+                definition,
+                creator,
+            },
+        );
+        is_served
+    }
+
+    pub(crate) fn is_dynamic_limit_reached(&self) -> bool {
+        self.dynamic.len() >= self.limits.dynamic_queues_max
+    }
+
+    /// Forgets a dynamic queue and frees its name.
+    pub(crate) fn remove_dynamic(&mut self, id: ObjectId) -> Option<LocalQueue> {
+        let dynamic = self.dynamic.remove(&id)?;
+        let name = &dynamic.definition.base.name;
+        let is_served = matches!(
+            self.qmgr.queues.get(name),
+            Some(Queue::Local(local)) if local.base.id == id
+        );
+        if is_served {
+            Arc::make_mut(&mut self.qmgr).queues.remove(name);
+        }
+        Some(dynamic.definition)
+    }
+
+    /// Changes the definition of a dynamic queue and returns it.
+    pub(crate) fn alter_dynamic(
+        &mut self,
+        id: ObjectId,
+        attributes: &Attributes,
+        now: Timestamp,
+    ) -> Result<LocalQueue, Failure> {
+        let Some(dynamic) = self.dynamic.get_mut(&id) else {
+            return Err(ReasonCode::UNKNOWN_OBJECT_NAME.into());
+        };
+        let name = dynamic.definition.base.name.clone();
+        let altered = Queue::Local(dynamic.definition.clone()).altered(attributes, now);
+        let Ok(Queue::Local(altered)) = altered else {
+            return Err(Failure::of(ReasonCode::SELECTOR_ERROR, &name));
+        };
+        dynamic.definition = altered.clone();
+        let defined = Arc::make_mut(&mut self.qmgr);
+        let served = matches!(
+            defined.queues.get(&name),
+            Some(Queue::Local(local)) if local.base.id == id
+        );
+        if !served {
+            return Err(Failure::of(ReasonCode::OBJECT_CHANGED, &name));
+        }
+        defined.queues.insert(name, Queue::Local(altered.clone()));
+        Ok(altered)
+    }
+
+    /// Transmission queues of cluster senders that are gone.
+    pub(crate) fn queues_without_channel(&self) -> Vec<ObjectId> {
+        let senders = &self.qmgr.clusters.senders;
+        let is_ours = |q: &&LocalQueue| {
+            q.usage == Usage::Transmission
+                && ChannelName::new(&q.trigger_data).is_ok_and(|c| !senders.contains_key(&c))
+        };
+        let found = self.dynamic_definitions().filter(is_ours);
+        found.map(|q| q.base.id).collect()
+    }
+
+    pub(crate) fn dynamic(&self, id: ObjectId) -> Option<&Dynamic> {
+        self.dynamic.get(&id)
+    }
+
+    pub(crate) fn all_dynamic(&self) -> impl Iterator<Item = (&ObjectId, &Dynamic)> {
+        self.dynamic.iter()
+    }
+}

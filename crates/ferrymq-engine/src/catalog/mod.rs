@@ -1,0 +1,246 @@
+//! The definitions in force, the limits, and whether new work is accepted.
+//!
+//! Invariants:
+//! - The definitions are those made by commands, plus every dynamic queue whose name they leave free.
+//! - Ids of dynamic queues never collide with ids of defined objects.
+//! - Quiescing and draining last until the queue manager stops.
+
+mod dynamic;
+mod presentation;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use ferrymq_objects::{CHANNEL_INITIATION_QUEUE, LocalQueue, Queue, QueueManager, Target, Usage};
+use ferrymq_types::{HOPS_MAX, ObjectId, QueueName, ReasonCode};
+
+use crate::api::Failure;
+use crate::limits::Limits;
+use dynamic::Dynamic;
+
+pub(crate) use dynamic::ID_BIT;
+
+#[derive(Debug)]
+pub(crate) struct Catalog {
+    /// The definitions in force: those of commands and of dynamic queues.
+    qmgr: Arc<QueueManager>,
+    limits: Limits,
+    puts_allowed: bool,
+    /// The queue manager is to stop and lets what is under way end.
+    quiescing: bool,
+    /// Applications may put no new messages.
+    draining: bool,
+    /// Dynamic queues, be they served or not.
+    dynamic: BTreeMap<ObjectId, Dynamic>,
+    /// Queues that messages are moved to when they cannot be delivered.
+    off_queues: BTreeSet<QueueName>,
+    /// Whether the redelivery policies changed since the queues were given theirs.
+    policies_changed: bool,
+}
+
+impl Catalog {
+    pub(crate) fn new(qmgr: Arc<QueueManager>) -> Self {
+        Self {
+            qmgr,
+            limits: Limits::default(),
+            puts_allowed: true,
+            quiescing: false,
+            draining: false,
+            dynamic: BTreeMap::new(),
+            off_queues: BTreeSet::new(),
+            policies_changed: true,
+        }
+    }
+
+    pub(crate) const fn qmgr(&self) -> &Arc<QueueManager> {
+        &self.qmgr
+    }
+
+    pub(crate) const fn limits(&self) -> &Limits {
+        &self.limits
+    }
+
+    /// Whether the disk has room for persistent messages.
+    pub(crate) const fn puts_allowed(&self) -> bool {
+        self.puts_allowed
+    }
+
+    pub(crate) const fn is_quiescing(&self) -> bool {
+        self.quiescing
+    }
+
+    pub(crate) const fn is_draining(&self) -> bool {
+        self.draining
+    }
+
+    pub(crate) fn set_limits(&mut self, limits: Limits) {
+        self.limits = limits;
+    }
+
+    pub(crate) fn allow_puts(&mut self, allowed: bool) {
+        self.puts_allowed = allowed;
+    }
+
+    pub(crate) fn quiesce(&mut self) {
+        self.quiescing = true;
+    }
+
+    pub(crate) const fn drain(&mut self) {
+        self.draining = true;
+    }
+
+    /// Rebuilds the set of backout and dead-letter queues. Returns whether the policies changed since the last call.
+    pub(crate) fn reindex(&mut self) -> bool {
+        self.off_queues = off_queues(&self.qmgr);
+        std::mem::take(&mut self.policies_changed)
+    }
+
+    pub(crate) fn local_of(&self, name: &QueueName) -> Result<ObjectId, Failure> {
+        self.local(name).map_err(|reason| Failure::of(reason, name))
+    }
+
+    pub(crate) fn transmission_queue(&self, name: &QueueName) -> Result<ObjectId, Failure> {
+        match self.qmgr.queues.get(name) {
+            Some(Queue::Local(q)) => match q.usage {
+                Usage::Transmission => Ok(q.base.id),
+                Usage::Normal
+                | Usage::Backout
+                | Usage::DeadLetter
+                | Usage::Expiry
+                | Usage::Poison => Err(Failure::of(ReasonCode::XMIT_Q_USAGE_ERROR, name)),
+            },
+            Some(Queue::Remote(_) | Queue::Alias(_) | Queue::Model(_)) => {
+                Err(Failure::of(ReasonCode::XMIT_Q_TYPE_ERROR, name))
+            }
+            None => Err(Failure::of(ReasonCode::UNKNOWN_XMIT_Q, name)),
+        }
+    }
+
+    /// Whether backout queues lead from one queue to another; so does a way that is longer than any message goes by itself.
+    pub(crate) fn leads_to(&self, from: &LocalQueue, to: ObjectId) -> bool {
+        let mut at = from;
+        for _ in 0..HOPS_MAX {
+            if at.base.id == to {
+                return true;
+            }
+            match self.next_of(at) {
+                Some(next) => at = next,
+                None => return false,
+            }
+        }
+        true
+    }
+
+    /// The backout queue of a queue, whether or not it takes a message now.
+    pub(crate) fn next_of(&self, queue: &LocalQueue) -> Option<&LocalQueue> {
+        let name = queue.backout_requeue_name.as_ref()?;
+        let me = &self.qmgr.attributes.name;
+        match self.qmgr.resolve_for_output(name, Some(me)).ok()?.target {
+            Target::Local(local) => Some(local),
+            Target::Remote { .. } | Target::Cluster(_) => None,
+        }
+    }
+
+    /// 2161 for a call that is not to be done while the queue manager quiesces.
+    pub(crate) fn check_quiescing(&self, fail_if_quiescing: bool) -> Result<(), Failure> {
+        if self.quiescing && fail_if_quiescing {
+            return Err(ReasonCode::Q_MGR_QUIESCING.into());
+        }
+        Ok(())
+    }
+
+    /// The queues whose definitions changed; `None` if that, or what else changed, matters for others too.
+    pub(crate) fn changed_queues(&self, before: &QueueManager) -> Option<Vec<QueueName>> {
+        if self.policies_changed || before.attributes != self.qmgr.attributes {
+            return None;
+        }
+        let mut changed = Vec::new();
+        for (name, old, new) in self.qmgr.queues_changed_since(before) {
+            if [old, new]
+                .into_iter()
+                .flatten()
+                .any(|q| self.concerns_others(q))
+            {
+                return None;
+            }
+            changed.push(name.clone());
+        }
+        Some(changed)
+    }
+
+    /// Whether what a queue says is about another one.
+    fn concerns_others(&self, queue: &Queue) -> bool {
+        match queue {
+            Queue::Local(q) => q.backout_requeue_name.is_some() || initiated_by(q).is_some(),
+            Queue::Model(model) => model.template.backout_requeue_name.is_some(),
+            Queue::Alias(alias) => self.off_queues.contains(&alias.base.name),
+            Queue::Remote(_) => false,
+        }
+    }
+
+    /// Whether a queue is one for messages that failed or could not be delivered, by its use or since `DEADQ` or a `BOQNAME` names it.
+    pub(crate) fn keeps_failed(&self, definition: &LocalQueue) -> bool {
+        self.off_queues.contains(&definition.base.name) || definition.usage.keeps_failed()
+    }
+
+    /// The local queue of this name.
+    pub(crate) fn local(&self, name: &QueueName) -> Result<ObjectId, ReasonCode> {
+        match self.qmgr.queues.get(name) {
+            Some(Queue::Local(q)) => Ok(q.base.id),
+            Some(Queue::Remote(_) | Queue::Alias(_) | Queue::Model(_)) => {
+                Err(ReasonCode::OBJECT_TYPE_ERROR)
+            }
+            None => Err(ReasonCode::UNKNOWN_OBJECT_NAME),
+        }
+    }
+
+    pub(crate) fn myself(&self) -> String {
+        ["queue manager ", self.qmgr.attributes.name.as_str()].concat()
+    }
+
+    /// Installs new definitions and returns the previous ones.
+    pub(crate) fn replace(&mut self, qmgr: &Arc<QueueManager>) -> Arc<QueueManager> {
+        let all = self.all_definitions(qmgr);
+        let before = std::mem::replace(&mut self.qmgr, all);
+        // What policies say of a queue depends on whether it is the dead-letter queue.
+        let dead_letter_queue = |q: &QueueManager| q.attributes.dead_letter_queue_name.clone();
+        self.policies_changed = before.redelivery != self.qmgr.redelivery
+            || dead_letter_queue(&before) != dead_letter_queue(&self.qmgr)
+            || before.dead_letter_rules != self.qmgr.dead_letter_rules;
+        before
+    }
+}
+
+/// Queues that messages are moved to when they cannot be delivered: they do not expire there (invariant D7). Those of models
+/// too, whose queues come later.
+fn off_queues(qmgr: &QueueManager) -> BTreeSet<QueueName> {
+    let backout_queue = |queue: &Queue| match queue {
+        Queue::Local(local) => local.backout_requeue_name.clone(),
+        Queue::Model(model) => model.template.backout_requeue_name.clone(),
+        Queue::Remote(_) | Queue::Alias(_) => None,
+    };
+    let mut names: BTreeSet<QueueName> = qmgr.queues.values().filter_map(backout_queue).collect();
+    let targets: Vec<QueueName> = names
+        .iter()
+        .filter_map(|name| match qmgr.queues.get(name) {
+            Some(Queue::Alias(alias)) => alias.target.clone(),
+            Some(Queue::Local(_) | Queue::Remote(_) | Queue::Model(_)) | None => None,
+        })
+        .collect();
+    names.extend(targets);
+    names.extend(qmgr.attributes.dead_letter_queue_name.clone());
+    names
+}
+
+/// The initiation queue of a queue with a trigger that starts no channel.
+pub(crate) fn initiated_by(queue: &LocalQueue) -> Option<&QueueName> {
+    let initiation = queue.initiation_queue.as_ref();
+    initiation.filter(|_| queue.trigger && !starts_channel(queue))
+}
+
+/// Whether triggers of the queue start its channel.
+pub(crate) fn starts_channel(definition: &LocalQueue) -> bool {
+    let initiation = definition.initiation_queue.as_ref();
+    definition.usage == Usage::Transmission
+        && initiation.is_some_and(|name| name.as_str() == CHANNEL_INITIATION_QUEUE)
+}

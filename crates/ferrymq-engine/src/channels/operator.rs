@@ -1,0 +1,179 @@
+//! What operators do to channels that cannot help themselves: RESET and RESOLVE.
+
+use ferrymq_types::{
+    BatchInDoubt, Change, ChannelName, Position, QueueManagerId, ReasonCode, Sequence, UnitOfWorkId,
+};
+
+use super::Channels;
+use super::batch::{Settled, batches_up_to};
+use super::sender::Sender;
+use crate::api::{Answer, Failure, Reply, Resolution, SenderClaim, Step};
+use crate::catalog::Catalog;
+use crate::journal::Journal;
+
+/// `MQRCCF_CHL_STATUS_NOT_FOUND`.
+const STATUS_NOT_FOUND: ReasonCode = ReasonCode::new(3065);
+
+/// `MQRCCF_CHANNEL_IN_USE`.
+const IN_USE: ReasonCode = ReasonCode::new(4031);
+
+impl Channels {
+    /// Source: IBM MQ, "RESET CHANNEL".
+    pub(crate) fn reset_sender(
+        &mut self,
+        catalog: &Catalog,
+        journal: &mut Journal,
+        step: &mut Step<'_>,
+        channel: ChannelName,
+        number: u32,
+    ) -> Answer {
+        if !self.senders.contains_key(&channel) {
+            let Some(definition) = catalog.qmgr().sender(&channel) else {
+                return Err(Failure::of(ReasonCode::UNKNOWN_OBJECT_NAME, &channel));
+            };
+            let queue = catalog.transmission_queue(&definition.transmission_queue)?;
+            self.senders
+                .insert(channel.clone(), Sender::new(channel.clone(), queue));
+        }
+        let Some(sender) = self.senders.get_mut(&channel) else {
+            return Err(ReasonCode::UNEXPECTED_ERROR.into());
+        };
+        if sender.open.is_none() && !sender.row.in_doubt.is_empty() {
+            return Err(Failure::of(ReasonCode::CHANNEL_INDOUBT, &channel));
+        }
+        sender.row.reset_to = Some(number);
+        let position = if sender.open.is_some() {
+            self.write_sender(journal, step, &channel, Vec::new())
+        } else {
+            self.apply_sender_reset(journal, step, &channel)
+        };
+        Ok((position, Reply::Done))
+    }
+
+    /// A reset that waits begins its generation, unless a batch of the old one is in doubt still (rule U6).
+    pub(super) fn apply_sender_reset(
+        &mut self,
+        journal: &mut Journal,
+        step: &mut Step<'_>,
+        channel: &ChannelName,
+    ) -> Position {
+        let Some(sender) = self.senders.get_mut(channel) else {
+            return Position::ZERO;
+        };
+        if !sender.row.in_doubt.is_empty() {
+            return sender.position;
+        }
+        let Some(number) = sender.row.reset_to.take() else {
+            return sender.position;
+        };
+        sender.row.generation = sender.row.generation.saturating_add(1);
+        sender.row.start = u64::from(number).saturating_sub(1);
+        sender.row.last_confirmed = sender.row.start;
+        sender.row.last_batch = UnitOfWorkId::NONE;
+        self.write_sender(journal, step, channel, Vec::new())
+    }
+
+    /// Source: IBM MQ, "RESET CHANNEL": of a receiver, this end alone.
+    pub(crate) fn reset_receiver(
+        &mut self,
+        journal: &mut Journal,
+        step: &mut Step<'_>,
+        channel: &ChannelName,
+        number: u32,
+    ) -> Answer {
+        let mut changes = Vec::new();
+        for receiver in self.receivers.values_mut() {
+            if receiver.row.channel == *channel {
+                receiver.row.reset_to = Some(number);
+                changes.push(Change::SetReceiver(Box::new(receiver.row.clone())));
+            }
+        }
+        if changes.is_empty() {
+            return if number == 1 {
+                Ok((Position::ZERO, Reply::Done))
+            } else {
+                Err(Failure::of(STATUS_NOT_FOUND, channel))
+            };
+        }
+        let position = journal.write(step, changes);
+        for receiver in self.receivers.values_mut() {
+            if receiver.row.channel == *channel {
+                receiver.position = position;
+            }
+        }
+        Ok((position, Reply::Done))
+    }
+
+    /// A sender binds in a generation that is known here: if an operator said that it goes on with the number that it has, and
+    /// it has nothing in doubt, this end takes over its numbers. Else the reset stays, and the conversation must not go on.
+    pub(super) fn apply_receiver_reset(
+        &mut self,
+        journal: &mut Journal,
+        step: &mut Step<'_>,
+        key: &(ChannelName, QueueManagerId),
+        claim: SenderClaim,
+    ) {
+        let Some(receiver) = self.receivers.get_mut(key) else {
+            return;
+        };
+        let fits = receiver.row.reset_to == Some(claim.next_shown)
+            && claim.last_confirmed == claim.last_sent;
+        if !fits {
+            return;
+        }
+        receiver.row.reset_to = None;
+        receiver.row.last_committed = claim.last_confirmed;
+        receiver.row.last_batch = claim.last_batch;
+        let change = Change::SetReceiver(Box::new(receiver.row.clone()));
+        let position = journal.write(step, vec![change]);
+        if let Some(receiver) = self.receivers.get_mut(key) {
+            receiver.position = position;
+        }
+    }
+
+    /// Settles the batches in doubt as an operator decided. `None` if there are none.
+    pub(crate) fn resolve(
+        &mut self,
+        catalog: &Catalog,
+        channel: &ChannelName,
+        resolution: Resolution,
+    ) -> Result<Option<Settled>, Failure> {
+        let Some(sender) = self.senders.get_mut(channel) else {
+            return match catalog.qmgr().sender(channel) {
+                Some(_) => Ok(None),
+                None => Err(Failure::of(ReasonCode::UNKNOWN_OBJECT_NAME, channel)),
+            };
+        };
+        if sender.open.is_some() {
+            return Err(Failure::of(IN_USE, channel));
+        }
+        let row = &mut sender.row;
+        if row.in_doubt.is_empty() {
+            return Ok(None);
+        }
+        let committed = match resolution {
+            Resolution::BackOut => 0,
+            Resolution::Commit if row.in_doubt.len() == 1 => 1,
+            Resolution::Commit => return Err(Failure::of(ReasonCode::CHANNEL_INDOUBT, channel)),
+            Resolution::CommitUpTo(batch) => batches_up_to(row, batch)
+                .ok_or_else(|| Failure::of(ReasonCode::CHANNEL_SEQUENCE_ERROR, channel))?,
+        };
+        let mut batches = std::mem::take(&mut row.in_doubt);
+        let freed = batches.split_off(committed);
+        if let Some(last) = batches.last() {
+            row.last_confirmed = last.last_number;
+            row.last_batch = last.id;
+        }
+        let messages = |batches: Vec<BatchInDoubt>| -> Vec<Sequence> {
+            batches.into_iter().flat_map(|b| b.messages).collect()
+        };
+        let (gone, freed) = (messages(batches), messages(freed));
+        let queue = row.transmission_queue;
+        Ok(Some(Settled {
+            queue,
+            gone,
+            freed,
+            changed: true,
+        }))
+    }
+}

@@ -1,0 +1,445 @@
+//! Handles: what a connection has open. A handle says what may be done with a queue, keeps others out where it is exclusive, and
+//! has one browse cursor.
+//!
+//! Source: IBM MQ, "MQOPEN", "MQCLOSE", "Options (MQLONG)" of MQOO and MQGMO.
+
+use std::sync::Arc;
+
+use ferrymq_objects::Binding;
+use ferrymq_selector::Selector;
+use ferrymq_types::{ChannelName, ObjectId, QueueName, ReasonCode, Sequence};
+
+use super::Connections;
+use super::context::MessageContext;
+use super::logical::Grouping;
+use crate::api::{
+    Browse, BrowseStep, ConnectionId, Cursor, Failure, HandleId, MarkOptions, Object, ObjectName,
+    OpenOptions, Put, Reply, Source, State,
+};
+use crate::catalog::Catalog;
+use crate::queues::{QueueState, Queues};
+use crate::routes::Wish;
+
+/// An open queue.
+#[derive(Debug)]
+pub(crate) struct Handle {
+    pub(crate) name: ObjectName,
+    pub(crate) options: OpenOptions,
+    /// The local queue that is read, or that was found for puts; one that is defined anew under the name is another.
+    pub(crate) queue: Option<ObjectId>,
+    /// Where the browse is.
+    cursor: Option<Cursor>,
+    /// The message under the cursor that is locked by it.
+    pub(crate) locked: Option<Sequence>,
+    /// Where it is in groups, once it met one.
+    pub(crate) grouping: Option<Box<Grouping>>,
+    /// The context of the message that was got last, if the handle keeps it.
+    pub(super) saved_context: Option<Box<MessageContext>>,
+    /// Which messages it sees.
+    selector: Option<Arc<Selector>>,
+    /// Where its messages go, if a cluster has a choice.
+    pub(crate) bound: Option<Bound>,
+}
+
+impl Handle {
+    /// What it was opened by; for a dynamic queue, its own name.
+    pub(crate) const fn name(&self) -> &ObjectName {
+        &self.name
+    }
+}
+
+/// A message that the browse of a handle had locked.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct BrowseLock {
+    pub(crate) connection: ConnectionId,
+    pub(crate) handle: HandleId,
+    pub(crate) sequence: Sequence,
+}
+
+/// What a handle keeps of the place of its messages.
+#[derive(Debug, Clone)]
+pub(crate) struct Bound {
+    pub(crate) binding: Binding,
+    /// The place that was chosen last, as in [`Wish::place`].
+    pub(crate) place: Option<ChannelName>,
+}
+
+impl Connections {
+    /// Every handle of a queue.
+    pub(crate) fn open_queues(&self, queues: &Queues) -> Reply {
+        let all = self.handles.iter().map(|((connection, _), open)| {
+            let local = open.queue.and_then(|id| queues.get(id));
+            let name = local.map_or(&open.name.queue, |q| q.name());
+            (*connection, name.clone(), open.options)
+        });
+        Reply::OpenQueues(all.collect())
+    }
+
+    /// How many queues a connection has open.
+    pub(crate) fn queues_open(&self, connection: ConnectionId) -> usize {
+        let (first, last) = ((connection, HandleId(0)), (connection, HandleId(u64::MAX)));
+        self.handles.range(first..=last).count()
+    }
+
+    /// What a handle keeps of groups.
+    pub(super) fn grouping(&self, connection: ConnectionId, handle: HandleId) -> Option<&Grouping> {
+        self.handles.get(&(connection, handle))?.grouping.as_deref()
+    }
+
+    /// As [`Connections::grouping`], from now on; `None` if the handle is closed.
+    pub(super) fn grouping_or_new(
+        &mut self,
+        connection: ConnectionId,
+        handle: HandleId,
+    ) -> Option<&mut Grouping> {
+        let open = self.handles.get_mut(&(connection, handle))?;
+        Some(open.grouping.get_or_insert_default())
+    }
+
+    /// The selector of a get or a browse: its own, or that of its handle.
+    pub(crate) fn selector(
+        &self,
+        connection: ConnectionId,
+        handle: Option<HandleId>,
+        own: Option<&Arc<Selector>>,
+    ) -> Result<Option<Arc<Selector>>, ReasonCode> {
+        let Some(handle) = handle else {
+            return Ok(own.cloned());
+        };
+        if own.is_some() {
+            return Err(ReasonCode::OPTIONS_ERROR);
+        }
+        let open = self.handles.get(&(connection, handle));
+        Ok(open.and_then(|open| open.selector.clone()))
+    }
+
+    pub(crate) fn handle(
+        &self,
+        connection: ConnectionId,
+        handle: HandleId,
+    ) -> Result<&Handle, Failure> {
+        self.handles
+            .get(&(connection, handle))
+            .ok_or_else(|| ReasonCode::HOBJ_ERROR.into())
+    }
+
+    /// What a put through a handle goes to.
+    pub(crate) fn handle_for_output(
+        &self,
+        queues: &Queues,
+        connection: ConnectionId,
+        handle: HandleId,
+    ) -> Result<ObjectName, Failure> {
+        let open = self.handle(connection, handle)?;
+        if !open.options.output {
+            let reason = ReasonCode::NOT_OPEN_FOR_OUTPUT;
+            return Err(Failure::of(reason, &open.name.queue));
+        }
+        check_same(queues, open)?;
+        Ok(open.name.clone())
+    }
+
+    /// What is asked for its attributes through a handle.
+    pub(crate) fn handle_for_inquire(
+        &self,
+        queues: &Queues,
+        connection: ConnectionId,
+        handle: HandleId,
+    ) -> Result<&Handle, Failure> {
+        let open = self.handle(connection, handle)?;
+        if !open.options.inquire {
+            let reason = ReasonCode::NOT_OPEN_FOR_INQUIRE;
+            return Err(Failure::of(reason, &open.name.queue));
+        }
+        check_same(queues, open)?;
+        Ok(open)
+    }
+
+    /// What attributes are set of through a handle.
+    pub(crate) fn handle_for_set(
+        &self,
+        queues: &Queues,
+        connection: ConnectionId,
+        handle: HandleId,
+    ) -> Result<&Handle, Failure> {
+        let open = self.handle(connection, handle)?;
+        if !open.options.set {
+            return Err(Failure::of(ReasonCode::NOT_OPEN_FOR_SET, &open.name.queue));
+        }
+        check_same(queues, open)?;
+        Ok(open)
+    }
+
+    /// The queue that a get through a handle reads.
+    fn handle_for_input(
+        &self,
+        queues: &Queues,
+        connection: ConnectionId,
+        handle: HandleId,
+    ) -> Result<QueueName, Failure> {
+        let open = self.handle(connection, handle)?;
+        if open.options.input.is_none() {
+            return Err(Failure::of(
+                ReasonCode::NOT_OPEN_FOR_INPUT,
+                &open.name.queue,
+            ));
+        }
+        check_same(queues, open)?;
+        Ok(open.name.queue.clone())
+    }
+
+    /// The queue that a browse through a handle reads, and where its cursor is.
+    pub(crate) fn handle_for_browse(
+        &self,
+        queues: &Queues,
+        connection: ConnectionId,
+        handle: HandleId,
+    ) -> Result<(QueueName, Option<Cursor>), Failure> {
+        let open = self.handle(connection, handle)?;
+        if !open.options.browse {
+            return Err(Failure::of(
+                ReasonCode::NOT_OPEN_FOR_BROWSE,
+                &open.name.queue,
+            ));
+        }
+        check_same(queues, open)?;
+        Ok((open.name.queue.clone(), open.cursor))
+    }
+
+    /// A handle reads the queue that it was opened on: 2041 if its name leads to another one now.
+    pub(crate) fn check_reads(
+        &self,
+        connection: ConnectionId,
+        handle: HandleId,
+        queue: ObjectId,
+    ) -> Result<(), Failure> {
+        let open = self.handle(connection, handle)?;
+        if open.queue == Some(queue) {
+            Ok(())
+        } else {
+            Err(Failure::of(ReasonCode::OBJECT_CHANGED, &open.name.queue))
+        }
+    }
+
+    /// Locks a message again for the browse of its handle, unless the cursor has moved or somebody has it by now.
+    pub(crate) fn lock_again(&mut self, queues: &mut Queues, lock: BrowseLock) {
+        let Some(open) = self.handles.get_mut(&(lock.connection, lock.handle)) else {
+            return;
+        };
+        let stands = open.cursor.is_some_and(|c| c.sequence == lock.sequence);
+        let Some(queue) = open.queue.filter(|_| stands && open.locked.is_none()) else {
+            return;
+        };
+        let entry = queues.get(queue).and_then(|q| q.entry(lock.sequence));
+        if entry.is_some_and(|entry| entry.state == State::Available) {
+            open.locked = Some(lock.sequence);
+            queues.hide(queue, lock.sequence, State::Browsed);
+        }
+    }
+
+    /// A browse of the first message was refused: the cursor stands in front of all.
+    pub(crate) fn rewind(&mut self, connection: ConnectionId, handle: HandleId) {
+        if let Some(open) = self.handles.get_mut(&(connection, handle)) {
+            open.cursor = None;
+            if let Some(grouping) = &mut open.grouping {
+                grouping.rewind();
+            }
+        }
+    }
+
+    /// Records an open queue.
+    pub(crate) fn insert(
+        &mut self,
+        key: (ConnectionId, HandleId),
+        name: ObjectName,
+        options: OpenOptions,
+        queue: Option<ObjectId>,
+        selector: Option<Arc<Selector>>,
+        bound: Option<Bound>,
+    ) {
+        let open = Handle {
+            name,
+            options,
+            queue,
+            cursor: None,
+            locked: None,
+            grouping: None,
+            saved_context: None,
+            selector,
+            bound,
+        };
+        self.handles.insert(key, open);
+    }
+
+    pub(crate) fn handles_of(&self, connection: ConnectionId) -> Vec<HandleId> {
+        let (first, last) = ((connection, HandleId(0)), (connection, HandleId(u64::MAX)));
+        self.handles
+            .range(first..=last)
+            .map(|((_, handle), _)| *handle)
+            .collect()
+    }
+
+    /// Takes the browse lock from a handle, and returns the message that it was on.
+    pub(crate) fn take_lock(
+        &mut self,
+        connection: ConnectionId,
+        handle: HandleId,
+    ) -> Option<(ObjectId, Sequence)> {
+        let open = self.handles.get_mut(&(connection, handle))?;
+        let (sequence, queue) = (open.locked.take()?, open.queue?);
+        Some((queue, sequence))
+    }
+
+    /// Moves a cursor that holds no lock, and locks the new message if asked to.
+    pub(crate) fn move_cursor(
+        &mut self,
+        queues: &mut Queues,
+        connection: ConnectionId,
+        handle: HandleId,
+        cursor: Cursor,
+        lock: bool,
+    ) {
+        let Some(open) = self.handles.get_mut(&(connection, handle)) else {
+            return;
+        };
+        open.cursor = Some(cursor);
+        if let (true, Some(queue)) = (lock, open.queue) {
+            open.locked = Some(cursor.sequence);
+            queues.hide(queue, cursor.sequence, State::Browsed);
+        }
+    }
+
+    /// What is settled about the place of a message.
+    pub(crate) fn wish(&self, connection: ConnectionId, put: &Put) -> Wish {
+        let has_travelled = put.descriptor.channel_hops > 0;
+        let anew = |is_fixed| Wish {
+            has_travelled,
+            place: None,
+            is_fixed,
+        };
+        let handle = match &put.object {
+            Object::Handle(handle) => self.handles.get(&(connection, *handle)),
+            // Source: IBM MQ, "MQPUT1": as with MQOO_BIND_NOT_FIXED.
+            Object::Named(_) | Object::Topic(_) => None,
+        };
+        let Some((handle, bound)) = handle.and_then(|h| Some((h, h.bound.as_ref()?))) else {
+            return anew(false);
+        };
+        let again = || Wish {
+            place: bound.place.clone(),
+            ..anew(true)
+        };
+        let in_group = handle.grouping.as_ref().is_some_and(|g| g.is_in_group());
+        match bound.binding {
+            Binding::Open => again(),
+            Binding::Group if in_group => again(),
+            Binding::Group => anew(put.logical_order),
+            Binding::NotFixed => anew(false),
+        }
+    }
+
+    /// Messages of this handle that follow may go where the last one went.
+    pub(crate) fn keep_place(
+        &mut self,
+        connection: ConnectionId,
+        handle: HandleId,
+        place: Option<ChannelName>,
+    ) {
+        let handle = self.handles.get_mut(&(connection, handle));
+        if let Some(bound) = handle.and_then(|h| h.bound.as_mut()) {
+            bound.place = place;
+        }
+    }
+
+    /// What a get reads: the name that it is known by, the queue, and the message under a cursor.
+    pub(crate) fn source(
+        &self,
+        catalog: &Catalog,
+        queues: &Queues,
+        connection: ConnectionId,
+        source: &Source,
+    ) -> Result<(QueueName, ObjectId, Option<Cursor>), Failure> {
+        let (handle, under_cursor) = match source {
+            Source::Queue(name) => {
+                let queue = queues.input_queue(catalog, name)?;
+                queues.check_gets(queue, name)?;
+                if queues.get(queue).is_some_and(QueueState::exclusive) {
+                    return Err(Failure::of(ReasonCode::OBJECT_IN_USE, name));
+                }
+                return Ok((name.clone(), queue, None));
+            }
+            Source::Handle(handle) => (*handle, false),
+            Source::UnderCursor(handle) => (*handle, true),
+        };
+        let name = self.handle_for_input(queues, connection, handle)?;
+        let queue = queues.input_queue(catalog, &name)?;
+        queues.check_gets(queue, &name)?;
+        self.check_reads(connection, handle, queue)?;
+        if !under_cursor {
+            return Ok((name, queue, None));
+        }
+        let (_, cursor) = self.handle_for_browse(queues, connection, handle)?;
+        let cursor = cursor.ok_or_else(|| Failure::of(ReasonCode::NO_MSG_UNDER_CURSOR, &name))?;
+        Ok((name, queue, Some(cursor)))
+    }
+
+    /// Whether a browse may do with marks what it asks for: else 2046.
+    pub(crate) fn check_marks(
+        &self,
+        connection: ConnectionId,
+        handle: Option<HandleId>,
+        browse: &Browse,
+    ) -> Result<(), ReasonCode> {
+        let marks = browse.marks;
+        if marks == MarkOptions::default() {
+            return Ok(());
+        }
+        let under_cursor = match browse.step {
+            BrowseStep::UnderCursor(_) => true,
+            BrowseStep::First(_)
+            | BrowseStep::After(..)
+            | BrowseStep::FirstOf(_)
+            | BrowseStep::Next(_) => false,
+        };
+        let wrong = handle.is_none()
+            || browse.lock
+            || browse.logical_order
+            || browse.all_messages_available
+            || (marks.unmarked && under_cursor)
+            || (marks.mark && marks.unmark)
+            || (marks.mark_for_all && marks.unmark_for_all)
+            || ((marks.mark_for_all || marks.unmark_for_all)
+                && !self.is_co_operative(connection, handle));
+        if wrong {
+            return Err(ReasonCode::OPTIONS_ERROR);
+        }
+        Ok(())
+    }
+
+    pub(crate) fn is_co_operative(
+        &self,
+        connection: ConnectionId,
+        handle: Option<HandleId>,
+    ) -> bool {
+        let open = handle.and_then(|handle| self.handles.get(&(connection, handle)));
+        open.is_some_and(|open| open.options.co_operative)
+    }
+
+    pub(crate) fn find(&self, key: (ConnectionId, HandleId)) -> Option<&Handle> {
+        self.handles.get(&key)
+    }
+
+    pub(crate) fn remove(&mut self, key: (ConnectionId, HandleId)) -> Option<Handle> {
+        self.handles.remove(&key)
+    }
+}
+
+/// A queue that was deleted, and perhaps defined anew under its name, is not the one that was opened.
+fn check_same(queues: &Queues, open: &Handle) -> Result<(), Failure> {
+    match open.queue {
+        Some(id) if queues.get(id).is_none_or(|q| q.definition().is_none()) => {
+            Err(Failure::of(ReasonCode::Q_DELETED, &open.name.queue))
+        }
+        Some(_) | None => Ok(()),
+    }
+}

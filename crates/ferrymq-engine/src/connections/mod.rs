@@ -1,0 +1,56 @@
+//! Connected applications and their queue handles: browse cursors, message context and group positions.
+//!
+//! Invariants:
+//! - A handle belongs to one connection, and its number is not used again in this run.
+//! - A handle locks at most one message: the one under its cursor.
+//! - Nothing here survives a restart.
+
+mod context;
+mod handles;
+mod logical;
+
+use std::collections::BTreeMap;
+
+use crate::api::{ConnectionId, HandleId};
+use handles::Handle;
+
+pub(crate) use context::{MessageContext, check_open};
+pub(crate) use handles::{Bound, BrowseLock};
+pub(crate) use logical::{BrowseMove, GroupMove};
+
+#[derive(Debug, Default)]
+pub(crate) struct Connections {
+    handles: BTreeMap<(ConnectionId, HandleId), Handle>,
+    /// What applications call themselves.
+    applications: BTreeMap<ConnectionId, Box<str>>,
+    last_handle: u64,
+}
+
+impl Connections {
+    pub(crate) fn connect(&mut self, connection: ConnectionId, application: String) {
+        self.applications.insert(connection, application.into());
+    }
+
+    /// The name of the application; `None` for a channel or the queue manager itself.
+    pub(crate) fn application(&self, connection: ConnectionId) -> Option<&str> {
+        self.applications.get(&connection).map(AsRef::as_ref)
+    }
+
+    pub(crate) fn next_handle(&mut self) -> HandleId {
+        self.last_handle = self.last_handle.saturating_add(1);
+        HandleId(self.last_handle)
+    }
+
+    pub(crate) fn forget(&mut self, connection: ConnectionId) {
+        self.applications.remove(&connection);
+    }
+
+    /// Who has a message in hand, for the record.
+    pub(crate) fn consumer(&self, connection: ConnectionId) -> String {
+        let application = self.applications.get(&connection);
+        match application.filter(|name| !name.is_empty()) {
+            Some(application) => format!("{application} (connection {})", connection.0),
+            None => format!("connection {}", connection.0),
+        }
+    }
+}

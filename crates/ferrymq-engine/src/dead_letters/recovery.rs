@@ -1,0 +1,78 @@
+//! Restores delays, held messages and suspects from stored delivery counts.
+
+use std::time::Duration;
+
+use ferrymq_types::{DeliveryCount, ObjectId, Sequence, Timestamp};
+
+use super::DeadLetters;
+use crate::api::State;
+use crate::catalog::Catalog;
+use crate::limits::BACKOUT_THRESHOLD_REACHED;
+use crate::queues::{Failed, Queues};
+use crate::transactions::DELIVERED_MARK;
+
+impl DeadLetters {
+    /// Messages that failed wait until they are due, as before. One that somebody had when the queue manager ended failed just now. A
+    /// clock that stood wrong lets none wait longer than any failure would.
+    pub(crate) fn delay_recovered(
+        &mut self,
+        catalog: &Catalog,
+        queues: &mut Queues,
+        now: Timestamp,
+        failed: Vec<(ObjectId, Sequence, DeliveryCount)>,
+    ) {
+        for (queue, sequence, delivery) in failed {
+            let Some(entry) = queues.entry(queue, sequence) else {
+                continue;
+            };
+            if entry.state != State::Available {
+                continue;
+            }
+            if let Some(rejection) = delivery.rejection {
+                let r = *rejection;
+                let failed = Failed::new(r.reason, &r.cause, &r.consumer);
+                if r.reason != BACKOUT_THRESHOLD_REACHED
+                    || queues.is_poisoned(catalog, queue, &entry)
+                {
+                    self.hold_recovered(queues, queue, sequence, failed, r.is_accounted);
+                    continue;
+                }
+                self.last_causes.insert(sequence, failed);
+            }
+            if queues.is_poisoned(catalog, queue, &entry) {
+                let cause = "the queue manager ended while somebody had it";
+                let failed = Failed::new(BACKOUT_THRESHOLD_REACHED, cause, "");
+                self.hold_recovered(queues, queue, sequence, failed, false);
+                continue;
+            }
+            if delivery.count > 0 || delivery.due == DELIVERED_MARK.due {
+                queues.suspect(catalog, queue, sequence, delivery.count);
+            }
+            let longest = queues
+                .get(queue)
+                .and_then(|q| q.redelivery())
+                .map(|r| Duration::from_millis(r.schedule.longest));
+            let due = match (delivery.due, longest) {
+                // The delivery delay of its put.
+                (due, _) if delivery.count == 0 => due,
+                (_, None) => None,
+                (Some(due), Some(longest)) => Some(due.min(now.saturating_add(longest))),
+                (None, Some(_)) => queues
+                    .redelivery_delay(catalog, queue, &entry.message_id, delivery.count)
+                    .map(|delay| now.saturating_add(delay)),
+            };
+            if let Some(due) = due.filter(|due| *due > now) {
+                queues.delay(queue, sequence, due);
+            }
+        }
+    }
+
+    /// Has rules and alerts evaluated for every queue with dead letters.
+    pub(crate) fn recovered(&mut self, queues: &Queues) {
+        let with_dead = queues.iter().filter(|q| q.dead().is_some());
+        for queue in with_dead.map(|q| q.id()).collect::<Vec<_>>() {
+            self.rescan(queue);
+            self.supervise(queues, queue);
+        }
+    }
+}

@@ -1,0 +1,311 @@
+//! Drives gets and browses: removes the expired and poison messages that they meet, and resumes requests when
+//! the store answers or the queues report a change.
+
+use std::sync::Arc;
+
+use ferrymq_types::{Message, MessageRow, Sequence};
+
+use super::Engine;
+use crate::api::{FetchId, Fetched, RequestId, Step};
+use crate::entry::message_of;
+use crate::handlers::browse::{Lock, Looked, browse_handler};
+use crate::handlers::events::event_handler;
+use crate::handlers::get::{Unfinished, get_handler};
+use crate::handlers::moves::move_handler;
+use crate::handlers::queue_admin::queue_admin_handler;
+use crate::handlers::readers::reader_handler;
+use crate::handlers::redrive::redrive_handler;
+use crate::handlers::sender::sender_handler;
+use crate::handlers::subscriptions::subscription_handler;
+use crate::handlers::transmit::transmit_handler;
+use crate::handlers::triggers::trigger_handler;
+use crate::queues::Woken;
+use crate::requests::{FetchedFor, Pending, PendingBrowse, PendingGet, RowsFor};
+
+impl Engine {
+    /// Serves who waits for the messages that became available in this step, then starts channels whose trigger is due.
+    pub(super) fn serve(&mut self, step: &mut Step<'_>) {
+        loop {
+            self.follow(step);
+            self.release(step);
+            self.serve_browses_again(step);
+            let Some(woken) = self.queues.next_woken() else {
+                if !self.queues.has_queue_facts() {
+                    return;
+                }
+                trigger_handler!(self).fire_checks(step);
+                continue;
+            };
+            self.requests.note_walks(woken);
+            self.serve_browses(step, woken);
+            self.serve_gets(step, woken);
+            if self.queues.is_available(woken) {
+                transmit_handler!(self).serve_channel(step, woken);
+            }
+        }
+    }
+
+    /// What follows from a request: triggers of messages that came with it, events of queues that are watched. These are messages
+    /// too; it ends since trigger messages trigger nothing and each event is off once it was reported.
+    pub(super) fn follow(&mut self, step: &mut Step<'_>) {
+        if self.queues.has_retiring() {
+            queue_admin_handler!(self).retire(step);
+        }
+        while self.queues.has_traffic_facts() {
+            trigger_handler!(self).fire_arrivals(step);
+            event_handler!(self).report_performance(step);
+        }
+    }
+
+    /// Offers a message that became available to the waiting gets, in order of arrival.
+    fn serve_gets(&mut self, step: &mut Step<'_>, woken: Woken) {
+        let mut last = None;
+        while let Some((arrival, id)) = self.queues.next_waiter(woken, last) {
+            last = Some(arrival);
+            if let Some(Pending::Get(mut p)) = self.requests.resume(&mut self.queues, id) {
+                p.note(woken.key);
+                self.run_get(step, id, *p);
+            }
+        }
+    }
+
+    /// Queues in strict order that wait for nothing any more, or for another message: whoever waits there looks once more, in the
+    /// order of arrival, since any message behind the one that held them up may be wanted.
+    fn release(&mut self, step: &mut Step<'_>) {
+        for queue in self.queues.take_released() {
+            let waiting = match self.queues.get(queue) {
+                Some(q) => q.waiters().in_order(),
+                None => continue,
+            };
+            for id in waiting {
+                match self.requests.resume(&mut self.queues, id) {
+                    Some(Pending::Get(p)) => self.run_get(step, id, *p),
+                    Some(other) => self.requests.wait(id, other),
+                    None => {}
+                }
+            }
+        }
+    }
+
+    /// Shows a message that became available to the browses that wait, before a get may take it.
+    fn serve_browses(&mut self, step: &mut Step<'_>, woken: Woken) {
+        if !self.queues.offer_to_browsers(woken.queue) {
+            return;
+        }
+        let mut last = None;
+        while let Some((arrival, id)) = self.queues.next_browser(woken, last) {
+            last = Some(arrival);
+            if let Some(Pending::Browse(mut p)) = self.requests.resume(&mut self.queues, id) {
+                p.note(woken.key);
+                self.run_browse(step, id, p);
+            }
+        }
+    }
+
+    /// Lets browses look again that wait on queues of which more can be seen now, though no message came.
+    fn serve_browses_again(&mut self, step: &mut Step<'_>) {
+        while let Some(queue) = self.queues.next_to_browse_again() {
+            let Some(q) = self.queues.get(queue) else {
+                continue;
+            };
+            let is_strict = q.is_strict();
+            for id in q.browsers().in_order() {
+                if let Some(Pending::Browse(mut p)) = self.requests.resume(&mut self.queues, id) {
+                    // What stood behind a message that waited was never judged.
+                    if is_strict {
+                        p.begin_again();
+                    }
+                    self.run_browse(step, id, p);
+                }
+            }
+        }
+    }
+
+    /// Looks for a message until one is taken, one is being read, or there is none.
+    pub(super) fn run_get(&mut self, step: &mut Step<'_>, id: RequestId, p: PendingGet) {
+        let unfinished = get_handler!(self).try_get(step, id, p);
+        self.finish_get(step, id, unfinished);
+    }
+
+    /// Continues a get until it is answered or waits.
+    fn finish_get(&mut self, step: &mut Step<'_>, id: RequestId, mut next: Option<Unfinished>) {
+        while let Some(unfinished) = next {
+            let p = match unfinished {
+                Unfinished::Again(p) => p,
+                Unfinished::Expired(p, sequence) => {
+                    move_handler!(self).expire(step, &[(p.queue, sequence)]);
+                    p
+                }
+                Unfinished::Poison(p, sequence, row) => {
+                    move_handler!(self).move_poison(step, p.queue, sequence, row);
+                    p
+                }
+            };
+            next = get_handler!(self).try_get(step, id, p);
+        }
+    }
+
+    /// Looks for the next message, and waits for one if it is to.
+    pub(super) fn run_browse(&mut self, step: &mut Step<'_>, id: RequestId, p: Box<PendingBrowse>) {
+        // Within this step nobody else is served, so that it may be free for a moment.
+        let locked = browse_handler!(self).unlock_for(&p);
+        let lock = self.finish_browse(step, id, p);
+        browse_handler!(self).keep_lock(lock, locked);
+    }
+
+    /// Continues a browse until it is answered or waits.
+    fn finish_browse(
+        &mut self,
+        step: &mut Step<'_>,
+        id: RequestId,
+        mut p: Box<PendingBrowse>,
+    ) -> Lock {
+        let mut passed = 0;
+        loop {
+            match browse_handler!(self).look(step, id, p, &mut passed) {
+                Looked::Done(lock) => return lock,
+                Looked::Expired(again, sequence) => {
+                    move_handler!(self).expire(step, &[(again.queue, sequence)]);
+                    p = again;
+                }
+            }
+        }
+    }
+
+    /// What the store read, or could not.
+    pub(super) fn fetched(&mut self, step: &mut Step<'_>, fetch: FetchId, result: Fetched) {
+        // Nobody waits for it any more if it is not known.
+        let Some(fetching) = self.requests.take_fetch(fetch) else {
+            return;
+        };
+        let (queue, sequence) = (fetching.queue, fetching.sequence);
+        let read: Option<(Box<MessageRow>, Arc<Message>)> = match result {
+            Fetched::Message(row, body) => {
+                let message = message_of((*row).clone(), body);
+                Some((row, message))
+            }
+            Fetched::Damaged(what) => match self.queues.came_back(&self.bodies, queue, sequence) {
+                Some(read) => Some(read),
+                None => {
+                    self.queues.damaged(step, queue, sequence, what);
+                    None
+                }
+            },
+        };
+        let request = match fetching.what_for {
+            FetchedFor::Request(request) => request,
+            FetchedFor::Leaving(why) => {
+                return move_handler!(self).leaving_fetched(step, (queue, sequence), why, read);
+            }
+        };
+        let Some(pending) = self.requests.resume(&mut self.queues, request) else {
+            return;
+        };
+        match pending {
+            Pending::Get(p) => {
+                let unfinished = get_handler!(self).get_fetched(step, request, *p, sequence, read);
+                self.finish_get(step, request, unfinished);
+            }
+            Pending::Browse(p) => self.browse_fetched(step, request, p, sequence, read),
+            Pending::SenderGet(p) => {
+                transmit_handler!(self).sender_fetched(
+                    step,
+                    request,
+                    p,
+                    sequence,
+                    read.map(|(_, m)| m),
+                );
+            }
+            Pending::DeadLetter(p) => {
+                transmit_handler!(self).dead_letter_fetched(step, request, p, read)
+            }
+            Pending::Move(p) => {
+                redrive_handler!(self).move_message_read(step, request, p, sequence, read)
+            }
+            Pending::Retained(p) => {
+                subscription_handler!(self).retained_read(step, request, *p, read)
+            }
+        }
+    }
+
+    fn browse_fetched(
+        &mut self,
+        step: &mut Step<'_>,
+        id: RequestId,
+        p: Box<PendingBrowse>,
+        sequence: Sequence,
+        read: Option<(Box<MessageRow>, Arc<Message>)>,
+    ) {
+        let locked = browse_handler!(self).unlock_for(&p);
+        let lock = match browse_handler!(self).offer_fetched(step, id, p, sequence, read) {
+            Ok(lock) => lock,
+            Err(p) => self.finish_browse(step, id, p),
+        };
+        browse_handler!(self).keep_lock(lock, locked);
+    }
+
+    /// Rows were read: what is missing is looked at by itself, where damage is reported.
+    pub(super) fn rows_read(
+        &mut self,
+        step: &mut Step<'_>,
+        fetch: FetchId,
+        rows: Vec<(Sequence, Box<MessageRow>)>,
+    ) {
+        match self.requests.take_row_read(fetch) {
+            Some(RowsFor::Walk(id)) => {
+                if let Some(pending) =
+                    self.requests
+                        .resume_with_rows(&mut self.queues, step.now, id, rows)
+                {
+                    self.go_on(step, id, pending);
+                }
+            }
+            Some(RowsFor::Move(id)) => redrive_handler!(self).move_rows_read(step, id, rows),
+            Some(RowsFor::Leaving(read)) => move_handler!(self).leaving_rows_read(step, read, rows),
+            Some(RowsFor::Rules { queue, is_new }) => {
+                redrive_handler!(self).judge_rows(step, queue, rows, is_new)
+            }
+            None => {}
+        }
+    }
+
+    /// Goes on with the walks that paused.
+    pub(super) fn go_on_walking(&mut self, step: &mut Step<'_>) {
+        for id in self.requests.take_paused() {
+            if let Some(pending) = self.requests.resume(&mut self.queues, id) {
+                self.go_on(step, id, pending);
+            }
+        }
+    }
+
+    fn go_on(&mut self, step: &mut Step<'_>, id: RequestId, pending: Pending) {
+        match pending {
+            Pending::Get(p) => self.run_get(step, id, *p),
+            Pending::Browse(p) => self.run_browse(step, id, p),
+            // These do not walk.
+            other @ (Pending::SenderGet(_)
+            | Pending::DeadLetter(_)
+            | Pending::Move(_)
+            | Pending::Retained(_)) => {
+                self.requests.wait(id, other);
+            }
+        }
+    }
+
+    /// The request ends without an answer: what it held is given back (rule U9).
+    pub(super) fn cancel(&mut self, id: RequestId) {
+        let Some(pending) = self.requests.resume(&mut self.queues, id) else {
+            return;
+        };
+        match pending {
+            Pending::Get(p) => {
+                reader_handler!(self).abandon_get(&p);
+            }
+            Pending::SenderGet(p) => sender_handler!(self).give_back(&p),
+            Pending::Browse(_)
+            | Pending::DeadLetter(_)
+            | Pending::Move(_)
+            | Pending::Retained(_) => {}
+        }
+    }
+}

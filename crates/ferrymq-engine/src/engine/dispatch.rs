@@ -1,0 +1,565 @@
+//! Maps requests and lifecycle inputs to components and handlers.
+
+use std::sync::Arc;
+
+use ferrymq_objects::QueueManager;
+use ferrymq_types::{Position, ReasonCode, Sequence};
+
+use super::Engine;
+use super::receiver::Discard;
+use crate::api::{
+    Answer, BackOutCause, ClientReply, ClientRequest, ConnectionId, DeadLetterReply,
+    DeadLetterRequest, Failure, Put, Reply, Request, RequestId, Settlement, Step,
+};
+use crate::channels::PartnerState;
+use crate::handlers::backout::backout_handler;
+use crate::handlers::browse::browse_handler;
+use crate::handlers::commit::commit_handler;
+use crate::handlers::events::{event_handler, named_call};
+use crate::handlers::get::get_handler;
+use crate::handlers::moves::move_handler;
+use crate::handlers::open::open_handler;
+use crate::handlers::provisioning::provisioning_handler;
+use crate::handlers::publish::publish_handler;
+use crate::handlers::put::{put_handler, recognise_dead_letter};
+use crate::handlers::queue_admin::queue_admin_handler;
+use crate::handlers::readers::reader_handler;
+use crate::handlers::redrive::redrive_handler;
+use crate::handlers::sender::sender_handler;
+use crate::handlers::status::status_handler;
+use crate::handlers::subscriptions::subscription_handler;
+use crate::handlers::transmit::transmit_handler;
+use crate::queues::Cause;
+use crate::requests::{PendingDeadLetter, SenderGet};
+
+impl Engine {
+    /// Does what is asked, and what follows from it.
+    pub(super) fn ask(
+        &mut self,
+        step: &mut Step<'_>,
+        id: RequestId,
+        connection: ConnectionId,
+        request: Request,
+    ) {
+        let from = step.effects.len();
+        let call = named_call(&self.catalog, &self.connections, connection, &request);
+        self.request(step, id, connection, request);
+        if let Some(call) = call {
+            event_handler!(self).report_failed_call(
+                &self.connections,
+                step,
+                (id, connection),
+                &call,
+                from,
+            );
+        }
+        self.follow(step);
+    }
+
+    fn request(
+        &mut self,
+        step: &mut Step<'_>,
+        id: RequestId,
+        connection: ConnectionId,
+        request: Request,
+    ) {
+        let answer = match request {
+            Request::Put(put) => {
+                let unit = put.syncpoint;
+                // A repeated put still gets its first answer.
+                let answer = if self.catalog.is_draining()
+                    && put.token.and_then(|t| self.journal.outcome(t)).is_none()
+                {
+                    Err(Failure::of(
+                        ReasonCode::PUT_INHIBITED,
+                        &self.catalog.qmgr().attributes.name,
+                    ))
+                } else {
+                    self.put(step, connection, *put)
+                };
+                answer.inspect_err(|_| self.transactions.note_failed_call(connection, unit))
+            }
+            Request::Client(request) => self.client_request(step, connection, request),
+            // These may wait; they answer by themselves.
+            Request::Get(get) => match get_handler!(self).start_get(id, connection, get) {
+                Ok(get) => return self.run_get(step, id, get),
+                Err(failure) => Err(failure),
+            },
+            Request::Browse(browse) => match browse_handler!(self).start_browse(connection, browse)
+            {
+                Ok(browse) => return self.run_browse(step, id, browse),
+                Err(failure) => Err(failure),
+            },
+            Request::Move(request) => {
+                return redrive_handler!(self).move_messages(step, id, connection, *request, None);
+            }
+            Request::DeadLetters(request) => {
+                return self.dead_letter_request(step, id, connection, *request);
+            }
+            Request::Subscribe(wanted) => {
+                return subscription_handler!(self).subscribe(step, id, connection, *wanted);
+            }
+            Request::RequestPublications { handle } => {
+                return subscription_handler!(self)
+                    .request_publications(step, id, connection, handle);
+            }
+            Request::GiveRetained { subscription } => {
+                let Some(number) = self.topics.number_of(&subscription) else {
+                    return step.fail(id, Position::ZERO, ReasonCode::NO_SUBSCRIPTION);
+                };
+                return subscription_handler!(self).give_retained_now(step, id, connection, number);
+            }
+            Request::SenderGet {
+                channel,
+                messages_max,
+                bytes_max,
+                fast,
+                wait_until,
+            } => {
+                let get = SenderGet::new(
+                    connection,
+                    channel,
+                    messages_max,
+                    bytes_max,
+                    fast,
+                    wait_until,
+                );
+                return transmit_handler!(self).sender_get(step, id, get);
+            }
+            Request::SenderDeadLetter {
+                channel,
+                sequence,
+                reason,
+                report,
+            } => {
+                let dead_letter = PendingDeadLetter {
+                    connection,
+                    channel,
+                    sequence,
+                    reason,
+                    report,
+                };
+                return transmit_handler!(self).sender_dead_letter(step, id, dead_letter);
+            }
+            Request::Open {
+                name,
+                options,
+                dynamic_name,
+                selector,
+            } => open_handler!(self).open(
+                step,
+                connection,
+                name,
+                options,
+                dynamic_name.as_deref(),
+                selector,
+            ),
+            Request::Close { handle, option } => {
+                match subscription_handler!(self).close_topic(step, connection, handle, option) {
+                    Some(answer) => answer,
+                    None => queue_admin_handler!(self).close(step, connection, handle, option),
+                }
+            }
+            Request::OpenTopic { name, options } => self.topics.open_topic(
+                &self.catalog,
+                &mut self.connections,
+                connection,
+                &name,
+                options,
+            ),
+            Request::DeleteSubscription { name } => {
+                subscription_handler!(self).delete_subscription(step, &name)
+            }
+            Request::ClearRetained { topic, who } => {
+                subscription_handler!(self).clear_retained(step, &topic, &who)
+            }
+            Request::TopicStatus => Ok(self.topics.topic_status(&self.queues)),
+            Request::Inquire { handle } => status_handler!(self).inquire(connection, handle),
+            Request::Set { handle, attributes } => {
+                queue_admin_handler!(self).set(step, connection, handle, &attributes)
+            }
+            Request::DynamicQueues => Ok(status_handler!(self).dynamic_queues()),
+            Request::OpenQueues => Ok((Position::ZERO, self.connections.open_queues(&self.queues))),
+            Request::AlterQueue { queue, attributes } => {
+                queue_admin_handler!(self).alter_queue(step, &queue, &attributes)
+            }
+            Request::Unlock { handle } => reader_handler!(self).unlock_browsed(connection, handle),
+            Request::Begin { id } => {
+                self.transactions
+                    .begin(&self.catalog, &self.journal, connection, id)
+            }
+            Request::Commit { id } => {
+                commit_handler!(self).commit(&mut self.topics, step, connection, id)
+            }
+            Request::BackOut { id, cause } => {
+                backout_handler!(self).back_out(step, connection, id, &BackOutCause::said(cause))
+            }
+            Request::Settle {
+                of,
+                messages,
+                settlement,
+                cause,
+            } => {
+                let cause = BackOutCause::said(cause);
+                backout_handler!(self).settle(
+                    &mut self.topics,
+                    step,
+                    connection,
+                    (of, &messages),
+                    settlement,
+                    &cause,
+                )
+            }
+            Request::GetUnitOfWork { id } => Ok(self.journal.get_unit_of_work(id)),
+            Request::QueueStatistics { beginning } => Ok(self.queues.queue_statistics(
+                &self.catalog,
+                &beginning,
+                &self.transactions.putters(),
+            )),
+            Request::DeadGroups { after, limit } => Ok(self.queues.dead_groups(after, limit)),
+            Request::FindDead { message_id } => Ok(self.queues.find_dead(&self.bodies, message_id)),
+            Request::PlanJob(order) => redrive_handler!(self).plan_job(step, *order),
+            Request::ControlJob { id, control } => {
+                self.jobs.control_job(&mut self.journal, step, id, control)
+            }
+            Request::Jobs => Ok(self.jobs.list_jobs()),
+            Request::Alerts => Ok(self
+                .dead_letters
+                .list_alerts(&self.catalog, &self.queues, step)),
+            Request::Clear { queue, who } => queue_admin_handler!(self).clear(step, &queue, &who),
+            Request::CloseQueue {
+                queue,
+                closing,
+                who,
+            } => queue_admin_handler!(self).close_queue(step, &queue, closing, &who),
+            Request::ReopenQueue { queue } => queue_admin_handler!(self).reopen_queue(step, &queue),
+            Request::Dump { after, limit } => Ok(self.queues.dump(&self.bodies, after, limit)),
+            Request::Account {
+                after,
+                since,
+                limit,
+            } => Ok(self.journal.account_page(after, since, limit)),
+            Request::OpenSender {
+                channel,
+                transmission_queue,
+            } => sender_handler!(self).open_sender(step, connection, channel, &transmission_queue),
+            Request::PrepareBatch {
+                channel,
+                batch,
+                messages,
+                first_number,
+                last_number,
+            } => {
+                let batch = ferrymq_types::BatchInDoubt {
+                    id: batch,
+                    first_number,
+                    last_number,
+                    messages,
+                };
+                self.channels
+                    .prepare_batch(&mut self.journal, step, connection, &channel, batch)
+            }
+            Request::SettleSender {
+                channel,
+                generation,
+                last_committed,
+                last_batch,
+                partner,
+                release,
+            } => {
+                let settlement = PartnerState {
+                    generation,
+                    last_committed,
+                    last_batch,
+                    partner,
+                    release,
+                };
+                sender_handler!(self).settle_sender(step, connection, &channel, settlement)
+            }
+            Request::SenderDiscard {
+                channel,
+                sequence,
+                reason,
+            } => {
+                transmit_handler!(self).sender_discard(step, connection, &channel, sequence, reason)
+            }
+            Request::CloseSender { channel } => {
+                transmit_handler!(self).close_sender(step, connection, &channel)
+            }
+            Request::ResetSender { channel, number } => {
+                self.channels
+                    .reset_sender(&self.catalog, &mut self.journal, step, channel, number)
+            }
+            Request::ResetReceiver { channel, number } => {
+                self.channels
+                    .reset_receiver(&mut self.journal, step, &channel, number)
+            }
+            Request::ResolveSender {
+                channel,
+                resolution,
+            } => sender_handler!(self).resolve_sender(step, &channel, resolution),
+            Request::OpenReceiver {
+                channel,
+                sender,
+                sender_name,
+                generation,
+                claim,
+            } => {
+                let key = (channel, sender);
+                self.open_receiver(step, connection, key, sender_name, generation, claim)
+            }
+            Request::PutReceived { begin, puts } => {
+                self.put_received(step, connection, begin, puts)
+            }
+            Request::CommitReceived {
+                channel,
+                sender,
+                batch,
+                first_number,
+                last_number,
+            } => {
+                let numbers = (first_number, last_number);
+                self.commit_received(step, connection, (channel, sender), batch, numbers)
+            }
+            Request::ReceiverDiscard {
+                channel,
+                message_id,
+                queue,
+                reason,
+                syncpoint,
+            } => {
+                let discard = Discard {
+                    message_id,
+                    queue,
+                    reason,
+                    syncpoint,
+                };
+                self.receiver_discard(step, connection, &channel, discard)
+            }
+            Request::SetChannelStopped { channel, stopped } => {
+                Ok(self
+                    .routes
+                    .set_channel_stopped(&mut self.journal, step, &channel, stopped))
+            }
+            Request::SetChannelStarted { channel, started } => {
+                Ok(self
+                    .routes
+                    .set_channel_started(&mut self.journal, step, &channel, started))
+            }
+            Request::ChannelRows => Ok(self.channels.channel_rows(&self.routes)),
+        };
+        step.answer(id, answer);
+    }
+
+    /// Puts a message on a queue, or publishes it.
+    pub(super) fn put(
+        &mut self,
+        step: &mut Step<'_>,
+        connection: ConnectionId,
+        mut put: Put,
+    ) -> Answer {
+        // Fast messages of an older conversation must not come after those of a newer one (invariant O4).
+        if self.channels.is_superseded(connection) {
+            return Err(ReasonCode::CHANNEL_SUPERSEDED.into());
+        }
+        recognise_dead_letter(&self.catalog, &self.channels, connection, &mut put);
+        if let Some(to) = self.topics.published_to(&self.catalog, connection, &put)? {
+            return publish_handler!(self).publish(step, connection, put, to);
+        }
+        put_handler!(self).put(step, connection, put)
+    }
+
+    fn client_request(
+        &mut self,
+        step: &mut Step<'_>,
+        connection: ConnectionId,
+        request: ClientRequest,
+    ) -> Answer {
+        match request {
+            ClientRequest::Commit {
+                id,
+                failures_seen,
+                failures_outside,
+            } => {
+                let unit = self
+                    .transactions
+                    .get(id)
+                    .filter(|unit| unit.connection == connection);
+                if unit.is_some_and(|unit| {
+                    unit.failed_calls.saturating_add(failures_outside) > failures_seen
+                }) {
+                    backout_handler!(self).back_out_unit(step, id, &BackOutCause::call_failed());
+                    return Err(Failure::of(ReasonCode::BACKED_OUT, &id));
+                }
+                commit_handler!(self).commit(&mut self.topics, step, connection, id)
+            }
+            ClientRequest::BackOut { id, cause } => {
+                let cause = BackOutCause::said(cause);
+                let before = status_handler!(self).before_backout(step, id, None, &cause);
+                let (after, _) = backout_handler!(self).back_out(step, connection, id, &cause)?;
+                Ok((after, status_handler!(self).backout_reply(step, before)))
+            }
+            ClientRequest::BackOutDeliveries {
+                of,
+                messages,
+                id,
+                cause,
+            } => {
+                let (settlement, cause) = (Settlement::BackOut(id), BackOutCause::said(cause));
+                let before =
+                    status_handler!(self).before_backout(step, of, Some(&messages), &cause);
+                let (after, _) = backout_handler!(self).settle(
+                    &mut self.topics,
+                    step,
+                    connection,
+                    (of, &messages),
+                    settlement,
+                    &cause,
+                )?;
+                Ok((after, status_handler!(self).backout_reply(step, before)))
+            }
+            ClientRequest::Inquire { id } if self.transactions.is_open(id) => {
+                Ok((Position::ZERO, Reply::Client(ClientReply::Open)))
+            }
+            ClientRequest::Inquire { id } => Ok(self.journal.get_unit_of_work(id)),
+            ClientRequest::Resolve { id, age } => {
+                backout_handler!(self).fence(step, id, age);
+                Ok(self.journal.get_unit_of_work(id))
+            }
+            ClientRequest::Closing => {
+                self.transactions.note_orderly_close(connection);
+                Ok((Position::ZERO, Reply::Done))
+            }
+            ClientRequest::UnscopedIds => {
+                let ids = ClientReply::UnscopedIds(self.journal.unscoped_outcomes());
+                Ok((Position::ZERO, Reply::Client(ids)))
+            }
+            ClientRequest::Restore { queue, got } => {
+                Ok((move_handler!(self).restore(step, queue, got), Reply::Done))
+            }
+        }
+    }
+
+    /// The queue manager is to stop: gets and browses that are under way and asked for it end.
+    pub(super) fn quiesce(&mut self, step: &mut Step<'_>) {
+        self.catalog.quiesce();
+        reader_handler!(self).end_reads(step, |reader| {
+            let ends = reader.fail_if_quiescing;
+            ends.then(|| ReasonCode::Q_MGR_QUIESCING.into())
+        });
+    }
+
+    fn dead_letter_request(
+        &mut self,
+        step: &mut Step<'_>,
+        id: RequestId,
+        connection: ConnectionId,
+        request: DeadLetterRequest,
+    ) {
+        use DeadLetterReply as Answer;
+
+        let at_once = |reply| (Position::ZERO, reply);
+        let (after, reply) = match request {
+            DeadLetterRequest::Page(page, operation) => {
+                return redrive_handler!(self).move_messages(
+                    step,
+                    id,
+                    connection,
+                    *page,
+                    Some(operation),
+                );
+            }
+            DeadLetterRequest::RetrySources => {
+                at_once(Answer::Queues(self.queues.retry_sources(&self.catalog)))
+            }
+            DeadLetterRequest::UndoSources(operation) => at_once(Answer::Queues(
+                self.journal.undo_sources(&self.catalog, operation),
+            )),
+            DeadLetterRequest::State(queue, sequence) => at_once(Answer::State(
+                status_handler!(self).message_state(queue, sequence),
+            )),
+            DeadLetterRequest::Import {
+                queue,
+                messages,
+                who,
+            } => redrive_handler!(self).import(step, &queue, messages, &who),
+            DeadLetterRequest::ReleaseFault(queue) => {
+                let released =
+                    self.queues
+                        .release_fault(&self.catalog, &mut self.journal, step, &queue);
+                (
+                    released.unwrap_or(Position::ZERO),
+                    Answer::Released(released.is_some()),
+                )
+            }
+            DeadLetterRequest::FirstOfGroups(places) => {
+                let firsts = places
+                    .into_iter()
+                    .map(|place| self.queues.first_of_group(place).unwrap_or(Sequence::ZERO));
+                at_once(Answer::Positions(firsts.collect()))
+            }
+            DeadLetterRequest::TakeOverdue => {
+                at_once(Answer::Overdue(self.dead_letters.take_overdue()))
+            }
+            DeadLetterRequest::Statistics => {
+                at_once(Answer::Statistics(self.dead_letter_statistics()))
+            }
+        };
+        step.reply(id, after, Ok(reply.into()));
+    }
+
+    pub(super) fn definitions_changed(&mut self, step: &mut Step<'_>, qmgr: Arc<QueueManager>) {
+        let before = self.catalog.replace(&qmgr);
+        let could_trigger = match self.catalog.changed_queues(&before) {
+            Some(changed) => queue_admin_handler!(self).adopt_changed(step, &before, changed),
+            None => {
+                let could_trigger =
+                    provisioning_handler!(self).adopt_definitions(&mut self.events, step.now);
+                queue_admin_handler!(self).drop_queues(step);
+                could_trigger
+            }
+        };
+        if before.redelivery != self.catalog.qmgr().redelivery {
+            self.dead_letters
+                .count_overdue(&self.catalog, &self.queues, step.now);
+        }
+        sender_handler!(self).drop_channels(step, &before);
+        subscription_handler!(self).adopt_topics(step, &before);
+        if before.clusters != self.catalog.qmgr().clusters {
+            queue_admin_handler!(self).adopt_clusters(step);
+        }
+        move_handler!(self).end_inhibited_reads(step);
+        sender_handler!(self).end_inhibited_senders(step);
+        for queue in could_trigger {
+            self.queues
+                .trigger_channel(&self.catalog, &mut self.journal, step, queue, true, None);
+            self.queues.check_trigger(queue, Cause::Changed);
+        }
+        move_handler!(self).retry_poison(step);
+    }
+
+    /// The connection is gone: what it waited for ends, what it did not commit is backed out (invariant A5).
+    pub(super) fn disconnect(&mut self, step: &mut Step<'_>, connection: ConnectionId) {
+        let requests: Vec<RequestId> = self.requests.of_connection(connection).collect();
+        for id in requests {
+            self.cancel(id);
+        }
+        backout_handler!(self).back_out_all(step, connection);
+        subscription_handler!(self).close_topics(step, connection);
+        queue_admin_handler!(self).close_all(step, connection);
+        sender_handler!(self).disconnect_channels(connection);
+        self.connections.forget(connection);
+        self.transactions.forget(connection);
+    }
+
+    /// An orderly stop: returns the messages of sessions that have not ended yet, so that the next start does not take it for a crash.
+    pub(super) fn stop(&mut self, step: &mut Step<'_>) {
+        self.catalog.quiesce();
+        // No waiting get may take what returns now.
+        reader_handler!(self).end_reads(step, |_| Some(ReasonCode::STOPPING.into()));
+        for connection in self.transactions.holders() {
+            backout_handler!(self).back_out_all(step, connection);
+        }
+        event_handler!(self).report_stopping(step);
+    }
+}

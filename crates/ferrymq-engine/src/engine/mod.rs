@@ -1,0 +1,270 @@
+//! The engine owns the components, and dispatches each input to a component or a handler.
+
+mod delivery;
+mod dispatch;
+mod receiver;
+mod recovery;
+mod timers;
+
+use std::sync::Arc;
+
+use ferrymq_objects::{
+    CHANNEL_EVENT_QUEUE, QUEUE_MANAGER_EVENT_QUEUE, QueueManager, STATISTICS_QUEUE,
+};
+use ferrymq_types::{
+    Epoch, Message, ObjectId, PCF_COMMAND_CHANNEL_EVENT, PCF_COMMAND_CHANNEL_STATISTICS, Position,
+    QueueName, Sequence, Timestamp,
+};
+
+use crate::api::{DeadLetterStatistics, DumpItem, Effect, Input, Step};
+use crate::bodies::Bodies;
+use crate::catalog::Catalog;
+use crate::channels::Channels;
+use crate::connections::Connections;
+use crate::dead_letters::DeadLetters;
+use crate::events::Events;
+use crate::handlers::events::event_handler;
+use crate::handlers::messages::message_handler;
+use crate::handlers::moves::move_handler;
+use crate::handlers::queue_admin::queue_admin_handler;
+use crate::jobs::Jobs;
+use crate::journal::Journal;
+use crate::queues::{QueueState, Queues};
+use crate::requests::Requests;
+use crate::routes::Routes;
+use crate::topics::Topics;
+use crate::transactions::Transactions;
+
+pub use recovery::EngineBuilder;
+
+/// A queue manager that decides. Fed with inputs by one caller, which performs the effects in their order.
+///
+/// A [`Effect::Fetch`] may name a message whose write set was appended a moment before: it is to be read behind that.
+#[derive(Debug)]
+pub struct Engine {
+    catalog: Catalog,
+    journal: Journal,
+    bodies: Bodies,
+    queues: Queues,
+    routes: Routes,
+    connections: Connections,
+    transactions: Transactions,
+    channels: Channels,
+    topics: Topics,
+    jobs: Jobs,
+    dead_letters: DeadLetters,
+    events: Events,
+    requests: Requests,
+}
+
+impl Engine {
+    fn new(qmgr: Arc<QueueManager>) -> Self {
+        Self {
+            topics: Topics::new(&qmgr),
+            catalog: Catalog::new(qmgr),
+            journal: Journal::default(),
+            bodies: Bodies::default(),
+            queues: Queues::default(),
+            routes: Routes::default(),
+            connections: Connections::default(),
+            transactions: Transactions::default(),
+            channels: Channels::default(),
+            jobs: Jobs::default(),
+            dead_letters: DeadLetters::default(),
+            events: Events::default(),
+            requests: Requests::default(),
+        }
+    }
+
+    /// Takes one input and appends what is to be done. `now` may stand still or go back: nothing is early for it.
+    pub fn step(&mut self, now: Timestamp, input: Input, effects: &mut Vec<Effect>) {
+        self.clamp(now);
+        let mut step = Step { now, effects };
+        match input {
+            Input::Requests {
+                connection,
+                requests,
+            } => {
+                for (id, request) in requests {
+                    self.ask(&mut step, id, connection, request);
+                }
+            }
+            Input::Connected {
+                connection,
+                application,
+            } => {
+                self.connections.connect(connection, application);
+            }
+            Input::Happened(event) => {
+                let queue = match event.command {
+                    PCF_COMMAND_CHANNEL_STATISTICS => STATISTICS_QUEUE,
+                    PCF_COMMAND_CHANNEL_EVENT => CHANNEL_EVENT_QUEUE,
+                    _ => QUEUE_MANAGER_EVENT_QUEUE,
+                };
+                event_handler!(self).put_event(&mut step, queue, &event, Position::ZERO);
+                self.follow(&mut step);
+            }
+            Input::Stopping => {
+                message_handler!(self).discard_non_persistent_dead(&mut step);
+                self.stop(&mut step);
+            }
+            Input::Cancelled { id } => self.cancel(id),
+            Input::Shown {
+                connection,
+                unit,
+                messages,
+            } => self.transactions.shown_in(connection, unit, messages),
+            Input::Disconnected { connection } => self.disconnect(&mut step, connection),
+            Input::Fetched { fetch, result } => self.fetched(&mut step, fetch, result),
+            Input::RowsRead { fetch, rows } => {
+                self.rows_read(&mut step, fetch, rows);
+            }
+            Input::ReadAhead { queue, messages } => {
+                self.queues
+                    .was_read_ahead(&mut self.bodies, queue, messages)
+            }
+            Input::Spilled { sequences, result } => self.bodies.spilled(&step, sequences, result),
+            Input::DefinitionsChanged(qmgr) => self.definitions_changed(&mut step, qmgr),
+            Input::Ticked => self.tick(&mut step),
+            Input::Quiesced => self.quiesce(&mut step),
+            Input::SpaceChanged { puts_allowed } => {
+                self.catalog.allow_puts(puts_allowed);
+                // A transmission queue may have found no room.
+                queue_admin_handler!(self).adopt_clusters(&mut step);
+            }
+            Input::ChannelChanged { channel, health } => {
+                move_handler!(self).channel_changed(&mut step, channel, health);
+            }
+        }
+        if self.queues.has_retiring() {
+            queue_admin_handler!(self).retire(&mut step);
+        }
+        self.serve(&mut step);
+        move_handler!(self).log_dead_arrivals(&mut step);
+        self.bodies.spill_over(&mut step);
+    }
+
+    /// Refuses puts with 2051 from now on. Messages can still be got, moved and sent.
+    pub const fn refuse_new_messages(&mut self) {
+        self.catalog.drain();
+    }
+
+    /// The position of the last write set.
+    #[must_use]
+    pub const fn position(&self) -> Position {
+        self.journal.position()
+    }
+
+    /// The run of the queue manager.
+    #[must_use]
+    pub const fn epoch(&self) -> Epoch {
+        self.journal.epoch()
+    }
+
+    /// The definitions in force.
+    #[must_use]
+    pub const fn queue_manager(&self) -> &Arc<QueueManager> {
+        self.catalog.qmgr()
+    }
+
+    /// The id of a local queue by its name; `None` if no definition has it.
+    #[must_use]
+    pub fn queue_id(&self, name: &QueueName) -> Option<ObjectId> {
+        self.catalog.local(name).ok()
+    }
+
+    /// `CURDEPTH` of a local queue; `None` if no definition has it.
+    #[must_use]
+    pub fn depth(&self, name: &QueueName) -> Option<u64> {
+        let id = self.queue_id(name)?;
+        self.queues.get(id).map(QueueState::depth)
+    }
+
+    /// Units of work that are open.
+    #[must_use]
+    pub fn open_units_of_work(&self) -> usize {
+        self.transactions.open_count()
+    }
+
+    /// Requests that wait for a message or for the store.
+    #[must_use]
+    pub fn waiting_requests(&self) -> usize {
+        self.requests.count()
+    }
+
+    /// Bytes of non-persistent messages in memory.
+    #[must_use]
+    pub const fn non_persistent_bytes(&self) -> u64 {
+        self.bodies.non_persistent_bytes()
+    }
+
+    /// Bytes of persistent messages that are kept in memory beside the store.
+    #[must_use]
+    pub const fn cache_bytes(&self) -> u64 {
+        self.bodies.cache_bytes()
+    }
+
+    /// Bytes that open units of work hold.
+    #[must_use]
+    pub const fn unit_of_work_bytes(&self) -> u64 {
+        self.transactions.bytes()
+    }
+
+    /// Dead-letter counts and the terms of the conservation check.
+    #[must_use]
+    pub fn dead_letter_statistics(&self) -> DeadLetterStatistics {
+        let on_queues = self.queues.iter().map(QueueState::depth).sum();
+        self.journal
+            .statistics(on_queues, self.queues.dead_totals())
+    }
+
+    /// The non-persistent messages that a clean stop keeps: those of `NPMCLASS(HIGH)` queues, unless a channel may have sent them.
+    pub fn kept_over_restart(&self) -> impl Iterator<Item = DumpItem> {
+        self.queues.kept_over_restart(&self.bodies)
+    }
+
+    /// Takes the data of a non-persistent message that [`crate::EngineBuilder::message`] was given, before the first step. Without
+    /// this call the message is expected in a spill file.
+    pub fn restore_data(&mut self, queue: ObjectId, sequence: Sequence, message: Message) {
+        if self.queues.entry(queue, sequence).is_some() {
+            self.bodies.keep(sequence, Arc::new(message));
+        }
+    }
+
+    /// Bytes that are being written aside, for back pressure: beyond [`crate::Limits::spill_window_bytes`] puts are refused.
+    #[must_use]
+    pub const fn spill_backlog_bytes(&self) -> u64 {
+        self.bodies.spill_backlog_bytes()
+    }
+
+    #[cfg(test)]
+    pub(crate) const fn catalog(&self) -> &Catalog {
+        &self.catalog
+    }
+
+    #[cfg(test)]
+    pub(crate) const fn bodies(&self) -> &Bodies {
+        &self.bodies
+    }
+
+    #[cfg(test)]
+    pub(crate) const fn queues(&self) -> &Queues {
+        &self.queues
+    }
+
+    #[cfg(test)]
+    pub(crate) const fn transactions(&self) -> &Transactions {
+        &self.transactions
+    }
+
+    #[cfg(test)]
+    pub(crate) const fn requests(&self) -> &Requests {
+        &self.requests
+    }
+
+    /// Removes a message without a record, as a defect would.
+    #[cfg(test)]
+    pub(crate) fn lose_message(&mut self, queue: ObjectId, sequence: Sequence) {
+        message_handler!(self).take_off(queue, sequence);
+    }
+}

@@ -1,0 +1,222 @@
+//! From stored rows to an engine.
+
+use std::sync::Arc;
+
+use ferrymq_objects::QueueManager;
+use ferrymq_types::{
+    AccountEntry, BodyId, DeliveryCount, Epoch, JobRow, MessageRow, ObjectId, Position, QueueName,
+    QueueRow, ReceiverRow, SenderRow, Sequence, StandingRow, SubscriptionRow, Timestamp,
+    UnitOfWorkRow,
+};
+
+use super::Engine;
+use crate::api::{Effect, State, Step};
+use crate::entry::{entry_of, length_of};
+use crate::handlers::events::event_handler;
+use crate::handlers::moves::move_handler;
+use crate::handlers::provisioning::provisioning_handler;
+use crate::handlers::queue_admin::queue_admin_handler;
+use crate::handlers::subscriptions::subscription_handler;
+use crate::limits::Limits;
+
+/// Builds an engine from the rows of a store, in any order and without bodies; a new queue manager has none.
+#[derive(Debug)]
+pub struct EngineBuilder {
+    engine: Engine,
+    now: Timestamp,
+    /// Messages that were shown without a commit.
+    failed: Vec<(ObjectId, Sequence, DeliveryCount)>,
+    /// Messages that stopped their queue.
+    pub(crate) faulted: Vec<(ObjectId, Sequence)>,
+    /// Messages that jobs sent on their way.
+    sent: Vec<(ObjectId, Sequence, u32)>,
+}
+
+impl EngineBuilder {
+    /// An engine that goes on after `position` of the journal, in run `epoch`.
+    #[must_use]
+    pub fn new(qmgr: Arc<QueueManager>, epoch: Epoch, position: Position, now: Timestamp) -> Self {
+        let mut engine = Engine::new(qmgr);
+        engine.journal.resume(epoch, position);
+        // First, so that each message takes its place in the order of its queue as it comes.
+        provisioning_handler!(engine).adopt_definitions(&mut engine.events, now);
+        Self {
+            engine,
+            now,
+            failed: Vec::new(),
+            faulted: Vec::new(),
+            sent: Vec::new(),
+        }
+    }
+
+    /// The run and the position to go on from, for a store that knows them only after it has given its rows.
+    pub fn resume(&mut self, epoch: Epoch, position: Position) {
+        self.engine.journal.resume(epoch, position);
+    }
+
+    /// Numbers generated message ids from `first` on, instead of by epoch. To be called after [`Self::resume`].
+    pub fn message_ids_from(&mut self, first: u64) {
+        self.engine.journal.message_ids_from(first);
+    }
+
+    /// Sets limits other than the default ones.
+    pub fn limits(&mut self, limits: Limits) {
+        self.engine.catalog.set_limits(limits);
+        self.engine.journal.set_limits(limits);
+        self.engine.bodies.set_limits(limits);
+    }
+
+    /// A persistent message, how often it was shown without a commit (0 if there is no such row), which is its backout count now
+    /// (rule U14), and when it is delivered again.
+    pub fn message(
+        &mut self,
+        queue: ObjectId,
+        sequence: Sequence,
+        row: &MessageRow,
+        delivery: DeliveryCount,
+    ) {
+        self.engine
+            .journal
+            .number_used(sequence.get().max(row.body.get()));
+        if row.body.get() != sequence.get() {
+            self.engine.bodies.recover_reference(row.body);
+        }
+        self.engine
+            .topics
+            .recover_message(queue, sequence, &row.descriptor.properties);
+        let state = State::Available;
+        let mut entry = entry_of(&row.descriptor, row.body, length_of(row), state);
+        entry.backout_count = delivery.count;
+        entry.journaled_count = delivery.count;
+        if delivery.count > 0 || delivery.due.is_some() || delivery.rejection.is_some() {
+            self.failed.push((queue, sequence, delivery));
+        }
+        let record = row.descriptor.failure.as_ref();
+        if let Some(sent) = record.and_then(|record| record.sent.as_ref()) {
+            self.sent.push((queue, sequence, sent.job));
+        }
+        if record.is_some_and(|record| record.faulted && record.removed.is_none()) {
+            self.faulted.push((queue, sequence));
+        }
+        self.engine.journal.count_entered();
+        self.engine
+            .queues
+            .recover_message(queue, sequence, &entry, row);
+    }
+
+    /// A queue.
+    pub fn queue(&mut self, queue: ObjectId, row: QueueRow) {
+        self.engine.queues.recover_queue(queue, &row);
+        if let Some(definition) = row.definition {
+            provisioning_handler!(self.engine).recover_dynamic(
+                &mut self.engine.events,
+                queue,
+                definition,
+                self.now,
+            );
+        }
+    }
+
+    /// The counters.
+    pub fn counters(&mut self, sequence: Sequence, body: BodyId) {
+        self.engine.journal.recover_counters(sequence, body);
+    }
+
+    /// A sending channel.
+    pub fn sender(&mut self, row: SenderRow) {
+        self.engine.channels.recover_sender(row);
+    }
+
+    /// A receiving channel.
+    pub fn receiver(&mut self, row: ReceiverRow) {
+        self.engine.channels.recover_receiver(row);
+    }
+
+    /// How a channel stands.
+    pub fn standing(&mut self, row: StandingRow) {
+        self.engine.routes.recover(row);
+    }
+
+    /// The outcome of a unit of work.
+    pub fn unit_of_work(&mut self, row: UnitOfWorkRow) {
+        self.engine.journal.recover_outcome(row);
+    }
+
+    /// A redrive job.
+    pub fn job(&mut self, row: JobRow) {
+        self.engine.jobs.recover(row);
+    }
+
+    /// A durable subscription.
+    pub fn subscription(&mut self, row: SubscriptionRow) {
+        self.engine.journal.number_used(row.number);
+        self.engine.topics.recover_subscription(row);
+    }
+
+    /// An account entry.
+    pub fn account(&mut self, entry: AccountEntry) {
+        self.engine.journal.recover_account(entry);
+    }
+
+    /// The engine. Effects are those of its first step: reports, triggers that are due, deletions that were under way.
+    #[must_use]
+    pub fn finish(self, effects: &mut Vec<Effect>) -> Engine {
+        let mut engine = self.engine;
+        let mut step = Step {
+            now: self.now,
+            effects,
+        };
+        engine.queues.recovered(&engine.catalog, self.now);
+        engine.journal.restart_retention(self.now);
+        engine.channels.lock_recovered(&mut engine.queues);
+        engine.queues.upgrade_faults(&mut engine.journal, &mut step);
+        for (queue, sequence) in self.faulted {
+            engine
+                .dead_letters
+                .hold_faulted(&mut engine.queues, queue, sequence);
+        }
+        for (queue, sequence, job) in self.sent {
+            engine.jobs.sent(queue, sequence, job);
+        }
+        engine.jobs.recovered();
+        engine.dead_letters.recovered(&engine.queues);
+        let unknown: Vec<(ObjectId, QueueName, u64)> = engine
+            .queues
+            .iter()
+            .filter(|q| q.definition().is_none())
+            .map(|q| (q.id(), q.name().clone(), q.depth()))
+            .collect();
+        queue_admin_handler!(engine).drop_queues(&mut step);
+        for (id, name, messages) in unknown {
+            if engine.queues.get(id).is_some() {
+                engine.queues.report_unknown(&mut step, id, name, messages);
+            }
+        }
+        subscription_handler!(engine).recover_subscriptions(&mut step);
+        // Only now do the queues of subscriptions have their policies.
+        engine.dead_letters.delay_recovered(
+            &engine.catalog,
+            &mut engine.queues,
+            self.now,
+            self.failed,
+        );
+        queue_admin_handler!(engine).adopt_clusters(&mut step);
+        event_handler!(engine).report_started(&mut step);
+        // What failed for the last time when the queue manager ended leaves now, not when somebody comes upon it.
+        move_handler!(engine).retry_poison(&mut step);
+        engine.follow(&mut step);
+        engine.queues.discard_woken();
+        let queues: Vec<ObjectId> = engine.queues.iter().map(|q| q.id()).collect();
+        for queue in queues {
+            engine.queues.trigger_channel(
+                &engine.catalog,
+                &mut engine.journal,
+                &mut step,
+                queue,
+                true,
+                None,
+            );
+        }
+        engine
+    }
+}

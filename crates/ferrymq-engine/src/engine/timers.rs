@@ -1,0 +1,93 @@
+//! Runs the components' timers in a fixed order, and moves their deadlines when the wall clock steps.
+
+use ferrymq_types::{Sequence, Timestamp};
+
+use super::Engine;
+use crate::api::{RequestId, Step};
+use crate::handlers::availability::availability_handler;
+use crate::handlers::backout::backout_handler;
+use crate::handlers::moves::move_handler;
+use crate::handlers::redrive::redrive_handler;
+use crate::handlers::subscriptions::subscription_handler;
+use crate::handlers::transmit::transmit_handler;
+use crate::requests::Pending;
+
+impl Engine {
+    /// When [`crate::Input::Ticked`] is wanted next; `None` is never, until another step.
+    #[must_use]
+    pub fn next_tick(&self) -> Option<Timestamp> {
+        [
+            self.journal.next_tick(),
+            self.bodies.next_tick(),
+            self.queues.next_tick(),
+            self.routes.is_rerouting().then_some(Timestamp::ZERO),
+            self.transactions.next_tick(&self.catalog),
+            self.topics.next_end(),
+            self.jobs.due(),
+            self.dead_letters.next_tick(),
+            self.requests.next_tick(),
+        ]
+        .into_iter()
+        .flatten()
+        .min()
+    }
+
+    pub(super) fn tick(&mut self, step: &mut Step<'_>) {
+        move_handler!(self).scan_expiry(step);
+        availability_handler!(self).redeliver(step);
+        redrive_handler!(self).attend(step);
+        redrive_handler!(self).run_jobs(step);
+        self.dead_letters
+            .look_at_queues(&self.catalog, &self.queues, step);
+        self.transactions
+            .write_notes(&mut self.journal, &mut self.queues, step);
+        if self.dead_letters.is_poison_retry_due(step.now) {
+            move_handler!(self).retry_poison(step);
+        }
+        backout_handler!(self).end_idle_units(step);
+        subscription_handler!(self).expire_subscriptions(step);
+        self.queues.lapse_marks(step.now);
+        self.go_on_walking(step);
+        move_handler!(self).reroute(step);
+        self.end_waits(step);
+        self.journal.forget_outcomes(step);
+        self.bodies.retry_spill(step);
+    }
+
+    /// Ends the waits that are over: each looks once more, and is answered 2033.
+    fn end_waits(&mut self, step: &mut Step<'_>) {
+        let over: Vec<RequestId> = self.requests.overdue(step.now);
+        for id in over {
+            match self.requests.resume(&mut self.queues, id) {
+                Some(Pending::Get(p)) => self.run_get(step, id, *p),
+                Some(Pending::Browse(p)) => self.run_browse(step, id, p),
+                Some(Pending::SenderGet(p)) => transmit_handler!(self).run_sender_get(step, id, p),
+                // These do not wait for a time.
+                Some(
+                    other @ (Pending::DeadLetter(_) | Pending::Move(_) | Pending::Retained(_)),
+                ) => {
+                    self.requests.wait(id, other);
+                }
+                None => {}
+            }
+        }
+    }
+
+    /// The clock has stepped by `millis` to `now`. Moves message expiry, redelivery delays and waits by as much, and keeps outcomes
+    /// for their full time. Returns the highest sequence of a message whose expiry moved: stored rows still have the old time.
+    pub fn clock_stepped(&mut self, now: Timestamp, millis: i64) -> Option<Sequence> {
+        let shift =
+            |at: Timestamp| Timestamp::from_millis(at.as_millis().saturating_add_signed(millis));
+        self.journal.restart_retention(now);
+        self.requests.shift_waits(shift);
+        self.queues.shift_deadlines(&mut self.bodies, shift)
+    }
+
+    /// A clock that stepped back must not stop what is done every so often.
+    pub(super) fn clamp(&mut self, now: Timestamp) {
+        self.journal.clamp(now);
+        self.queues.clamp(now);
+        self.transactions.clamp(&self.catalog, now);
+        self.dead_letters.clamp(now);
+    }
+}

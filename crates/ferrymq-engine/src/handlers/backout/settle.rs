@@ -1,0 +1,68 @@
+//! Settling: some of what a unit of work has locked ends, or goes over to another one. So a consumer that holds many messages
+//! makes each final by itself, or together with what it puts.
+
+use ferrymq_types::{Sequence, UnitOfWorkId};
+
+use super::BackoutHandler;
+use crate::api::{Answer, BackOutCause, ConnectionId, Reply, Settlement, Step};
+use crate::handlers::commit::{CommitRecord, commit_handler};
+use crate::topics::Topics;
+
+impl BackoutHandler<'_> {
+    pub(crate) fn settle(
+        &mut self,
+        topics: &mut Topics,
+        step: &mut Step<'_>,
+        connection: ConnectionId,
+        (of, messages): (UnitOfWorkId, &[Sequence]),
+        settlement: Settlement,
+        cause: &BackOutCause,
+    ) -> Answer {
+        let (id, commits) = match settlement {
+            Settlement::Commit(id) => (id, true),
+            Settlement::BackOut(id) => (id, false),
+            Settlement::Join(id) => {
+                let joined =
+                    self.transactions
+                        .join(self.catalog, self.queues, connection, of, messages, id);
+                return joined
+                    .inspect_err(|_| self.transactions.note_failed_call(connection, Some(id)));
+            }
+        };
+        if let Some(id) = id
+            && self.journal.outcome(id).is_some()
+        {
+            // Asked again: answered as the first time.
+            return if commits {
+                commit_handler!(self).commit(topics, step, connection, id)
+            } else {
+                self.back_out(step, connection, id, cause)
+            };
+        }
+        self.transactions.own_unit(connection, of)?;
+        // A unit of work of its own, under the caller's id or one that only this step knows.
+        let unit = id.unwrap_or(UnitOfWorkId::NONE);
+        self.transactions
+            .begin(self.catalog, self.journal, connection, unit)?;
+        let locked = match self.transactions.take_locked(of, messages) {
+            Ok(locked) => locked,
+            Err(failure) => {
+                self.transactions.close_unit(self.queues, unit);
+                return Err(failure);
+            }
+        };
+        self.transactions.give_locked(self.queues, unit, locked);
+        let position = if commits {
+            let record = match id {
+                Some(_) => CommitRecord::Outcome,
+                None => CommitRecord::Nothing,
+            };
+            commit_handler!(self).commit_unit(step, unit, record)
+        } else if id.is_some() {
+            self.back_out_unit(step, unit, cause)
+        } else {
+            self.back_out_quietly(step, unit, cause)
+        };
+        Ok((position, Reply::Done))
+    }
+}

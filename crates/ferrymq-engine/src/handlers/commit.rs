@@ -1,0 +1,258 @@
+//! Adds puts to a unit of work, and commits it in one write set.
+
+use std::sync::Arc;
+
+use ferrymq_types::{
+    Change, DeliveryCount, Message, ObjectId, Position, ReasonCode, Sequence, UnitOfWorkId,
+    UnitOfWorkOutcome, UnitOfWorkRow,
+};
+
+use super::handler;
+use crate::api::{Answer, ConnectionId, Failure, Reply, State, Step};
+use crate::bodies::{Bodies, memory_bytes};
+use crate::catalog::Catalog;
+use crate::connections::Connections;
+use crate::dead_letters::DeadLetters;
+use crate::entry::{Entry, ROW_BYTES, new_entry, row_of};
+use crate::handlers::availability::availability_handler;
+use crate::handlers::messages::message_handler;
+use crate::handlers::routing::Report;
+use crate::jobs::Jobs;
+use crate::journal::Journal;
+use crate::queues::{Cause, Queues, Watched};
+use crate::topics::Topics;
+use crate::transactions::{PendingTrigger, Transactions};
+
+handler! {
+    CommitHandler, commit_handler! in commit;
+    reads {
+        catalog: Catalog,
+    }
+    writes {
+        journal: Journal,
+        bodies: Bodies,
+        queues: Queues,
+        connections: Connections,
+        transactions: Transactions,
+        jobs: Jobs,
+        dead_letters: DeadLetters,
+    }
+}
+
+/// What a commit adds to the write set.
+pub(crate) enum CommitRecord {
+    /// The outcome, for whoever asks.
+    Outcome,
+    /// Nothing: nobody knows an id to ask by.
+    Nothing,
+    /// The outcome of a put with a token.
+    Token(UnitOfWorkRow),
+    /// The state of a receiving channel (rule U5).
+    Channel(Change),
+}
+
+impl CommitHandler<'_> {
+    pub(crate) fn commit(
+        &mut self,
+        topics: &mut Topics,
+        step: &mut Step<'_>,
+        connection: ConnectionId,
+        id: UnitOfWorkId,
+    ) -> Answer {
+        if let Some(outcome) = self.journal.outcome(id) {
+            // Asked again: answered as the first time, if this was a unit of work and it committed.
+            return match (outcome.row.outcome, outcome.row.message_id) {
+                (UnitOfWorkOutcome::Committed, None) => Ok((outcome.position, Reply::Done)),
+                (UnitOfWorkOutcome::BackedOut, _) => Err(Failure::of(ReasonCode::BACKED_OUT, &id)),
+                (UnitOfWorkOutcome::Committed, Some(_)) => {
+                    Err(Failure::of(ReasonCode::UOW_NOT_AVAILABLE, &id))
+                }
+            };
+        }
+        self.transactions.own_unit(connection, id)?;
+        let position = self.commit_publishing(topics, step, id, CommitRecord::Outcome);
+        Ok((position, Reply::Done))
+    }
+
+    /// Commits: all puts become visible and all gets final in one write set (invariants A2, A3). A unit of work that changed
+    /// nothing durable writes nothing, and its outcome is remembered in memory only: after a crash there is nothing that it
+    /// could tell.
+    pub(crate) fn commit_unit(
+        &mut self,
+        step: &mut Step<'_>,
+        id: UnitOfWorkId,
+        record: CommitRecord,
+    ) -> Position {
+        self.commit_replacing(step, id, record, Vec::new())
+    }
+
+    /// As [`Self::commit_unit`], for a unit of work that may contain retained publications.
+    pub(crate) fn commit_publishing(
+        &mut self,
+        topics: &mut Topics,
+        step: &mut Step<'_>,
+        id: UnitOfWorkId,
+        record: CommitRecord,
+    ) -> Position {
+        let retained = self.transactions.take_retained(id);
+        let replaced = topics.replace_retained(self.queues, retained);
+        self.commit_replacing(step, id, record, replaced)
+    }
+
+    /// Commits, and removes the `replaced` retained publications in the same write set.
+    fn commit_replacing(
+        &mut self,
+        step: &mut Step<'_>,
+        id: UnitOfWorkId,
+        record: CommitRecord,
+        replaced: Vec<(ObjectId, Sequence, Entry)>,
+    ) -> Position {
+        let Some(mut unit) = self.transactions.close_unit(self.queues, id) else {
+            return Position::ZERO;
+        };
+        self.connections
+            .unit_ended(unit.connection, &unit.moved_handles, id, true);
+        // A report of a delivery is put by what delivers.
+        let reports = unit.gets.values().filter_map(|locked| locked.report);
+        unit.puts.extend(reports.map(|r| (r.queue, r.sequence)));
+        let mut changes = Vec::new();
+        for &(queue, sequence) in &unit.puts {
+            if let Some(entry) = self.queues.entry(queue, sequence)
+                && entry.is_persistent()
+                && let Some(message) = self.bodies.get(sequence).cloned()
+            {
+                let row = row_of(&message, entry.body);
+                let is_first = self.bodies.is_first_reference(entry.body);
+                let body = is_first.then(|| message.body.clone());
+                self.queues
+                    .changes_of_put(queue, sequence, row, body, &mut changes);
+                if let Some(due) = unit.delays.get(&sequence) {
+                    let delivery = DeliveryCount {
+                        due: Some(*due),
+                        ..DeliveryCount::of(0)
+                    };
+                    changes.push(Change::SetDeliveryCount {
+                        queue,
+                        sequence,
+                        delivery,
+                    });
+                }
+            }
+        }
+        for (sequence, locked) in &unit.gets {
+            if let Some(entry) = self.queues.entry(locked.queue, *sequence) {
+                self.bodies
+                    .changes_of_removal(locked.queue, *sequence, &entry, &mut changes);
+            }
+        }
+        debug_assert!(
+            unit.retains.is_empty(),
+            "publications need commit_publishing"
+        );
+        for (queue, sequence, entry) in &replaced {
+            self.bodies
+                .changes_of_removal(*queue, *sequence, entry, &mut changes);
+        }
+        let entries = self
+            .journal
+            .account_entries(step.now, unit.notes, &mut changes);
+        let outcome = match record {
+            CommitRecord::Outcome => Some(UnitOfWorkRow {
+                id,
+                outcome: UnitOfWorkOutcome::Committed,
+                time: step.now,
+                message_id: None,
+            }),
+            CommitRecord::Nothing => None,
+            CommitRecord::Token(row) => Some(row),
+            CommitRecord::Channel(change) => {
+                changes.push(change);
+                None
+            }
+        };
+        if let (Some(row), false) = (&outcome, changes.is_empty()) {
+            changes.push(Change::SetUnitOfWork(row.clone()));
+        }
+        let position = self.journal.write_any(step, changes);
+        let mut after = position;
+        for (sequence, locked) in &unit.gets {
+            // A commit that writes nothing still says that these messages were there (rule U7).
+            if let Some(removed) = message_handler!(self).remove(locked.queue, *sequence) {
+                after = after.max(removed.entry.position);
+            }
+            self.queues.watch(self.catalog, locked.queue, Watched::Left);
+            self.queues.changed(locked.queue, position);
+        }
+        for (queue, sequence, _) in replaced {
+            message_handler!(self).remove(queue, sequence);
+            self.queues.changed(queue, position);
+        }
+        for (queue, sequence) in unit.puts {
+            self.queues.count_committed_put(queue, step.now);
+            availability_handler!(self).show(queue, sequence, position);
+            if let Some(due) = unit.delays.get(&sequence) {
+                self.queues.delay(queue, sequence, *due);
+                if id != UnitOfWorkId::NONE {
+                    // While uncommitted it counted for the trigger, and may have kept another message from being the first.
+                    self.queues.check_trigger(queue, Cause::Closed);
+                }
+            }
+        }
+        self.show_triggers(step, &unit.triggers, true, after);
+        self.journal.account_written(step, entries, position);
+        if let Some(row) = outcome {
+            self.journal
+                .remember_outcome(row, after, position > Position::ZERO);
+        }
+        after
+    }
+
+    /// Shows the trigger messages of a unit of work that ended, however it did; those of `TRIGTYPE(EVERY)` only if it was
+    /// committed.
+    pub(crate) fn show_triggers(
+        &mut self,
+        step: &Step<'_>,
+        triggers: &[PendingTrigger],
+        committed: bool,
+        after: Position,
+    ) {
+        for trigger in triggers {
+            let (queue, sequence) = (trigger.queue, trigger.sequence);
+            if committed || trigger.if_backed_out {
+                self.queues.count_put(queue, step.now);
+                availability_handler!(self).show(queue, sequence, after);
+            } else {
+                message_handler!(self).remove(queue, sequence);
+            }
+        }
+    }
+
+    /// A report that becomes visible with the unit of work.
+    pub(crate) fn report_in_unit(&mut self, unit: UnitOfWorkId, report: Report) {
+        match report {
+            Report::To { queue, message } => {
+                let bytes = memory_bytes(&message);
+                let write_bytes = (message.stored_length() as u64).saturating_add(ROW_BYTES);
+                self.put_in_unit(unit, queue, *message, bytes, write_bytes);
+            }
+            Report::Nowhere(note) => {
+                self.transactions.note(unit, note);
+            }
+        }
+    }
+
+    pub(crate) fn put_in_unit(
+        &mut self,
+        unit: UnitOfWorkId,
+        queue: ObjectId,
+        message: Message,
+        bytes: u64,
+        write_bytes: u64,
+    ) {
+        let sequence = self.journal.next_sequence();
+        let entry = new_entry(&message, sequence, State::Uncommitted);
+        message_handler!(self).insert(queue, sequence, entry, Some(Arc::new(message)));
+        self.transactions
+            .add_put(self.queues, unit, queue, sequence, bytes, write_bytes);
+    }
+}

@@ -1,0 +1,243 @@
+//! Adds, shows and removes a message in every component that tracks it.
+
+use std::ops::Bound::Unbounded;
+use std::sync::Arc;
+
+use ferrymq_objects::{NonPersistentClass, Usage};
+use ferrymq_types::{AccountReason, Change, Message, ObjectId, Position, ReasonCode, Sequence};
+
+use super::handler;
+use crate::api::{State, Step};
+use crate::bodies::{Bodies, memory_bytes};
+use crate::catalog::Catalog;
+use crate::dead_letters::DeadLetters;
+use crate::entry::{Entry, ROW_BYTES, new_entry, row_of};
+use crate::handlers::availability::availability_handler;
+use crate::jobs::{Fate, Jobs};
+use crate::journal::{Detail, Journal, Note};
+use crate::limits::CHANGES_PER_WRITE_SET;
+use crate::queues::{Known, Queues};
+use crate::transactions::PendingReport;
+
+handler! {
+    MessageHandler, message_handler! in messages;
+    reads {
+        catalog: Catalog,
+    }
+    writes {
+        journal: Journal,
+        bodies: Bodies,
+        queues: Queues,
+        jobs: Jobs,
+        dead_letters: DeadLetters,
+    }
+}
+
+/// A message that was taken away.
+pub(crate) struct Removed {
+    pub(crate) entry: Entry,
+    /// Its bytes, if they were in memory.
+    pub(crate) message: Option<Arc<Message>>,
+}
+
+impl MessageHandler<'_> {
+    /// Adds a message in its state; with its bytes, if they are in hand.
+    pub(crate) fn insert(
+        &mut self,
+        queue: ObjectId,
+        sequence: Sequence,
+        entry: Entry,
+        message: Option<Arc<Message>>,
+    ) {
+        self.journal.count_entered();
+        let known = message
+            .as_ref()
+            .and_then(|message| Known::of(&message.descriptor, &message.header));
+        if known.is_some()
+            && let Some(message) = &message
+            && let Some(q) = self.queues.get(queue).filter(|q| q.keeps_expired())
+        {
+            self.dead_letters.note_put(q.name(), sequence, message);
+        }
+        self.place_on(queue, sequence, entry, message, known);
+    }
+
+    /// As [`MessageHandler::insert`], for a message that may come from another queue. `known` describes a dead letter.
+    pub(crate) fn place_on(
+        &mut self,
+        queue: ObjectId,
+        sequence: Sequence,
+        entry: Entry,
+        message: Option<Arc<Message>>,
+        known: Option<Known>,
+    ) {
+        let Some(is_dead) = self.queues.insert(queue, sequence, entry, known) else {
+            return;
+        };
+        if is_dead {
+            self.dead_letters.supervise(self.queues, queue);
+        }
+        if let Some(message) = message {
+            self.bodies.insert(sequence, &entry, message);
+        }
+    }
+
+    /// Adds a message that everybody sees, as of a write set.
+    pub(crate) fn insert_shown(
+        &mut self,
+        queue: ObjectId,
+        sequence: Sequence,
+        mut entry: Entry,
+        message: Arc<Message>,
+        position: Position,
+    ) {
+        entry.state = State::Available;
+        entry.position = position;
+        self.insert(queue, sequence, entry, Some(message));
+        if let Some(available) = self.queues.announce(queue, sequence, &entry, true) {
+            availability_handler!(self).shown(queue, sequence, available);
+        }
+    }
+
+    /// Takes a message away that needs no entry in the message log: it was got or transmitted, or its put was backed out.
+    pub(crate) fn remove(&mut self, queue: ObjectId, sequence: Sequence) -> Option<Removed> {
+        let removed = self.take_off(queue, sequence)?;
+        self.journal.count_left();
+        if let Some(job) = self.jobs.let_go(queue, sequence) {
+            let definition = self.queues.get(queue).and_then(|q| q.definition());
+            let is_sent = definition.is_some_and(|d| d.usage == Usage::Transmission);
+            self.jobs.tell(
+                job,
+                if is_sent {
+                    Fate::Forwarded
+                } else {
+                    Fate::Consumed
+                },
+            );
+        }
+        Some(removed)
+    }
+
+    /// Takes a message off its queue. The caller moves it or logs its removal.
+    pub(crate) fn take_off(&mut self, queue: ObjectId, sequence: Sequence) -> Option<Removed> {
+        let entry = self.queues.remove(queue, sequence)?;
+        self.dead_letters.forget(sequence);
+        let message = self.bodies.remove(sequence, &entry);
+        Some(Removed { entry, message })
+    }
+
+    /// Takes messages away that nobody got: expired, cleared. One write set, with an account entry for each, and with the changes
+    /// that belong to it.
+    pub(crate) fn take_away(
+        &mut self,
+        step: &mut Step<'_>,
+        messages: &[(ObjectId, Sequence)],
+        reason: &AccountReason,
+        who: &str,
+        mut changes: Vec<Change>,
+    ) -> Position {
+        let mut notes = Vec::with_capacity(messages.len());
+        for &(queue, sequence) in messages {
+            let Some(name) = self.queues.get(queue).map(|q| q.name().clone()) else {
+                continue;
+            };
+            self.jobs.left(queue, sequence, Fate::Gone);
+            let is_logged = self.queues.is_dead(queue, sequence) && self.catalog.puts_allowed();
+            let Some(Removed { entry, .. }) = self.take_off(queue, sequence) else {
+                continue;
+            };
+            self.bodies
+                .changes_of_removal(queue, sequence, &entry, &mut changes);
+            notes.push(Note {
+                message_id: entry.message_id,
+                from: name,
+                to: None,
+                reason: *reason,
+                who: who.to_owned(),
+                cause_hash: 0,
+                durable: entry.is_persistent() || is_logged,
+                detail: Detail::removal(None),
+            });
+        }
+        let entries = self.journal.account_entries(step.now, notes, &mut changes);
+        let position = self.journal.write_any(step, changes);
+        for &(queue, _) in messages {
+            self.queues.changed(queue, position);
+        }
+        self.journal.account_written(step, entries, position);
+        position
+    }
+
+    /// Puts a message that the queue manager itself made, outside any unit of work, which shows what `after` made; the caller has
+    /// checked that it fits.
+    pub(crate) fn put_made(
+        &mut self,
+        step: &mut Step<'_>,
+        queue: ObjectId,
+        message: Message,
+        after: Position,
+    ) -> Position {
+        let sequence = self.journal.next_sequence();
+        let entry = new_entry(&message, sequence, State::Available);
+        let mut changes = Vec::new();
+        if entry.is_persistent() {
+            let row = row_of(&message, entry.body);
+            let body = Some(message.body.clone());
+            self.queues
+                .changes_of_put(queue, sequence, row, body, &mut changes);
+        }
+        let position = self.journal.write_any(step, changes).max(after);
+        self.queues.count_put(queue, step.now);
+        self.insert_shown(queue, sequence, entry, Arc::new(message), position);
+        position
+    }
+
+    /// Adds a report that nobody sees before the unit of work of what it reports ends.
+    pub(crate) fn add_pending_report(
+        &mut self,
+        queue: ObjectId,
+        message: Message,
+    ) -> PendingReport {
+        let bytes = memory_bytes(&message);
+        let write_bytes = (message.stored_length() as u64).saturating_add(ROW_BYTES);
+        let sequence = self.journal.next_sequence();
+        let entry = new_entry(&message, sequence, State::Uncommitted);
+        self.insert(queue, sequence, entry, Some(Arc::new(message)));
+        PendingReport {
+            queue,
+            sequence,
+            bytes,
+            write_bytes,
+        }
+    }
+
+    /// Logs the loss of the non-persistent dead letters when the queue manager stops.
+    pub(crate) fn discard_non_persistent_dead(&mut self, step: &mut Step<'_>) {
+        let mut lost = Vec::new();
+        for q in self.queues.iter() {
+            if q.definition()
+                .is_some_and(|d| d.non_persistent_class == NonPersistentClass::High)
+            {
+                continue;
+            }
+            let dead = q
+                .dead()
+                .into_iter()
+                .flat_map(|dead| dead.sequences(Unbounded));
+            let is_lost = |sequence: &Sequence| {
+                q.entry(*sequence)
+                    .is_some_and(|entry| !entry.is_persistent() && !entry.state.is_held())
+            };
+            lost.extend(dead.filter(is_lost).map(|sequence| (q.id(), sequence)));
+        }
+        // The log would not keep more entries.
+        lost.truncate(self.catalog.limits().account_entries_max);
+        let (reason, who) = (
+            AccountReason::Discarded(ReasonCode::Q_MGR_STOPPING),
+            self.catalog.myself(),
+        );
+        for some in lost.chunks(CHANGES_PER_WRITE_SET) {
+            self.take_away(step, some, &reason, &who, Vec::new());
+        }
+    }
+}

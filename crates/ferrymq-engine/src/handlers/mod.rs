@@ -1,0 +1,55 @@
+//! Operations that span components.
+//!
+//! A handler has no state. It borrows the components that it declares for the length of one call, and uses them through their methods.
+//! A component that only a few of its methods need is an argument of those. A handler may call the handlers below it, never one above.
+
+pub(crate) mod availability;
+pub(crate) mod backout;
+pub(crate) mod browse;
+pub(crate) mod commit;
+pub(crate) mod events;
+pub(crate) mod get;
+pub(crate) mod messages;
+pub(crate) mod moves;
+pub(crate) mod open;
+pub(crate) mod planning;
+pub(crate) mod provisioning;
+pub(crate) mod publish;
+pub(crate) mod put;
+pub(crate) mod queue_admin;
+pub(crate) mod readers;
+pub(crate) mod redrive;
+pub(crate) mod routing;
+pub(crate) mod sender;
+pub(crate) mod status;
+pub(crate) mod subscriptions;
+pub(crate) mod transmit;
+pub(crate) mod triggers;
+
+/// Declares a handler: a struct of references to components, and a macro that borrows them.
+///
+/// `put_handler!(self)` builds a `PutHandler` from the fields of the engine or of another handler.
+/// It compiles only if `self` has each of those components, with write access where the handler needs it.
+macro_rules! handler {
+    (
+        $handler:ident, $borrow:ident! in $module:ident;
+        reads { $($read:ident: $read_type:ty,)* }
+        writes { $($write:ident: $write_type:ty,)* }
+    ) => {
+        pub(crate) struct $handler<'a> {
+            $(pub(crate) $read: &'a $read_type,)*
+            $(pub(crate) $write: &'a mut $write_type,)*
+        }
+
+        macro_rules! $borrow {
+            ($owner:expr) => {
+                $crate::handlers::$module::$handler {
+                    $($read: &$owner.$read,)*
+                    $($write: &mut $owner.$write,)*
+                }
+            };
+        }
+        pub(crate) use $borrow;
+    };
+}
+use handler;

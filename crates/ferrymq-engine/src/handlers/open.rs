@@ -1,0 +1,199 @@
+//! `MQOPEN` of a queue, which may create it from a model.
+
+use std::sync::Arc;
+
+use ferrymq_objects::{Binding, Queue, Target};
+use ferrymq_selector::Selector;
+use ferrymq_types::{ObjectId, Position, ReasonCode};
+
+use super::handler;
+use crate::api::{Answer, ConnectionId, Failure, ObjectName, OpenOptions, Opened, Reply, Step};
+use crate::catalog::Catalog;
+use crate::connections::{Bound, Connections, check_open};
+use crate::dead_letters::DeadLetters;
+use crate::events::Events;
+use crate::handlers::provisioning::provisioning_handler;
+use crate::journal::Journal;
+use crate::queues::{Cause, Queues};
+use crate::requests::Requests;
+use crate::routes::{Routes, Wish};
+use crate::topics::{Topics, topic_of_alias};
+
+handler! {
+    OpenHandler, open_handler! in open;
+    reads {}
+    writes {
+        catalog: Catalog,
+        journal: Journal,
+        queues: Queues,
+        routes: Routes,
+        connections: Connections,
+        topics: Topics,
+        dead_letters: DeadLetters,
+        events: Events,
+        requests: Requests,
+    }
+}
+
+impl OpenHandler<'_> {
+    /// Opens a queue. The answer waits until a permanent dynamic queue that this made is durable.
+    pub(crate) fn open(
+        &mut self,
+        step: &mut Step<'_>,
+        connection: ConnectionId,
+        mut name: ObjectName,
+        mut options: OpenOptions,
+        dynamic_name: Option<&str>,
+        selector: Option<Arc<Selector>>,
+    ) -> Answer {
+        let reads = options.input.is_some() || options.browse;
+        let asks = reads || options.output || options.inquire || options.set;
+        if !asks || (options.co_operative && !options.browse) {
+            return Err(Failure::of(ReasonCode::OPTIONS_ERROR, &name.queue));
+        }
+        check_open(&options, &name.queue)?;
+        self.catalog.check_quiescing(options.fail_if_quiescing)?;
+        if selector.is_some() && !reads {
+            return Err(Failure::of(
+                ReasonCode::SELECTOR_INVALID_FOR_TYPE,
+                &name.queue,
+            ));
+        }
+        if let Some(to) = topic_of_alias(self.catalog, &name)? {
+            return self.topics.open_publisher(
+                self.catalog,
+                self.connections,
+                connection,
+                to,
+                options,
+            );
+        }
+        let handle = self
+            .topics
+            .next_handle(self.catalog, self.connections, connection)?;
+        if let (Some(asked), Some(model)) = (dynamic_name, self.catalog.model(&name)) {
+            let creator = (connection, handle);
+            name = ObjectName::local(provisioning_handler!(self).create_dynamic(
+                self.events,
+                step,
+                &model,
+                asked,
+                creator,
+            )?);
+            options.may_delete = true;
+        }
+        let mut opened = Opened {
+            handle,
+            resolved_queue: name.queue.to_string(),
+            resolved_queue_manager: self.catalog.qmgr().attributes.name.to_string(),
+        };
+        let mut bound = None;
+        let queue = self.resolve_open(&name, options, &mut opened, &mut bound)?;
+        let input = options.input.map(|of| self.queues.actual_use(queue, of));
+        let mut after = Position::ZERO;
+        if let Some(id) = queue
+            && let Some(q) = self.queues.get_mut(id)
+        {
+            let is_first = q.inputs() == 0;
+            q.opened(input, options.output);
+            // A permanent dynamic queue may not be durable yet.
+            after = q.last_change();
+            if is_first && input.is_some() {
+                self.events
+                    .opened_for_input(self.queues, id, Cause::Changed);
+            }
+        }
+        let actual = OpenOptions { input, ..options };
+        self.connections
+            .insert((connection, handle), name, actual, queue, selector, bound);
+        if let Some(id) = queue.filter(|_| options.co_operative) {
+            self.queues.co_operates(id);
+        }
+        if queue.is_none_or(|id| !self.catalog.is_dynamic(id)) {
+            after = Position::ZERO;
+        }
+        Ok((after, Reply::Opened(opened)))
+    }
+
+    /// The local queue that an open comes to, if it comes to one.
+    fn resolve_open(
+        &mut self,
+        name: &ObjectName,
+        options: OpenOptions,
+        opened: &mut Opened,
+        bound: &mut Option<Bound>,
+    ) -> Result<Option<ObjectId>, Failure> {
+        let reads = options.input.is_some() || options.browse || options.set;
+        let mut queue = None;
+        if options.output || !reads {
+            queue = self.resolve_output(name, options, opened, bound)?;
+        }
+        if reads {
+            let id = self.queues.resolve_input(self.catalog, name)?;
+            queue = Some(id);
+            self.queues.check_sharing(id, options.input)?;
+            if let Some(q) = self.queues.get(id) {
+                opened.resolved_queue = q.name().to_string();
+            }
+        }
+        Ok(queue)
+    }
+
+    fn resolve_output(
+        &mut self,
+        name: &ObjectName,
+        options: OpenOptions,
+        opened: &mut Opened,
+        bound: &mut Option<Bound>,
+    ) -> Result<Option<ObjectId>, Failure> {
+        let qmgr = Arc::clone(self.catalog.qmgr());
+        let mut resolution = qmgr
+            .resolve_for_output(&name.queue, name.queue_manager.as_ref())
+            .map_err(|reason| Failure::of(reason, &name.queue))?;
+        if let Target::Cluster(target) = &resolution.target {
+            let place = target.places.first().and_then(|place| place.queue);
+            let first = resolution.path.first().copied();
+            let first = first.or_else(|| place.map(|q| &*q.definition));
+            let default = first.map(Queue::default_binding).unwrap_or_default();
+            // There is nothing to choose when the queue manager was named.
+            let asked = options.binding.unwrap_or(default);
+            let binding = match target.queue_manager {
+                Some(_) => Binding::Open,
+                None => asked,
+            };
+            if binding != Binding::Open {
+                *bound = Some(Bound {
+                    binding,
+                    place: None,
+                });
+                // Nobody knows yet where they go.
+                opened.resolved_queue_manager.clear();
+                return Ok(None);
+            }
+            let resolved = self.routes.resolve(&qmgr, name, &Wish::default())?;
+            resolution = resolved.resolution;
+            *bound = Some(Bound {
+                binding,
+                place: resolved.place,
+            });
+        }
+        match resolution.target {
+            Target::Cluster(target) => {
+                Err(Failure::of(ReasonCode::UNEXPECTED_ERROR, &target.queue))
+            }
+            Target::Local(local) => {
+                opened.resolved_queue = local.base.name.to_string();
+                Ok(Some(local.base.id))
+            }
+            Target::Remote {
+                remote_queue,
+                remote_queue_manager,
+                ..
+            } => {
+                opened.resolved_queue = remote_queue.to_string();
+                opened.resolved_queue_manager = remote_queue_manager.to_string();
+                Ok(None)
+            }
+        }
+    }
+}

@@ -1,0 +1,410 @@
+//! What becomes of a message that failed: it is delivered again, at once or later, or it leaves its queue along the chain of those
+//! that take what failed. Everything here is decided in the step of the failure, whatever made it: a rollback, the loss of a
+//! connection, an application that rejects the message, the end of its time.
+//!
+//! Sources: IBM MQ, "Handling poison messages" (`BOTHRESH`, `BOQNAME`, dead-letter queue, report options); redelivery policies,
+//! dead-letter queues of one queue and expiry queues are ours.
+
+use bytes::Bytes;
+use ferrymq_objects::{DefinitionType, Enabled, ExpiryAction, LocalQueue, Queue, Usage};
+use ferrymq_types::{
+    ATTRIBUTE_MAX, AccountReason, DeadLetterHeader, Death, MESSAGE_LENGTH_MAX, MessageDescriptor,
+    MessageRow, ObjectId, Persistence, QueueName, ReasonCode, RequestedReport, Sequence,
+};
+
+use super::{Apart, Moved, Plan, PlanningHandler};
+use crate::api::Step;
+use crate::entry::{ROW_BYTES, length_of, message_of};
+use crate::handlers::provisioning::provisioning_handler;
+use crate::handlers::routing::{Destination, Report, on_way_as_dead, routing_handler};
+use crate::limits::BACKOUT_THRESHOLD_REACHED;
+use crate::queues::{EXPIRED, Failed, Place, goes_in_circles};
+
+impl PlanningHandler<'_> {
+    /// Plans a move that may lead to another queue manager.
+    pub(crate) fn plan_way(
+        &mut self,
+        step: &Step<'_>,
+        (queue, sequence): (ObjectId, Sequence),
+        row: &MessageRow,
+        way: &Destination,
+        mut moved: Moved,
+        plan: &mut Plan,
+    ) {
+        let message = (moved.descriptor, moved.header);
+        (moved.descriptor, moved.header) = on_way_as_dead(self.catalog, step, way, message);
+        self.plan_move(queue, sequence, row, &way.queue, moved, plan);
+    }
+
+    /// The queue that a policy names, if it can take a message from `from`. It is made if it is not there, in the write set of the
+    /// message that comes to it first.
+    fn policy_target(
+        &mut self,
+        step: &Step<'_>,
+        from: ObjectId,
+        name: &str,
+        usage: Usage,
+        length: u64,
+        plan: &mut Plan,
+    ) -> Result<LocalQueue, ReasonCode> {
+        let local = self.off_queue(step, name, usage, plan)?;
+        self.queues.check_target(from, &local, length)?;
+        Ok(local)
+    }
+
+    /// A queue for messages that failed, by its name, if messages can be put there. It is made if it is not there, in the write set
+    /// of the message that comes to it first.
+    pub(crate) fn off_queue(
+        &mut self,
+        step: &Step<'_>,
+        name: &str,
+        usage: Usage,
+        plan: &mut Plan,
+    ) -> Result<LocalQueue, ReasonCode> {
+        let name = QueueName::new(name).map_err(|_| ReasonCode::UNKNOWN_OBJECT_NAME)?;
+        let is_dead_letter_queue = self
+            .catalog
+            .qmgr()
+            .attributes
+            .dead_letter_queue_name
+            .as_ref()
+            == Some(&name);
+        let local = match self.catalog.qmgr().queues.get(&name) {
+            Some(Queue::Local(local)) if local.usage == usage || is_dead_letter_queue => {
+                local.clone()
+            }
+            Some(_) => return Err(ReasonCode::OBJECT_TYPE_ERROR),
+            None => self.create_off_queue(step, name, usage, plan)?,
+        };
+        if local.base.put == Enabled::No {
+            return Err(ReasonCode::PUT_INHIBITED);
+        }
+        Ok(local)
+    }
+
+    /// Makes a dead-letter, an expiry or a poison queue: a permanent dynamic one, which takes whatever comes.
+    fn create_off_queue(
+        &mut self,
+        step: &Step<'_>,
+        name: QueueName,
+        usage: Usage,
+        plan: &mut Plan,
+    ) -> Result<LocalQueue, ReasonCode> {
+        let mut definition = LocalQueue::with_defaults(name);
+        definition.usage = usage;
+        definition.max_depth = ATTRIBUTE_MAX;
+        definition.max_message_length = MESSAGE_LENGTH_MAX;
+        definition.definition_type = DefinitionType::PermanentDynamic;
+        definition.base.altered = step.now;
+        definition.created = step.now;
+        let (definition, change) = provisioning_handler!(self).add_dynamic(definition, step.now)?;
+        plan.changes.push(change);
+        Ok(definition)
+    }
+
+    /// What the record of a message says after this failure; `None` if the failure closes a circle. `to` is where it was going, if it was
+    /// on a transmission queue.
+    fn died(
+        &self,
+        step: &Step<'_>,
+        (queue, sequence): (ObjectId, Sequence),
+        mut descriptor: MessageDescriptor,
+        failed: &Failed,
+        who: &str,
+        to: Option<&Place>,
+    ) -> Option<MessageDescriptor> {
+        let q = self.queues.get(queue)?;
+        let count = q.entry(sequence).map_or(0, |entry| entry.backout_count);
+        let mut record = descriptor.failure.take().unwrap_or_default();
+        if goes_in_circles(self.catalog, q, &record, failed.reason) {
+            return None;
+        }
+        let (name, queue_manager) = match to {
+            Some((name, queue_manager)) => (name, queue_manager),
+            None => (q.name(), &self.catalog.qmgr().attributes.name),
+        };
+        let death = Death {
+            reason: failed.reason,
+            cause_hash: failed.cause_hash,
+            cause: failed.cause.to_string(),
+            queue_manager: queue_manager.clone(),
+            queue: name.clone(),
+            sequence,
+            failed: 0,
+            last_consumer: failed.consumer.to_string(),
+            time: step.now,
+            by: who.to_owned(),
+        };
+        record.die(death, count);
+        descriptor.failure = Some(record);
+        Some(descriptor)
+    }
+
+    /// Plans the move of a message that failed: to the backout queue, else to the dead-letter queue that the policies name, else to
+    /// that of the queue manager. If none takes it, it stays and is passed over (invariants B2 to B5). Says whether it left.
+    ///
+    /// One whose putter wants to hear of that goes by itself, behind the others, with its report.
+    pub(crate) fn plan_failed(
+        &mut self,
+        step: &mut Step<'_>,
+        queue: ObjectId,
+        sequence: Sequence,
+        mut row: Box<MessageRow>,
+        failed: Failed,
+        plan: &mut Plan,
+    ) -> bool {
+        let failed = self.dead_letters.explain(sequence, failed);
+        let (report, persistence) = (row.descriptor.report, row.descriptor.persistence);
+        let reported = failed.reason != EXPIRED && report.exception() != RequestedReport::No;
+        if reported && !plan.is_alone {
+            plan.apart.push(Apart {
+                queue,
+                sequence,
+                row: Some(row),
+                why: failed.leaving(),
+            });
+            return false;
+        }
+        let to = match self
+            .queues
+            .as_addressed(self.catalog, queue, &row, step.now)
+        {
+            Some((addressed, to)) => {
+                row = addressed;
+                Some(to)
+            }
+            None => None,
+        };
+        let length = u64::from(length_of(&row));
+        let who = self.catalog.myself();
+        let place = (queue, sequence);
+        let descriptor = if reported {
+            row.descriptor.clone()
+        } else {
+            // No report is to tell how it was.
+            std::mem::take(&mut row.descriptor)
+        };
+        let died = self.died(step, place, descriptor, &failed, &who, to.as_ref());
+        let Some(descriptor) = died else {
+            let reason = ReasonCode::ROUTE_LOOP;
+            self.plan_hold(step, place, failed, reason, plan);
+            return false;
+        };
+        let mut moved = Moved {
+            descriptor,
+            header: row.header.clone(),
+            new_body: None,
+            reason: AccountReason::BackedOut,
+            who,
+        };
+        let definition = self.queues.get(queue).and_then(|q| q.definition());
+        let backout_queue = definition.and_then(|d| d.backout_requeue_name.clone());
+        let way = backout_queue
+            .map(|n| routing_handler!(self).way_to(queue, &n, &moved.descriptor, length));
+        let mut refusal = match way {
+            Some(Ok(way)) => {
+                self.plan_way(step, place, &row, &way, moved, plan);
+                return true;
+            }
+            Some(Err(reason)) => {
+                self.dead_letters.note_refusal(self.queues, queue, sequence);
+                reason
+            }
+            None => BACKOUT_THRESHOLD_REACHED,
+        };
+        let redelivery = self.queues.policy_for(self.catalog, queue, to.as_ref());
+        let non_persistent = match persistence {
+            Persistence::NonPersistent => true,
+            Persistence::Persistent => false,
+        };
+        let is_kept = redelivery
+            .as_ref()
+            .is_none_or(|r| r.dead_letter_non_persistent);
+        if non_persistent && !is_kept {
+            self.plan_exception_report(step, sequence, &row, &failed, plan);
+            self.plan_discard(queue, sequence, failed.reason, moved.who, plan);
+            return true;
+        }
+        if let Some(name) = redelivery.and_then(|r| r.dead_letter_queue) {
+            match self.policy_target(step, queue, &name, Usage::DeadLetter, length, plan) {
+                Ok(target) => {
+                    self.plan_exception_report(step, sequence, &row, &failed, plan);
+                    moved.reason = AccountReason::DeadLettered(failed.reason);
+                    self.plan_move(queue, sequence, &row, &target, moved, plan);
+                    return true;
+                }
+                Err(reason) => {
+                    self.dead_letters.note_refusal(self.queues, queue, sequence);
+                    if refusal == BACKOUT_THRESHOLD_REACHED {
+                        refusal = reason;
+                    }
+                }
+            }
+        }
+        if report.discard() && self.plan_exception_report(step, sequence, &row, &failed, plan) {
+            self.plan_discard(queue, sequence, failed.reason, moved.who, plan);
+            return true;
+        }
+        if failed.reason != BACKOUT_THRESHOLD_REACHED {
+            refusal = failed.reason;
+        }
+        let with_header = length.saturating_add(DeadLetterHeader::LENGTH as u64);
+        match routing_handler!(self).way_to_dead_letters(queue, &moved.descriptor, with_header) {
+            Ok(way) => {
+                if !report.discard() {
+                    self.plan_exception_report(step, sequence, &row, &failed, plan);
+                }
+                let (name, queue_manager) = match (&to, self.queues.get(queue)) {
+                    (Some((name, queue_manager)), _) => (name.as_str(), queue_manager),
+                    (None, Some(q)) => (q.name().as_str(), &self.catalog.qmgr().attributes.name),
+                    (None, None) => ("", &self.catalog.qmgr().attributes.name),
+                };
+                moved.header = DeadLetterHeader::wrap(
+                    &mut moved.descriptor,
+                    &row.header,
+                    refusal,
+                    name,
+                    queue_manager.as_str(),
+                    "backout",
+                    step.now,
+                );
+                moved.reason = AccountReason::DeadLettered(refusal);
+                self.plan_way(step, place, &row, &way, moved, plan);
+                true
+            }
+            Err(reason) => {
+                if self
+                    .catalog
+                    .qmgr()
+                    .attributes
+                    .dead_letter_queue_name
+                    .is_some()
+                {
+                    self.dead_letters.note_refusal(self.queues, queue, sequence);
+                }
+                self.plan_hold(step, place, failed, reason, plan);
+                false
+            }
+        }
+    }
+
+    /// Plans the report about a message that could not be processed, if its putter asked for one. Says whether the message may be
+    /// discarded then: not if it was to be returned whole and nobody takes it.
+    ///
+    /// Source: IBM MQ, "Handling poison messages": `MQRO_EXCEPTION` and `MQRO_DISCARD_MSG`.
+    fn plan_exception_report(
+        &mut self,
+        step: &mut Step<'_>,
+        sequence: Sequence,
+        row: &MessageRow,
+        failed: &Failed,
+        plan: &mut Plan,
+    ) -> bool {
+        let requested = row.descriptor.report.exception();
+        let whole = match requested {
+            RequestedReport::No => return true,
+            // That is reported as such, if it is.
+            _ if failed.reason == EXPIRED => return true,
+            RequestedReport::WithoutData | RequestedReport::WithData => false,
+            RequestedReport::WithFullData => true,
+        };
+        // What is in memory has what was in front of the message on its way; the row has not.
+        let in_memory = plan.message.as_ref().or(self.bodies.get(sequence));
+        let body = in_memory.map_or_else(Bytes::new, |message| message.body.clone());
+        let message = message_of(row.clone(), body);
+        let reason = failed.reason.get();
+        let report =
+            routing_handler!(self).make_report(step, &message, requested, reason, ROW_BYTES);
+        let returns = match &report {
+            Some(Report::To { message: made, .. }) => made.data_length() >= message.data_length(),
+            Some(Report::Nowhere(_)) | None => false,
+        };
+        if whole && !returns && row.descriptor.report.discard() {
+            return false;
+        }
+        self.plan_report(report, plan);
+        true
+    }
+
+    /// Plans that a message goes for good, with an account entry.
+    fn plan_discard(
+        &mut self,
+        queue: ObjectId,
+        sequence: Sequence,
+        reason: ReasonCode,
+        who: String,
+        plan: &mut Plan,
+    ) {
+        let reason = if reason == EXPIRED {
+            AccountReason::Expired
+        } else {
+            AccountReason::Discarded(reason)
+        };
+        self.plan_removal(queue, sequence, reason, who, plan);
+    }
+
+    /// Plans the move of a message whose time has passed: what failed before counts as failed, whatever is to become of messages that
+    /// expire.
+    pub(crate) fn plan_expired(
+        &mut self,
+        step: &mut Step<'_>,
+        queue: ObjectId,
+        sequence: Sequence,
+        row: Box<MessageRow>,
+        plan: &mut Plan,
+    ) {
+        let Some(entry) = self.queues.entry(queue, sequence) else {
+            return;
+        };
+        if self.queues.expires_as_failed(self.catalog, queue, &entry) {
+            let failed = Failed::expired(ReasonCode::EXPIRED_AFTER_FAILURE);
+            self.plan_failed(step, queue, sequence, row, failed, plan);
+            return;
+        }
+        let who = self.catalog.myself();
+        let addressed = self
+            .queues
+            .as_addressed(self.catalog, queue, &row, step.now);
+        let redelivery =
+            self.queues
+                .policy_for(self.catalog, queue, addressed.as_ref().map(|(_, to)| to));
+        let failed = Failed::expired(EXPIRED);
+        match redelivery {
+            Some(r) if r.expiry_action == ExpiryAction::ExpiryQueue => {
+                let (row, to) = match addressed {
+                    Some((row, to)) => (row, Some(to)),
+                    None => (row, None),
+                };
+                let place = (queue, sequence);
+                let length = u64::from(length_of(&row));
+                let (name, usage) = (&r.expiry_queue, Usage::Expiry);
+                let target = self.policy_target(step, queue, name, usage, length, plan);
+                let descriptor = row.descriptor.clone();
+                let descriptor = self.died(step, place, descriptor, &failed, &who, to.as_ref());
+                match (target, descriptor) {
+                    (Ok(target), Some(descriptor)) => {
+                        let moved = Moved {
+                            descriptor,
+                            header: row.header.clone(),
+                            new_body: None,
+                            reason: AccountReason::Expired,
+                            who,
+                        };
+                        self.plan_move(queue, sequence, &row, &target, moved, plan);
+                    }
+                    (Err(why), _) => {
+                        self.dead_letters.note_refusal(self.queues, queue, sequence);
+                        self.plan_hold(step, place, failed, why, plan);
+                    }
+                    (Ok(_), None) => {
+                        self.plan_hold(step, place, failed, ReasonCode::ROUTE_LOOP, plan);
+                    }
+                }
+            }
+            Some(r) if r.expiry_action == ExpiryAction::DeadLetter => {
+                self.plan_failed(step, queue, sequence, row, failed, plan);
+            }
+            Some(_) | None => self.plan_discard(queue, sequence, EXPIRED, who, plan),
+        }
+    }
+}

@@ -1,0 +1,375 @@
+//! Plans moves between queues. A plan changes memory and collects one write set (invariant C5), which `moves` appends.
+
+mod failures;
+mod redrive;
+mod reroute;
+mod rules;
+mod undo;
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use ferrymq_objects::LocalQueue;
+use ferrymq_types::{
+    AccountReason, Change, DeliveryCount, Message, MessageDescriptor, MessageRow, ObjectId,
+    ReasonCode, Sequence,
+};
+
+use super::handler;
+use crate::api::{Operation, State, Step};
+use crate::bodies::Bodies;
+use crate::catalog::Catalog;
+use crate::dead_letters::DeadLetters;
+use crate::entry::{Entry, entry_of, length_of, new_entry, row_of, usual_body};
+use crate::handlers::messages::{Removed, message_handler};
+use crate::handlers::routing::Report;
+use crate::jobs::{Fate, Jobs};
+use crate::journal::{Detail, Journal, Note};
+use crate::limits::{HELD_REPORTED_MAX, POISON_RETRY_INTERVAL};
+use crate::queues::{Failed, Known, Leaving, QueueState, Queues};
+use crate::requests::Requests;
+use crate::routes::Routes;
+
+pub(crate) use redrive::Moving;
+pub(crate) use undo::restored;
+
+handler! {
+    PlanningHandler, planning_handler! in planning;
+    reads {}
+    writes {
+        catalog: Catalog,
+        journal: Journal,
+        bodies: Bodies,
+        queues: Queues,
+        routes: Routes,
+        jobs: Jobs,
+        dead_letters: DeadLetters,
+        requests: Requests,
+    }
+}
+
+/// Moves that become one write set.
+#[derive(Debug, Default)]
+pub(crate) struct Plan {
+    pub(crate) changes: Vec<Change>,
+    pub(crate) notes: Vec<Note>,
+    pub(crate) touched: Vec<ObjectId>,
+    pub(crate) arrived: Vec<(ObjectId, Sequence)>,
+    /// Messages that stay after all, and that nobody could get meanwhile.
+    pub(crate) shown: Vec<(ObjectId, Sequence)>,
+    /// Messages that stop the queue that they come to.
+    pub(crate) faulted: Vec<(ObjectId, Sequence)>,
+    /// Reports about what was moved.
+    pub(crate) reports: Vec<(ObjectId, Sequence, Entry, Arc<Message>)>,
+    /// Messages that no queue takes, and why.
+    pub(crate) stuck: Vec<(ObjectId, Sequence, ReasonCode)>,
+    /// Messages that go behind this plan, each with a plan of its own.
+    pub(crate) apart: Vec<Apart>,
+    /// Whether this is the plan of a single message; and that message, if it was read whole for it.
+    pub(crate) is_alone: bool,
+    pub(crate) message: Option<Arc<Message>>,
+    /// The operator's command that this plan is a page of.
+    pub(crate) operation: Operation,
+}
+
+impl Plan {
+    /// The plan of a single message, which may have been read whole for it.
+    pub(crate) fn alone(message: Option<Arc<Message>>) -> Self {
+        Self {
+            is_alone: true,
+            message,
+            ..Self::default()
+        }
+    }
+}
+
+/// What a message looks like on the queue that it is moved to.
+pub(crate) struct Moved {
+    pub(crate) descriptor: MessageDescriptor,
+    pub(crate) header: Bytes,
+    /// A body other than the stored one, where a header was part of it.
+    pub(crate) new_body: Option<Bytes>,
+    pub(crate) reason: AccountReason,
+    pub(crate) who: String,
+}
+
+/// A message that goes by itself, in a write set of its own.
+#[derive(Debug)]
+pub(crate) struct Apart {
+    pub(crate) queue: ObjectId,
+    pub(crate) sequence: Sequence,
+    /// Its row, if it was at hand.
+    pub(crate) row: Option<Box<MessageRow>>,
+    pub(crate) why: Leaving,
+}
+
+impl Apart {
+    /// Messages that leave for the same reason, and whose rows are not at hand.
+    pub(crate) fn all(messages: Vec<(ObjectId, Sequence)>, why: &Leaving) -> Vec<Self> {
+        let apart = |(queue, sequence)| Self {
+            queue,
+            sequence,
+            row: None,
+            why: why.clone(),
+        };
+        messages.into_iter().map(apart).collect()
+    }
+}
+
+impl PlanningHandler<'_> {
+    /// Plans a move: the message leaves one queue and arrives on another, at its end, with the same body (rule U8).
+    fn plan_move(
+        &mut self,
+        from: ObjectId,
+        sequence: Sequence,
+        row: &MessageRow,
+        target: &LocalQueue,
+        moved: Moved,
+        plan: &mut Plan,
+    ) {
+        let to = target.base.id;
+        let Some(from_name) = self.queues.get(from).map(|q| q.name().clone()) else {
+            return;
+        };
+        let job = self.jobs.let_go(from, sequence);
+        let was_dead = self.queues.is_dead(from, sequence);
+        let Some(Removed {
+            entry: old,
+            message: old_message,
+        }) = message_handler!(self).take_off(from, sequence)
+        else {
+            return;
+        };
+        let persistent = old.is_persistent();
+        let new_sequence = self.journal.next_sequence();
+        if persistent {
+            plan.changes.push(Change::DeleteMessage {
+                queue: from,
+                sequence,
+            });
+        }
+        let body = if persistent && moved.new_body.is_some() {
+            if self.bodies.drop_reference(old.body) {
+                plan.changes.push(Change::DeleteBody { id: old.body });
+            }
+            usual_body(new_sequence, old.persistence)
+        } else {
+            old.body
+        };
+        let body_length = moved.new_body.as_ref().map_or(row.body_length, |b| {
+            u32::try_from(b.len()).unwrap_or(u32::MAX)
+        });
+        let known = Known::of(&moved.descriptor, &moved.header);
+        let is_dead = known.is_some();
+        // A dead message is seldom asked for soon, unless somebody waits for it. The store has its bytes, if they are not new.
+        let is_wanted = !is_dead
+            || !persistent
+            || moved.new_body.is_some()
+            || self.queues.get(to).is_some_and(QueueState::is_attended);
+        let message = old_message.filter(|_| is_wanted).map(|message| {
+            Arc::new(Message {
+                descriptor: moved.descriptor.clone(),
+                header: moved.header.clone(),
+                body: moved
+                    .new_body
+                    .clone()
+                    .unwrap_or_else(|| message.body.clone()),
+            })
+        });
+        let new_row = MessageRow {
+            descriptor: moved.descriptor,
+            header: moved.header,
+            body,
+            body_length,
+        };
+        let entry = entry_of(
+            &new_row.descriptor,
+            body,
+            length_of(&new_row),
+            State::Fetching,
+        );
+        let operation = plan.operation.id;
+        let detail = if is_dead {
+            Detail::of_dead_letter(old.persistence)
+        } else {
+            Detail::default()
+        };
+        // The log outlives non-persistent dead letters, unless the journal is full.
+        let is_logged = (is_dead || was_dead) && self.catalog.puts_allowed();
+        plan.notes.push(Note {
+            message_id: entry.message_id,
+            from: from_name,
+            to: Some(target.base.name.to_string()),
+            reason: moved.reason,
+            who: moved.who,
+            cause_hash: new_row
+                .descriptor
+                .failure
+                .as_ref()
+                .and_then(|failure| failure.current.as_ref())
+                .map_or(0, |death| death.cause_hash),
+            durable: persistent || is_logged,
+            detail: Detail {
+                operation,
+                ..detail
+            },
+        });
+        let sent = new_row.descriptor.failure.as_ref();
+        match (job, sent.and_then(|failure| failure.sent.as_ref())) {
+            // One that is on its way still, or again.
+            (_, Some(sent)) if !is_dead => self.jobs.sent(to, new_sequence, sent.job),
+            (Some(job), _) => {
+                let fate = if is_dead { Fate::Died } else { Fate::Gone };
+                self.jobs.tell(job, fate);
+            }
+            (None, _) => {}
+        }
+        if persistent {
+            self.queues.changes_of_put(
+                to,
+                new_sequence,
+                new_row,
+                moved.new_body,
+                &mut plan.changes,
+            );
+        }
+        plan.touched.push(from);
+        message_handler!(self).place_on(to, new_sequence, entry, message, known);
+        plan.arrived.push((to, new_sequence));
+    }
+
+    /// Plans that a report is put in the write set of what it reports.
+    pub(crate) fn plan_report(&mut self, report: Option<Report>, plan: &mut Plan) {
+        match report {
+            Some(Report::To { queue, message }) => {
+                let sequence = self.journal.next_sequence();
+                let entry = new_entry(&message, sequence, State::Available);
+                if entry.is_persistent() {
+                    let row = row_of(&message, entry.body);
+                    let body = Some(message.body.clone());
+                    self.queues
+                        .changes_of_put(queue, sequence, row, body, &mut plan.changes);
+                }
+                plan.reports
+                    .push((queue, sequence, entry, Arc::from(message)));
+            }
+            Some(Report::Nowhere(note)) => plan.notes.push(note),
+            None => {}
+        }
+    }
+
+    /// Plans that a message goes for good.
+    fn plan_removal(
+        &mut self,
+        queue: ObjectId,
+        sequence: Sequence,
+        reason: AccountReason,
+        who: String,
+        plan: &mut Plan,
+    ) {
+        let Some(name) = self.queues.get(queue).map(|q| q.name().clone()) else {
+            return;
+        };
+        self.jobs.left(queue, sequence, Fate::Gone);
+        let is_logged = self.queues.is_dead(queue, sequence) && self.catalog.puts_allowed();
+        let Some(Removed { entry, .. }) = message_handler!(self).take_off(queue, sequence) else {
+            return;
+        };
+        self.bodies
+            .changes_of_removal(queue, sequence, &entry, &mut plan.changes);
+        plan.notes.push(Note {
+            message_id: entry.message_id,
+            from: name,
+            to: None,
+            reason,
+            who,
+            cause_hash: 0,
+            durable: entry.is_persistent() || is_logged,
+            detail: Detail::removal(plan.operation.id),
+        });
+        plan.touched.push(queue);
+    }
+
+    pub(crate) fn plan_leaving(
+        &mut self,
+        step: &mut Step<'_>,
+        (queue, sequence): (ObjectId, Sequence),
+        row: Box<MessageRow>,
+        why: Leaving,
+        plan: &mut Plan,
+    ) {
+        let was_held = self.queues.is_held(queue, sequence);
+        match why {
+            Leaving::Expired => self.plan_expired(step, queue, sequence, row, plan),
+            Leaving::Failed(failed) => {
+                self.plan_failed(step, queue, sequence, row, failed, plan);
+            }
+            Leaving::Attended => self.plan_attended(step, (queue, sequence), row, plan),
+            Leaving::TakenBack => self.plan_taken_back(step, (queue, sequence), row, plan),
+            Leaving::Rerouted => self.plan_reroute(step, (queue, sequence), &row, plan),
+        }
+        let others = self
+            .queues
+            .get(queue)
+            .is_some_and(|q| !q.poison().is_empty());
+        if was_held && !self.queues.is_held(queue, sequence) && others {
+            // They may go where this one went.
+            self.dead_letters.retry_poison_at(step.now);
+        }
+    }
+
+    /// Plans that a message stays and is passed over, until its move is tried again (invariant B3). The account says so once, and why it
+    /// is to leave is stored in the same write set.
+    fn plan_hold(
+        &mut self,
+        step: &Step<'_>,
+        (queue, sequence): (ObjectId, Sequence),
+        failed: Failed,
+        why: ReasonCode,
+        plan: &mut Plan,
+    ) {
+        self.queues.hide(queue, sequence, State::Poison);
+        self.dead_letters
+            .retry_poison_at(step.now.saturating_add(POISON_RETRY_INTERVAL));
+        self.dead_letters.supervise(self.queues, queue);
+        let who = self.catalog.myself();
+        let Some(q) = self.queues.get_mut(queue) else {
+            return;
+        };
+        let (cause_hash, rejection) = (failed.cause_hash(), failed.rejection(true));
+        let Some((entry, before)) = q.hold(sequence, failed) else {
+            return;
+        };
+        let is_known = before.as_ref().is_some_and(|before| before.is_reported);
+        if !is_known && q.poison().len() <= HELD_REPORTED_MAX {
+            plan.stuck.push((queue, sequence, why));
+        }
+        let name = q.name().clone();
+        if !is_known && why == ReasonCode::ROUTE_LOOP {
+            self.dead_letters.note_loop(self.queues, queue);
+        }
+        if before.is_some_and(|before| before.is_accounted) {
+            return;
+        }
+        if entry.is_persistent() {
+            plan.changes.push(Change::SetDeliveryCount {
+                queue,
+                sequence,
+                delivery: DeliveryCount {
+                    rejection: Some(rejection),
+                    ..DeliveryCount::of(entry.backout_count)
+                },
+            });
+        }
+        plan.notes.push(Note {
+            message_id: entry.message_id,
+            to: Some(name.to_string()),
+            from: name,
+            reason: AccountReason::Held(why),
+            who,
+            cause_hash,
+            durable: entry.is_persistent(),
+            detail: Detail::default(),
+        });
+    }
+}

@@ -1,0 +1,98 @@
+//! Plans a better route for a message that waits for a failing cluster channel.
+
+use std::sync::Arc;
+
+use ferrymq_objects::{Enabled, LocalQueue, Target};
+use ferrymq_types::{
+    AccountReason, MessageDescriptor, MessageRow, ObjectId, Position, Sequence, TransmissionHeader,
+};
+
+use super::{Moved, Plan, PlanningHandler};
+use crate::api::{ChannelHealth, ObjectName, State, Step};
+use crate::entry::length_of;
+use crate::handlers::availability::availability_handler;
+use crate::routes::Wish;
+
+impl PlanningHandler<'_> {
+    /// Plans that a message goes to a better place, if there is one. Otherwise it stays where it is.
+    pub(crate) fn plan_reroute(
+        &mut self,
+        step: &Step<'_>,
+        (queue, sequence): (ObjectId, Sequence),
+        row: &MessageRow,
+        plan: &mut Plan,
+    ) {
+        match self.better_place(step, queue, row) {
+            Some((target, moved)) => {
+                self.plan_move(queue, sequence, row, &target, moved, plan);
+            }
+            None => {
+                let entry = self.queues.entry(queue, sequence);
+                if entry.is_some_and(|entry| entry.state == State::Fetching) {
+                    availability_handler!(self).show_again(queue, sequence, Position::ZERO);
+                }
+            }
+        }
+    }
+
+    fn better_place(
+        &mut self,
+        step: &Step<'_>,
+        from: ObjectId,
+        row: &MessageRow,
+    ) -> Option<(LocalQueue, Moved)> {
+        let (header, length) = TransmissionHeader::read(&row.header, step.now).ok()?;
+        if !header.remote_queue_manager.trim().is_empty() {
+            return None;
+        }
+        let name = ObjectName::parse(&header.remote_queue, "").ok()?;
+        let qmgr = Arc::clone(self.catalog.qmgr());
+        let resolved = self.routes.resolve(&qmgr, &name, &Wish::default()).ok()?;
+        let found = resolved.resolution;
+        if found.path.iter().any(|q| q.base().put == Enabled::No) {
+            return None;
+        }
+        let (target, descriptor, rest) = match found.target {
+            Target::Local(local) => {
+                let descriptor = MessageDescriptor {
+                    persistence: row.descriptor.persistence,
+                    properties: row.descriptor.properties.clone(),
+                    expires_at: row.descriptor.expires_at,
+                    channel_hops: row.descriptor.channel_hops,
+                    // Of what was put here nobody needs to know it here.
+                    put_queue_manager: row
+                        .descriptor
+                        .put_queue_manager
+                        .clone()
+                        .filter(|name| *name != qmgr.attributes.name),
+                    ..header.descriptor
+                };
+                (local, descriptor, row.header.slice(length..))
+            }
+            Target::Remote {
+                transmission_queue, ..
+            } => {
+                let is_ready = resolved
+                    .place
+                    .is_some_and(|c| self.routes.health(&c) == ChannelHealth::Ready);
+                if transmission_queue.base.id == from || !is_ready {
+                    return None;
+                }
+                let descriptor = row.descriptor.clone();
+                (transmission_queue, descriptor, row.header.clone())
+            }
+            Target::Cluster(_) => return None,
+        };
+        self.queues
+            .check_room(target, u64::from(length_of(row)))
+            .ok()?;
+        let moved = Moved {
+            descriptor,
+            header: rest,
+            new_body: None,
+            reason: AccountReason::Moved,
+            who: "cluster workload balancing".to_owned(),
+        };
+        Some((target.clone(), moved))
+    }
+}

@@ -1,0 +1,203 @@
+//! Undo: restoring removed messages, and taking back moved messages that nobody has consumed.
+
+use ferrymq_objects::{LocalQueue, Usage};
+use ferrymq_types::{
+    AccountReason, FailureRecord, Intervention, MessageRow, MoveExpiry, ObjectId, QueueName,
+    ReasonCode, Sent, Sequence, Timestamp,
+};
+
+use super::redrive::{Moving, Order, Way};
+use super::{Plan, PlanningHandler};
+use crate::api::{State, Step, intervention_of};
+use crate::dead_letters::{
+    dead_letter_header, death_from_header, origin_of, with_header, without_header,
+};
+use crate::handlers::routing::{Destination, routing_handler};
+
+/// Marks a dead letter that waits for an operator: the rule that removed it must not remove it again.
+pub(crate) fn restored(now: Timestamp, operation: Option<u64>) -> Box<Intervention> {
+    let mut done = Intervention::new(now, operation);
+    done.restored = true;
+    Box::new(done)
+}
+
+impl PlanningHandler<'_> {
+    /// Whether an import has brought a message back since it was removed or moved, so that an undo would duplicate it.
+    pub(super) fn is_reimported(&self, moving: &Moving) -> bool {
+        intervention_of(&moving.row.descriptor).is_some_and(|done| {
+            self.journal
+                .is_imported_after(moving.entry.message_id, done.time)
+        })
+    }
+
+    /// The state of a message before a move, to which an undo returns it.
+    pub(super) fn before_move(&self, moving: &Moving, job: u32) -> Box<Sent> {
+        let descriptor = &moving.row.descriptor;
+        let mut before = descriptor.failure.as_deref().cloned().unwrap_or_default();
+        // Only the last move can be undone, so the record does not grow.
+        before.sent = None;
+        before.intervention.take_if(|done| done.moved.is_some());
+        if before.current.is_none() {
+            // A retry strips the header, which is all that names the origin.
+            let me = &self.catalog.qmgr().attributes.name;
+            before.current = dead_letter_header(&moving.row)
+                .and_then(|header| death_from_header(&header, me, descriptor.put_time));
+        }
+        Box::new(Sent {
+            job,
+            from: moving.from.clone(),
+            expires_at: descriptor.expires_at,
+            before,
+        })
+    }
+
+    /// Plans the return of a message to the queue from which it was removed or moved.
+    pub(super) fn plan_restore(
+        &mut self,
+        step: &Step<'_>,
+        moving: Moving,
+        order: &Order<'_>,
+        plan: &mut Plan,
+    ) -> Result<(), ReasonCode> {
+        let order = Order {
+            reason: AccountReason::Restored,
+            ..*order
+        };
+        let mut descriptor = moving.row.descriptor.clone();
+        let mut record = descriptor.failure.take().unwrap_or_default();
+        let intervention = record.intervention.take();
+        let Some(removed) = record.removed.take() else {
+            let moved = intervention
+                .and_then(|done| done.moved)
+                .filter(|_| plan.operation.of_operation.is_some());
+            let moved = moved.ok_or(ReasonCode::UNKNOWN_OBJECT_NAME)?;
+            return self.plan_unsent(step, moving, *moved, &order, plan);
+        };
+        let Some(target) = self.former_queue(step, &removed.from, &order, plan)? else {
+            return Ok(());
+        };
+        // It did not fail: its removal alone made it a dead letter.
+        record.current.take_if(|death| {
+            death.reason == ReasonCode::MOVED_BY_OPERATOR && death.queue == removed.from
+        });
+        record.intervention = Some(restored(step.now, None));
+        descriptor.failure = Some(record);
+        let header = moving.row.header.clone();
+        self.plan_order(moving, &target, (descriptor, header), &order, plan)
+    }
+
+    /// Plans that a message that a job or an operator moved is again what it was before.
+    fn plan_unsent(
+        &mut self,
+        step: &Step<'_>,
+        moving: Moving,
+        sent: Sent,
+        order: &Order<'_>,
+        plan: &mut Plan,
+    ) -> Result<(), ReasonCode> {
+        let Some(target) = self.former_queue(step, &sent.from, order, plan)? else {
+            return Ok(());
+        };
+        // A message that waits for a channel returns without the transmission header that the move added.
+        let addressed = self
+            .queues
+            .as_addressed(self.catalog, moving.queue, &moving.row, step.now)
+            .filter(|_| target.usage != Usage::Transmission);
+        let row = addressed.map_or_else(|| moving.row.clone(), |(row, _)| row);
+        let mut descriptor = row.descriptor;
+        let mut header = without_header(&mut descriptor, row.header);
+        descriptor.expires_at = sent.expires_at;
+        let dead_letter_queue = self
+            .catalog
+            .qmgr()
+            .attributes
+            .dead_letter_queue_name
+            .as_ref();
+        if dead_letter_queue == Some(&sent.from)
+            && let Some(death) = &sent.before.current
+        {
+            header = with_header(&mut descriptor, &header, death, step.now);
+        }
+        let mut record = sent.before;
+        // Failures since the move still count.
+        record.total_failed = record
+            .total_failed
+            .saturating_add(moving.entry.backout_count);
+        descriptor.failure = (record != FailureRecord::default()).then(|| Box::new(record));
+        self.plan_order(moving, &target, (descriptor, header), order, plan)
+    }
+
+    /// The local queue to which a message returns. A deleted poison queue is created again; a dry run gets `None` instead.
+    fn former_queue(
+        &mut self,
+        step: &Step<'_>,
+        name: &QueueName,
+        order: &Order<'_>,
+        plan: &mut Plan,
+    ) -> Result<Option<LocalQueue>, ReasonCode> {
+        plan.operation.set_target(name.to_string());
+        match routing_handler!(self).destination(name, None) {
+            Ok(Destination {
+                queue,
+                remote: None,
+            }) => Ok(Some(queue)),
+            Ok(_) => Err(ReasonCode::OBJECT_TYPE_ERROR),
+            Err(ReasonCode::UNKNOWN_OBJECT_NAME) if name.is_poison_queue() => (!order.dry_run)
+                .then(|| self.off_queue(step, name.as_str(), Usage::Poison, plan))
+                .transpose(),
+            Err(reason) => Err(reason),
+        }
+    }
+
+    /// Plans that a message that a job sent is again what it was, where it was.
+    pub(super) fn plan_taken_back(
+        &mut self,
+        step: &mut Step<'_>,
+        (queue, sequence): (ObjectId, Sequence),
+        row: Box<MessageRow>,
+        plan: &mut Plan,
+    ) {
+        let Some(entry) = self.queues.entry(queue, sequence) else {
+            return;
+        };
+        let sent = row.descriptor.failure.as_ref().and_then(|f| f.sent.clone());
+        let from = self.queues.get(queue).map(|q| q.name().clone());
+        let is_back = match (sent, from) {
+            (Some(sent), Some(from)) => {
+                let job = sent.job;
+                let who = self.jobs.author(job);
+                let who = format!("{} (job {job})", who.unwrap_or_default());
+                let order = Order {
+                    who: &who,
+                    reason: AccountReason::Restored,
+                    way: Way::Operator { anew: false },
+                    expiry: MoveExpiry::Original,
+                    header: false,
+                    dry_run: false,
+                };
+                let moving = Moving {
+                    queue,
+                    from,
+                    sequence,
+                    origin: origin_of(self.catalog, &row),
+                    row,
+                    entry,
+                    message: None,
+                };
+                // It hears no more of it: it was not got, and did not die.
+                self.jobs.let_go(queue, sequence);
+                let is_back = self.plan_unsent(step, moving, *sent, &order, plan).is_ok();
+                if is_back {
+                    self.jobs.count_undone(job);
+                } else {
+                    self.jobs.sent(queue, sequence, job);
+                }
+                is_back
+            }
+            (Some(_) | None, Some(_) | None) => false,
+        };
+        if !is_back && entry.state == State::Fetching {
+            plan.shown.push((queue, sequence));
+        }
+    }
+}

@@ -1,0 +1,219 @@
+//! Creates queues and applies definitions to them.
+
+use std::sync::Arc;
+
+use ferrymq_objects::{Attributes, DefinitionType, LocalQueue, ModelQueue, Queue, Usage};
+use ferrymq_types::{
+    AttributeValue, Change, ObjectId, Position, QueueName, ReasonCode, Sequence, Timestamp,
+};
+
+use super::handler;
+use crate::api::{ConnectionId, Failure, HandleId, Step};
+use crate::catalog::{Catalog, ID_BIT};
+use crate::dead_letters::DeadLetters;
+use crate::events::Events;
+use crate::journal::Journal;
+use crate::queues::{Cause, Queues};
+use crate::requests::Requests;
+
+handler! {
+    ProvisioningHandler, provisioning_handler! in provisioning;
+    reads {}
+    writes {
+        catalog: Catalog,
+        journal: Journal,
+        queues: Queues,
+        dead_letters: DeadLetters,
+        requests: Requests,
+    }
+}
+
+/// Most characters in front of the `*` of a name, so that there is room for the characters that are generated.
+///
+/// Source: IBM MQ, "DynamicQName".
+const PREFIX_LENGTH_MAX: usize = 32;
+
+/// The name of a dynamic queue for which no other was asked.
+///
+/// Source: IBM MQ, `MQOD_DEFAULT`.
+const DEFAULT_NAME: &str = "AMQ.*";
+
+impl ProvisioningHandler<'_> {
+    /// Makes a queue from a model for a handle, and says what it is called. 2011 for what cannot be a name, 2100 for one that
+    /// is taken, 2102 where there are too many, 2192 where a permanent one cannot be stored.
+    pub(crate) fn create_dynamic(
+        &mut self,
+        events: &mut Events,
+        step: &mut Step<'_>,
+        model: &ModelQueue,
+        asked: &str,
+        creator: (ConnectionId, HandleId),
+    ) -> Result<QueueName, Failure> {
+        // Ours: the queue of a channel is defined, not made by an open.
+        if model.template.usage == Usage::Transmission {
+            return Err(ReasonCode::OBJECT_TYPE_ERROR.into());
+        }
+        let is_temporary = match model.template.definition_type {
+            DefinitionType::TemporaryDynamic => true,
+            DefinitionType::PermanentDynamic | DefinitionType::Predefined => false,
+        };
+        if self.catalog.is_dynamic_limit_reached() {
+            return Err(ReasonCode::RESOURCE_PROBLEM.into());
+        }
+        if !is_temporary && !self.catalog.puts_allowed() {
+            return Err(ReasonCode::STORAGE_MEDIUM_FULL.into());
+        }
+        let (name, number) = self.dynamic_name(asked)?;
+        let id = ObjectId::new(ID_BIT | number.get());
+        let definition = model.queue(id, name.clone(), step.now);
+        self.catalog
+            .insert_dynamic(&definition, is_temporary.then_some(creator));
+        if self.adopt(&definition, step.now) {
+            self.queues.check_trigger(id, Cause::Changed);
+        }
+        events.note_initiation(&definition);
+        let position = if !is_temporary {
+            self.queues.write_queue_row(self.journal, step, id)
+        } else if self.journal.is_beyond_reserved() {
+            // Its number is never used again, also after a crash: a late reply finds nobody else's queue.
+            self.journal.write(step, Vec::new())
+        } else {
+            Position::ZERO
+        };
+        self.queues.changed(id, position);
+        Ok(name)
+    }
+
+    /// Makes a permanent dynamic queue of this definition that no application asked for. It is durable with the change, which belongs
+    /// into the write set of what comes to it first.
+    pub(crate) fn add_dynamic(
+        &mut self,
+        mut definition: LocalQueue,
+        now: Timestamp,
+    ) -> Result<(LocalQueue, Change), ReasonCode> {
+        if self.catalog.is_dynamic_limit_reached() {
+            return Err(ReasonCode::RESOURCE_PROBLEM);
+        }
+        if !self.catalog.puts_allowed() {
+            return Err(ReasonCode::STORAGE_MEDIUM_FULL);
+        }
+        if self.catalog.is_dynamic_name(&definition.base.name) {
+            return Err(ReasonCode::OBJECT_ALREADY_EXISTS);
+        }
+        let id = ObjectId::new(ID_BIT | self.journal.next_sequence().get());
+        definition.base.id = id;
+        self.catalog.insert_dynamic(&definition, None);
+        self.adopt(&definition, now);
+        let q = self
+            .queues
+            .get_mut(id)
+            .ok_or(ReasonCode::UNEXPECTED_ERROR)?;
+        let change = q.row_change();
+        Ok((definition, change))
+    }
+
+    /// The name of a new dynamic queue, and a number that no other has.
+    pub(crate) fn dynamic_name(&mut self, asked: &str) -> Result<(QueueName, Sequence), Failure> {
+        let asked = if asked.is_empty() {
+            DEFAULT_NAME
+        } else {
+            asked
+        };
+        let error = || Failure::from(ReasonCode::DYNAMIC_Q_NAME_ERROR);
+        let Some(prefix) = asked.strip_suffix('*') else {
+            let name = QueueName::new(asked).map_err(|_| error())?;
+            if name.is_poison_queue() {
+                return Err(error());
+            }
+            if self.catalog.qmgr().queues.contains_key(&name) || self.catalog.is_dynamic_name(&name)
+            {
+                return Err(Failure::of(ReasonCode::OBJECT_ALREADY_EXISTS, &name));
+            }
+            return Ok((name, self.journal.next_sequence()));
+        };
+        if prefix.len() > PREFIX_LENGTH_MAX {
+            return Err(error());
+        }
+        loop {
+            let number = self.journal.next_sequence();
+            let name = format!("{prefix}{:016X}", number.get());
+            let name = QueueName::new(&name).map_err(|_| error())?;
+            if !self.catalog.qmgr().queues.contains_key(&name) {
+                return Ok((name, number));
+            }
+        }
+    }
+
+    /// A permanent dynamic queue that the store has. What cannot be read is kept as a queue that no definition knows.
+    pub(crate) fn recover_dynamic(
+        &mut self,
+        events: &mut Events,
+        id: ObjectId,
+        definition: Vec<(String, AttributeValue)>,
+        now: Timestamp,
+    ) {
+        let attributes: Attributes = definition.into_iter().collect();
+        let Ok(Queue::Local(mut definition)) = Queue::from_attributes(&attributes) else {
+            return;
+        };
+        definition.base.id = id;
+        definition.definition_type = DefinitionType::PermanentDynamic;
+        if self.catalog.insert_dynamic(&definition, None) {
+            self.adopt(&definition, now);
+            events.note_initiation(&definition);
+        }
+    }
+
+    /// Gives every local queue its definition, and keeps the orders that depend on one. Returns the queues whose trigger may
+    /// have become due by the change.
+    pub(crate) fn adopt_definitions(
+        &mut self,
+        events: &mut Events,
+        now: Timestamp,
+    ) -> Vec<ObjectId> {
+        let qmgr = Arc::clone(self.catalog.qmgr());
+        events.reindex(self.catalog);
+        let mut could_trigger = Vec::new();
+        if self.catalog.reindex() {
+            self.adopt_policies();
+        }
+        for queue in qmgr.queues.values() {
+            if let Queue::Local(definition) = queue
+                && self.adopt(definition, now)
+            {
+                could_trigger.push(definition.base.id);
+            }
+        }
+        could_trigger
+    }
+
+    /// Gives every queue what the policies say of it now. Messages that wait already are due when they were.
+    fn adopt_policies(&mut self) {
+        self.dead_letters.adopt_rules(self.catalog.qmgr());
+        let attended =
+            |definition: &LocalQueue| self.dead_letters.attends(self.catalog.qmgr(), definition);
+        self.queues.adopt_policies(self.catalog, attended);
+        for q in self.queues.iter() {
+            if q.definition().is_some() && q.dead().is_some() {
+                // What was to be done with its dead messages may be another thing now, or nothing.
+                self.dead_letters.rescan(q.id());
+            }
+        }
+    }
+
+    /// Gives a local queue its definition, and keeps the orders that depend on it. Says whether its trigger may have become
+    /// due by the change.
+    pub(crate) fn adopt(&mut self, definition: &LocalQueue, now: Timestamp) -> bool {
+        let id = definition.base.id;
+        let attended = || self.dead_letters.attends(self.catalog.qmgr(), definition);
+        let adopted = self.queues.adopt(self.catalog, definition, attended, now);
+        if adopted.attendance_changed {
+            self.dead_letters.rescan(id);
+        }
+        if adopted.reordered {
+            self.requests.restart_walks(id);
+            self.requests.reorder_browses(self.queues, id);
+        }
+        adopted.could_trigger
+    }
+}

@@ -1,0 +1,456 @@
+//! The copies of a publication, one for each subscription: addressed and checked before any of them is put, so that it reaches all who must
+//! have it, or nobody.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use ferrymq_objects::{
+    DefinitionType, LocalQueue, PublicationCorrelation, PublicationPriority, Queue,
+};
+use ferrymq_types::{
+    BodyId, DeadLetterHeader, MESSAGE_LENGTH_MAX, Message, MessageDescriptor, MessageId, ObjectId,
+    Persistence, Properties, Property, PropertyValue, QueueName, ReasonCode, ReportOptions,
+    RequestedReport, Timestamp, TopicString, UnitOfWorkId,
+};
+
+use super::PublishHandler;
+use crate::api::{Failure, ObjectName, Put, State, Step};
+use crate::bodies::memory_bytes;
+use crate::entry::{ROW_BYTES, new_entry};
+use crate::handlers::commit::commit_handler;
+use crate::handlers::messages::message_handler;
+use crate::handlers::provisioning::provisioning_handler;
+use crate::handlers::routing::{Checked, Report, routing_handler};
+use crate::journal::Note;
+use crate::queues::Queues;
+use crate::routes::Wish;
+use crate::topics::{
+    PERSISTENCE_PROPERTY, RETAINED_MAX, RETAINED_QUEUE, Subscription, TOPIC_PROPERTY,
+};
+
+/// `USERDATA` of the subscription: `MQSubUserData`.
+const USER_DATA_PROPERTY: &str = "mqps.Sud";
+
+/// It was published before the subscription was made: `MQIsRetained`.
+const RETAINED_PROPERTY: &str = "mqps.Ret";
+
+/// Properties that say how a message was published: those that came with it are of another publication.
+pub(super) const PUBLICATION_PROPERTIES: &str = "mqps.";
+
+/// Something that is published.
+#[derive(Debug)]
+pub(crate) struct Publication {
+    pub(crate) topic: TopicString,
+    /// As the publisher put it, without properties of publications.
+    pub(crate) message: Message,
+    /// It was published earlier, and is given to a subscription now.
+    pub(crate) is_retained: bool,
+    /// It was published at another queue manager of a cluster.
+    pub(crate) is_from_another: bool,
+}
+
+impl Publication {
+    /// The properties of a subscriber's copy: 2478 if they become too many or too long.
+    fn properties(&self, subscription: &Subscription) -> Result<Properties, ReasonCode> {
+        let own = &self.message.descriptor.properties;
+        if !subscription.terms.has_properties {
+            return Ok(own.clone());
+        }
+        let text = |name: &str, value: &str| Property {
+            name: name.to_owned(),
+            value: PropertyValue::String(value.to_owned()),
+        };
+        let mut all: Vec<Property> = own.iter().cloned().collect();
+        all.push(text(TOPIC_PROPERTY, self.topic.as_str()));
+        if !subscription.terms.user_data.is_empty() {
+            all.push(text(USER_DATA_PROPERTY, &subscription.terms.user_data));
+        }
+        if self.is_retained {
+            all.push(Property {
+                name: RETAINED_PROPERTY.to_owned(),
+                value: PropertyValue::Boolean(true),
+            });
+        }
+        Properties::new(all)
+    }
+
+    /// What a subscriber gets, before it is known what its queue says. Each copy has an id of its own.
+    fn copy_for(&self, subscription: &Subscription) -> Result<Message, ReasonCode> {
+        let terms = &subscription.terms;
+        let mut message = self.message.clone();
+        let d = &mut message.descriptor;
+        d.properties = self.properties(subscription)?;
+        d.message_id = MessageId::NONE;
+        match terms.correlation {
+            PublicationCorrelation::Subscription => d.correlation_id = subscription.id,
+            PublicationCorrelation::Publisher => {}
+            PublicationCorrelation::Given(id) => d.correlation_id = id,
+        }
+        match terms.priority {
+            PublicationPriority::AsPublished | PublicationPriority::AsQueueDefined => {}
+            PublicationPriority::Given(priority) => d.priority = priority,
+        }
+        if !terms.user.is_empty() {
+            d.user_identifier = terms.user.chars().take(12).collect();
+        }
+        if let Some(token) = terms.accounting_token {
+            d.accounting_token = token;
+        }
+        if !terms.application_identity_data.is_empty() {
+            d.application_identity_data
+                .clone_from(&terms.application_identity_data);
+        }
+        Ok(message)
+    }
+}
+
+/// A copy that its queue can take.
+#[derive(Debug)]
+struct Addressed {
+    queue: ObjectId,
+    message: Message,
+    report: Option<Report>,
+    /// The topic whose retained publication it is.
+    retains: Option<TopicString>,
+}
+
+/// The copies of one publication.
+#[derive(Debug, Default)]
+pub(crate) struct Copies {
+    copies: Vec<Addressed>,
+    /// Messages that are to come to each queue.
+    planned: BTreeMap<ObjectId, u64>,
+    /// Copies that no queue takes, and that nobody has to have.
+    notes: Vec<Note>,
+    /// When they are due, if the publication has a delivery delay.
+    due: Option<Timestamp>,
+}
+
+/// What copies take in memory and in a write set.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct Room {
+    pub(crate) messages: u64,
+    pub(crate) bytes: u64,
+    pub(crate) non_persistent_bytes: u64,
+    pub(crate) write_bytes: u64,
+}
+
+const fn is_persistent(message: &Message) -> bool {
+    match message.descriptor.persistence {
+        Persistence::Persistent => true,
+        Persistence::NonPersistent => false,
+    }
+}
+
+/// Bytes of a persistent message in a write set, without its body.
+fn row_bytes(message: &Message) -> u64 {
+    let beside = message.stored_length().saturating_sub(message.body.len());
+    ROW_BYTES.saturating_add(beside as u64)
+}
+
+impl Copies {
+    pub(super) fn due_at(due: Option<Timestamp>) -> Self {
+        Self {
+            due,
+            ..Self::default()
+        }
+    }
+
+    pub(crate) const fn is_empty(&self) -> bool {
+        self.copies.is_empty() && self.notes.is_empty()
+    }
+
+    /// A copy that nobody has to have is given up, and accounted for.
+    pub(super) fn give_up(&mut self, note: Note) {
+        self.notes.push(note);
+    }
+
+    pub(super) fn room(&self) -> Room {
+        let mut room = Room {
+            messages: (self.copies.len() as u64).saturating_add(self.notes.len() as u64),
+            write_bytes: ROW_BYTES.saturating_mul(self.notes.len() as u64),
+            ..Room::default()
+        };
+        let mut body = 0;
+        for copy in &self.copies {
+            let bytes = memory_bytes(&copy.message);
+            room.bytes = room.bytes.saturating_add(bytes);
+            if is_persistent(&copy.message) {
+                // They share it.
+                body = copy.message.body.len() as u64;
+                room.write_bytes = room.write_bytes.saturating_add(row_bytes(&copy.message));
+            } else {
+                room.non_persistent_bytes = room.non_persistent_bytes.saturating_add(bytes);
+            }
+            if let Some(report) = &copy.report {
+                room.messages = room.messages.saturating_add(1);
+                room.bytes = room.bytes.saturating_add(report.write_bytes());
+                room.write_bytes = room.write_bytes.saturating_add(report.write_bytes());
+            }
+        }
+        room.write_bytes = room.write_bytes.saturating_add(body);
+        room
+    }
+
+    /// Whether a queue takes one message more than is planned for it already.
+    fn plan(&mut self, queues: &Queues, queue: ObjectId) -> Result<(), ReasonCode> {
+        let planned = self.planned.entry(queue).or_default();
+        let q = queues.get(queue).ok_or(ReasonCode::Q_DELETED)?;
+        let full = q
+            .definition()
+            .is_some_and(|d| q.depth().saturating_add(*planned) >= u64::from(d.max_depth));
+        if full {
+            return Err(ReasonCode::Q_FULL);
+        }
+        *planned = planned.saturating_add(1);
+        Ok(())
+    }
+}
+
+impl PublishHandler<'_> {
+    /// Addresses the copy of a subscription: to its queue, else, if the topic allows that, to the dead-letter queue.
+    pub(crate) fn address_copy(
+        &mut self,
+        step: &mut Step<'_>,
+        number: u64,
+        publication: &Publication,
+        may_dead_letter: bool,
+        copies: &mut Copies,
+    ) -> Result<(), ReasonCode> {
+        let Some(subscription) = self.topics.subscription(number) else {
+            return Ok(());
+        };
+        let message = publication.copy_for(subscription)?;
+        let as_queue_defined = subscription.terms.priority == PublicationPriority::AsQueueDefined;
+        let name = subscription.destination();
+        self.address(
+            step,
+            message,
+            &name,
+            as_queue_defined,
+            may_dead_letter,
+            copies,
+        )
+    }
+
+    /// Addresses a message to a queue of any queue manager, else, if that is allowed, to the dead-letter queue.
+    pub(super) fn address(
+        &mut self,
+        step: &mut Step<'_>,
+        message: Message,
+        name: &ObjectName,
+        as_queue_defined: bool,
+        may_dead_letter: bool,
+        copies: &mut Copies,
+    ) -> Result<(), ReasonCode> {
+        let refusal = match self.check_copy(step, &message, name, as_queue_defined) {
+            Ok(checked) => match copies.plan(self.queues, checked.queue) {
+                Ok(()) => {
+                    let report = self.report_of_copy(step, &checked);
+                    copies.copies.push(Addressed {
+                        queue: checked.queue,
+                        message: checked.message,
+                        report,
+                        retains: None,
+                    });
+                    return Ok(());
+                }
+                Err(reason) => reason,
+            },
+            Err(failure) => failure.reason,
+        };
+        if !may_dead_letter {
+            return Err(refusal);
+        }
+        let dead = self.dead_copy(step, message, name, refusal);
+        let (queue, message) = dead.map_err(|_| refusal)?;
+        copies.plan(self.queues, queue).map_err(|_| refusal)?;
+        copies.copies.push(Addressed {
+            queue,
+            message,
+            report: None,
+            retains: None,
+        });
+        Ok(())
+    }
+
+    fn check_copy(
+        &mut self,
+        step: &mut Step<'_>,
+        message: &Message,
+        name: &ObjectName,
+        as_queue_defined: bool,
+    ) -> Result<Checked, Failure> {
+        let qmgr = Arc::clone(self.catalog.qmgr());
+        let route = routing_handler!(self).route(&qmgr, name, &Wish::default())?;
+        let mut put = Put::passing_on(message, name.clone());
+        if as_queue_defined {
+            put.priority = None;
+        }
+        // What is gone with the connection is lost with it: nothing is written for it.
+        if route.queue.definition_type == DefinitionType::TemporaryDynamic {
+            put.persistence = Some(Persistence::NonPersistent);
+        }
+        routing_handler!(self).check_put(step, put, &route)
+    }
+
+    /// The confirmation that a copy arrived, if the publisher asked for such.
+    fn report_of_copy(&mut self, step: &mut Step<'_>, checked: &Checked) -> Option<Report> {
+        let arrival = checked.message.descriptor.report.confirm_on_arrival();
+        if arrival == RequestedReport::No
+            || !self.queues.is_destination(self.catalog, checked.queue)
+        {
+            return None;
+        }
+        let beside = (checked.message.stored_length() as u64).saturating_add(ROW_BYTES);
+        let feedback = MessageDescriptor::FEEDBACK_COA;
+        routing_handler!(self).make_report(step, &checked.message, arrival, feedback, beside)
+    }
+
+    /// A copy as it goes to the dead-letter queue.
+    fn dead_copy(
+        &mut self,
+        step: &Step<'_>,
+        message: Message,
+        name: &ObjectName,
+        reason: ReasonCode,
+    ) -> Result<(ObjectId, Message), ReasonCode> {
+        let me = self.catalog.qmgr().attributes.name.to_string();
+        let queue_manager = name
+            .queue_manager
+            .as_ref()
+            .map_or(me.as_str(), AsRef::as_ref);
+        let mut descriptor = message.descriptor;
+        let header = DeadLetterHeader::wrap(
+            &mut descriptor,
+            &message.header,
+            reason,
+            name.queue.as_str(),
+            queue_manager,
+            &me,
+            step.now,
+        );
+        descriptor.message_id = self.journal.next_message_id(self.catalog);
+        let dead = Message {
+            descriptor,
+            header,
+            body: message.body,
+        };
+        let (target, dead) =
+            routing_handler!(self).address_dead_letter(step, ObjectId::ZERO, dead)?;
+        Ok((target.base.id, dead))
+    }
+
+    /// Adds the copy that is kept for subscriptions to come.
+    fn add_retained_copy(
+        &mut self,
+        step: &mut Step<'_>,
+        queue: &LocalQueue,
+        message: &Message,
+        topic: &TopicString,
+        copies: &mut Copies,
+    ) -> Result<(), ReasonCode> {
+        let name = ObjectName::local(queue.base.name.clone());
+        let checked = self.check_copy(step, message, &name, false);
+        let checked = checked.map_err(|failure| failure.reason)?;
+        copies.plan(self.queues, checked.queue)?;
+        copies.copies.push(Addressed {
+            queue: checked.queue,
+            message: checked.message,
+            report: None,
+            retains: Some(topic.clone()),
+        });
+        Ok(())
+    }
+
+    /// Puts all copies in a unit of work. Persistent ones share one body.
+    pub(super) fn put_copies(&mut self, unit: UnitOfWorkId, copies: Copies) {
+        let persistent = copies.copies.iter().filter(|c| is_persistent(&c.message));
+        let persistent = u32::try_from(persistent.count()).unwrap_or(u32::MAX);
+        let shared = (persistent > 1).then(|| BodyId::new(self.journal.next_sequence().get()));
+        if let Some(body) = shared {
+            self.bodies.share(body, persistent);
+        }
+        for copy in copies.copies {
+            let sequence = self.journal.next_sequence();
+            let mut entry = new_entry(&copy.message, sequence, State::Uncommitted);
+            let bytes = memory_bytes(&copy.message);
+            let mut write_bytes = 0;
+            if entry.is_persistent() {
+                let body = copy.message.body.len() as u64;
+                write_bytes = row_bytes(&copy.message).saturating_add(body);
+                if let Some(shared) = shared {
+                    entry.body = shared;
+                    write_bytes = row_bytes(&copy.message);
+                }
+            }
+            message_handler!(self).insert(
+                copy.queue,
+                sequence,
+                entry,
+                Some(Arc::new(copy.message)),
+            );
+            self.transactions
+                .add_put(self.queues, unit, copy.queue, sequence, bytes, write_bytes);
+            self.transactions
+                .delay_last_put(self.queues, unit, copies.due);
+            if let Some(report) = copy.report {
+                commit_handler!(self).report_in_unit(unit, report);
+            }
+            if let Some(topic) = copy.retains {
+                self.transactions.retain(unit, topic, copy.queue, sequence);
+            }
+        }
+        for note in copies.notes {
+            self.transactions.note(unit, note);
+        }
+    }
+
+    /// The queue of retained publications.
+    fn retained_queue(&mut self, step: &mut Step<'_>) -> Result<LocalQueue, ReasonCode> {
+        let name = QueueName::new(RETAINED_QUEUE).map_err(|_| ReasonCode::UNEXPECTED_ERROR)?;
+        match self.catalog.qmgr().queues.get(&name) {
+            Some(Queue::Local(local)) => return Ok(local.clone()),
+            Some(Queue::Remote(_) | Queue::Alias(_) | Queue::Model(_)) => {
+                return Err(ReasonCode::OBJECT_TYPE_ERROR);
+            }
+            None => {}
+        }
+        let mut definition = LocalQueue::with_defaults(name);
+        definition.definition_type = DefinitionType::PermanentDynamic;
+        definition.max_depth = RETAINED_MAX;
+        definition.max_message_length = MESSAGE_LENGTH_MAX;
+        definition.base.altered = step.now;
+        definition.created = step.now;
+        let (definition, change) = provisioning_handler!(self).add_dynamic(definition, step.now)?;
+        let position = self.journal.write(step, vec![change]);
+        self.queues.changed(definition.base.id, position);
+        Ok(definition)
+    }
+
+    /// Plans that a publication is kept, in the place of the one before it.
+    pub(super) fn plan_retained(
+        &mut self,
+        step: &mut Step<'_>,
+        publication: &Publication,
+        copies: &mut Copies,
+    ) -> Result<(), ReasonCode> {
+        let queue = self.retained_queue(step)?;
+        let mut message = publication.message.clone();
+        let d = &mut message.descriptor;
+        let was_persistent = d.persistence == Persistence::Persistent;
+        let mut properties: Vec<Property> = d.properties.iter().cloned().collect();
+        let mut add = |name: &str, value| {
+            let name = name.to_owned();
+            properties.push(Property { name, value });
+        };
+        let topic = publication.topic.as_str().to_owned();
+        add(TOPIC_PROPERTY, PropertyValue::String(topic));
+        add(PERSISTENCE_PROPERTY, PropertyValue::Boolean(was_persistent));
+        d.properties = Properties::new(properties)?;
+        d.persistence = Persistence::Persistent;
+        // It arrives nowhere yet, and whoever gets it will be another message.
+        d.report = ReportOptions::NONE;
+        self.add_retained_copy(step, &queue, &message, &publication.topic, copies)
+    }
+}

@@ -1,0 +1,309 @@
+//! Putting: resolve, check, number, and either wait for the unit of work or be journaled at once.
+
+mod context;
+
+use std::borrow::Cow;
+use std::sync::Arc;
+
+use ferrymq_objects::Target;
+use ferrymq_types::{
+    Change, DeadLetterHeader, Message, MessageDescriptor, ObjectId, Persistence, Position,
+    ReasonCode, RequestedReport, UnitOfWorkId, UnitOfWorkOutcome, UnitOfWorkRow,
+};
+
+use super::handler;
+use crate::api::{
+    Answer, ConnectionId, Object, ObjectName, Put, PutDone, Reply, State, Step, with_destination,
+};
+use crate::bodies::{Bodies, memory_bytes};
+use crate::catalog::Catalog;
+use crate::channels::Channels;
+use crate::connections::Connections;
+use crate::dead_letters::{DeadLetters, embedded_header, record_channel};
+use crate::entry::{ROW_BYTES, new_entry, row_of};
+use crate::handlers::commit::{CommitRecord, commit_handler};
+use crate::handlers::messages::message_handler;
+use crate::handlers::routing::{Report, routing_handler};
+use crate::jobs::Jobs;
+use crate::journal::Journal;
+use crate::queues::Queues;
+use crate::routes::Routes;
+use crate::topics::Topics;
+use crate::transactions::Transactions;
+
+pub(crate) use context::set_context;
+
+handler! {
+    PutHandler, put_handler! in put;
+    reads {
+        catalog: Catalog,
+        topics: Topics,
+    }
+    writes {
+        journal: Journal,
+        bodies: Bodies,
+        queues: Queues,
+        routes: Routes,
+        connections: Connections,
+        transactions: Transactions,
+        jobs: Jobs,
+        dead_letters: DeadLetters,
+    }
+}
+
+impl PutHandler<'_> {
+    pub(crate) fn put(
+        &mut self,
+        step: &mut Step<'_>,
+        connection: ConnectionId,
+        mut put: Put,
+    ) -> Answer {
+        let name = match &put.object {
+            Object::Handle(handle) => Cow::Owned(self.connections.handle_for_output(
+                self.queues,
+                connection,
+                *handle,
+            )?),
+            Object::Named(name) => Cow::Borrowed(name),
+            // It was published.
+            Object::Topic(_) => return Err(ReasonCode::UNEXPECTED_ERROR.into()),
+        };
+        let queue_manager = name
+            .queue_manager
+            .as_ref()
+            .unwrap_or(&self.catalog.qmgr().attributes.name);
+        let destination = [name.queue.as_str(), queue_manager.as_str()];
+        put.token = put.token.map(|token| with_destination(token, &destination));
+        if let Some(token) = put.token {
+            if put.syncpoint.is_some() {
+                return Err(ReasonCode::OPTIONS_ERROR.into());
+            }
+            if let Some(answer) = self.answer_again(token, &put, &name) {
+                return answer;
+            }
+        }
+        if let Some(unit) = put.syncpoint {
+            self.transactions.own_unit(connection, unit)?;
+        }
+        // A put that may be repeated cannot be told another time which id it was given.
+        if put.token.is_some() && put.options.new_correlation_id {
+            return Err(ReasonCode::OPTIONS_ERROR.into());
+        }
+        self.catalog
+            .check_quiescing(put.options.fail_if_quiescing)?;
+        let (syncpoint, token, due) = (put.syncpoint, put.token, put.options.deliver_at);
+        let qmgr = Arc::clone(self.catalog.qmgr());
+        let wish = self.connections.wish(connection, &put);
+        let mut route = routing_handler!(self).route(&qmgr, &name, &wish)?;
+        drop(name);
+        if let (Object::Handle(handle), Some(place)) = (&put.object, route.place.take()) {
+            self.connections
+                .keep_place(connection, *handle, Some(place));
+        }
+        set_context(self.connections, self.topics, step, connection, &mut put)?;
+        let persistence = put.persistence.unwrap_or(route.default_persistence);
+        let moves = self.connections.group_of_put(
+            self.catalog,
+            self.journal,
+            connection,
+            &mut put,
+            persistence,
+        )?;
+        let mut checked = routing_handler!(self).check_put(step, put, &route)?;
+        let bytes = memory_bytes(&checked.message);
+        let write_bytes = match checked.message.descriptor.persistence {
+            Persistence::Persistent => {
+                (checked.message.stored_length() as u64).saturating_add(ROW_BYTES)
+            }
+            Persistence::NonPersistent => 0,
+        };
+        self.bodies
+            .check_memory(checked.message.descriptor.persistence, bytes)?;
+        let arrival = checked.message.descriptor.report.confirm_on_arrival();
+        let report = if arrival != RequestedReport::No
+            && self.queues.is_destination(self.catalog, checked.queue)
+        {
+            let feedback = MessageDescriptor::FEEDBACK_COA;
+            routing_handler!(self).make_report(
+                step,
+                &checked.message,
+                arrival,
+                feedback,
+                write_bytes,
+            )
+        } else {
+            None
+        };
+        let with_report = report.as_ref().map_or(0, Report::write_bytes);
+        match syncpoint {
+            Some(unit) => self.transactions.check_unit_room(
+                self.catalog,
+                unit,
+                bytes.saturating_add(with_report),
+                write_bytes.saturating_add(with_report),
+            )?,
+            None if write_bytes > self.catalog.limits().write_set_bytes_max => {
+                return Err(ReasonCode::MSG_TOO_BIG_FOR_Q_MGR.into());
+            }
+            None => {}
+        }
+        let position = match (syncpoint, report) {
+            (Some(unit), report) => {
+                commit_handler!(self).put_in_unit(
+                    unit,
+                    checked.queue,
+                    checked.message,
+                    bytes,
+                    write_bytes,
+                );
+                self.transactions.delay_last_put(self.queues, unit, due);
+                if let Some(report) = report {
+                    commit_handler!(self).report_in_unit(unit, report);
+                }
+                Position::ZERO
+            }
+            (None, None) if due.is_none() => {
+                self.put_now(step, checked.queue, checked.message, token)
+            }
+            (None, report) => {
+                // The message, its delay and its report: all or nothing.
+                let record = match token {
+                    Some(id) => CommitRecord::Token(UnitOfWorkRow {
+                        id,
+                        outcome: UnitOfWorkOutcome::Committed,
+                        time: step.now,
+                        message_id: Some(checked.done.message_id),
+                    }),
+                    None => CommitRecord::Nothing,
+                };
+                let unit = self.transactions.begin_own(connection);
+                commit_handler!(self).put_in_unit(
+                    unit,
+                    checked.queue,
+                    checked.message,
+                    bytes,
+                    write_bytes,
+                );
+                self.transactions.delay_last_put(self.queues, unit, due);
+                if let Some(report) = report {
+                    commit_handler!(self).report_in_unit(unit, report);
+                }
+                commit_handler!(self).commit_unit(step, unit, record)
+            }
+        };
+        if let Some(to) = moves
+            && let Some(warning) = self.connections.moved_by_put(connection, &to)
+        {
+            self.transactions.unit_moves(&to);
+            if warning != ReasonCode::NONE {
+                checked.done.warning = warning;
+            }
+        }
+        Ok((position, Reply::Put(checked.done)))
+    }
+
+    /// The answer to a put whose token was used before (invariant I1).
+    fn answer_again(&self, token: UnitOfWorkId, put: &Put, name: &ObjectName) -> Option<Answer> {
+        let (position, message_id) = match self.transactions.token_used(self.journal, token)? {
+            Ok(earlier) => earlier,
+            Err(failure) => return Some(Err(failure)),
+        };
+        let me = self.catalog.qmgr().attributes.name.to_string();
+        let resolution = self
+            .catalog
+            .qmgr()
+            .resolve_for_output(&name.queue, name.queue_manager.as_ref());
+        let (resolved_queue, resolved_queue_manager) = match resolution.map(|r| r.target) {
+            Ok(Target::Local(local)) => (local.base.name.to_string(), me),
+            Ok(Target::Remote {
+                remote_queue,
+                remote_queue_manager,
+                ..
+            }) => (remote_queue.to_string(), remote_queue_manager.to_string()),
+            // Which place it was is not remembered.
+            Ok(Target::Cluster(target)) => (target.queue.to_string(), String::new()),
+            // The definitions changed since: it was put all the same.
+            Err(_) => (name.queue.to_string(), me),
+        };
+        Some(Ok((
+            position,
+            Reply::Put(PutDone {
+                message_id,
+                correlation_id: put.descriptor.correlation_id,
+                group_id: put.descriptor.group_id,
+                message_sequence_number: put.descriptor.message_sequence_number,
+                warning: ReasonCode::NONE,
+                resolved_queue,
+                resolved_queue_manager,
+            }),
+        )))
+    }
+
+    /// Puts a message that is visible as soon as it is durable.
+    fn put_now(
+        &mut self,
+        step: &mut Step<'_>,
+        queue: ObjectId,
+        message: Message,
+        token: Option<UnitOfWorkId>,
+    ) -> Position {
+        let sequence = self.journal.next_sequence();
+        let entry = new_entry(&message, sequence, State::Available);
+        let outcome = token.map(|id| UnitOfWorkRow {
+            id,
+            outcome: UnitOfWorkOutcome::Committed,
+            time: step.now,
+            message_id: Some(entry.message_id),
+        });
+        let mut changes = Vec::new();
+        if entry.is_persistent() {
+            let row = row_of(&message, entry.body);
+            let body = Some(message.body.clone());
+            self.queues
+                .changes_of_put(queue, sequence, row, body, &mut changes);
+            if let Some(row) = &outcome {
+                changes.push(Change::SetUnitOfWork(row.clone()));
+            }
+        }
+        let position = self.journal.write_any(step, changes);
+        if let Some(row) = outcome {
+            self.journal
+                .remember_outcome(row, position, position > Position::ZERO);
+        }
+        self.queues.count_put(queue, step.now);
+        message_handler!(self).insert_shown(queue, sequence, entry, Arc::new(message), position);
+        position
+    }
+}
+
+/// Separates the MQDLH of a put from its body, so that the message is grouped, matched and retried like any other dead letter.
+pub(crate) fn recognise_dead_letter(
+    catalog: &Catalog,
+    channels: &Channels,
+    connection: ConnectionId,
+    put: &mut Put,
+) {
+    if put.descriptor.format != MessageDescriptor::FORMAT_DEAD_LETTER_HEADER {
+        return;
+    }
+    if let Some(header) = embedded_header(&put.descriptor, &put.header, &put.body) {
+        put.body = put.body.slice(header.len()..);
+        put.header = header;
+    }
+    let mut receivers = channels.receivers();
+    let Some(receiver) = receivers.find(|receiver| receiver.bound == Some(connection)) else {
+        return;
+    };
+    // A channel signs its own headers; other dead letters are only passing through it.
+    let channel = &receiver.row.channel;
+    if DeadLetterHeader::read(&put.header)
+        .is_ok_and(|header| header.put_application_name == channel.as_str())
+    {
+        record_channel(
+            &mut put.descriptor,
+            &put.header,
+            &catalog.qmgr().attributes.name,
+            channel,
+        );
+    }
+}

@@ -1,0 +1,125 @@
+//! Import of exported messages, with their ids, context and failure history.
+
+use ferrymq_objects::{LocalQueue, Usage, redelivery_of};
+use ferrymq_types::{AccountReason, Message, Persistence, Position, QueueName, ReasonCode};
+
+use super::RedriveHandler;
+use crate::api::{DeadLetterReply, REMOVED_QUEUE, Step};
+use crate::bodies::memory_bytes;
+use crate::entry::ROW_BYTES;
+use crate::handlers::moves::move_handler;
+use crate::handlers::planning::{Plan, planning_handler, restored};
+use crate::handlers::routing::{Report, check_descriptor, routing_handler};
+use crate::journal::{Detail, IMPORTED, Note};
+use crate::queues::Known;
+
+impl RedriveHandler<'_> {
+    /// Imports messages in one write set, up to the first that is refused.
+    pub(crate) fn import(
+        &mut self,
+        step: &mut Step<'_>,
+        queue: &QueueName,
+        messages: Vec<Message>,
+        who: &str,
+    ) -> (Position, DeadLetterReply) {
+        let mut plan = Plan::default();
+        let (mut imported, mut bytes) = (0_u64, 0_u64);
+        let result = messages.into_iter().try_for_each(|message| {
+            bytes = bytes
+                .saturating_add(message.stored_length() as u64)
+                .saturating_add(ROW_BYTES);
+            if bytes > self.catalog.limits().write_set_bytes_max {
+                return Err(ReasonCode::MSG_TOO_BIG_FOR_Q_MGR);
+            }
+            self.plan_import(step, queue, message, who, &mut plan)?;
+            imported = imported.saturating_add(1);
+            Ok(())
+        });
+        (
+            move_handler!(self).carry_out(step, plan),
+            DeadLetterReply::Imported(imported, result.err()),
+        )
+    }
+
+    fn plan_import(
+        &mut self,
+        step: &Step<'_>,
+        name: &QueueName,
+        mut message: Message,
+        who: &str,
+        plan: &mut Plan,
+    ) -> Result<(), ReasonCode> {
+        check_descriptor(&message.descriptor).map_err(|failure| failure.reason)?;
+        if !self.catalog.puts_allowed() {
+            return Err(ReasonCode::STORAGE_MEDIUM_FULL);
+        }
+        let target = self.import_target(step, name, plan)?;
+        let persistence = message.descriptor.persistence;
+        if persistence == Persistence::Persistent && target.definition_type.is_temporary() {
+            return Err(ReasonCode::PERSISTENT_NOT_ALLOWED);
+        }
+        self.bodies
+            .check_memory(persistence, memory_bytes(&message))?;
+        self.queues
+            .check_room(&target, message.data_length() as u64)?;
+        // The messages reach the queue only when the plan is carried out.
+        planning_handler!(self).reserve_room(&target, plan)?;
+        if Known::of(&message.descriptor, &message.header).is_some() {
+            message.descriptor.failure.get_or_insert_default();
+        }
+        if let Some(record) = &mut message.descriptor.failure {
+            // These belong to the place where the message was exported.
+            (record.sent, record.removed, record.faulted) = (None, None, false);
+            record.intervention = Some(restored(step.now, None));
+        }
+        plan.notes.push(Note {
+            message_id: message.descriptor.message_id,
+            from: name.clone(),
+            to: Some(name.to_string()),
+            reason: AccountReason::Restored,
+            who: who.to_owned(),
+            cause_hash: 0,
+            durable: true,
+            detail: Detail::text(IMPORTED),
+        });
+        let (queue, message) = (target.base.id, Box::new(message));
+        planning_handler!(self).plan_report(Some(Report::To { queue, message }), plan);
+        Ok(())
+    }
+
+    /// The local queue of this name. One that the first failure would create is created now.
+    fn import_target(
+        &mut self,
+        step: &Step<'_>,
+        name: &QueueName,
+        plan: &mut Plan,
+    ) -> Result<LocalQueue, ReasonCode> {
+        if name.as_str() == REMOVED_QUEUE {
+            return Err(ReasonCode::OBJECT_TYPE_ERROR);
+        }
+        if self.catalog.qmgr().queues.contains_key(name) {
+            self.catalog.local(name)?;
+            return Ok(routing_handler!(self).destination(name, None)?.queue);
+        }
+        let usage = if name.is_poison_queue() {
+            Usage::Poison
+        } else {
+            let source = self
+                .catalog
+                .qmgr()
+                .fails_to(name)
+                .ok_or(ReasonCode::UNKNOWN_OBJECT_NAME)?;
+            let policy = redelivery_of(
+                source.as_str(),
+                Usage::Normal,
+                self.catalog.qmgr().redelivery.values(),
+            );
+            if policy.is_some_and(|policy| policy.expiry_queue == name.as_str()) {
+                Usage::Expiry
+            } else {
+                Usage::DeadLetter
+            }
+        };
+        planning_handler!(self).off_queue(step, name.as_str(), usage, plan)
+    }
+}

@@ -1,0 +1,57 @@
+//! Runs the pages of redrive jobs.
+
+use ferrymq_types::{JobOrder, ReasonCode};
+
+use super::RedriveHandler;
+use crate::api::{Answer, ConnectionId, Failure, RequestId, Step};
+use crate::handlers::moves::move_handler;
+use crate::handlers::planning::Apart;
+use crate::handlers::routing::routing_handler;
+use crate::jobs::{JobWork, filter_of};
+use crate::queues::Leaving;
+
+/// The request that reads pages of a job. Those of callers count up from the other end.
+fn request_of(job: u32) -> RequestId {
+    RequestId(u64::MAX.saturating_sub(job.into()))
+}
+
+/// The connection of all jobs, which never ends.
+const CONNECTION: ConnectionId = ConnectionId(u64::MAX);
+
+impl RedriveHandler<'_> {
+    /// Makes a job that waits to be started.
+    pub(crate) fn plan_job(&mut self, step: &mut Step<'_>, order: JobOrder) -> Answer {
+        filter_of(&order.filter)?;
+        let from = self.catalog.local(&order.from);
+        from.map_err(|reason| Failure::of(reason, &order.from))?;
+        if let Some(target) = order.to.as_ref().filter(|_| !order.canary.is_empty())
+            && routing_handler!(self)
+                .destination(target, None)
+                .is_ok_and(|found| found.remote.is_some())
+        {
+            return Err(Failure::of(ReasonCode::OPTIONS_ERROR, target));
+        }
+        self.jobs.create(self.journal, step, order)
+    }
+
+    /// Lets jobs go on whose time has come: a page of each.
+    pub(crate) fn run_jobs(&mut self, step: &mut Step<'_>) {
+        for id in self.jobs.tick(self.journal, step) {
+            match self.jobs.advance(self.catalog, step.now, id) {
+                JobWork::Wait => {}
+                JobWork::Stop(reason) => self.jobs.stop_job(self.journal, step, id, reason),
+                JobWork::Undo => self.undo_page(step, id),
+                JobWork::Move(page) => {
+                    self.move_messages(step, request_of(id), CONNECTION, *page, None)
+                }
+            }
+        }
+    }
+
+    /// Takes the next messages back that a job sent and nobody has got.
+    fn undo_page(&mut self, step: &mut Step<'_>, id: u32) {
+        let (messages, next) = self.jobs.next_to_undo(self.queues, id);
+        move_handler!(self).leave_apart(step, Apart::all(messages, &Leaving::TakenBack));
+        self.jobs.undone_to(self.journal, step, id, next);
+    }
+}

@@ -1,0 +1,427 @@
+//! Moves that an operator asks for: dead letters back to where they failed, messages to another queue, or away for good. A page at a
+//! time, each page one write set, so that whatever ends in between leaves every message on one queue.
+//!
+//! A move begins with what is there and is not joined by what comes later: the first page says where it ends.
+
+mod import;
+mod jobs;
+mod service;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Bound::Excluded;
+use std::sync::Arc;
+
+use ferrymq_deadletter::cause_hash;
+use ferrymq_selector::MessageFields;
+use ferrymq_types::{
+    Message, MessageDescriptor, MessageRow, ObjectId, Position, ReasonCode, Sequence, Timestamp,
+};
+
+use super::handler;
+use crate::api::{
+    ConnectionId, DeadLetterReply, Failure, Move, MoveFilter, MoveTo, MovedPage, Operation, Reply,
+    RequestId, State, Step, intervention_of,
+};
+use crate::bodies::Bodies;
+use crate::catalog::Catalog;
+use crate::connections::Connections;
+use crate::dead_letters::{DeadLetters, Origin, embedded_header, origin_of};
+use crate::entry::Entry;
+use crate::events::Events;
+use crate::handlers::moves::move_handler;
+use crate::handlers::planning::{Moving, Plan, planning_handler};
+use crate::jobs::Jobs;
+use crate::journal::Journal;
+use crate::limits::{MOVE_BYTES_MAX, SELECTION_ROWS_MAX};
+use crate::queues::{HEADERLESS, QueueState, Queues, dump_item};
+use crate::requests::{Pending, PendingMove, Requests, RowsFor};
+use crate::routes::Routes;
+
+handler! {
+    RedriveHandler, redrive_handler! in redrive;
+    reads {}
+    writes {
+        catalog: Catalog,
+        journal: Journal,
+        bodies: Bodies,
+        queues: Queues,
+        routes: Routes,
+        connections: Connections,
+        jobs: Jobs,
+        dead_letters: DeadLetters,
+        events: Events,
+        requests: Requests,
+    }
+}
+
+impl Move {
+    /// The original of an edited message would be processed a second time, so it returns only if its message id is given.
+    fn may_take(&self, row: &MessageRow, operation: &mut Operation) -> bool {
+        let is_replaced =
+            intervention_of(&row.descriptor).is_some_and(|done| done.replaced.is_some());
+        if !is_replaced || matches!(self.to, MoveTo::Here | MoveTo::Nowhere { .. }) {
+            return true;
+        }
+        operation.count_replaced();
+        self.filter.message_id.is_some() && !matches!(self.to, MoveTo::Edited(_))
+    }
+
+    /// Whether messages are somewhere else after it, with their bytes.
+    fn takes_bytes(&self) -> bool {
+        match &self.to {
+            MoveTo::Origin
+            | MoveTo::Queue(_)
+            | MoveTo::Forward { .. }
+            | MoveTo::Back
+            | MoveTo::Edited(_) => !self.dry_run,
+            MoveTo::Nowhere { undo } => !self.dry_run && !undo.is_zero(),
+            MoveTo::Here => false,
+        }
+    }
+}
+
+impl MoveFilter {
+    fn fits(
+        &self,
+        sequence: Sequence,
+        row: &MessageRow,
+        entry: &Entry,
+        origin: &Origin,
+        now: Timestamp,
+    ) -> bool {
+        let d = &row.descriptor;
+        let is_removed = d
+            .failure
+            .as_ref()
+            .is_some_and(|record| record.removed.is_some());
+        let removed = intervention_of(d)
+            .filter(|_| is_removed)
+            .map(|done| done.time);
+        let time = removed.or(origin.died).unwrap_or(entry.put_time);
+        let is_there = |places: &BTreeSet<Sequence>| places.contains(&sequence);
+        self.places.as_ref().is_none_or(is_there)
+            && self.message_id.is_none_or(|id| id == d.message_id)
+            && self.correlation_id.is_none_or(|id| id == d.correlation_id)
+            && self
+                .origin
+                .as_ref()
+                .is_none_or(|q| origin.queue.as_ref() == Some(q))
+            && self.reason.is_none_or(|r| origin.reason == Some(r))
+            && self.cause_hash.is_none_or(|c| origin.cause_hash == Some(c))
+            && self.since.is_none_or(|at| time >= at)
+            && self.until.is_none_or(|at| time < at)
+            && self.selector.as_ref().is_none_or(|selector| {
+                selector.matches(&MessageFields {
+                    descriptor: d,
+                    backout_count: d.backouts(entry.backout_count),
+                    now,
+                })
+            })
+    }
+}
+
+impl RedriveHandler<'_> {
+    /// A page of an operator's move.
+    pub(crate) fn move_messages(
+        &mut self,
+        step: &mut Step<'_>,
+        id: RequestId,
+        connection: ConnectionId,
+        request: Move,
+        operation: Option<Box<Operation>>,
+    ) {
+        let queue = match self.catalog.local(&request.from) {
+            Ok(queue) => queue,
+            Err(reason) => {
+                let failure = Failure::of(reason, &request.from);
+                return step.reply(id, Position::ZERO, Err(failure));
+            }
+        };
+        let Some(q) = self.queues.get(queue) else {
+            return step.fail(id, Position::ZERO, ReasonCode::Q_DELETED);
+        };
+        let last = request
+            .last
+            .unwrap_or(Sequence::new(self.journal.last_sequence()));
+        let max = (request.examined_max as usize).clamp(1, SELECTION_ROWS_MAX);
+        let found: Vec<(Sequence, Entry)> = q
+            .entries(Excluded(request.after))
+            .take_while(|(sequence, _)| *sequence <= last)
+            .take(max)
+            .collect();
+        let mut page = PendingMove {
+            connection,
+            queue,
+            request,
+            operation,
+            last,
+            places: found.iter().map(|(sequence, _)| *sequence).collect(),
+            rows: BTreeMap::new(),
+            messages: BTreeMap::new(),
+            fetching: BTreeSet::new(),
+        };
+        let mut unread = Vec::new();
+        for (sequence, entry) in found {
+            if !is_free(entry.state) {
+                continue;
+            }
+            if let Some(message) = self.bodies.get(sequence) {
+                page.messages.insert(sequence, Arc::clone(message));
+            }
+            match self.bodies.row_at_hand(sequence, &entry, None) {
+                Some(row) => {
+                    page.rows.insert(sequence, row);
+                }
+                None => unread.push(sequence),
+            }
+        }
+        if unread.is_empty() {
+            return self.move_page(step, id, page);
+        }
+        self.requests
+            .read_rows(step, RowsFor::Move(id), queue, unread);
+        self.requests.wait(id, Pending::Move(Box::new(page)));
+    }
+
+    /// The rows of a page were read. Some messages have to be read whole as well: those that were written aside and are to be moved,
+    /// and those whose row could not be read, so that what is damaged is found. The page ends where that is too much at once.
+    pub(crate) fn move_rows_read(
+        &mut self,
+        step: &mut Step<'_>,
+        id: RequestId,
+        rows: Vec<(Sequence, Box<MessageRow>)>,
+    ) {
+        let Some(Pending::Move(mut page)) = self.requests.resume(self.queues, id) else {
+            return;
+        };
+        page.rows.extend(rows);
+        let (mut bytes, mut places) = (0_u64, 0_usize);
+        for sequence in &page.places {
+            let free = self
+                .queues
+                .entry(page.queue, *sequence)
+                .filter(|entry| is_free(entry.state));
+            if let Some(entry) = free
+                && self.is_wanted_whole(step.now, &page, *sequence, &entry)
+            {
+                bytes = bytes.saturating_add(u64::from(entry.length));
+                let enough = bytes > MOVE_BYTES_MAX
+                    || page.fetching.len() >= page.request.moved_max as usize;
+                if enough && !page.fetching.is_empty() {
+                    break;
+                }
+                page.fetching.insert(*sequence);
+            }
+            places = places.saturating_add(1);
+        }
+        page.places.truncate(places);
+        if page.fetching.is_empty() {
+            return self.move_page(step, id, *page);
+        }
+        for sequence in &page.fetching {
+            self.requests.fetch(step, id, page.queue, *sequence);
+        }
+        self.requests.wait(id, Pending::Move(page));
+    }
+
+    fn is_wanted_whole(
+        &self,
+        now: Timestamp,
+        page: &PendingMove,
+        sequence: Sequence,
+        entry: &Entry,
+    ) -> bool {
+        let Some(row) = page.rows.get(&sequence) else {
+            return true;
+        };
+        // Earlier releases stored an application's dead-letter header as part of the body.
+        if row.descriptor.format == MessageDescriptor::FORMAT_DEAD_LETTER_HEADER
+            && row.header.is_empty()
+        {
+            return !page.messages.contains_key(&sequence);
+        }
+        page.request.takes_bytes()
+            && !entry.is_persistent()
+            && !page.messages.contains_key(&sequence)
+            && {
+                let (origin, _) = self.origin_and_cause(page.queue, sequence, row);
+                page.request.filter.fits(sequence, row, entry, &origin, now)
+            }
+    }
+
+    /// A message of a page was read whole, or could not be read: then it stays where it is, and was reported.
+    pub(crate) fn move_message_read(
+        &mut self,
+        step: &mut Step<'_>,
+        id: RequestId,
+        mut page: Box<PendingMove>,
+        sequence: Sequence,
+        read: Option<(Box<MessageRow>, Arc<Message>)>,
+    ) {
+        page.fetching.remove(&sequence);
+        if let Some((row, message)) = read {
+            page.rows.insert(sequence, row);
+            page.messages.insert(sequence, message);
+        }
+        if page.fetching.is_empty() {
+            self.move_page(step, id, *page);
+        } else {
+            self.requests.wait(id, Pending::Move(page));
+        }
+    }
+
+    /// Where and why a message failed, as filters see it.
+    fn origin_and_cause<'a>(
+        &'a self,
+        queue: ObjectId,
+        sequence: Sequence,
+        row: &'a MessageRow,
+    ) -> (Origin, &'a str) {
+        let mut origin = origin_of(self.catalog, row);
+        let cause = match row
+            .descriptor
+            .failure
+            .as_ref()
+            .and_then(|record| record.current.as_ref())
+        {
+            Some(death) => death.cause.as_str(),
+            None if origin.reason.is_none() && self.queues.is_dead(queue, sequence) => HEADERLESS,
+            None => self.dead_letters.last_cause(self.queues, queue, sequence),
+        };
+        origin.cause_hash = origin
+            .cause_hash
+            .or_else(|| (!cause.is_empty()).then(|| cause_hash(cause)));
+        (origin, cause)
+    }
+
+    fn move_page(&mut self, step: &mut Step<'_>, id: RequestId, mut page: PendingMove) {
+        let mut answer = MovedPage {
+            last: page.last,
+            depth: self.queues.get(page.queue).map_or(0, QueueState::depth),
+            ..MovedPage::default()
+        };
+        let mut plan = Plan::default();
+        if let Some(operation) = &mut page.operation {
+            plan.operation = std::mem::take(&mut **operation);
+        }
+        for sequence in std::mem::take(&mut page.places) {
+            if answer.moved >= u64::from(page.request.moved_max.max(1)) {
+                break;
+            }
+            let before = std::mem::replace(&mut answer.next, sequence);
+            answer.examined = answer.examined.saturating_add(1);
+            let entry = self
+                .queues
+                .entry(page.queue, sequence)
+                .filter(|entry| is_free(entry.state));
+            let (Some(entry), Some(mut row)) = (entry, page.rows.remove(&sequence)) else {
+                // Somebody has it in hand, or it cannot be read.
+                answer.skipped = answer.skipped.saturating_add(1);
+                continue;
+            };
+            let message = page.messages.remove(&sequence);
+            split_header(&mut row, message.as_deref());
+            let (origin, cause) = self.origin_and_cause(page.queue, sequence, &row);
+            let is_selected = page
+                .request
+                .filter
+                .fits(sequence, &row, &entry, &origin, step.now)
+                && plan.operation.selects(&row.descriptor, cause)
+                && page.request.may_take(&row, &mut plan.operation);
+            if !is_selected {
+                continue;
+            }
+            if page.request.takes_bytes() && !entry.is_persistent() && message.is_none() {
+                // It was not meant when the page was read, and is now: its time or its count is another.
+                answer.skipped = answer.skipped.saturating_add(1);
+                continue;
+            }
+            answer.matched = answer.matched.saturating_add(1);
+            if page.request.to == MoveTo::Here
+                && let Some(q) = self.queues.get(page.queue)
+            {
+                let mut item = dump_item(self.bodies, q, sequence, &entry);
+                if let Some(item) = &mut item {
+                    item.ruling = self.dead_letters.ruling(
+                        self.catalog,
+                        self.queues,
+                        (page.queue, sequence),
+                        &row,
+                        &entry,
+                        step.now,
+                    );
+                }
+                answer.found.extend(item);
+            }
+            let message_id = row.descriptor.message_id;
+            let moving = Moving {
+                queue: page.queue,
+                from: page.request.from.clone(),
+                sequence,
+                row,
+                entry,
+                message,
+                origin,
+            };
+            let result =
+                planning_handler!(self).plan_operator_move(step, &page.request, moving, &mut plan);
+            plan.operation.count(result);
+            match result {
+                Ok(()) => answer.moved = answer.moved.saturating_add(1),
+                Err(ReasonCode::Q_FULL) if page.request.job.is_some() => {
+                    // It comes again when there is room.
+                    answer.waits_for = Some(ReasonCode::Q_FULL);
+                    answer.examined = answer.examined.saturating_sub(1);
+                    answer.matched = answer.matched.saturating_sub(1);
+                    answer.next = before;
+                    break;
+                }
+                Err(reason) => answer.refused.push((message_id, reason)),
+            }
+        }
+        answer.end = self.queues.get(page.queue).is_none_or(|q| {
+            let mut behind = q.entries(Excluded(answer.next.max(page.request.after)));
+            behind
+                .next()
+                .is_none_or(|(sequence, _)| sequence > page.last)
+        });
+        if let Some(job) = page.request.job {
+            self.jobs
+                .job_moved(step.now, job, &answer, &mut plan.changes);
+            move_handler!(self).carry_out(step, plan);
+            return;
+        }
+        let reply = match page.operation {
+            Some(_) => {
+                DeadLetterReply::Page(answer, Box::new(std::mem::take(&mut plan.operation))).into()
+            }
+            None => Reply::MovedPage(answer),
+        };
+        let position = move_handler!(self).carry_out(step, plan);
+        step.reply(id, position, Ok(reply));
+    }
+}
+
+/// Moves a dead-letter header that is stored in the body into the row.
+fn split_header(row: &mut MessageRow, message: Option<&Message>) {
+    if let Some(message) = message
+        && let Some(header) = embedded_header(&row.descriptor, &row.header, &message.body)
+    {
+        row.body_length =
+            u32::try_from(message.body.len().saturating_sub(header.len())).unwrap_or(u32::MAX);
+        row.header = header;
+    }
+}
+
+/// Whether nobody has a message in hand.
+const fn is_free(state: State) -> bool {
+    match state {
+        State::Available | State::Delayed | State::Poison => true,
+        State::Uncommitted
+        | State::Locked
+        | State::Fetching
+        | State::Channel
+        | State::Damaged
+        | State::Browsed => false,
+    }
+}

@@ -1,0 +1,176 @@
+//! Finds backout, dead-letter and redrive destinations, which may be on another queue manager.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use ferrymq_objects::{Enabled, LocalQueue, Queue, Target};
+use ferrymq_types::{
+    CHANNEL_HOPS_MAX, Message, MessageDescriptor, ObjectId, Persistence, QueueManagerName,
+    QueueName, ReasonCode, TransmissionHeader,
+};
+
+use super::{RoutingHandler, with_transmission_header};
+use crate::api::{ObjectName, Step};
+use crate::bodies::memory_bytes;
+use crate::catalog::Catalog;
+use crate::routes::Wish;
+
+/// A queue that takes a message: a local one, or the transmission queue on the way to another queue manager.
+pub(crate) struct Destination {
+    pub(crate) queue: LocalQueue,
+    pub(crate) remote: Option<(QueueName, QueueManagerName)>,
+}
+
+impl RoutingHandler<'_> {
+    /// The way to a queue that is named for what fails, if it can take a message of this many bytes from `from`. It may be a queue of
+    /// another queue manager.
+    pub(crate) fn way_to(
+        &mut self,
+        from: ObjectId,
+        name: &QueueName,
+        descriptor: &MessageDescriptor,
+        mut length: u64,
+    ) -> Result<Destination, ReasonCode> {
+        let way = self.destination(name, None)?;
+        if way.remote.is_some() {
+            // Queue managers whose queues lead to each other (invariant D5).
+            if descriptor.channel_hops >= CHANNEL_HOPS_MAX {
+                return Err(ReasonCode::ROUTE_LOOP);
+            }
+            length = length.saturating_add(TransmissionHeader::LENGTH as u64);
+        }
+        self.queues.check_target(from, &way.queue, length)?;
+        Ok(way)
+    }
+
+    /// The way to the dead-letter queue of the queue manager, if it can take a message of this many bytes, header included, from `from`.
+    pub(crate) fn way_to_dead_letters(
+        &mut self,
+        from: ObjectId,
+        descriptor: &MessageDescriptor,
+        length: u64,
+    ) -> Result<Destination, ReasonCode> {
+        let name = self
+            .catalog
+            .qmgr()
+            .attributes
+            .dead_letter_queue_name
+            .clone();
+        let is_remote = |name: &QueueName| {
+            let queue = self.catalog.qmgr().queues.get(name);
+            matches!(queue, Some(Queue::Remote(_)))
+        };
+        match name.filter(is_remote) {
+            Some(name) => self.way_to(from, &name, descriptor, length),
+            None => self
+                .queues
+                .dead_letter_target(self.catalog, from, length)
+                .map(|queue| Destination {
+                    queue,
+                    remote: None,
+                }),
+        }
+    }
+
+    /// A message that was made here and that its queue does not take: where it is put for the dead-letter queue of the queue manager, and
+    /// as what.
+    pub(crate) fn address_dead_letter(
+        &mut self,
+        step: &Step<'_>,
+        from: ObjectId,
+        message: Message,
+    ) -> Result<(LocalQueue, Message), ReasonCode> {
+        let persistence = message.descriptor.persistence;
+        match persistence {
+            Persistence::Persistent if !self.catalog.puts_allowed() => {
+                return Err(ReasonCode::STORAGE_MEDIUM_FULL);
+            }
+            Persistence::Persistent | Persistence::NonPersistent => {}
+        }
+        let length = message.data_length() as u64;
+        let way = self.way_to_dead_letters(from, &message.descriptor, length)?;
+        let (descriptor, header) = on_way_as_dead(
+            self.catalog,
+            step,
+            &way,
+            (message.descriptor, message.header),
+        );
+        let message = Message {
+            descriptor,
+            header,
+            body: message.body,
+        };
+        self.bodies
+            .check_memory(persistence, memory_bytes(&message))?;
+        Ok((way.queue, message))
+    }
+
+    /// The queue that is named, or the way to it, if messages can be put there. A queue here comes before other places of a cluster.
+    pub(crate) fn destination(
+        &mut self,
+        name: &QueueName,
+        queue_manager: Option<&QueueManagerName>,
+    ) -> Result<Destination, ReasonCode> {
+        let qmgr = Arc::clone(self.catalog.qmgr());
+        let is_here = queue_manager.is_none() && qmgr.queues.contains_key(name);
+        let me = Some(&qmgr.attributes.name).filter(|_| is_here);
+        let name = ObjectName {
+            queue: name.clone(),
+            queue_manager: queue_manager.or(me).cloned(),
+        };
+        let wish = Wish {
+            is_fixed: true,
+            ..Wish::default()
+        };
+        let resolved = self.routes.resolve(&qmgr, &name, &wish);
+        let resolution = resolved.map_err(|failure| failure.reason)?.resolution;
+        if resolution.path.iter().any(|q| q.base().put == Enabled::No) {
+            return Err(ReasonCode::PUT_INHIBITED);
+        }
+        Ok(match resolution.target {
+            Target::Local(local) => Destination {
+                queue: local.clone(),
+                remote: None,
+            },
+            Target::Remote {
+                transmission_queue,
+                remote_queue,
+                remote_queue_manager,
+            } => Destination {
+                queue: transmission_queue.clone(),
+                remote: Some((remote_queue, remote_queue_manager)),
+            },
+            // Choosing has ended.
+            Target::Cluster(_) => return Err(ReasonCode::UNEXPECTED_ERROR),
+        })
+    }
+}
+
+/// No time passes for what failed on its way to another queue manager, as none does on queues for it here.
+pub(crate) fn on_way_as_dead(
+    catalog: &Catalog,
+    step: &Step<'_>,
+    way: &Destination,
+    (mut descriptor, header): (MessageDescriptor, Bytes),
+) -> (MessageDescriptor, Bytes) {
+    if way.remote.is_some() {
+        descriptor.expires_at = None;
+    }
+    on_its_way(catalog, step, way, (descriptor, header))
+}
+
+/// A message as it is on its way: behind a transmission header, if that leads to another queue manager.
+pub(crate) fn on_its_way(
+    catalog: &Catalog,
+    step: &Step<'_>,
+    destination: &Destination,
+    (descriptor, header): (MessageDescriptor, Bytes),
+) -> (MessageDescriptor, Bytes) {
+    let Some((queue, queue_manager)) = &destination.remote else {
+        return (descriptor, header);
+    };
+    let me = &catalog.qmgr().attributes.name;
+    let names = (queue, Some(queue_manager));
+    let wrapped = with_transmission_header(me, descriptor, &header, Bytes::new(), names, step);
+    (wrapped.descriptor, wrapped.header)
+}

@@ -1,0 +1,295 @@
+//! Resolves where a message goes and checks that the queue accepts it. Nothing is put here.
+
+mod destinations;
+mod reports;
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use ferrymq_objects::{DefinitionType, Enabled, LocalQueue, QueueManager, Target};
+use ferrymq_types::{
+    CHANNEL_HOPS_MAX, ChannelName, CorrelationId, Message, MessageDescriptor, MessageType,
+    ObjectId, Persistence, QueueManagerName, QueueName, ReasonCode, TransmissionHeader,
+};
+
+use super::handler;
+use crate::api::{Failure, ObjectName, Put, PutDone, Step};
+use crate::bodies::Bodies;
+use crate::catalog::Catalog;
+use crate::journal::Journal;
+use crate::queues::Queues;
+use crate::routes::{NOT_FIXED, Resolved, Routes, Wish};
+
+pub(crate) use destinations::{Destination, on_its_way, on_way_as_dead};
+pub use reports::{REPORT_DATA_LENGTH, report_about};
+pub(crate) use reports::{Report, report_bytes_max};
+
+handler! {
+    RoutingHandler, routing_handler! in routing;
+    reads {
+        catalog: Catalog,
+        bodies: Bodies,
+    }
+    writes {
+        journal: Journal,
+        queues: Queues,
+        routes: Routes,
+    }
+}
+
+/// A put that passed all checks.
+pub(crate) struct Checked {
+    pub(crate) queue: ObjectId,
+    pub(crate) message: Message,
+    pub(crate) done: PutDone,
+}
+
+/// Where a put leads.
+pub(crate) struct Route<'a> {
+    pub(crate) queue: &'a LocalQueue,
+    /// `RemoteQName` and `RemoteQMgrName`, if it goes elsewhere.
+    remote: Option<(QueueName, QueueManagerName)>,
+    /// Whether it has to go there and nowhere else.
+    is_fixed: bool,
+    /// The channel to the place of a cluster queue that was chosen.
+    pub(crate) place: Option<ChannelName>,
+    default_priority: ferrymq_types::Priority,
+    pub(crate) default_persistence: Persistence,
+    /// The lowest `CAPEXPRY` on the way.
+    cap_expiry: Option<Duration>,
+}
+
+impl RoutingHandler<'_> {
+    pub(crate) fn route<'a>(
+        &mut self,
+        qmgr: &'a QueueManager,
+        name: &ObjectName,
+        wish: &Wish,
+    ) -> Result<Route<'a>, Failure> {
+        let Resolved {
+            resolution,
+            place,
+            is_fixed,
+        } = self.routes.resolve(qmgr, name, wish)?;
+        if let Some(inhibited) = resolution.path.iter().find(|q| q.base().put == Enabled::No) {
+            return Err(Failure::of(
+                ReasonCode::PUT_INHIBITED,
+                &inhibited.base().name,
+            ));
+        }
+        let (queue, remote) = match resolution.target {
+            Target::Local(local) => (local, None),
+            Target::Remote {
+                transmission_queue,
+                remote_queue,
+                remote_queue_manager,
+            } => (
+                transmission_queue,
+                Some((remote_queue, remote_queue_manager)),
+            ),
+            // Choosing has ended.
+            Target::Cluster(target) => {
+                return Err(Failure::of(ReasonCode::UNEXPECTED_ERROR, &target.queue));
+            }
+        };
+        let first = resolution.path.first().map_or(&queue.base, |q| q.base());
+        let caps = resolution.path.iter().filter_map(|q| q.base().cap_expiry);
+        Ok(Route {
+            cap_expiry: caps.min(),
+            default_priority: first.default_priority,
+            default_persistence: first.default_persistence,
+            is_fixed,
+            place,
+            queue,
+            remote,
+        })
+    }
+
+    pub(crate) fn check_put(
+        &mut self,
+        step: &mut Step<'_>,
+        put: Put,
+        route: &Route<'_>,
+    ) -> Result<Checked, Failure> {
+        let queue = route.queue;
+        let mut descriptor = put.descriptor;
+        check_descriptor(&descriptor)?;
+        // Queue managers that route to each other (invariant D5).
+        if route.remote.is_some() && descriptor.channel_hops >= CHANNEL_HOPS_MAX {
+            return Err(Failure::of(ReasonCode::ROUTE_LOOP, &queue.base.name));
+        }
+        descriptor.priority = put.priority.unwrap_or(route.default_priority);
+        descriptor.persistence = put.persistence.unwrap_or(route.default_persistence);
+        match descriptor.persistence {
+            Persistence::Persistent
+                if queue.definition_type == DefinitionType::TemporaryDynamic =>
+            {
+                let reason = ReasonCode::PERSISTENT_NOT_ALLOWED;
+                return Err(Failure::of(reason, &queue.base.name));
+            }
+            Persistence::Persistent if !self.catalog.puts_allowed() => {
+                return Err(ReasonCode::STORAGE_MEDIUM_FULL.into());
+            }
+            Persistence::Persistent | Persistence::NonPersistent => {}
+        }
+        self.set_reply_to(&mut descriptor);
+        if let Some(cap) = route.cap_expiry {
+            let latest = step.now.saturating_add(cap);
+            let asked = descriptor.expires_at.unwrap_or(latest);
+            descriptor.expires_at = Some(asked.min(latest));
+        }
+        if let Some(max) = self.catalog.qmgr().attributes.max_properties_length
+            && descriptor.properties.length() > max as usize
+        {
+            return Err(ReasonCode::PROPERTIES_TOO_BIG.into());
+        }
+        let length = (put.header.len() as u64)
+            .saturating_add(put.body.len() as u64)
+            .saturating_add(descriptor.properties.length() as u64);
+        if route.remote.is_none() && length > u64::from(queue.max_message_length) {
+            return Err(Failure::of(ReasonCode::MSG_TOO_BIG_FOR_Q, &queue.base.name));
+        }
+        if length > u64::from(self.catalog.qmgr().attributes.max_message_length) {
+            return Err(ReasonCode::MSG_TOO_BIG_FOR_Q_MGR.into());
+        }
+        if descriptor.message_id.is_none() {
+            descriptor.message_id = self.journal.next_message_id(self.catalog);
+        }
+        if put.options.new_correlation_id {
+            descriptor.correlation_id =
+                CorrelationId::new(*self.journal.next_message_id(self.catalog).as_bytes());
+        }
+        let mut done = PutDone {
+            message_id: descriptor.message_id,
+            correlation_id: descriptor.correlation_id,
+            group_id: descriptor.group_id,
+            message_sequence_number: descriptor.message_sequence_number,
+            warning: if put.options.priority_exceeds_maximum {
+                ReasonCode::PRIORITY_EXCEEDS_MAXIMUM
+            } else {
+                ReasonCode::NONE
+            },
+            resolved_queue: queue.base.name.to_string(),
+            resolved_queue_manager: self.catalog.qmgr().attributes.name.to_string(),
+        };
+        let message = match &route.remote {
+            None => Message {
+                descriptor,
+                header: put.header,
+                body: put.body,
+            },
+            Some((remote_queue, remote_queue_manager)) => {
+                done.resolved_queue = remote_queue.to_string();
+                done.resolved_queue_manager = remote_queue_manager.to_string();
+                with_transmission_header(
+                    &self.catalog.qmgr().attributes.name,
+                    descriptor,
+                    &put.header,
+                    put.body,
+                    (remote_queue, route.is_fixed.then_some(remote_queue_manager)),
+                    step,
+                )
+            }
+        };
+        if let Err(reason) = self.queues.check_room(queue, message.data_length() as u64) {
+            if reason == ReasonCode::Q_FULL {
+                self.queues.report_full(self.catalog, step, queue.base.id);
+            }
+            return Err(Failure::of(reason, &queue.base.name));
+        }
+        Ok(Checked {
+            queue: queue.base.id,
+            message,
+            done,
+        })
+    }
+
+    /// A reply-to queue without queue manager is one that this queue manager knows: its names are put in.
+    ///
+    /// Source: IBM MQ, "How to create queue manager and reply-to aliases".
+    fn set_reply_to(&self, descriptor: &mut MessageDescriptor) {
+        if descriptor.reply_to_queue.is_empty() || !descriptor.reply_to_queue_manager.is_empty() {
+            return;
+        }
+        match QueueName::new(&descriptor.reply_to_queue) {
+            Ok(name) => {
+                let (queue, queue_manager) = self.catalog.qmgr().resolve_reply_to(&name, None);
+                descriptor.reply_to_queue = queue.to_string();
+                descriptor.reply_to_queue_manager = queue_manager.to_string();
+            }
+            // No name of a queue; IBM MQ leaves the check to whoever replies.
+            Err(_) => {
+                descriptor.reply_to_queue_manager = self.catalog.qmgr().attributes.name.to_string();
+            }
+        }
+    }
+}
+
+/// A message as it is on a transmission queue. Without a queue manager it is for whoever takes it of those that have the queue.
+pub(crate) fn with_transmission_header(
+    me: &QueueManagerName,
+    descriptor: MessageDescriptor,
+    header: &Bytes,
+    body: Bytes,
+    (queue, queue_manager): (&QueueName, Option<&QueueManagerName>),
+    step: &Step<'_>,
+) -> Message {
+    let mut outer = descriptor.clone();
+    if outer.put_queue_manager.is_none() {
+        outer.put_queue_manager = Some(me.clone());
+    }
+    if queue_manager.is_none() {
+        outer.correlation_id = NOT_FIXED;
+    }
+    // Its group is that of the message in it, on the queue where it goes.
+    outer.leave_group();
+    outer.message_flags = 0;
+    let transmission = TransmissionHeader {
+        remote_queue: queue.to_string(),
+        // Who receives one that says none puts it on its own queue, or chooses again if that is gone.
+        remote_queue_manager: queue_manager.map(ToString::to_string).unwrap_or_default(),
+        descriptor,
+    }
+    .to_bytes(step.now);
+    MessageDescriptor::FORMAT_TRANSMISSION_HEADER.clone_into(&mut outer.format);
+    outer.encoding = MessageDescriptor::ENCODING_LITTLE_ENDIAN;
+    outer.coded_character_set_id = MessageDescriptor::CCSID_UTF8;
+    let header = if header.is_empty() {
+        transmission
+    } else {
+        [&transmission[..], &header[..]].concat().into()
+    };
+    Message {
+        descriptor: outer,
+        header,
+        body,
+    }
+}
+
+/// What a descriptor must be, whatever the queue.
+pub(crate) fn check_descriptor(d: &MessageDescriptor) -> Result<(), Failure> {
+    let too_long = d.reply_to_queue.len() > QueueName::LENGTH_MAX
+        || d.reply_to_queue_manager.len() > QueueManagerName::LENGTH_MAX
+        || d.user_identifier.len() > 12
+        || d.application_identity_data.len() > 32
+        || d.put_application_name.len() > 28
+        || d.application_origin_data.len() > 4;
+    if too_long {
+        return Err(ReasonCode::MD_ERROR.into());
+    }
+    d.check_segmentation()?;
+    if d.format.len() > 8 {
+        return Err(ReasonCode::FORMAT_ERROR.into());
+    }
+    if MessageType::new(d.message_type.get()).is_none() {
+        return Err(ReasonCode::MSG_TYPE_ERROR.into());
+    }
+    let wants_answer = d.message_type == MessageType::REQUEST || d.report.wants_any();
+    if !d.report.is_consistent() {
+        return Err(ReasonCode::REPORT_OPTIONS_ERROR.into());
+    }
+    if wants_answer && d.reply_to_queue.is_empty() {
+        return Err(ReasonCode::MISSING_REPLY_TO_Q.into());
+    }
+    Ok(())
+}

@@ -1,0 +1,97 @@
+//! Read-only queries that span components.
+
+mod backout_result;
+
+use std::collections::BTreeMap;
+
+use ferrymq_objects::Queue;
+use ferrymq_types::{ObjectId, Position, ReasonCode, Sequence};
+
+use super::handler;
+use crate::api::{Answer, ConnectionId, Failure, HandleId, Inquired, MessageState, Reply};
+use crate::catalog::Catalog;
+use crate::connections::Connections;
+use crate::dead_letters::DeadLetters;
+use crate::queues::Queues;
+use crate::transactions::Transactions;
+
+handler! {
+    StatusHandler, status_handler! in status;
+    reads {
+        catalog: Catalog,
+        queues: Queues,
+        connections: Connections,
+        transactions: Transactions,
+        dead_letters: DeadLetters,
+    }
+    writes {}
+}
+
+impl StatusHandler<'_> {
+    pub(crate) fn message_state(
+        &self,
+        queue: ObjectId,
+        sequence: Sequence,
+    ) -> Option<MessageState> {
+        let entry = self.queues.entry(queue, sequence)?;
+        Some(MessageState {
+            due: entry.due,
+            last_cause: self
+                .dead_letters
+                .last_cause(self.queues, queue, sequence)
+                .to_owned(),
+            state: entry.state,
+            is_dead: self.queues.is_dead(queue, sequence),
+        })
+    }
+
+    /// Every dynamic queue that is served, by name.
+    pub(crate) fn dynamic_queues(&self) -> (Position, Reply) {
+        let mut position = Position::ZERO;
+        let mut queues = BTreeMap::new();
+        for (id, dynamic) in self.catalog.all_dynamic() {
+            if let Some(q) = self.queues.get(*id).filter(|q| q.definition().is_some()) {
+                position = position.max(q.last_change());
+                let name = dynamic.definition.base.name.clone();
+                queues.insert(name, dynamic.definition.clone());
+            }
+        }
+        (position, Reply::DynamicQueues(queues))
+    }
+
+    /// The attributes of what a handle has open, and what is on it now. With no handle, those of the queue manager.
+    pub(crate) fn inquire(&self, connection: ConnectionId, handle: Option<HandleId>) -> Answer {
+        let Some(handle) = handle else {
+            let attributes = Box::new(self.catalog.qmgr().attributes.clone());
+            return Ok((Position::ZERO, Reply::InquiredQueueManager(attributes)));
+        };
+        let open = self
+            .connections
+            .handle_for_inquire(self.queues, connection, handle)?;
+        let name = open.name();
+        // Of one that clusters have, the first place answers for all.
+        let in_cluster = || {
+            let places = self.catalog.qmgr().clusters.queues.get(&name.queue)?;
+            places.first().map(|q| &*q.definition)
+        };
+        let queue = self
+            .catalog
+            .qmgr()
+            .queues
+            .get(&name.queue)
+            .or_else(in_cluster)
+            .ok_or_else(|| Failure::of(ReasonCode::Q_DELETED, &name.queue))?;
+        let state = match queue {
+            Queue::Local(local) => self.queues.get(local.base.id),
+            Queue::Remote(_) | Queue::Alias(_) | Queue::Model(_) => None,
+        };
+        let inquired = Inquired {
+            queue: Box::new(queue.clone()),
+            depth: state.map(|q| q.depth()),
+            inputs: state.map_or(0, |q| q.inputs()),
+            outputs: state.map_or(0, |q| q.outputs()),
+        };
+        let after = state.map_or(Position::ZERO, |q| q.last_change());
+        Ok((after, Reply::Inquired(inquired)))
+    }
+}

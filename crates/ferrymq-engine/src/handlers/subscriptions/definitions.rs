@@ -1,0 +1,186 @@
+//! Subscriptions that are there without an application's asking: those that commands define, and durable ones after a restart.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use ferrymq_objects::{Attributes, KeptObject, QueueManager};
+use ferrymq_types::{CorrelationId, ObjectId, QueueName, Timestamp};
+
+use super::SubscriptionHandler;
+use crate::api::Step;
+use crate::handlers::queue_admin::queue_admin_handler;
+use crate::topics::{Origin, Subscription, is_managed};
+
+/// What is remembered of a subscription that a command defined.
+struct Known {
+    number: u64,
+    id: CorrelationId,
+    created: Timestamp,
+    pub(crate) managed: Option<(ObjectId, QueueName)>,
+}
+
+impl SubscriptionHandler<'_> {
+    /// The definitions changed: topics are as they say now, and so are the subscriptions that they make.
+    pub(crate) fn adopt_topics(&mut self, step: &mut Step<'_>, before: &QueueManager) {
+        if before.kept == self.catalog.qmgr().kept {
+            return;
+        }
+        self.topics.rebuild_tree(self.catalog);
+        self.adopt_subscriptions(step, BTreeMap::new());
+    }
+
+    /// Makes the subscriptions that commands define, changes those that are there, and ends those whose definition is gone. One that
+    /// asks for what is not possible is none, until somebody mends it.
+    fn adopt_subscriptions(&mut self, step: &mut Step<'_>, mut known: BTreeMap<ObjectId, Known>) {
+        let qmgr = std::sync::Arc::clone(self.catalog.qmgr());
+        let mut defined = BTreeSet::new();
+        for object in KeptObject::subscriptions(&qmgr) {
+            let number = self.topics.number_of_object(object.id);
+            let terms = object.terms(&qmgr);
+            let current = number.and_then(|number| self.topics.subscription(number));
+            if let (Some(current), Ok(terms)) = (current, &terms)
+                && current.terms == *terms
+                && current.definition == *object
+            {
+                defined.insert(object.id);
+                continue;
+            }
+            let before = match number.and_then(|number| Some((number, self.topics.take(number)?))) {
+                Some((number, taken)) => Some(Known {
+                    number,
+                    id: taken.id,
+                    created: taken.created,
+                    managed: taken.managed,
+                }),
+                None => known.remove(&object.id),
+            };
+            let Ok(terms) = terms else {
+                self.forget(step, before);
+                continue;
+            };
+            let (id, created) = match &before {
+                Some(before) => (before.id, before.created),
+                None => {
+                    let id =
+                        CorrelationId::new(*self.journal.next_message_id(self.catalog).as_bytes());
+                    (id, object.altered)
+                }
+            };
+            let origin = Origin::Command(object.id);
+            let made = Subscription::new(object.clone(), terms, id, origin, created);
+            let Ok(mut subscription) = made else {
+                self.forget(step, before);
+                continue;
+            };
+            let number = before.as_ref().map(|before| before.number);
+            let mut unused = None;
+            if let Some(before) = before {
+                if subscription.terms.destination.is_none() {
+                    subscription.managed = before.managed;
+                } else {
+                    unused = before.managed;
+                }
+            }
+            let number = number.unwrap_or_else(|| self.journal.next_sequence().get());
+            let topic = subscription.terms.topic.as_str();
+            let attributes = std::sync::Arc::clone(self.topics.attributes(topic));
+            if self
+                .add_subscription(step, number, subscription, &attributes)
+                .is_ok()
+            {
+                defined.insert(object.id);
+            }
+            if let Some((queue, _)) = unused {
+                queue_admin_handler!(self).delete_dynamic(
+                    step,
+                    queue,
+                    "a subscription that names its queue now",
+                );
+            }
+        }
+        let gone = self
+            .topics
+            .subscriptions()
+            .filter_map(|(number, s)| match s.origin {
+                Origin::Command(object) => (!defined.contains(&object)).then_some(number),
+                Origin::Durable | Origin::NonDurable => None,
+            });
+        let gone: Vec<u64> = gone.collect();
+        for number in gone {
+            self.end_subscription(step, number);
+        }
+        for before in known.into_values() {
+            self.forget(step, Some(before));
+        }
+    }
+
+    /// What is left of a subscription that is none any more goes.
+    fn forget(&mut self, step: &mut Step<'_>, known: Option<Known>) {
+        let Some(known) = known else {
+            return;
+        };
+        let number = known.number;
+        self.journal.write(
+            step,
+            vec![ferrymq_types::Change::DeleteSubscription { number }],
+        );
+        if let Some((queue, _)) = known.managed {
+            queue_admin_handler!(self).delete_dynamic(step, queue, "end of a subscription");
+        }
+    }
+
+    /// Durable subscriptions are there again after a restart; queues that were made for one that is not go.
+    pub(crate) fn recover_subscriptions(&mut self, step: &mut Step<'_>) {
+        self.bodies.recovered();
+        let rows = self.topics.recovered(self.queues);
+        let used: BTreeSet<ObjectId> = rows.iter().filter_map(|row| row.managed_queue).collect();
+        let mut known = BTreeMap::new();
+        for row in rows {
+            let managed = row.managed_queue.and_then(|queue| {
+                let name = self.queues.get(queue)?.name().clone();
+                Some((queue, name))
+            });
+            if let Some(object) = row.object {
+                let row = Known {
+                    number: row.number,
+                    id: row.id,
+                    created: row.created,
+                    managed,
+                };
+                known.insert(object, row);
+                continue;
+            }
+            // What cannot be read, since a newer build wrote it, is kept as it is.
+            let attributes: Attributes = row.definition.into_iter().collect();
+            let Ok(definition) = KeptObject::from_attributes(&attributes) else {
+                continue;
+            };
+            let Ok(terms) = definition.terms(self.catalog.qmgr()) else {
+                continue;
+            };
+            let made = Subscription::new(definition, terms, row.id, Origin::Durable, row.created);
+            if let Ok(mut subscription) = made {
+                subscription.managed = managed;
+                self.topics.add(row.number, subscription, step.now);
+                self.topics
+                    .adopt_subscription_policy(self.catalog, self.queues, row.number);
+            }
+        }
+        self.adopt_subscriptions(step, known);
+        let left: Vec<ObjectId> = self
+            .queues
+            .iter()
+            .filter(|q| {
+                is_managed(q.name()) && self.catalog.is_dynamic(q.id()) && !used.contains(&q.id())
+            })
+            .map(|q| q.id())
+            .filter(|queue| !self.topics.uses(*queue))
+            .collect();
+        for queue in left {
+            queue_admin_handler!(self).delete_dynamic(
+                step,
+                queue,
+                "a subscription that was not made",
+            );
+        }
+    }
+}

@@ -1,0 +1,452 @@
+//! Subscriptions of applications: made, taken up again, ended.
+
+mod definitions;
+mod retained;
+
+use ferrymq_objects::{
+    Attributes, DefinitionType, Enabled, KeptObject, ModelQueue, Queue, SubscriptionTerms,
+    TopicAttributes,
+};
+use ferrymq_types::{
+    AttributeValue, Change, CorrelationId, ObjectId, Position, QueueName, ReasonCode,
+};
+
+use super::handler;
+use crate::api::{
+    Answer, CloseOption, ConnectionId, Failure, HandleId, InputUse, ObjectName, OpenOptions,
+    Opened, Reply, RequestId, Step, Subscribe, Subscribed, TopicName,
+};
+use crate::bodies::Bodies;
+use crate::catalog::Catalog;
+use crate::connections::Connections;
+use crate::dead_letters::DeadLetters;
+use crate::events::Events;
+use crate::handlers::open::open_handler;
+use crate::handlers::provisioning::provisioning_handler;
+use crate::handlers::queue_admin::queue_admin_handler;
+use crate::jobs::Jobs;
+use crate::journal::Journal;
+use crate::queues::Queues;
+use crate::requests::Requests;
+use crate::routes::Routes;
+use crate::topics::{
+    DURABLE_QUEUES, NON_DURABLE_QUEUES, Origin, SUBSCRIPTIONS_MAX, Subscription, TopicHandle,
+    Topics, resolve_topic,
+};
+use crate::transactions::Transactions;
+
+handler! {
+    SubscriptionHandler, subscription_handler! in subscriptions;
+    reads {}
+    writes {
+        catalog: Catalog,
+        journal: Journal,
+        bodies: Bodies,
+        queues: Queues,
+        routes: Routes,
+        connections: Connections,
+        transactions: Transactions,
+        topics: Topics,
+        jobs: Jobs,
+        dead_letters: DeadLetters,
+        events: Events,
+        requests: Requests,
+    }
+}
+
+/// What a subscription is called that was given no name.
+const UNNAMED: &str = "SYSTEM.SUBSCRIPTION.";
+
+impl SubscriptionHandler<'_> {
+    /// `MQSUB`. Answers when the subscription is durable, if it is to be, and has what was retained for it.
+    pub(crate) fn subscribe(
+        &mut self,
+        step: &mut Step<'_>,
+        id: RequestId,
+        connection: ConnectionId,
+        wanted: Subscribe,
+    ) {
+        let gives = !wanted.new_publications_only;
+        match self.open_subscription(step, connection, wanted) {
+            Ok((after, number, subscribed)) => {
+                let is_new = !subscribed.resumed;
+                let request_only = self
+                    .topics
+                    .subscription(number)
+                    .is_some_and(|s| s.terms.request_only);
+                if is_new && gives && !request_only {
+                    self.give_retained_first(step, id, connection, number, after, subscribed);
+                } else {
+                    step.reply(id, after, Ok(Reply::Subscribed(Box::new(subscribed))));
+                }
+            }
+            Err(failure) => step.reply(id, Position::ZERO, Err(failure)),
+        }
+    }
+
+    fn open_subscription(
+        &mut self,
+        step: &mut Step<'_>,
+        connection: ConnectionId,
+        wanted: Subscribe,
+    ) -> Result<(Position, u64, Subscribed), Failure> {
+        self.catalog.check_quiescing(wanted.fail_if_quiescing)?;
+        if !wanted.create && !wanted.resume {
+            return Err(ReasonCode::OPTIONS_ERROR.into());
+        }
+        if wanted.name.is_empty() && (wanted.durable || !wanted.create) {
+            return Err(ReasonCode::SUB_NAME_ERROR.into());
+        }
+        let found = self.topics.number_of(&wanted.name);
+        let (number, mut after) = match found {
+            Some(number) => {
+                self.check_resumed(number, &wanted)?;
+                (number, Position::ZERO)
+            }
+            None if wanted.create => self.create_subscription(step, &wanted)?,
+            None => return Err(Failure::of(ReasonCode::NO_SUBSCRIPTION, &wanted.name)),
+        };
+        let opened = self.take_up(step, connection, number);
+        let (handle, queue, position) = match opened {
+            Ok(opened) => opened,
+            Err(failure) => {
+                if found.is_none() {
+                    self.end_subscription(step, number);
+                }
+                return Err(failure);
+            }
+        };
+        after = after.max(position);
+        let subscription = self
+            .topics
+            .attach(number, (connection, handle), step.now)
+            .ok_or(ReasonCode::NO_SUBSCRIPTION)?;
+        after = after.max(subscription.position);
+        let subscribed = Subscribed {
+            handle,
+            name: subscription.name().to_owned(),
+            id: subscription.id,
+            topic: subscription.terms.topic.to_string(),
+            queue,
+            destination: subscription.destination().queue.to_string(),
+            resumed: found.is_some(),
+        };
+        Ok((after, number, subscribed))
+    }
+
+    /// Whether a subscription that is there is the one that is wanted, and free.
+    fn check_resumed(&self, number: u64, wanted: &Subscribe) -> Result<(), Failure> {
+        let refused = |reason| Err(Failure::of(reason, &wanted.name));
+        let Some(subscription) = self.topics.subscription(number) else {
+            return refused(ReasonCode::NO_SUBSCRIPTION);
+        };
+        if !wanted.resume {
+            return refused(ReasonCode::SUB_ALREADY_EXISTS);
+        }
+        if subscription.user.is_some() {
+            return refused(ReasonCode::SUBSCRIPTION_IN_USE);
+        }
+        if !wanted.attributes.is_empty() {
+            let (terms, _) = self.wanted_terms(wanted, &wanted.name)?;
+            let (is, asked) = (&subscription.terms, &terms);
+            let same = is.topic == asked.topic
+                && is.selector == asked.selector
+                && is.destination == asked.destination;
+            if !same {
+                return refused(ReasonCode::SUB_ALREADY_EXISTS);
+            }
+        }
+        Ok(())
+    }
+
+    /// What an application asks for, with the topic string that its names come to: what becomes of a topic object later does not
+    /// change it.
+    fn wanted_terms(
+        &self,
+        wanted: &Subscribe,
+        name: &str,
+    ) -> Result<(SubscriptionTerms, KeptObject), Failure> {
+        let failed = |reason| Failure::of(reason, &name);
+        let text = |keyword| {
+            let value = wanted.attributes.get(keyword);
+            value.and_then(AttributeValue::as_str).unwrap_or_default()
+        };
+        let topic = resolve_topic(
+            self.catalog,
+            &TopicName {
+                object: text("TOPICOBJ").to_owned(),
+                string: text("TOPICSTR").to_owned(),
+            },
+        )?;
+        let given = wanted.attributes.iter();
+        let given = given.filter(|(k, _)| !matches!(*k, "TOPICOBJ" | "TOPICSTR" | "DESTCLAS"));
+        let class = if text("DEST").is_empty() {
+            "MANAGED"
+        } else {
+            "PROVIDED"
+        };
+        let attributes: Attributes = given
+            .map(|(k, v)| (k, v.clone()))
+            .chain([
+                ("TOPICSTR", AttributeValue::text(topic.as_str())),
+                ("DESTCLAS", AttributeValue::Word(class.to_owned())),
+            ])
+            .map(|(k, v)| (k.to_owned(), v))
+            .collect();
+        let definition = KeptObject::subscription(name, &attributes).map_err(failed)?;
+        let terms = definition.terms(self.catalog.qmgr());
+        Ok((terms.map_err(|e| failed(e.reason()))?, definition))
+    }
+
+    fn create_subscription(
+        &mut self,
+        step: &mut Step<'_>,
+        wanted: &Subscribe,
+    ) -> Result<(u64, Position), Failure> {
+        if self.topics.subscription_count() >= SUBSCRIPTIONS_MAX {
+            return Err(ReasonCode::LIMIT_EXCEEDED.into());
+        }
+        if wanted.durable && !self.catalog.puts_allowed() {
+            return Err(ReasonCode::STORAGE_MEDIUM_FULL.into());
+        }
+        let number = self.journal.next_sequence().get();
+        let name = match wanted.name.as_str() {
+            "" => format!("{UNNAMED}{number:016X}"),
+            name => name.to_owned(),
+        };
+        let (terms, mut definition) = self.wanted_terms(wanted, &name)?;
+        definition.altered = step.now;
+        let attributes = std::sync::Arc::clone(self.topics.attributes(terms.topic.as_str()));
+        if attributes.subscribe == Enabled::No {
+            return Err(Failure::of(ReasonCode::SUB_INHIBITED, &terms.topic));
+        }
+        if wanted.durable && !attributes.durable_subscriptions {
+            return Err(Failure::of(
+                ReasonCode::DURABILITY_NOT_ALLOWED,
+                &terms.topic,
+            ));
+        }
+        if let Some((queue, queue_manager)) = &terms.destination {
+            let found = self
+                .catalog
+                .qmgr()
+                .resolve_for_output(queue, queue_manager.as_ref());
+            found.map_err(|_| Failure::of(ReasonCode::INVALID_DESTINATION, queue))?;
+        }
+        let origin = if wanted.durable {
+            Origin::Durable
+        } else {
+            Origin::NonDurable
+        };
+        let id = CorrelationId::new(*self.journal.next_message_id(self.catalog).as_bytes());
+        let subscription = Subscription::new(definition, terms, id, origin, step.now)
+            .map_err(|reason| Failure::of(reason, &name))?;
+        let position = self.add_subscription(step, number, subscription, &attributes)?;
+        Ok((number, position))
+    }
+
+    /// Files a new subscription, with its queue if it needs one; a durable one is written with that in one write set.
+    fn add_subscription(
+        &mut self,
+        step: &mut Step<'_>,
+        number: u64,
+        mut subscription: Subscription,
+        attributes: &TopicAttributes,
+    ) -> Result<Position, ReasonCode> {
+        let mut changes = Vec::new();
+        if subscription.terms.destination.is_none() && subscription.managed.is_none() {
+            let durable = subscription.is_durable();
+            let made = self.managed_queue(step, attributes, durable)?;
+            let (queue, name, change) = made;
+            subscription.managed = Some((queue, name));
+            changes.extend(change);
+        }
+        if subscription.is_durable() {
+            changes.push(Change::SetSubscription(Box::new(subscription.row(number))));
+        }
+        let queue = subscription.managed.as_ref().map(|(queue, _)| *queue);
+        let position = if changes.is_empty() && self.journal.is_beyond_reserved() {
+            // Its number is never used again, also after a crash.
+            self.journal.write(step, changes)
+        } else {
+            self.journal.write_any(step, changes)
+        };
+        if let Some(q) = queue.and_then(|queue| self.queues.get_mut(queue)) {
+            q.changed(position);
+        }
+        subscription.position = position;
+        self.topics.add(number, subscription, step.now);
+        self.topics
+            .adopt_subscription_policy(self.catalog, self.queues, number);
+        Ok(position)
+    }
+
+    /// Makes the queue of a subscription from the model that the topic names. The change belongs into the write set of a durable one.
+    fn managed_queue(
+        &mut self,
+        step: &Step<'_>,
+        attributes: &TopicAttributes,
+        durable: bool,
+    ) -> Result<(ObjectId, QueueName, Option<Change>), ReasonCode> {
+        let (model, names) = if durable {
+            (&attributes.durable_model, DURABLE_QUEUES)
+        } else {
+            (&attributes.non_durable_model, NON_DURABLE_QUEUES)
+        };
+        let model = match self.catalog.qmgr().queues.get(model) {
+            Some(Queue::Model(model)) => model.clone(),
+            Some(Queue::Local(_) | Queue::Remote(_) | Queue::Alias(_)) => {
+                return Err(ReasonCode::OBJECT_TYPE_ERROR);
+            }
+            // One that is older than topics has none.
+            None => ModelQueue::for_subscriptions(durable),
+        };
+        let (name, _) = provisioning_handler!(self)
+            .dynamic_name(names)
+            .map_err(|failure| failure.reason)?;
+        let mut definition = model.queue(ObjectId::ZERO, name.clone(), step.now);
+        // It lasts as long as the subscription, whatever the model says.
+        definition.definition_type = if durable {
+            DefinitionType::PermanentDynamic
+        } else {
+            DefinitionType::TemporaryDynamic
+        };
+        let (definition, change) = provisioning_handler!(self).add_dynamic(definition, step.now)?;
+        let queue = definition.base.id;
+        if durable {
+            return Ok((queue, name, Some(change)));
+        }
+        // Nothing is stored of it.
+        if let Some(q) = self.queues.get_mut(queue) {
+            q.discard_row_change();
+        }
+        Ok((queue, name, None))
+    }
+
+    /// An application has a subscription from now on; the queue that was made for it is opened.
+    fn take_up(
+        &mut self,
+        step: &mut Step<'_>,
+        connection: ConnectionId,
+        number: u64,
+    ) -> Result<(HandleId, Option<Opened>, Position), Failure> {
+        let handle = self
+            .topics
+            .next_handle(self.catalog, self.connections, connection)?;
+        let key = (connection, handle);
+        let open = TopicHandle::Subscription(number);
+        self.topics.insert_handle(key, open);
+        let managed = self.topics.subscription(number);
+        let managed = managed.and_then(|s| s.managed.as_ref().map(|(_, name)| name.clone()));
+        let Some(queue) = managed else {
+            return Ok((handle, None, Position::ZERO));
+        };
+        let options = OpenOptions {
+            input: Some(InputUse::AsQueueDefined),
+            browse: true,
+            inquire: true,
+            ..OpenOptions::default()
+        };
+        let name = ObjectName::local(queue);
+        let failure = match open_handler!(self).open(step, connection, name, options, None, None) {
+            Ok((position, Reply::Opened(opened))) => return Ok((handle, Some(opened), position)),
+            Ok((_, _)) => ReasonCode::UNEXPECTED_ERROR.into(),
+            Err(failure) => failure,
+        };
+        self.topics.remove_handle(key);
+        Err(failure)
+    }
+
+    /// Ends a subscription: its row goes, and the queue that was made for it with what is on it.
+    fn end_subscription(&mut self, step: &mut Step<'_>, number: u64) -> Position {
+        let Some(subscription) = self.topics.take(number) else {
+            return Position::ZERO;
+        };
+        let mut position = Position::ZERO;
+        if subscription.is_durable() {
+            position = self
+                .journal
+                .write(step, vec![Change::DeleteSubscription { number }]);
+        }
+        if let Some((queue, _)) = subscription.managed {
+            let who = format!("end of subscription {}", subscription.name());
+            position = position.max(queue_admin_handler!(self).delete_dynamic(step, queue, &who));
+        }
+        position
+    }
+
+    /// `DELETE SUB` of an application's: 2428 if there is none, 2429 if an application has it open.
+    pub(crate) fn delete_subscription(&mut self, step: &mut Step<'_>, name: &str) -> Answer {
+        let none = || Failure::of(ReasonCode::NO_SUBSCRIPTION, &name);
+        let number = self.topics.number_of(name).ok_or_else(none)?;
+        let subscription = self.topics.subscription(number).ok_or_else(none)?;
+        match subscription.origin {
+            Origin::Command(_) => return Err(none()),
+            Origin::Durable | Origin::NonDurable => {}
+        }
+        if subscription.user.is_some() {
+            return Err(Failure::of(ReasonCode::SUBSCRIPTION_IN_USE, &name));
+        }
+        Ok((self.end_subscription(step, number), Reply::Done))
+    }
+
+    /// Subscriptions whose time is over end; of one that a command defined the definition stays.
+    pub(crate) fn expire_subscriptions(&mut self, step: &mut Step<'_>) {
+        for number in self.topics.over(step.now) {
+            let origin = self.topics.subscription(number).map(|s| s.origin);
+            match origin {
+                Some(Origin::Durable | Origin::NonDurable) => {
+                    self.end_subscription(step, number);
+                }
+                Some(Origin::Command(_)) | None => {}
+            }
+        }
+    }
+
+    /// Closes a handle of a topic or of a subscription; `None` if it is of neither.
+    pub(crate) fn close_topic(
+        &mut self,
+        step: &mut Step<'_>,
+        connection: ConnectionId,
+        handle: HandleId,
+        option: CloseOption,
+    ) -> Option<Answer> {
+        let key = (connection, handle);
+        let number = match self.topics.handle(key)? {
+            TopicHandle::Publisher(_) => None,
+            TopicHandle::Subscription(number) => Some(*number),
+        };
+        let not_valid = || Some(Err(ReasonCode::OPTION_NOT_VALID_FOR_TYPE.into()));
+        let origin = number.and_then(|number| Some(self.topics.subscription(number)?.origin));
+        let ends = match (option, origin) {
+            (CloseOption::Delete | CloseOption::DeletePurge, _) => return not_valid(),
+            (CloseOption::None, Some(Origin::NonDurable)) => true,
+            (CloseOption::None, _) => false,
+            (CloseOption::KeepSubscription, Some(Origin::Durable | Origin::Command(_))) => false,
+            (CloseOption::RemoveSubscription, Some(Origin::Durable | Origin::NonDurable)) => true,
+            // A command made it, and a command removes it.
+            (CloseOption::KeepSubscription | CloseOption::RemoveSubscription, _) => {
+                return not_valid();
+            }
+        };
+        self.topics.remove_handle(key);
+        let mut after = Position::ZERO;
+        if let Some(number) = number {
+            self.topics.detach(number);
+            if ends {
+                after = self.end_subscription(step, number);
+            }
+        }
+        let warning = ReasonCode::NONE;
+        Some(Ok((after, Reply::Closed { warning })))
+    }
+
+    /// The connection is gone: its topics are closed, and its subscriptions that are not durable end.
+    pub(crate) fn close_topics(&mut self, step: &mut Step<'_>, connection: ConnectionId) {
+        let open: Vec<HandleId> = self.topics.of(connection).collect();
+        for handle in open {
+            // It is there.
+            drop(self.close_topic(step, connection, handle, CloseOption::None));
+        }
+    }
+}

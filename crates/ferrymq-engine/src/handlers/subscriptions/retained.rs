@@ -1,0 +1,205 @@
+//! Delivers and clears retained publications.
+
+use std::sync::Arc;
+
+use ferrymq_objects::UseDlq;
+use ferrymq_types::{
+    AccountReason, Message, MessageDescriptor, MessageRow, Persistence, Position, PropertyValue,
+    ReasonCode, TopicString,
+};
+
+use super::SubscriptionHandler;
+use crate::api::{Answer, ConnectionId, Failure, HandleId, Reply, RequestId, Step, Subscribed};
+use crate::handlers::messages::message_handler;
+use crate::handlers::publish::{Copies, Publication, publish_handler, without_publication};
+use crate::requests::{Pending, PendingRetained};
+use crate::topics::{PERSISTENCE_PROPERTY, TOPIC_PROPERTY, TopicHandle};
+
+impl SubscriptionHandler<'_> {
+    /// `CLEAR TOPICSTR`: 2437 if the topic has none.
+    pub(crate) fn clear_retained(&mut self, step: &mut Step<'_>, topic: &str, who: &str) -> Answer {
+        let place = self.topics.take_retained(self.queues, topic)?;
+        let position = message_handler!(self).take_away(
+            step,
+            &[place],
+            &AccountReason::Cleared,
+            who,
+            Vec::new(),
+        );
+        Ok((position, Reply::Done))
+    }
+
+    /// Gives a new subscription what was published before, and answers when it has all.
+    pub(super) fn give_retained_first(
+        &mut self,
+        step: &mut Step<'_>,
+        id: RequestId,
+        connection: ConnectionId,
+        subscription: u64,
+        after: Position,
+        subscribed: Subscribed,
+    ) {
+        let pending = PendingRetained {
+            connection,
+            subscription,
+            left: self.topics.retained_for(subscription),
+            given: 0,
+            after,
+            subscribed: Some(Box::new(subscribed)),
+        };
+        self.give_retained(step, id, pending);
+    }
+
+    /// `MQSUBRQ`: gives a subscription the retained publications that there are now. 2437 if there are none.
+    pub(crate) fn request_publications(
+        &mut self,
+        step: &mut Step<'_>,
+        id: RequestId,
+        connection: ConnectionId,
+        handle: HandleId,
+    ) {
+        let found = self.topics.handle((connection, handle));
+        let Some(TopicHandle::Subscription(number)) = found else {
+            return step.fail(id, Position::ZERO, ReasonCode::HOBJ_ERROR);
+        };
+        self.give_retained_now(step, id, connection, *number);
+    }
+
+    /// Gives a subscription the retained publications that there are now. 2437 if there are none.
+    pub(crate) fn give_retained_now(
+        &mut self,
+        step: &mut Step<'_>,
+        id: RequestId,
+        connection: ConnectionId,
+        subscription: u64,
+    ) {
+        let left = self.topics.retained_for(subscription);
+        let pending = PendingRetained {
+            connection,
+            subscription,
+            left,
+            given: 0,
+            after: Position::ZERO,
+            subscribed: None,
+        };
+        self.give_retained(step, id, pending);
+    }
+
+    /// Goes on with what is in memory, until something has to be read.
+    fn give_retained(&mut self, step: &mut Step<'_>, id: RequestId, mut p: PendingRetained) {
+        while let Some((queue, sequence)) = p.left.pop_front() {
+            // It may have been replaced meanwhile: then the subscription has the new one.
+            if self.queues.entry(queue, sequence).is_none() {
+                continue;
+            }
+            let Some(message) = self.bodies.get(sequence).cloned() else {
+                self.requests.fetch(step, id, queue, sequence);
+                return self.requests.wait(id, Pending::Retained(Box::new(p)));
+            };
+            if let Err(failure) = self.give_one(step, &mut p, &message) {
+                return self.retained_refused(step, id, p, failure);
+            }
+        }
+        let none = p.given == 0;
+        match p.subscribed {
+            Some(subscribed) => step.reply(id, p.after, Ok(Reply::Subscribed(subscribed))),
+            None if none => step.fail(id, p.after, ReasonCode::NO_RETAINED_MSG),
+            None => step.reply(id, p.after, Ok(Reply::PublicationsGiven(p.given))),
+        }
+    }
+
+    /// A retained publication was read, or cannot be: it is reported as damaged then, and the others are given.
+    pub(crate) fn retained_read(
+        &mut self,
+        step: &mut Step<'_>,
+        id: RequestId,
+        mut p: PendingRetained,
+        read: Option<(Box<MessageRow>, Arc<Message>)>,
+    ) {
+        if let Some((_, message)) = read
+            && let Err(failure) = self.give_one(step, &mut p, &message)
+        {
+            return self.retained_refused(step, id, p, failure);
+        }
+        self.give_retained(step, id, p);
+    }
+
+    /// 2526: a subscription that does not get what it was to begin with is not made.
+    fn retained_refused(
+        &mut self,
+        step: &mut Step<'_>,
+        id: RequestId,
+        p: PendingRetained,
+        failure: Failure,
+    ) {
+        if p.subscribed.is_some() {
+            self.end_subscription(step, p.subscription);
+        }
+        step.reply(id, Position::ZERO, Err(failure));
+    }
+
+    fn give_one(
+        &mut self,
+        step: &mut Step<'_>,
+        p: &mut PendingRetained,
+        message: &Message,
+    ) -> Result<(), Failure> {
+        let Some(publication) = as_published(message) else {
+            return Ok(());
+        };
+        let subscription = self.topics.subscription(p.subscription);
+        let descriptor = &publication.message.descriptor;
+        if !subscription.is_some_and(|s| s.wants(descriptor, step.now)) {
+            return Ok(());
+        }
+        let attributes = self.topics.attributes(publication.topic.as_str());
+        let may_dead_letter = attributes.use_dead_letter_queue == UseDlq::Yes;
+        let mut copies = Copies::default();
+        let refused = |reason: ReasonCode| {
+            let object = format!("{} ({reason})", publication.topic);
+            Failure::of(ReasonCode::RETAINED_NOT_DELIVERED, &object)
+        };
+        publish_handler!(self)
+            .address_copy(
+                step,
+                p.subscription,
+                &publication,
+                may_dead_letter,
+                &mut copies,
+            )
+            .map_err(refused)?;
+        let position =
+            publish_handler!(self).put_publication(step, p.connection, None, copies, None)?;
+        p.after = p.after.max(position);
+        p.given = p.given.saturating_add(1);
+        self.topics.count_delivery(p.subscription, step.now);
+        Ok(())
+    }
+}
+
+/// What was published, from the message that was kept of it.
+fn as_published(message: &Message) -> Option<Publication> {
+    let properties = &message.descriptor.properties;
+    let Some(PropertyValue::String(topic)) = properties.get(TOPIC_PROPERTY) else {
+        return None;
+    };
+    let persistence = match properties.get(PERSISTENCE_PROPERTY) {
+        Some(PropertyValue::Boolean(false)) => Persistence::NonPersistent,
+        Some(_) | None => Persistence::Persistent,
+    };
+    let descriptor = MessageDescriptor {
+        properties: without_publication(properties).ok()?,
+        persistence,
+        ..message.descriptor.clone()
+    };
+    Some(Publication {
+        topic: TopicString::new(topic).ok()?,
+        message: Message {
+            descriptor,
+            header: message.header.clone(),
+            body: message.body.clone(),
+        },
+        is_retained: true,
+        is_from_another: false,
+    })
+}

@@ -1,0 +1,300 @@
+//! The account: what left a queue by another way than a committed get (invariant V2).
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::Arc;
+
+use ferrymq_types::{
+    AccountEntry, AccountReason, Change, MessageId, Persistence, Position, QueueName, Timestamp,
+};
+
+use super::Journal;
+use crate::api::{Event, LogCategory, REMOVED_QUEUE, Reply, Step};
+use crate::catalog::Catalog;
+use crate::limits::CHANGES_PER_WRITE_SET;
+
+#[derive(Debug)]
+struct Accounted {
+    entry: Arc<AccountEntry>,
+    position: Position,
+    written: bool,
+}
+
+/// The detail of the entry of an imported message.
+pub(crate) const IMPORTED: &str = "imported";
+
+/// A full log drops the oldest entry of its largest category, so a flood of one kind cannot evict the others.
+fn category(entry: &AccountEntry) -> &'static str {
+    use AccountReason as R;
+    match entry.reason {
+        _ if entry.operation.is_some() => "operations",
+        R::Expired | R::Lapsed => "expiry",
+        R::Cleared => "clearing",
+        R::Moved | R::Restored => "operations",
+        R::DeadLettered(_)
+        | R::BackedOut
+        | R::Discarded(_)
+        | R::Retried
+        | R::Waiting
+        | R::Quarantined
+        | R::Forwarded
+        | R::Rejected
+        | R::Faulted
+        | R::Removed
+        | R::Held(_) => "failures",
+    }
+}
+
+/// Entries by number. Those of non-persistent messages are in memory only, unless they concern dead letters.
+#[derive(Debug, Default)]
+pub(crate) struct Account {
+    /// The numbers of each category, in ascending order.
+    categories: BTreeMap<&'static str, VecDeque<u64>>,
+    entries: BTreeMap<u64, Accounted>,
+    /// The numbers of the entries of imports, by message.
+    imports: BTreeSet<(MessageId, u64)>,
+    last: u64,
+    /// Rows to delete with the next write set.
+    forgotten: Vec<u64>,
+}
+
+/// An entry to be made.
+#[derive(Debug)]
+pub(crate) struct Note {
+    pub(crate) message_id: MessageId,
+    pub(crate) from: QueueName,
+    pub(crate) to: Option<String>,
+    pub(crate) reason: AccountReason,
+    pub(crate) who: String,
+    /// 0 if nothing is known of a cause.
+    pub(crate) cause_hash: u64,
+    /// Whether it must survive a restart: the message would.
+    pub(crate) durable: bool,
+    pub(crate) detail: Detail,
+}
+
+/// What only some entries have.
+#[derive(Debug, Default)]
+pub(crate) struct Detail {
+    pub(crate) operation: Option<u64>,
+    pub(crate) text: String,
+    /// The message was taken off a queue for good: a term of the conservation check.
+    pub(crate) is_removal: bool,
+}
+
+impl Detail {
+    pub(crate) fn text(text: &str) -> Self {
+        Self {
+            text: text.to_owned(),
+            ..Self::default()
+        }
+    }
+
+    pub(crate) fn removal(operation: Option<u64>) -> Self {
+        Self {
+            operation,
+            is_removal: true,
+            ..Self::default()
+        }
+    }
+
+    /// After a crash, this is the only trace of why a non-persistent dead letter is gone.
+    pub(crate) fn of_dead_letter(persistence: Persistence) -> Self {
+        match persistence {
+            Persistence::Persistent => Self::default(),
+            Persistence::NonPersistent => Self::text("non-persistent: does not survive a restart"),
+        }
+    }
+}
+
+impl Account {
+    pub(crate) fn recover(&mut self, entry: AccountEntry) {
+        self.last = self.last.max(entry.number);
+        self.keep(Accounted {
+            entry: Arc::new(entry),
+            position: Position::ZERO,
+            written: true,
+        });
+    }
+
+    fn keep(&mut self, accounted: Accounted) {
+        let number = accounted.entry.number;
+        let numbers = self
+            .categories
+            .entry(category(&accounted.entry))
+            .or_default();
+        numbers.insert(numbers.partition_point(|other| *other < number), number);
+        if accounted.entry.detail == IMPORTED {
+            self.imports.insert((accounted.entry.message_id, number));
+        }
+        self.entries.insert(number, accounted);
+    }
+
+    fn evict_beyond(&mut self, capacity: usize) {
+        while self.entries.len() > capacity {
+            let largest = self
+                .categories
+                .values_mut()
+                .max_by_key(|numbers| numbers.len());
+            let Some(number) = largest.and_then(VecDeque::pop_front) else {
+                return;
+            };
+            let Some(old) = self.entries.remove(&number) else {
+                continue;
+            };
+            self.imports.remove(&(old.entry.message_id, number));
+            if old.written {
+                self.forgotten.push(number);
+            }
+        }
+    }
+
+    pub(super) fn categories(&self) -> Vec<LogCategory> {
+        let described = self.categories.iter().filter_map(|(name, numbers)| {
+            let oldest = self.entries.get(numbers.front()?)?.entry.time;
+            Some(LogCategory {
+                name,
+                entries: numbers.len(),
+                oldest,
+            })
+        });
+        described.collect()
+    }
+
+    /// Whether a message with this id was imported after `time`.
+    pub(crate) fn is_imported_after(&self, id: MessageId, time: Timestamp) -> bool {
+        let last = self.imports.range((id, 0)..=(id, u64::MAX)).next_back();
+        last.and_then(|(_, number)| self.entries.get(number))
+            .is_some_and(|import| import.entry.time > time)
+    }
+
+    /// The queues to which an operation moved messages.
+    fn targets_of(&self, operation: u64) -> BTreeSet<&str> {
+        let entries = self.entries.values().map(|accounted| &accounted.entry);
+        entries
+            .filter(|entry| entry.operation == Some(operation))
+            .filter_map(|entry| entry.to.as_deref())
+            .collect()
+    }
+
+    pub(super) fn take_forgotten(&mut self, changes: &mut Vec<Change>) {
+        let some = self.forgotten.len().min(CHANGES_PER_WRITE_SET);
+        changes.extend(
+            self.forgotten
+                .drain(..some)
+                .map(|number| Change::DeleteAccount { number }),
+        );
+    }
+}
+
+/// Entries that have numbers and wait for their write set.
+type Numbered = Vec<(Arc<AccountEntry>, bool)>;
+
+impl Journal {
+    /// Numbers the entries and adds the changes of durable ones.
+    pub(crate) fn account_entries(
+        &mut self,
+        now: Timestamp,
+        notes: Vec<Note>,
+        changes: &mut Vec<Change>,
+    ) -> Numbered {
+        let mut numbered = Vec::with_capacity(notes.len());
+        for note in notes {
+            self.ledger.log(note.reason, note.detail.is_removal);
+            self.account.last = self.account.last.saturating_add(1);
+            let entry = Arc::new(AccountEntry {
+                number: self.account.last,
+                message_id: note.message_id,
+                from: note.from,
+                to: note.to,
+                reason: note.reason,
+                who: note.who,
+                cause_hash: note.cause_hash,
+                time: now,
+                operation: note.detail.operation,
+                detail: note.detail.text,
+            });
+            if note.durable {
+                changes.push(Change::SetAccount(Arc::clone(&entry)));
+            }
+            numbered.push((entry, note.durable));
+        }
+        numbered
+    }
+
+    /// Keeps the entries and tells of them.
+    pub(crate) fn account_written(
+        &mut self,
+        step: &mut Step<'_>,
+        entries: Numbered,
+        position: Position,
+    ) {
+        for (entry, written) in entries {
+            step.report(position, Event::Accounted(Arc::clone(&entry)));
+            self.account.keep(Accounted {
+                entry,
+                position,
+                written,
+            });
+        }
+        self.account.evict_beyond(self.limits.account_entries_max);
+    }
+
+    pub(crate) fn account_page(
+        &self,
+        after: u64,
+        since: Timestamp,
+        limit: u32,
+    ) -> (Position, Reply) {
+        let mut position = Position::ZERO;
+        let mut page = Vec::new();
+        if let Some(first) = after.checked_add(1) {
+            for accounted in self
+                .account
+                .entries
+                .range(first..)
+                .map(|(_, a)| a)
+                .filter(|a| a.entry.time >= since)
+                .take(limit as usize)
+            {
+                position = position.max(accounted.position);
+                page.push(Arc::clone(&accounted.entry));
+            }
+        }
+        (position, Reply::Account(page))
+    }
+
+    pub(crate) fn undo_sources(&self, catalog: &Catalog, operation: Option<u64>) -> Vec<QueueName> {
+        let mut names = operation
+            .map(|id| self.account.targets_of(id))
+            .unwrap_or_default();
+        names.insert(REMOVED_QUEUE);
+        let names = names
+            .into_iter()
+            .filter_map(|name| QueueName::new(name).ok());
+        names.filter(|name| catalog.local(name).is_ok()).collect()
+    }
+
+    pub(crate) fn is_imported_after(&self, id: MessageId, time: Timestamp) -> bool {
+        self.account.is_imported_after(id, time)
+    }
+
+    pub(crate) fn recover_account(&mut self, entry: AccountEntry) {
+        self.account.recover(entry);
+    }
+}
+
+/// A queue name for an account entry, from text that nobody checked: what no name may have becomes `_`.
+#[must_use]
+pub fn account_name(queue: &str) -> QueueName {
+    let clean: String = queue
+        .trim_end_matches(' ')
+        .chars()
+        .map(|c| {
+            let fine = c.is_ascii_alphanumeric() || matches!(c, '.' | '/' | '_' | '%');
+            if fine { c } else { '_' }
+        })
+        .take(QueueName::LENGTH_MAX)
+        .collect();
+    let text = if clean.is_empty() { "_" } else { &clean };
+    QueueName::new(text).expect("1 to 48 characters, all allowed")
+}

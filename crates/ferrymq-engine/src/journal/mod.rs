@@ -1,0 +1,118 @@
+//! Numbers and appends write sets, and keeps the records that are pruned with them: outcomes and the message log.
+//!
+//! Invariants:
+//! - Only this component appends a write set, and positions have no gaps.
+//! - A stored sequence number is never used again, even after a crash: write sets reserve numbers in blocks.
+//! - Outcomes and log entries are bounded. The row of an evicted one is deleted with a later write set.
+
+mod ledger;
+mod message_log;
+mod outcomes;
+mod recovery;
+
+use ferrymq_types::{BodyId, Change, Epoch, MessageId, Position, Sequence, WriteSet};
+
+use crate::api::{Effect, Step};
+use crate::catalog::Catalog;
+use crate::limits::{COUNTER_BLOCK, Limits};
+use ledger::Ledger;
+use message_log::Account;
+use outcomes::Outcomes;
+
+pub use message_log::account_name;
+pub(crate) use message_log::{Detail, IMPORTED, Note};
+pub(crate) use outcomes::earlier;
+
+#[derive(Debug, Default)]
+pub(crate) struct Journal {
+    epoch: Epoch,
+    /// The last write set.
+    position: Position,
+    counters: Counters,
+    account: Account,
+    outcomes: Outcomes,
+    ledger: Ledger,
+    limits: Limits,
+}
+
+/// Numbers that rise.
+#[derive(Debug, Default)]
+pub(crate) struct Counters {
+    /// Of messages; a body has the number of the first message that names it.
+    sequence: u64,
+    /// Up to this the journal knows that numbers may have been used.
+    reserved_sequence: u64,
+    message_id: u64,
+}
+
+impl Counters {
+    /// Whether numbers were used that the journal does not know of.
+    pub(crate) const fn is_beyond_reserved(&self) -> bool {
+        self.sequence > self.reserved_sequence
+    }
+}
+
+impl Journal {
+    /// Appends a write set: with the counters, where numbers beyond the reserved ones are used, and the deletion of what is
+    /// past its time.
+    pub(crate) fn write(&mut self, step: &mut Step<'_>, mut changes: Vec<Change>) -> Position {
+        let c = &mut self.counters;
+        if c.is_beyond_reserved() {
+            c.reserved_sequence = c.sequence.saturating_add(COUNTER_BLOCK);
+            changes.push(Change::SetCounters {
+                sequence: Sequence::new(c.reserved_sequence),
+                body: BodyId::new(c.reserved_sequence),
+            });
+        }
+        self.account.take_forgotten(&mut changes);
+        self.outcomes.take_forgotten(&mut changes);
+        self.position = self.position.next();
+        step.effects.push(Effect::Write(WriteSet {
+            position: self.position,
+            changes,
+        }));
+        self.position
+    }
+
+    /// As [`Journal::write`], if there is anything to write; else zero.
+    pub(crate) fn write_any(&mut self, step: &mut Step<'_>, changes: Vec<Change>) -> Position {
+        if changes.is_empty() {
+            Position::ZERO
+        } else {
+            self.write(step, changes)
+        }
+    }
+
+    pub(crate) fn next_sequence(&mut self) -> Sequence {
+        self.counters.sequence = self.counters.sequence.saturating_add(1);
+        Sequence::new(self.counters.sequence)
+    }
+
+    pub(crate) fn next_message_id(&mut self, catalog: &Catalog) -> MessageId {
+        self.counters.message_id = self.counters.message_id.saturating_add(1);
+        // The counter carries into the bits of the epoch.
+        let number = (self.epoch.get() << 40).wrapping_add(self.counters.message_id);
+        MessageId::generate(
+            &catalog.qmgr().attributes.name,
+            Epoch::new(number >> 40),
+            number,
+        )
+    }
+
+    pub(crate) const fn position(&self) -> Position {
+        self.position
+    }
+
+    pub(crate) const fn epoch(&self) -> Epoch {
+        self.epoch
+    }
+
+    pub(crate) const fn last_sequence(&self) -> u64 {
+        self.counters.sequence
+    }
+
+    /// Whether sequence numbers are in use that no write set has reserved.
+    pub(crate) const fn is_beyond_reserved(&self) -> bool {
+        self.counters.is_beyond_reserved()
+    }
+}

@@ -1,0 +1,115 @@
+//! Counts the dead letters of a queue.
+
+use std::collections::BTreeMap;
+use std::ops::Bound::Unbounded;
+
+use ferrymq_types::{QueueName, ReasonCode, Sequence};
+
+use super::Queues;
+use super::dead_groups::Known;
+use super::queue::QueueState;
+use crate::api::{DeadQueueStatistics, increment};
+use crate::entry::Entry;
+use crate::limits::DEAD_GROUPS_MAX;
+
+/// Dead letters that came to one queue and left it.
+#[derive(Debug, Default)]
+pub(crate) struct Deaths {
+    pub(super) came: u64,
+    pub(super) left: u64,
+    /// Those that matched a rule with `ALERT(YES)`.
+    pub(super) urgent: u64,
+    /// Messages that the loop guard kept here.
+    pub(super) loops: u64,
+    /// How often another queue refused a message that failed here.
+    pub(super) refusals: u64,
+    /// On a dead-letter queue every message counts, even one without a header.
+    counts_all: bool,
+    totals: DeadQueueStatistics,
+}
+
+impl QueueState {
+    pub(crate) fn count_loop(&mut self) {
+        self.deaths.loops = self.deaths.loops.saturating_add(1);
+    }
+
+    pub(crate) fn count_refusal(&mut self) {
+        self.deaths.refusals = self.deaths.refusals.saturating_add(1);
+    }
+
+    pub(crate) fn count_urgent(&mut self) {
+        self.deaths.urgent = self.deaths.urgent.saturating_add(1);
+    }
+
+    /// Counts a new message if it is a dead letter, and says whether it is.
+    pub(super) fn add_dead(
+        &mut self,
+        sequence: Sequence,
+        entry: &Entry,
+        known: Option<Known>,
+    ) -> bool {
+        let headerless = || {
+            self.deaths
+                .counts_all
+                .then(|| Known::headerless(entry.put_time))
+        };
+        let Some(known) = known.or_else(headerless) else {
+            return false;
+        };
+        self.deaths.came = self.deaths.came.saturating_add(1);
+        let totals = &mut self.deaths.totals;
+        totals.bytes = totals.bytes.saturating_add(entry.length.into());
+        let mut key = known.origin_and_reason();
+        if totals.arrivals.len() >= DEAD_GROUPS_MAX && !totals.arrivals.contains_key(&key) {
+            key = (None, ReasonCode::NONE);
+        }
+        increment(&mut totals.arrivals, key);
+        self.dead.get_or_insert_default().insert(sequence, known);
+        true
+    }
+
+    /// Stops counting a message as a dead letter.
+    pub(super) fn remove_dead(&mut self, sequence: Sequence, entry: &Entry) {
+        let Some(dead) = self.dead.as_mut().filter(|dead| dead.contains(sequence)) else {
+            return;
+        };
+        dead.remove(sequence);
+        self.dead.take_if(|dead| dead.is_empty());
+        self.deaths.left = self.deaths.left.saturating_add(1);
+        let totals = &mut self.deaths.totals;
+        totals.bytes = totals.bytes.saturating_sub(entry.length.into());
+    }
+
+    /// Starts or stops counting messages without a header, when the queue becomes or ceases to be a dead-letter queue.
+    pub(super) fn count_headerless(&mut self, is_dead_letter_queue: bool) {
+        if std::mem::replace(&mut self.deaths.counts_all, is_dead_letter_queue)
+            == is_dead_letter_queue
+        {
+            return;
+        }
+        let dead = self.dead.as_deref();
+        let has_origin = |sequence| {
+            dead.is_some_and(|dead| dead.contains(sequence) && !dead.is_headerless(sequence))
+        };
+        let headerless: Vec<_> = self
+            .entries(Unbounded)
+            .filter(|(sequence, _)| !has_origin(*sequence))
+            .collect();
+        for (sequence, entry) in headerless {
+            self.remove_dead(sequence, &entry);
+            self.add_dead(sequence, &entry, None);
+        }
+    }
+}
+
+impl Queues {
+    /// The totals of the queues that have had dead letters.
+    pub(crate) fn dead_totals(&self) -> BTreeMap<QueueName, DeadQueueStatistics> {
+        let with_dead = self
+            .by_id
+            .values()
+            .filter(|q| q.deaths.came > 0 && q.definition.is_some());
+        let queues = with_dead.map(|q| (q.name.clone(), q.deaths.totals.clone()));
+        queues.collect()
+    }
+}

@@ -1,0 +1,512 @@
+//! Dead messages of a queue by where they failed, why, and what their causes have in common: kept as they come and go, so that asking
+//! for the groups looks at no message. About 64 bytes for a dead message, nothing for others.
+//!
+//! Causes that differ in their words make a group for each message. So a queue has a bounded number of groups: what comes when there
+//! are too many is counted with others of its origin and reason, whatever their causes.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Bound;
+use std::ops::Bound::{Excluded, Included, Unbounded};
+use std::sync::Arc;
+
+use ferrymq_deadletter::cause_hash;
+use ferrymq_objects::Usage;
+use ferrymq_types::{
+    DeadLetterHeader, MessageDescriptor, MessageId, ObjectId, Position, QueueName, ReasonCode,
+    Sequence, Timestamp,
+};
+
+use super::Queues;
+use super::criteria::Wanted;
+use super::dump::dump_item;
+use super::queue::QueueState;
+use crate::api::{DeadGroup, DeadGroupPlace, MatchIds, REMOVED_QUEUE, Reply};
+use crate::bodies::Bodies;
+use crate::catalog::Catalog;
+use crate::entry::Entry;
+use crate::limits::{DEAD_GROUPS_MAX, SERVICE_ATTEMPTS_MAX};
+use crate::ordered::Ordered;
+
+/// The cause of a message that was put on a dead-letter queue without a header.
+pub(crate) const HEADERLESS: &str = "no dead-letter header";
+
+/// What causes have in common (`None` for the others), reason, and origin: in this order, since the first is what most differ by.
+type Key = (Option<u64>, u32, Arc<str>, Arc<str>);
+
+#[derive(Debug)]
+struct Group {
+    key: Key,
+    cause: String,
+    count: u64,
+}
+
+/// The groups of a queue.
+#[derive(Debug, Default)]
+pub(crate) struct DeadGroups {
+    numbers: BTreeMap<Key, u32>,
+    groups: BTreeMap<u32, Group>,
+    last_number: u32,
+    of: Ordered<Sequence, u32>,
+    /// When each died, by group.
+    members: Ordered<(u32, Sequence), Timestamp>,
+    /// The same in order of time: a restored message is old, but at the end of its queue.
+    by_time: Ordered<(u32, Timestamp, Sequence), ()>,
+    /// What is to be done with which of them.
+    attention: BTreeMap<Sequence, Attention>,
+    /// How many of them somebody sees to.
+    attended: usize,
+}
+
+/// What is known of a death: origin, reason, cause and time.
+pub(crate) struct Known {
+    key: Key,
+    cause: String,
+    time: Timestamp,
+}
+
+impl Known {
+    pub(super) fn headerless(time: Timestamp) -> Self {
+        Self {
+            key: (
+                Some(cause_hash(HEADERLESS)),
+                ReasonCode::NONE.get(),
+                "".into(),
+                "".into(),
+            ),
+            cause: HEADERLESS.to_owned(),
+            time,
+        }
+    }
+
+    pub(super) fn origin_and_reason(&self) -> (Option<QueueName>, ReasonCode) {
+        let (_, reason, queue, _) = &self.key;
+        (QueueName::new(queue).ok(), ReasonCode::new(*reason))
+    }
+
+    /// From the record of a message, or the header that another queue manager put in front of it; `None` if it is not dead.
+    pub(crate) fn of(descriptor: &MessageDescriptor, header: &[u8]) -> Option<Self> {
+        if let Some(death) = descriptor.failure.as_ref().and_then(|f| f.current.as_ref()) {
+            return Some(Self {
+                key: (
+                    Some(death.cause_hash),
+                    death.reason.get(),
+                    (&death.queue).into(),
+                    (&death.queue_manager).into(),
+                ),
+                cause: death.cause.clone(),
+                time: death.time,
+            });
+        }
+        if descriptor.format != MessageDescriptor::FORMAT_DEAD_LETTER_HEADER {
+            return None;
+        }
+        let header = DeadLetterHeader::read(header).ok()?;
+        let time = header.time().unwrap_or(descriptor.put_time);
+        Some(Self {
+            key: (
+                Some(0),
+                header.reason.get(),
+                header.destination_queue.into(),
+                header.destination_queue_manager.into(),
+            ),
+            cause: String::new(),
+            time,
+        })
+    }
+}
+
+impl DeadGroups {
+    pub(crate) fn insert(&mut self, sequence: Sequence, known: Known) {
+        self.remove(sequence);
+        let Known { key, cause, time } = known;
+        let number = self.number_for(key, cause);
+        if let Some(group) = self.groups.get_mut(&number) {
+            group.count = group.count.saturating_add(1);
+        }
+        self.of.insert(sequence, number);
+        self.members.insert((number, sequence), time);
+        self.by_time.insert((number, time, sequence), ());
+    }
+
+    /// The group that a death belongs to, made if there is room for it.
+    fn number_for(&mut self, key: Key, cause: String) -> u32 {
+        if let Some(number) = self.numbers.get(&key) {
+            return *number;
+        }
+        if self.groups.len() < DEAD_GROUPS_MAX {
+            return self.add(key, cause);
+        }
+        let (_, reason, queue, queue_manager) = key;
+        let others = (None, reason, queue, queue_manager);
+        if let Some(number) = self.numbers.get(&others) {
+            return *number;
+        }
+        if self.groups.len() < DEAD_GROUPS_MAX.saturating_mul(2) {
+            return self.add(others, String::new());
+        }
+        let rest = (None, ReasonCode::NONE.get(), "".into(), "".into());
+        match self.numbers.get(&rest) {
+            Some(number) => *number,
+            None => self.add(rest, String::new()),
+        }
+    }
+
+    fn add(&mut self, key: Key, cause: String) -> u32 {
+        // Numbers come round after four thousand million groups; one that is in use is passed over.
+        loop {
+            self.last_number = self.last_number.wrapping_add(1);
+            if !self.groups.contains_key(&self.last_number) {
+                break;
+            }
+        }
+        self.numbers.insert(key.clone(), self.last_number);
+        let group = Group {
+            key,
+            cause,
+            count: 0,
+        };
+        self.groups.insert(self.last_number, group);
+        self.last_number
+    }
+
+    pub(crate) fn remove(&mut self, sequence: Sequence) {
+        let Some(number) = self.of.remove(sequence) else {
+            return;
+        };
+        if let Some(time) = self.members.remove((number, sequence)) {
+            self.by_time.remove((number, time, sequence));
+        }
+        self.attend(sequence, None);
+        let Some(group) = self.groups.get_mut(&number) else {
+            return;
+        };
+        group.count = group.count.saturating_sub(1);
+        if group.count == 0
+            && let Some(gone) = self.groups.remove(&number)
+        {
+            self.numbers.remove(&gone.key);
+        }
+    }
+
+    /// Dead messages.
+    pub(crate) const fn len(&self) -> usize {
+        self.of.len()
+    }
+
+    /// Dead messages that nobody sees to.
+    pub(crate) fn unattended(&self) -> usize {
+        self.len().saturating_sub(self.attended)
+    }
+
+    /// When the first of them died.
+    pub(crate) fn oldest(&self) -> Option<Timestamp> {
+        self.groups
+            .keys()
+            .filter_map(|number| self.first(*number))
+            .min()
+    }
+
+    /// The places of dead messages, in their order.
+    pub(crate) fn sequences(&self, from: Bound<Sequence>) -> impl Iterator<Item = Sequence> {
+        self.of.range(from).map(|(sequence, _)| sequence)
+    }
+
+    pub(crate) fn contains(&self, sequence: Sequence) -> bool {
+        self.of.get(sequence).is_some()
+    }
+
+    pub(super) fn is_headerless(&self, sequence: Sequence) -> bool {
+        let group = self
+            .of
+            .get(sequence)
+            .and_then(|number| self.groups.get(number));
+        group.is_some_and(|group| group.cause == HEADERLESS && group.key.2.is_empty())
+    }
+
+    /// What is to be done with one of them.
+    pub(crate) fn attention(&self, sequence: Sequence) -> Option<Attention> {
+        self.attention.get(&sequence).copied()
+    }
+
+    /// Notes what is to be done with one of them.
+    pub(crate) fn attend(&mut self, sequence: Sequence, attention: Option<Attention>) {
+        let attention = attention.filter(|_| self.contains(sequence));
+        let before = match attention {
+            Some(attention) => self.attention.insert(sequence, attention),
+            None => self.attention.remove(&sequence),
+        };
+        let of =
+            |attention: Option<Attention>| usize::from(attention.is_some_and(Attention::is_given));
+        self.attended = self
+            .attended
+            .saturating_sub(of(before))
+            .saturating_add(of(attention));
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.groups.is_empty()
+    }
+
+    /// The groups behind a number, as those of a queue.
+    fn behind<'a>(
+        &'a self,
+        after: Option<u32>,
+        queue: &'a QueueState,
+    ) -> impl Iterator<Item = DeadGroup> + 'a {
+        let from = after.map_or(Unbounded, Excluded);
+        self.groups.range((from, Unbounded)).map(|(number, group)| {
+            let oldest = self.first(*number).unwrap_or(Timestamp::ZERO);
+            let (cause_hash, reason, origin_queue, queue_manager) = &group.key;
+            DeadGroup {
+                queue: queue.name.clone(),
+                place: (queue.id, *number),
+                origin: (origin_queue.to_string(), queue_manager.to_string()),
+                reason: ReasonCode::new(*reason),
+                cause_hash: *cause_hash,
+                cause: group.cause.clone(),
+                count: group.count,
+                oldest,
+                newest: self.last(*number).unwrap_or(oldest),
+            }
+        })
+    }
+
+    /// For each group: the origin queue, its queue manager, and the times of the dead letters to which retention applies.
+    pub(crate) fn retained(
+        &self,
+    ) -> impl Iterator<Item = (&str, &str, impl Iterator<Item = Timestamp>)> {
+        self.groups.iter().map(move |(number, group)| {
+            let (_, _, queue, queue_manager) = &group.key;
+            let times = self
+                .oldest_first(*number)
+                .filter(move |(_, sequence)| {
+                    !self
+                        .attention(*sequence)
+                        .is_some_and(Attention::is_restored)
+                })
+                .map(|(time, _)| time);
+            (&**queue, &**queue_manager, times)
+        })
+    }
+
+    /// When the first one of a group died.
+    fn first(&self, number: u32) -> Option<Timestamp> {
+        self.oldest_first(number).next().map(|(time, _)| time)
+    }
+
+    fn oldest_first(&self, number: u32) -> impl Iterator<Item = (Timestamp, Sequence)> {
+        let from = self
+            .by_time
+            .range(Included((number, Timestamp::ZERO, Sequence::ZERO)));
+        from.map_while(move |((group, time, sequence), ())| {
+            (group == number).then_some((time, sequence))
+        })
+    }
+
+    /// When the last one of a group died.
+    fn last(&self, number: u32) -> Option<Timestamp> {
+        let end = (
+            number,
+            Timestamp::from_millis(u64::MAX),
+            Sequence::new(u64::MAX),
+        );
+        let ((group, time, _), ()) = self.by_time.last_before(end)?;
+        (group == number).then_some(time)
+    }
+}
+
+/// What the services have to do with a queue.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Attended {
+    /// Dead messages are there.
+    Dead,
+    /// Poison messages are there.
+    Poison,
+    /// Removed messages are there.
+    Removed,
+}
+
+/// What is noted of a dead message.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub(crate) struct Attention {
+    /// When something is to be done with it; `None`: an operator knows of it, or nothing could be done.
+    pub(crate) due: Option<Timestamp>,
+    /// How often that could not be done.
+    pub(crate) failed: u8,
+    /// It was restored, and waits for an operator.
+    pub(crate) restored: bool,
+}
+
+impl Attention {
+    /// Whether somebody sees to the message.
+    const fn is_given(self) -> bool {
+        self.failed < SERVICE_ATTEMPTS_MAX && !self.restored
+    }
+
+    const fn is_restored(self) -> bool {
+        self.restored
+    }
+}
+
+impl QueueState {
+    pub(crate) fn set_attention(&mut self, sequence: Sequence, attention: Option<Attention>) {
+        if let Some(dead) = &mut self.dead {
+            dead.attend(sequence, attention);
+        }
+    }
+
+    pub(crate) fn attention(&self, sequence: Sequence) -> Option<Attention> {
+        self.dead.as_ref()?.attention(sequence)
+    }
+}
+
+impl Queues {
+    pub(crate) fn first_of_group(&self, (queue, number): DeadGroupPlace) -> Option<Sequence> {
+        let dead = self.by_id.get(&queue)?.dead.as_ref()?;
+        let ((group, sequence), _) = dead
+            .members
+            .range(Included((number, Sequence::ZERO)))
+            .next()?;
+        (group == number).then_some(sequence)
+    }
+
+    /// A page of the groups of dead messages, queue by queue.
+    pub(crate) fn dead_groups(
+        &self,
+        after: Option<DeadGroupPlace>,
+        limit: u32,
+    ) -> (Position, Reply) {
+        let mut position = Position::ZERO;
+        let mut page = Vec::new();
+        let limit = limit as usize;
+        let first = after.map_or(ObjectId::ZERO, |(queue, _)| queue);
+        for (id, q) in self.by_id.range(first..) {
+            if page.len() >= limit {
+                break;
+            }
+            let Some(dead) = &q.dead else { continue };
+            position = position.max(q.last_change);
+            let after = after.filter(|(queue, _)| queue == id).map(|(_, n)| n);
+            page.extend(dead.behind(after, q).take(limit.saturating_sub(page.len())));
+        }
+        (position, Reply::DeadGroups(page))
+    }
+
+    /// The message with an id that is dead, held, or has failed on its queue. A removed one comes last: it may be the original of an
+    /// edited message with the same id.
+    pub(crate) fn find_dead(&self, bodies: &Bodies, id: MessageId) -> (Position, Reply) {
+        let is_removed = |q: &&QueueState| q.name.as_str() == REMOVED_QUEUE;
+        let others = self.by_id.values().filter(|q| !is_removed(q));
+        let found = others
+            .chain(self.by_id.values().filter(is_removed))
+            .find_map(|q| {
+                let failed =
+                    find(q, id).filter(|(_, entry)| q.dead.is_some() || entry.backout_count > 0);
+                let (sequence, entry) = failed.or_else(|| held_back(q, id))?;
+                Some((q.last_change, dump_item(bodies, q, sequence, &entry)?))
+            });
+        match found {
+            Some((position, item)) => (position, Reply::Dump(vec![item])),
+            None => (Position::ZERO, Reply::Dump(Vec::new())),
+        }
+    }
+
+    /// Whether a message is counted as a dead letter of its queue.
+    pub(crate) fn is_dead(&self, queue: ObjectId, sequence: Sequence) -> bool {
+        let dead = self.by_id.get(&queue).and_then(|q| q.dead.as_ref());
+        dead.is_some_and(|dead| dead.contains(sequence))
+    }
+
+    /// Expired, poison and removed messages are retried only from a queue that the operator names.
+    pub(crate) fn retry_sources(&self, catalog: &Catalog) -> Vec<QueueName> {
+        let with_dead = self.by_id.values().filter(|q| q.dead.is_some());
+        with_dead
+            .filter_map(|q| q.definition.as_deref())
+            .filter(|d| {
+                catalog.keeps_failed(d) && !matches!(d.usage, Usage::Expiry | Usage::Poison)
+            })
+            .map(|d| d.base.name.clone())
+            .collect()
+    }
+}
+
+fn find(queue: &QueueState, id: MessageId) -> Option<(Sequence, Entry)> {
+    if id.is_none() {
+        // It would mean any.
+        return None;
+    }
+    let wanted = Wanted::new(MatchIds {
+        message_id: Some(id),
+        ..MatchIds::default()
+    });
+    let available = queue
+        .find(&wanted, None, &BTreeSet::new())
+        .and_then(|key| Some((key.sequence, queue.available(key)?)));
+    available.or_else(|| queue.find_held(id))
+}
+
+fn held_back(queue: &QueueState, id: MessageId) -> Option<(Sequence, Entry)> {
+    queue.poison.keys().find_map(|sequence| {
+        let entry = queue.entry(*sequence)?;
+        (entry.message_id == id).then_some((*sequence, entry))
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn known(origin: &str, cause: u64, time: u64) -> Known {
+        Known {
+            key: (Some(cause), 2362, origin.into(), "QM1".into()),
+            cause: format!("cause {cause}"),
+            time: Timestamp::from_millis(time),
+        }
+    }
+
+    /// A cause of its own for each message, and in the end an origin of its own as well: the groups are bounded and count all.
+    #[test]
+    fn too_many_causes_are_counted_together_by_origin_and_reason_and_too_many_origins_as_one() {
+        let mut groups = DeadGroups::default();
+        let max = DEAD_GROUPS_MAX as u64;
+        let mut sequence = 0;
+        let mut add = |groups: &mut DeadGroups, origin: &str, cause| {
+            sequence += 1;
+            groups.insert(Sequence::new(sequence), known(origin, cause, sequence));
+        };
+        for cause in 1..=max + 50 {
+            add(&mut groups, "A", cause);
+        }
+        assert_eq!(groups.groups.len() as u64, max + 1);
+        let last = groups.groups.values().last().unwrap();
+        assert_eq!((&last.key.2[..], last.key.0, last.count), ("A", None, 50));
+        for n in 0..2 * max {
+            add(&mut groups, &format!("B{n}"), 1);
+        }
+        assert_eq!(groups.groups.len() as u64, 2 * max + 1);
+        let last = groups.groups.values().last().unwrap();
+        assert_eq!((&last.key.2[..], last.count), ("", max + 1));
+        let all: u64 = groups.groups.values().map(|group| group.count).sum();
+        assert_eq!(all, sequence);
+        // What is known already finds its group; where one goes there is room for another.
+        for n in 1..=2 {
+            groups.remove(Sequence::new(n));
+        }
+        assert_eq!(groups.groups.len() as u64, 2 * max - 1);
+        for n in 3..=sequence {
+            groups.remove(Sequence::new(n));
+        }
+        assert!(groups.is_empty() && groups.numbers.is_empty() && groups.members.is_empty());
+    }
+
+    #[test]
+    fn a_number_that_is_in_use_is_passed_over_when_they_come_round() {
+        let mut groups = DeadGroups::default();
+        groups.insert(Sequence::new(1), known("A", 1, 1));
+        groups.last_number = u32::MAX;
+        groups.insert(Sequence::new(2), known("A", 2, 2));
+        groups.insert(Sequence::new(3), known("A", 3, 3));
+        let numbers: Vec<u32> = groups.groups.keys().copied().collect();
+        assert_eq!(numbers, [0, 1, 2]);
+    }
+}

@@ -1,0 +1,249 @@
+//! Creates, updates and deletes queues as their definitions change.
+
+use ferrymq_objects::{DefinitionType, LocalQueue, Usage};
+use ferrymq_types::{Change, ObjectId, Position, QueueName, Timestamp};
+
+use super::Queues;
+use super::dead_groups::Attended;
+use super::queue::QueueState;
+use super::trigger::criteria;
+use crate::api::{Event, Step};
+use crate::catalog::Catalog;
+use crate::journal::Journal;
+
+/// What a new definition changed for a queue.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Adopted {
+    /// Its trigger may be due.
+    pub(crate) could_trigger: bool,
+    /// Its delivery order was rebuilt.
+    pub(crate) reordered: bool,
+    /// Dead-letter rules apply to it differently.
+    pub(crate) attendance_changed: bool,
+}
+
+/// What is left of a queue without a definition.
+#[derive(Debug)]
+pub(crate) enum Undefined {
+    /// It can be deleted.
+    Empty,
+    /// It is kept from now on, but not served (rule U15).
+    Kept { name: QueueName, messages: u64 },
+    /// It was kept or deleted before.
+    Unchanged,
+}
+
+impl Queues {
+    pub(crate) fn report_unknown(
+        &self,
+        step: &mut Step<'_>,
+        queue: ObjectId,
+        name: QueueName,
+        messages: u64,
+    ) {
+        let after = self
+            .by_id
+            .get(&queue)
+            .map_or(Position::ZERO, |q| q.last_change);
+        step.report(
+            after,
+            Event::UnknownQueue {
+                queue,
+                name,
+                messages,
+            },
+        );
+    }
+
+    /// Creates or updates the queue of a definition. `attended` is evaluated only if the definition changed.
+    pub(crate) fn adopt(
+        &mut self,
+        catalog: &Catalog,
+        definition: &LocalQueue,
+        attended: impl FnOnce() -> Option<Attended>,
+        now: Timestamp,
+    ) -> Adopted {
+        let (id, name) = (definition.base.id, &definition.base.name);
+        let keeps_expired = catalog.keeps_failed(definition);
+        let state = self
+            .by_id
+            .entry(id)
+            .or_insert_with(|| QueueState::new(id, name.clone()));
+        let reorder = state
+            .definition
+            .as_ref()
+            .is_none_or(|d| d.delivery_sequence != definition.delivery_sequence);
+        let mut could_trigger = false;
+        let mut attendance_changed = false;
+        if state.definition.as_deref() != Some(definition) {
+            let was_used = state
+                .definition
+                .as_deref()
+                .is_some_and(|d| state.trigger_is_used(d));
+            let before = state.definition.as_deref().map(criteria);
+            could_trigger = was_used || before != Some(criteria(definition));
+            state.name = name.clone();
+            self.unserved.remove(&id);
+            state.definition = Some(Box::new(definition.clone()));
+            state.resolve_policy(catalog.qmgr());
+            let attended = attended();
+            attendance_changed = state.attended != attended;
+            state.attended = attended;
+            state.arm_trigger();
+        }
+        state.arm_performance(catalog.qmgr(), now);
+        if reorder {
+            state.reorder();
+        }
+        state.count_headerless(catalog.qmgr().usage_of(definition) == Usage::DeadLetter);
+        if state.keeps_expired != keeps_expired {
+            state.keeps_expired = keeps_expired;
+            for (at, sequence) in state.expiring() {
+                if keeps_expired {
+                    self.expiry.remove((at, id, sequence));
+                } else {
+                    self.expiry.insert((at, id, sequence), ());
+                }
+            }
+        }
+        Adopted {
+            could_trigger,
+            reordered: reorder,
+            attendance_changed,
+        }
+    }
+
+    /// Gives every queue the settings of the current redelivery policies.
+    pub(crate) fn adopt_policies(
+        &mut self,
+        catalog: &Catalog,
+        attended: impl Fn(&LocalQueue) -> Option<Attended>,
+    ) {
+        for (id, q) in &mut self.by_id {
+            let Some(definition) = &q.definition else {
+                continue;
+            };
+            q.attended = attended(definition);
+            let was_strict = q.is_strict();
+            q.resolve_policy(catalog.qmgr());
+            if was_strict && !q.is_strict() {
+                self.released.insert(*id);
+            }
+        }
+    }
+
+    /// Stops serving a queue whose definition is gone.
+    pub(crate) fn undefine(&mut self, id: ObjectId) -> Undefined {
+        let Some(q) = self.by_id.get_mut(&id) else {
+            self.unserved.remove(&id);
+            return Undefined::Unchanged;
+        };
+        let was_defined = q.definition.take().is_some();
+        let empty = q.depth() == 0;
+        let (name, messages) = (q.name.clone(), q.depth());
+        if empty && (q.closed || !q.row_written) {
+            return Undefined::Empty;
+        }
+        self.unserved.insert(id);
+        // Not served any more: nothing of it expires, and who waits on it learns that it is gone.
+        q.keeps_expired = true;
+        for (at, sequence) in q.expiring() {
+            self.expiry.remove((at, id, sequence));
+        }
+        if was_defined {
+            Undefined::Kept { name, messages }
+        } else {
+            Undefined::Unchanged
+        }
+    }
+
+    /// Deletes an empty queue. Returns the position of the write set, if the queue had a row.
+    pub(crate) fn delete(
+        &mut self,
+        journal: &mut Journal,
+        step: &mut Step<'_>,
+        id: ObjectId,
+    ) -> Option<Position> {
+        self.unserved.remove(&id);
+        let gone = self.by_id.remove(&id)?;
+        gone.row_written
+            .then(|| journal.write(step, vec![Change::DeleteQueue { queue: id }]))
+    }
+
+    /// The queues that are kept without a definition.
+    pub(crate) fn unserved(&self) -> impl Iterator<Item = ObjectId> {
+        self.unserved.iter().copied()
+    }
+
+    /// The deleted dynamic queues that still have locked messages.
+    pub(crate) fn retiring(&self) -> Vec<ObjectId> {
+        self.retiring.iter().copied().collect()
+    }
+
+    pub(crate) fn has_retiring(&self) -> bool {
+        !self.retiring.is_empty()
+    }
+
+    /// Deletes a retiring queue whose last message is gone.
+    pub(crate) fn finish_retiring(
+        &mut self,
+        journal: &mut Journal,
+        step: &mut Step<'_>,
+        id: ObjectId,
+    ) -> Option<Position> {
+        self.retiring.remove(&id);
+        self.delete(journal, step, id)
+    }
+
+    pub(crate) fn set_closed(
+        &mut self,
+        journal: &mut Journal,
+        step: &mut Step<'_>,
+        id: ObjectId,
+        closed: bool,
+    ) {
+        let Some(q) = self.by_id.get_mut(&id).filter(|q| q.closed != closed) else {
+            return;
+        };
+        q.closed = closed;
+        self.write_queue_row(journal, step, id);
+    }
+
+    /// Writes the row of a queue; of a temporary one there is none.
+    pub(crate) fn write_queue_row(
+        &mut self,
+        journal: &mut Journal,
+        step: &mut Step<'_>,
+        id: ObjectId,
+    ) -> Position {
+        let Some(q) = self.by_id.get_mut(&id) else {
+            return Position::ZERO;
+        };
+        let is_temporary = q
+            .definition
+            .as_ref()
+            .is_some_and(|d| d.definition_type == DefinitionType::TemporaryDynamic);
+        if is_temporary {
+            return q.last_change;
+        }
+        q.row_written = true;
+        let row = q.row();
+        let position = journal.write(step, vec![Change::SetQueue { queue: id, row }]);
+        if let Some(q) = self.get_mut(id) {
+            q.changed(position);
+        }
+        position
+    }
+
+    /// Stops serving a dynamic queue that is being deleted.
+    pub(crate) fn begin_retiring(&mut self, id: ObjectId) {
+        if let Some(q) = self.get_mut(id) {
+            q.closed = true;
+            q.definition = None;
+            q.trigger = None;
+            q.performance = None;
+            self.unserved.insert(id);
+        }
+        self.retiring.insert(id);
+    }
+}

@@ -1,0 +1,113 @@
+//! Messages that wait until they are due: after a failure, or because they were put with a delivery delay.
+
+use std::time::Duration;
+
+use ferrymq_objects::{DeliveryOrder, Redelivery};
+use ferrymq_types::{MessageId, ObjectId, Position, Sequence, Timestamp};
+
+use super::Queues;
+use super::facts::Arrival;
+use super::messages::Available;
+use super::trigger::Cause;
+use crate::api::State;
+use crate::catalog::Catalog;
+use crate::limits::{CHANGES_PER_WRITE_SET, ENDLESS_DELAY_MIN};
+
+impl Queues {
+    /// How long a message waits after a failure before it is delivered again; `None`: not at all.
+    pub(crate) fn redelivery_delay(
+        &self,
+        catalog: &Catalog,
+        queue: ObjectId,
+        message: &MessageId,
+        failures: u32,
+    ) -> Option<Duration> {
+        let redelivery = self.by_id.get(&queue)?.redelivery.as_deref()?;
+        if !redelivery.schedule.delays() {
+            return None;
+        }
+        let delay = redelivery.schedule.delay(message, failures);
+        let delay = match self.threshold(catalog, queue) {
+            Some(_) => delay,
+            None => delay.max(ENDLESS_DELAY_MIN),
+        };
+        (!delay.is_zero()).then_some(delay)
+    }
+
+    /// Lets a message wait until it is due. It can expire meanwhile.
+    pub(crate) fn delay(&mut self, queue: ObjectId, sequence: Sequence, due: Timestamp) {
+        let Some(q) = self.by_id.get_mut(&queue) else {
+            return;
+        };
+        let keeps_expired = q.keeps_expired;
+        let delayed = q.change(sequence, |entry| {
+            entry.state = State::Delayed;
+            entry.due = Some(due);
+        });
+        let Some(entry) = delayed else { return };
+        self.delayed.insert((due, queue, sequence), ());
+        if let (Some(at), false) = (entry.expires_at, keeps_expired) {
+            self.expiry.insert((at, queue, sequence), ());
+        }
+    }
+
+    /// A message waits no more: it is gone from the order of those that are due.
+    pub(super) fn no_longer_delayed(
+        &mut self,
+        queue: ObjectId,
+        sequence: Sequence,
+        due: Timestamp,
+    ) {
+        self.delayed.remove((due, queue, sequence));
+        if self.by_id.get(&queue).is_some_and(|q| q.is_strict()) {
+            self.released.insert(queue);
+        }
+    }
+
+    /// When the next delayed message is due.
+    pub(super) fn redelivery_due(&self) -> Option<Timestamp> {
+        let ((due, ..), ()) = self.delayed.first()?;
+        Some(due)
+    }
+
+    /// The next delayed messages that are due.
+    pub(crate) fn due_messages(&self, now: Timestamp) -> Vec<(ObjectId, Sequence)> {
+        self.delayed
+            .iter()
+            .take_while(|((due, ..), ())| *due <= now)
+            .take(CHANGES_PER_WRITE_SET)
+            .map(|((_, queue, sequence), ())| (queue, sequence))
+            .collect()
+    }
+
+    /// Makes a delayed message available.
+    pub(crate) fn end_delay(&mut self, queue: ObjectId, sequence: Sequence) -> Option<Available> {
+        // A message that was put with a delay triggers as if it arrived now.
+        let arrival = self.by_id.get(&queue).and_then(|q| {
+            let entry = q.entry(sequence)?;
+            let is_new = entry.backout_count == 0 && q.triggers_with(entry.priority);
+            is_new.then(|| Arrival {
+                queue,
+                sequence,
+                before: q.counted(),
+                unit: None,
+            })
+        });
+        let check = (queue, Cause::Closed);
+        let was_checked = self.trigger_checks.contains(&check);
+        let available = self.show(queue, sequence, Position::ZERO, true);
+        if arrival.is_some() && !was_checked {
+            self.trigger_checks.remove(&check);
+        }
+        self.arrivals.extend(arrival);
+        available
+    }
+}
+
+/// Whether messages that wait for their next delivery let others pass.
+pub(super) fn is_strict(redelivery: Option<&Redelivery>) -> bool {
+    redelivery.is_some_and(|r| match r.order {
+        DeliveryOrder::Strict => true,
+        DeliveryOrder::Relaxed => false,
+    })
+}

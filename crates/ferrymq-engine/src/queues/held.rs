@@ -1,0 +1,209 @@
+//! Messages that must leave their queue, but that no other queue accepts (invariant B3).
+
+use std::ops::Bound::{Excluded, Unbounded};
+use std::sync::Arc;
+
+use ferrymq_deadletter::cause_hash;
+use ferrymq_types::{MessageDescriptor, ObjectId, Position, ReasonCode, Rejection, Sequence};
+
+use super::Queues;
+use super::queue::QueueState;
+use crate::api::{Event, Step};
+use crate::entry::Entry;
+use crate::limits::SELECTION_ROWS_MAX;
+
+/// Why a message is to leave its queue.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum Leaving {
+    /// Its time has passed.
+    Expired,
+    /// It failed.
+    Failed(Failed),
+    /// It is dead, and the time has come to do something with it.
+    Attended,
+    /// It was sent on its way by a job that is undone.
+    TakenBack,
+    /// It waits for a channel of a cluster that is in trouble.
+    Rerouted,
+}
+
+/// Why a message is to leave that no queue takes.
+#[derive(Debug)]
+pub(crate) struct Held {
+    failed: Failed,
+    /// Whether operators were told since the queue manager started.
+    pub(crate) is_reported: bool,
+    /// Whether the account has it.
+    pub(crate) is_accounted: bool,
+}
+
+impl Held {
+    pub(crate) const fn failed(&self) -> &Failed {
+        &self.failed
+    }
+}
+
+/// `MQFB_EXPIRATION`: the message expired and never failed.
+pub(crate) const EXPIRED: ReasonCode = ReasonCode::new(MessageDescriptor::FEEDBACK_EXPIRATION);
+
+/// A failure, as the record of the message tells it. Many messages can share one.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Failed {
+    pub(crate) reason: ReasonCode,
+    /// What happened, in words, and what alike causes have in common.
+    pub(crate) cause: Arc<str>,
+    pub(crate) cause_hash: u64,
+    /// Who had the message.
+    pub(crate) consumer: Arc<str>,
+}
+
+impl Failed {
+    pub(crate) fn new(reason: ReasonCode, cause: &str, consumer: &str) -> Self {
+        Self {
+            reason,
+            cause: cause.into(),
+            cause_hash: cause_hash(cause),
+            consumer: consumer.into(),
+        }
+    }
+
+    pub(crate) fn expired(reason: ReasonCode) -> Self {
+        Self::new(reason, "its expiry passed", "")
+    }
+
+    /// The same failure, for which another reason counts.
+    pub(crate) fn for_reason(&self, reason: ReasonCode) -> Self {
+        Self {
+            reason,
+            ..self.clone()
+        }
+    }
+
+    pub(crate) const fn reason(&self) -> ReasonCode {
+        self.reason
+    }
+
+    pub(crate) fn cause(&self) -> &str {
+        &self.cause
+    }
+
+    pub(crate) const fn cause_hash(&self) -> u64 {
+        self.cause_hash
+    }
+
+    /// Why a message is to leave that failed so.
+    pub(crate) fn leaving(self) -> Leaving {
+        if self.reason == EXPIRED || self.reason == ReasonCode::EXPIRED_AFTER_FAILURE {
+            Leaving::Expired
+        } else {
+            Leaving::Failed(self)
+        }
+    }
+
+    /// What is stored of it until the message has left.
+    pub(crate) fn rejection(&self, is_accounted: bool) -> Box<Rejection> {
+        Box::new(Rejection {
+            reason: self.reason,
+            cause: self.cause.to_string(),
+            consumer: self.consumer.to_string(),
+            is_accounted,
+        })
+    }
+}
+
+impl QueueState {
+    /// Records why a message is held; the caller reports and journals it. Returns the message and its earlier record.
+    pub(crate) fn hold(
+        &mut self,
+        sequence: Sequence,
+        failed: Failed,
+    ) -> Option<(Entry, Option<Held>)> {
+        let entry = self.change(sequence, |entry| {
+            entry.journaled_count = entry.backout_count
+        })?;
+        let held = Held {
+            failed,
+            is_reported: true,
+            is_accounted: true,
+        };
+        Some((entry, self.poison.insert(sequence, held)))
+    }
+}
+
+impl Queues {
+    /// Whether a message stays that is to leave, since no queue takes it.
+    pub(crate) fn is_held(&self, queue: ObjectId, sequence: Sequence) -> bool {
+        let q = self.by_id.get(&queue);
+        q.is_some_and(|q| q.poison.contains_key(&sequence))
+    }
+
+    /// The next messages of a queue whose move is to be tried again, and why they are to leave.
+    pub(crate) fn next_held(&mut self, queue: ObjectId) -> Vec<(Sequence, Failed)> {
+        let Some(q) = self.by_id.get_mut(&queue) else {
+            return Vec::new();
+        };
+        let behind = q.poison.range((Excluded(q.poison_tried), Unbounded));
+        let mut page: Vec<(Sequence, Failed)> = behind
+            .take(SELECTION_ROWS_MAX)
+            .map(|(sequence, held)| (*sequence, held.failed.clone()))
+            .collect();
+        if page.is_empty() {
+            let first = q.poison.iter().take(SELECTION_ROWS_MAX);
+            page = first.map(|(s, held)| (*s, held.failed.clone())).collect();
+        }
+        q.poison_tried = page
+            .last()
+            .map_or(Sequence::ZERO, |(sequence, _)| *sequence);
+        page
+    }
+
+    /// Says of messages that they could not be moved.
+    pub(crate) fn report_held(
+        &self,
+        step: &mut Step<'_>,
+        stuck: Vec<(ObjectId, Sequence, ReasonCode)>,
+        position: Position,
+    ) {
+        for (queue, sequence, reason) in stuck {
+            if let Some(q) = self.by_id.get(&queue)
+                && let (Some(entry), Some(held)) = (q.entry(sequence), q.poison.get(&sequence))
+            {
+                let event = Event::MessageHeld {
+                    queue: q.name.clone(),
+                    sequence,
+                    message_id: entry.message_id,
+                    failed: held.failed.reason(),
+                    reason,
+                };
+                step.report(entry.position.max(position), event);
+            }
+        }
+    }
+
+    /// The served queues that have held messages.
+    pub(crate) fn holding(&self) -> Vec<ObjectId> {
+        self.by_id
+            .iter()
+            .filter(|(_, q)| !q.poison.is_empty() && q.definition.is_some())
+            .map(|(id, _)| *id)
+            .collect()
+    }
+
+    /// Records why a message is held, without reporting it yet.
+    pub(crate) fn hold_recovered(
+        &mut self,
+        queue: ObjectId,
+        sequence: Sequence,
+        failed: Failed,
+        is_accounted: bool,
+    ) {
+        if let Some(q) = self.get_mut(queue) {
+            let held = Held {
+                failed,
+                is_reported: false,
+                is_accounted,
+            };
+            q.poison.insert(sequence, held);
+        }
+    }
+}

@@ -1,0 +1,145 @@
+//! The local queues: their messages, delivery order, expiry and delays.
+//!
+//! Invariants:
+//! - A message is on one queue, in one state. Its sequence number is unique in the queue manager.
+//! - The expiry index lists the available and delayed messages that can expire. The delay index lists the delayed ones.
+//! - A queue that loses its definition keeps its messages, but is not served (rule U15).
+//! - This component serves no request and puts no message. It returns or records facts (see `facts`), and the engine acts on them.
+
+mod access;
+mod accessors;
+mod criteria;
+mod dead_counts;
+mod dead_groups;
+mod definitions;
+mod delays;
+mod dump;
+mod expiry;
+mod facts;
+mod faults;
+mod groups;
+mod held;
+mod loop_guard;
+mod marks;
+mod messages;
+mod performance;
+mod policy;
+mod queue;
+mod read_ahead;
+mod ready_index;
+mod recovery;
+mod statistics;
+mod subscription_policy;
+mod suspects;
+mod trigger;
+mod waiters;
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+use ferrymq_types::{ObjectId, Position, Sequence, Timestamp};
+
+use crate::entry::Entry;
+use crate::ordered::Ordered;
+use facts::Arrival;
+use marks::Lapses;
+
+pub(crate) use criteria::Wanted;
+pub(crate) use dead_groups::{Attended, Attention, HEADERLESS, Known};
+pub(crate) use definitions::Undefined;
+pub(crate) use dump::dump_item;
+pub(crate) use facts::Woken;
+pub(crate) use held::{EXPIRED, Failed, Leaving};
+pub(crate) use loop_guard::goes_in_circles;
+pub(crate) use messages::Available;
+pub(crate) use performance::Watched;
+pub(crate) use policy::Place;
+pub(crate) use queue::QueueState;
+pub(crate) use trigger::{Cause, Fired};
+
+#[derive(Debug, Default)]
+pub(crate) struct Queues {
+    by_id: BTreeMap<ObjectId, QueueState>,
+    /// Those of them whose definitions are gone.
+    unserved: BTreeSet<ObjectId>,
+    /// Dynamic queues that are deleted and of which somebody has messages in hand.
+    retiring: BTreeSet<ObjectId>,
+    /// Messages that can expire now, by time.
+    expiry: Ordered<(Timestamp, ObjectId, Sequence), ()>,
+    /// When expired messages are looked for next.
+    expiry_scan: Timestamp,
+    /// Messages that wait until they are delivered again, by time.
+    delayed: Ordered<(Timestamp, ObjectId, Sequence), ()>,
+    /// When marks of browses lapse.
+    lapses: Lapses,
+    /// Queues in strict order whose first delayed message changed in this step.
+    released: BTreeSet<ObjectId>,
+    /// Queues whose waiting browses are to look again: more of them can be seen, though no message came.
+    browse_again: BTreeSet<ObjectId>,
+    /// Messages that became available in this step.
+    woken: VecDeque<Woken>,
+    /// Messages that came in this step to queues with a trigger.
+    arrivals: Vec<Arrival>,
+    /// Queues whose trigger may be due for another reason.
+    trigger_checks: BTreeSet<(ObjectId, Cause)>,
+    /// What happened in this step to queues that are watched.
+    watched: Vec<(ObjectId, Watched)>,
+}
+
+impl Queues {
+    pub(crate) fn get(&self, id: ObjectId) -> Option<&QueueState> {
+        self.by_id.get(&id)
+    }
+
+    pub(crate) fn get_mut(&mut self, id: ObjectId) -> Option<&mut QueueState> {
+        self.by_id.get_mut(&id)
+    }
+
+    pub(crate) fn iter(&self) -> impl Iterator<Item = &QueueState> {
+        self.by_id.values()
+    }
+
+    pub(crate) fn entry(&self, queue: ObjectId, sequence: Sequence) -> Option<Entry> {
+        self.by_id.get(&queue)?.entry(sequence)
+    }
+
+    pub(crate) fn last_change(&self, queue: ObjectId) -> Position {
+        self.by_id
+            .get(&queue)
+            .map_or(Position::ZERO, |q| q.last_change)
+    }
+
+    pub(crate) fn next_tick(&self) -> Option<Timestamp> {
+        [self.lapses.next(), self.expiry_due(), self.redelivery_due()]
+            .into_iter()
+            .flatten()
+            .min()
+    }
+
+    #[cfg(test)]
+    pub(crate) fn expiring_count(&self) -> usize {
+        self.expiry.len()
+    }
+
+    #[cfg(test)]
+    pub(crate) fn is_delayed_until(
+        &self,
+        due: Timestamp,
+        queue: ObjectId,
+        sequence: Sequence,
+    ) -> bool {
+        self.delayed.get((due, queue, sequence)).is_some()
+    }
+
+    #[cfg(test)]
+    pub(crate) fn next_lapse(&self) -> Option<Timestamp> {
+        self.lapses.next()
+    }
+
+    #[cfg(test)]
+    pub(crate) fn facts_are_handled(&self) -> bool {
+        self.woken.is_empty()
+            && self.arrivals.is_empty()
+            && self.trigger_checks.is_empty()
+            && self.browse_again.is_empty()
+    }
+}

@@ -1,0 +1,73 @@
+//! Rebuilds the queues from stored rows.
+
+use ferrymq_types::{MessageRow, ObjectId, QueueName, QueueRow, Sequence, Timestamp};
+
+use super::Queues;
+use super::dead_groups::Known;
+use super::queue::QueueState;
+use crate::api::State;
+use crate::catalog::Catalog;
+use crate::entry::Entry;
+
+/// A name for a queue whose own row is missing: what is found must be shown under some name.
+fn name_of_unknown(id: ObjectId) -> QueueName {
+    QueueName::new(&format!("UNKNOWN.QUEUE.{id}"))
+        .expect("letters, dots and at most 20 digits make a name of less than 48 characters")
+}
+
+impl Queues {
+    /// Locks a message of a batch in doubt. Returns whether the message is there.
+    pub(crate) fn lock_in_doubt(&mut self, queue: ObjectId, sequence: Sequence) -> bool {
+        let Some(q) = self.by_id.get_mut(&queue) else {
+            return false;
+        };
+        let locked = q.change(sequence, |entry| entry.state = State::Channel);
+        if let Some(at) = locked.and_then(|entry| entry.expires_at) {
+            self.expiry.remove((at, q.id, sequence));
+        }
+        locked.is_some()
+    }
+
+    fn queue_state(&mut self, id: ObjectId) -> &mut QueueState {
+        self.by_id
+            .entry(id)
+            .or_insert_with(|| QueueState::new(id, name_of_unknown(id)))
+    }
+
+    pub(crate) fn recover_message(
+        &mut self,
+        queue: ObjectId,
+        sequence: Sequence,
+        entry: &Entry,
+        row: &MessageRow,
+    ) {
+        let state = self.queue_state(queue);
+        state.recover(sequence, entry);
+        state.add_dead(sequence, entry, Known::of(&row.descriptor, &row.header));
+        if let (Some(at), false) = (entry.expires_at, state.keeps_expired) {
+            self.expiry.insert((at, queue, sequence), ());
+        }
+    }
+
+    pub(crate) fn recover_queue(&mut self, queue: ObjectId, row: &QueueRow) {
+        let state = self.queue_state(queue);
+        if state.definition.is_none() {
+            state.name = row.name.clone();
+        }
+        state.closed = row.closed;
+        state.trigger_used = row.trigger_used;
+        state.faulted = row.faulted;
+        state.row_written = true;
+    }
+
+    /// Builds the indexes once all messages have been read.
+    pub(crate) fn recovered(&mut self, catalog: &Catalog, now: Timestamp) {
+        for queue in self.by_id.values_mut() {
+            queue.recovered();
+            queue.arm_trigger();
+            // Made anew with the messages that are there.
+            queue.performance = None;
+            queue.arm_performance(catalog.qmgr(), now);
+        }
+    }
+}

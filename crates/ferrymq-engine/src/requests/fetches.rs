@@ -1,0 +1,138 @@
+//! Reads from the store, and what each is for.
+
+use std::collections::BTreeMap;
+
+use ferrymq_types::{ObjectId, Sequence};
+
+use super::Requests;
+use super::pending::SenderGet;
+use crate::api::{Effect, FetchId, RequestId, Step};
+use crate::queues::Leaving;
+
+/// Why rows are being read.
+#[derive(Debug)]
+pub(crate) enum RowsFor {
+    /// The selector of a get or a browse.
+    Walk(RequestId),
+    /// A page of a move.
+    Move(RequestId),
+    /// Messages that must leave their queue.
+    Leaving(LeavingRead),
+    /// Dead letters to match against the rules.
+    Rules { queue: ObjectId, is_new: bool },
+}
+
+/// Rows that are being read of messages that are to leave.
+#[derive(Debug)]
+pub(crate) struct LeavingRead {
+    pub(crate) queue: ObjectId,
+    pub(crate) messages: BTreeMap<Sequence, Leaving>,
+}
+
+/// Whom a message is read for.
+#[derive(Debug)]
+pub(crate) enum FetchedFor {
+    Request(RequestId),
+    /// It is to leave its queue.
+    Leaving(Leaving),
+}
+
+impl FetchedFor {
+    /// The request that waits for it, if one does.
+    pub(crate) const fn request(&self) -> Option<RequestId> {
+        match self {
+            Self::Request(request) => Some(*request),
+            Self::Leaving(_) => None,
+        }
+    }
+}
+
+/// What is being read, and for whom.
+#[derive(Debug)]
+pub(crate) struct Fetching {
+    pub(crate) what_for: FetchedFor,
+    pub(crate) queue: ObjectId,
+    pub(crate) sequence: Sequence,
+}
+
+impl Requests {
+    fn next_fetch(&mut self) -> FetchId {
+        self.last_fetch = self.last_fetch.saturating_add(1);
+        FetchId(self.last_fetch)
+    }
+
+    /// Ends a read. `None` if it was cancelled.
+    pub(crate) fn take_fetch(&mut self, fetch: FetchId) -> Option<Fetching> {
+        self.fetches.remove(&fetch)
+    }
+
+    /// Ends a read of rows. `None` if it was cancelled.
+    pub(crate) fn take_row_read(&mut self, fetch: FetchId) -> Option<RowsFor> {
+        self.row_reads.remove(&fetch)
+    }
+
+    /// Asks the store for rows without their bodies.
+    pub(crate) fn read_rows(
+        &mut self,
+        step: &mut Step<'_>,
+        what_for: RowsFor,
+        queue: ObjectId,
+        sequences: Vec<Sequence>,
+    ) -> FetchId {
+        let fetch = self.next_fetch();
+        self.row_reads.insert(fetch, what_for);
+        step.effects.push(Effect::ReadRows {
+            fetch,
+            queue,
+            sequences,
+        });
+        fetch
+    }
+
+    /// Asks the store for a message.
+    pub(crate) fn fetch(
+        &mut self,
+        step: &mut Step<'_>,
+        request: RequestId,
+        queue: ObjectId,
+        sequence: Sequence,
+    ) -> FetchId {
+        self.fetch_for(step, FetchedFor::Request(request), queue, sequence)
+    }
+
+    /// Asks the store for a message, for a request or since it is to leave.
+    pub(crate) fn fetch_for(
+        &mut self,
+        step: &mut Step<'_>,
+        what_for: FetchedFor,
+        queue: ObjectId,
+        sequence: Sequence,
+    ) -> FetchId {
+        let fetch = self.next_fetch();
+        self.fetches.insert(
+            fetch,
+            Fetching {
+                what_for,
+                queue,
+                sequence,
+            },
+        );
+        step.effects.push(Effect::Fetch {
+            fetch,
+            queue,
+            sequence,
+        });
+        fetch
+    }
+
+    /// Cancels the reads of a sender's request that has ended. A browse may read the same message; its read goes on.
+    pub(crate) fn cancel_fetches(&mut self, p: &SenderGet) {
+        self.fetches.retain(|_, f| {
+            let is_chosen = f.queue == p.queue && p.chosen.iter().any(|c| c.sequence == f.sequence);
+            !is_chosen
+                || f.what_for
+                    .request()
+                    .is_none_or(|request| self.pending.contains_key(&request))
+        });
+    }
+}

@@ -1,0 +1,155 @@
+//! Requests that wait for a message or for the store, and the reads that are under way.
+//!
+//! Invariants:
+//! - A waiting request is stored once. `resume` takes it out, with its deadline and its place among the queue's waiters.
+//! - A read has an id that is not used again in this run. The result of a cancelled read is ignored.
+//! - Nothing here survives a restart.
+
+mod fetches;
+mod pending;
+mod selection;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use ferrymq_types::{ObjectId, Timestamp};
+
+use crate::api::{ConnectionId, FetchId, HandleId, RequestId};
+use crate::queues::{Cause, Queues};
+use fetches::Fetching;
+use selection::Parked;
+
+pub(crate) use fetches::{FetchedFor, LeavingRead, RowsFor};
+pub(crate) use pending::{
+    Chosen, Pending, PendingBrowse, PendingDeadLetter, PendingGet, PendingMove, PendingRetained,
+    Reader, SenderGet,
+};
+pub(crate) use selection::{Walk, Walked, report_walk, walk_on};
+
+#[derive(Debug, Default)]
+pub(crate) struct Requests {
+    pending: BTreeMap<RequestId, Pending>,
+    pending_by_connection: BTreeSet<(ConnectionId, RequestId)>,
+    fetches: BTreeMap<FetchId, Fetching>,
+    waits: BTreeSet<(Timestamp, RequestId)>,
+    /// Selector walks that wait for the store or the next tick.
+    walks: BTreeSet<(ObjectId, RequestId)>,
+    paused: BTreeSet<RequestId>,
+    /// Walks of consumers that have been given messages and have not asked again.
+    parked: BTreeMap<(ObjectId, ConnectionId, HandleId), Parked>,
+    row_reads: BTreeMap<FetchId, RowsFor>,
+    last_fetch: u64,
+    /// Numbers waiting requests in order of arrival.
+    last_arrival: u64,
+}
+
+impl Requests {
+    pub(crate) fn next_arrival(&mut self) -> u64 {
+        self.last_arrival = self.last_arrival.saturating_add(1);
+        self.last_arrival
+    }
+
+    pub(crate) fn next_tick(&self) -> Option<Timestamp> {
+        [
+            self.waits.first().map(|(until, _)| *until),
+            (!self.paused.is_empty()).then_some(Timestamp::ZERO),
+        ]
+        .into_iter()
+        .flatten()
+        .min()
+    }
+
+    pub(crate) fn get(&self, id: RequestId) -> Option<&Pending> {
+        self.pending.get(&id)
+    }
+
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (&RequestId, &Pending)> {
+        self.pending.iter()
+    }
+
+    pub(crate) fn count(&self) -> usize {
+        self.pending.len()
+    }
+
+    /// Files a request that waits for a message until a deadline.
+    pub(crate) fn wait_until(&mut self, until: Timestamp, id: RequestId, pending: Pending) {
+        self.waits.insert((until, id));
+        self.wait(id, pending);
+    }
+
+    pub(crate) fn of_connection(
+        &self,
+        connection: ConnectionId,
+    ) -> impl Iterator<Item = RequestId> {
+        let all = (connection, RequestId(0))..=(connection, RequestId(u64::MAX));
+        self.pending_by_connection.range(all).map(|(_, id)| *id)
+    }
+
+    pub(crate) fn shift_waits(&mut self, shift: impl Fn(Timestamp) -> Timestamp + Copy) {
+        self.waits = self
+            .waits
+            .iter()
+            .map(|(until, id)| (shift(*until), *id))
+            .collect();
+        for pending in self.pending.values_mut() {
+            let (asked, filed) = match pending {
+                Pending::Get(p) => (&mut p.get.wait_until, p.waiting.as_mut()),
+                Pending::Browse(p) => (&mut p.browse.wait_until, p.waiting.as_mut()),
+                Pending::SenderGet(p) => (&mut p.wait_until, None),
+                Pending::DeadLetter(_) | Pending::Move(_) | Pending::Retained(_) => continue,
+            };
+            *asked = asked.map(shift);
+            if let Some((until, _)) = filed {
+                *until = shift(*until);
+            }
+        }
+    }
+
+    pub(crate) fn wait(&mut self, id: RequestId, pending: Pending) {
+        self.pending_by_connection
+            .insert((pending.connection(), id));
+        self.pending.insert(id, pending);
+    }
+
+    /// Takes a request up again; it is filed nowhere after this.
+    pub(crate) fn resume(&mut self, queues: &mut Queues, id: RequestId) -> Option<Pending> {
+        let mut pending = self.pending.remove(&id)?;
+        self.wake_walk(id, &mut pending);
+        self.pending_by_connection
+            .remove(&(pending.connection(), id));
+        match &pending {
+            Pending::Get(p) => {
+                if let Some((until, arrival)) = p.waiting {
+                    self.waits.remove(&(until, id));
+                    if let Some(q) = queues.get_mut(p.queue) {
+                        q.waiters_mut().remove(&p.wanted, arrival, id);
+                        queues.check_trigger(p.queue, Cause::Closed);
+                    }
+                }
+            }
+            Pending::SenderGet(p) => {
+                if let Some(until) = p.wait_until {
+                    self.waits.remove(&(until, id));
+                }
+            }
+            Pending::Browse(p) => {
+                if let Some((until, arrival)) = p.waiting {
+                    self.waits.remove(&(until, id));
+                    if let Some(q) = queues.get_mut(p.queue) {
+                        q.browsers_mut().remove(&p.wanted, arrival, id);
+                    }
+                }
+            }
+            Pending::DeadLetter(_) | Pending::Move(_) | Pending::Retained(_) => {}
+        }
+        Some(pending)
+    }
+
+    /// The requests whose wait is over.
+    pub(crate) fn overdue(&self, now: Timestamp) -> Vec<RequestId> {
+        self.waits
+            .iter()
+            .take_while(|(until, _)| *until <= now)
+            .map(|(_, id)| *id)
+            .collect()
+    }
+}

@@ -1,0 +1,157 @@
+//! Chooses among the instances of a cluster queue, from the state of the channels that lead to them.
+//!
+//! Invariants:
+//! - Whether a channel is started or stopped is durable. Channel health and round-robin turns are in memory only.
+//! - A stopped channel counts as stopped, whatever health was last reported.
+
+mod channel_status;
+mod choice;
+
+use std::collections::BTreeMap;
+
+use ferrymq_objects::{Clusters, Place, QueueManager, Resolution, Target};
+use ferrymq_types::{ChannelName, CorrelationId, ObjectId, ReasonCode, Standing};
+
+use crate::api::{ChannelHealth, Failure, ObjectName};
+use crate::entry::Key;
+use channel_status::Stands;
+use choice::{Turns, choose};
+
+#[derive(Debug, Default)]
+pub(crate) struct Routes {
+    turns: Turns,
+    /// Channels that are not [`ChannelHealth::Ready`].
+    troubled: BTreeMap<ChannelName, ChannelHealth>,
+    /// Transmission queues that are being checked for better routes, and how far that has come.
+    rerouting: BTreeMap<ObjectId, Option<Key>>,
+    standings: BTreeMap<ChannelName, Stands>,
+}
+
+/// `CorrelId` on a transmission queue of messages whose queue manager may be chosen again: they are found by it. That of the message
+/// itself is in its transmission header.
+pub(crate) const NOT_FIXED: CorrelationId = CorrelationId::new(*b"FERRYMQ CLUSTER NOTFIXED");
+
+/// What is settled about the place of a message before it is put.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Wish {
+    /// It came through a channel: a queue here takes it before all others.
+    pub(crate) has_travelled: bool,
+    /// The channel to the place that was chosen before; of this queue manager, its own receiver.
+    pub(crate) place: Option<ChannelName>,
+    /// Whether the choice is for good.
+    pub(crate) is_fixed: bool,
+}
+
+/// Where a put leads.
+#[derive(Debug)]
+pub(crate) struct Resolved<'a> {
+    pub(crate) resolution: Resolution<'a>,
+    /// The channel to the place that was chosen, if a cluster had a choice.
+    pub(crate) place: Option<ChannelName>,
+    /// Whether the message has to go there and nowhere else.
+    pub(crate) is_fixed: bool,
+}
+
+impl Routes {
+    /// Forgets the queues and channels that have left the clusters.
+    pub(crate) fn retain_turns(&mut self, clusters: &Clusters) {
+        self.turns.keep(clusters);
+    }
+
+    /// Has the messages of a transmission queue behind `after` checked for a better route.
+    pub(crate) fn schedule_reroute(&mut self, queue: ObjectId, after: Option<Key>) {
+        self.rerouting.insert(queue, after);
+    }
+
+    pub(crate) fn next_reroute(&mut self) -> Option<(ObjectId, Option<Key>)> {
+        self.rerouting.pop_first()
+    }
+
+    /// How a channel is.
+    pub(crate) fn health(&self, channel: &ChannelName) -> ChannelHealth {
+        if self.standing(channel) == Standing::Stopped {
+            return ChannelHealth::Stopped;
+        }
+        let found = self.troubled.get(channel);
+        found.copied().unwrap_or_default()
+    }
+
+    /// Resolves the names of a put, and chooses where a cluster has a choice.
+    pub(crate) fn resolve<'a>(
+        &mut self,
+        qmgr: &'a QueueManager,
+        name: &ObjectName,
+        wish: &Wish,
+    ) -> Result<Resolved<'a>, Failure> {
+        let failed = |reason| Failure::of(reason, &name.queue);
+        let mut found = qmgr
+            .resolve_for_output(&name.queue, name.queue_manager.as_ref())
+            .map_err(failed)?;
+        let (mut chosen, mut is_named) = (None, false);
+        // An alias here may lead to a cluster once more; it leads no further.
+        while let Target::Cluster(target) = found.target {
+            let mut turns = std::mem::take(&mut self.turns);
+            let place = match wish.place.as_ref().filter(|_| chosen.is_none()) {
+                Some(before) => place_before(qmgr, &target.places, before),
+                None => {
+                    let health = |channel: &ChannelName| self.health(channel);
+                    let channels_max = qmgr.clusters.channels_max;
+                    choose(
+                        &target,
+                        wish.has_travelled,
+                        health,
+                        channels_max,
+                        &mut turns,
+                    )
+                }
+            };
+            self.turns = turns;
+            let place = place.map_err(failed)?;
+            chosen.get_or_insert_with(|| place.member.channel_name().clone());
+            is_named |= target.queue_manager.is_some();
+            found = qmgr.resolve_at(found.path, target, place).map_err(failed)?;
+        }
+        Ok(Resolved {
+            is_fixed: wish.is_fixed || is_named || chosen.is_none(),
+            resolution: found,
+            place: chosen,
+        })
+    }
+
+    /// Whether messages are still to be looked at.
+    pub(crate) fn is_rerouting(&self) -> bool {
+        !self.rerouting.is_empty()
+    }
+
+    /// Records the condition of a channel. Returns whether it changed.
+    pub(crate) fn set_health(&mut self, channel: ChannelName, health: ChannelHealth) -> bool {
+        let before = match health {
+            ChannelHealth::Ready => self.troubled.remove(&channel),
+            ChannelHealth::Retrying | ChannelHealth::Stopped => {
+                self.troubled.insert(channel, health)
+            }
+        };
+        before.unwrap_or_default() != health
+    }
+}
+
+/// The place that a channel leads to, even if the queue is not there any more: then its messages wait there, or are dead. 2041 if the queue
+/// manager has left the cluster.
+fn place_before<'a>(
+    qmgr: &'a QueueManager,
+    places: &[Place<'a>],
+    channel: &ChannelName,
+) -> Result<Place<'a>, ReasonCode> {
+    let mut places = places.iter();
+    let found = places.find(|place| place.member.channel_name() == channel);
+    let member = || {
+        Some(Place {
+            member: qmgr.clusters.member(channel)?,
+            queue: None,
+        })
+    };
+    found
+        .copied()
+        .or_else(member)
+        .ok_or(ReasonCode::OBJECT_CHANGED)
+}

@@ -1,0 +1,117 @@
+//! Resolves the names in a request to a topic.
+
+use ferrymq_types::{PropertyValue, QueueName, ReasonCode, TopicString};
+
+use super::Topics;
+use super::handles::TopicHandle;
+use crate::api::{ConnectionId, Context, Failure, Object, ObjectName, Put, TopicName};
+use crate::catalog::Catalog;
+
+/// What is published to.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct PublishedTo {
+    pub(crate) topic: TopicString,
+    /// The alias that led there, whose `PUT` counts too.
+    pub(crate) alias: Option<QueueName>,
+    /// It was published at another queue manager of a cluster.
+    pub(crate) is_from_another: bool,
+}
+
+/// What a message is about: IBM MQ's `MQTopicString`.
+pub(crate) const TOPIC_PROPERTY: &str = "mqps.Top";
+
+/// Where publications of other queue managers are sent to. There is no such queue: what comes for it is published.
+pub(crate) const PUBLICATIONS: &str = "SYSTEM.INTER.QMGR.PUBS";
+
+/// The names of queues that are made for subscriptions; a number comes in the place of the asterisk.
+pub(crate) const DURABLE_QUEUES: &str = "SYSTEM.MANAGED.DURABLE.*";
+
+pub(crate) const NON_DURABLE_QUEUES: &str = "SYSTEM.MANAGED.NDURABLE.*";
+
+impl Topics {
+    /// The topic that a put goes to; `None` if it goes to a queue.
+    pub(crate) fn published_to(
+        &self,
+        catalog: &Catalog,
+        connection: ConnectionId,
+        put: &Put,
+    ) -> Result<Option<PublishedTo>, Failure> {
+        match &put.object {
+            Object::Topic(name) => Ok(Some(PublishedTo {
+                topic: resolve_topic(catalog, name)?,
+                alias: None,
+                is_from_another: false,
+            })),
+            Object::Named(name) => match heard_from_another(catalog, name, put) {
+                Some(to) => Ok(Some(to)),
+                None => topic_of_alias(catalog, name),
+            },
+            Object::Handle(handle) => match self.handles.get(&(connection, *handle)) {
+                Some(TopicHandle::Publisher(publisher)) => Ok(Some(publisher.to.clone())),
+                Some(TopicHandle::Subscription(_)) => Err(ReasonCode::HOBJ_ERROR.into()),
+                None => Ok(None),
+            },
+        }
+    }
+}
+
+/// The topic of these names. Whoever publishes or subscribes was asked for authorities before.
+pub(crate) fn resolve_topic(catalog: &Catalog, name: &TopicName) -> Result<TopicString, Failure> {
+    let topic = catalog.qmgr().resolve_topic(&name.object, &name.string);
+    topic.map_err(|error| {
+        let reason = ferrymq_objects::TermsError::from(error).reason();
+        let object = if name.object.is_empty() {
+            &name.string
+        } else {
+            &name.object
+        };
+        Failure::of(reason, object)
+    })
+}
+
+/// The topic that the name of a queue stands for, if it is an alias of one. 2082 if there is no such topic.
+pub(crate) fn topic_of_alias(
+    catalog: &Catalog,
+    name: &ObjectName,
+) -> Result<Option<PublishedTo>, Failure> {
+    let me = &catalog.qmgr().attributes.name;
+    if name.queue_manager.as_ref().is_some_and(|qmgr| qmgr != me) {
+        return Ok(None);
+    }
+    let Some(alias) = catalog.qmgr().topic_alias(&name.queue) else {
+        return Ok(None);
+    };
+    let target = alias.target.as_ref().map_or("", QueueName::as_str);
+    let topic = catalog.qmgr().resolve_topic(target, "");
+    let topic = topic.map_err(|_| Failure::of(ReasonCode::UNKNOWN_ALIAS_BASE_Q, &name.queue))?;
+    Ok(Some(PublishedTo {
+        topic,
+        alias: Some(name.queue.clone()),
+        is_from_another: false,
+    }))
+}
+
+/// The topic of a message that another queue manager of a cluster sent as a publication. Only who passes messages on with all of their
+/// context, as channels do, speaks for another queue manager: it is an authority of its own.
+fn heard_from_another(catalog: &Catalog, name: &ObjectName, put: &Put) -> Option<PublishedTo> {
+    let me = &catalog.qmgr().attributes.name;
+    let is_here = name.queue_manager.as_ref().is_none_or(|qmgr| qmgr == me);
+    if !is_here || name.queue.as_str() != PUBLICATIONS || put.context != Context::SetAll {
+        return None;
+    }
+    match put.descriptor.properties.get(TOPIC_PROPERTY) {
+        Some(PropertyValue::String(topic)) => Some(PublishedTo {
+            topic: TopicString::new(topic).ok()?,
+            alias: None,
+            is_from_another: true,
+        }),
+        _ => None,
+    }
+}
+
+/// Whether a queue was made for a subscription, with which it ends.
+pub(crate) fn is_managed(name: &QueueName) -> bool {
+    [DURABLE_QUEUES, NON_DURABLE_QUEUES]
+        .iter()
+        .any(|names| name.as_str().starts_with(names.trim_end_matches('*')))
+}

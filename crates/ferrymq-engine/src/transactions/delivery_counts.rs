@@ -1,0 +1,94 @@
+//! Journals deliveries under syncpoint, so that a crash counts as an attempt (rule U14).
+
+use std::collections::BTreeMap;
+
+use ferrymq_types::{Change, DeliveryCount, ObjectId, Position, Sequence};
+
+use super::Transactions;
+use super::isolation::DELIVERED_MARK;
+use crate::api::{State, Step};
+use crate::catalog::Catalog;
+use crate::entry::Entry;
+use crate::journal::Journal;
+use crate::limits::DELIVERY_NOTE_DELAY;
+use crate::queues::Queues;
+
+impl Transactions {
+    /// Journals that a persistent message is shown under syncpoint: at once on a queue with a threshold, where the answer
+    /// waits for it; else only if the unit of work lasts (rule U14).
+    pub(crate) fn note_delivery(
+        &mut self,
+        catalog: &Catalog,
+        journal: &mut Journal,
+        queues: &mut Queues,
+        step: &mut Step<'_>,
+        (queue, sequence): (ObjectId, Sequence),
+        entry: &Entry,
+    ) -> Position {
+        let count = entry.backout_count.saturating_add(1);
+        if !entry.is_persistent() || entry.journaled_count >= count {
+            return entry.position;
+        }
+        if queues.threshold(catalog, queue).is_none() {
+            let due = step.now.saturating_add(DELIVERY_NOTE_DELAY);
+            self.notes.push_back((due, queue, sequence));
+            return Position::ZERO;
+        }
+        let mut delivery = DeliveryCount::of(count);
+        if queues.is_last_attempt(catalog, queue, entry.backout_count)
+            && !queues.is_suspect(queue, sequence)
+        {
+            // A crash now must not use up its last attempt, but make it a suspect.
+            if entry.backout_count > 0 {
+                return entry.position;
+            }
+            delivery = DELIVERED_MARK;
+        }
+        let count = delivery.count;
+        let position = journal.write(
+            step,
+            vec![Change::SetDeliveryCount {
+                queue,
+                sequence,
+                delivery,
+            }],
+        );
+        queues.counted(queue, sequence, count, position);
+        position
+    }
+
+    /// Journals the deliveries that last.
+    pub(crate) fn write_notes(
+        &mut self,
+        journal: &mut Journal,
+        queues: &mut Queues,
+        step: &mut Step<'_>,
+    ) {
+        // By place: a message that was locked twice in a moment has two notes.
+        let mut counts = BTreeMap::new();
+        while let Some((due, queue, sequence)) = self.notes.front().copied() {
+            if due > step.now {
+                break;
+            }
+            self.notes.pop_front();
+            if let Some(entry) = queues.entry(queue, sequence)
+                && entry.state == State::Locked
+                && entry.journaled_count <= entry.backout_count
+            {
+                counts.insert((queue, sequence), entry.backout_count.saturating_add(1));
+            }
+        }
+        let changes = counts
+            .iter()
+            .map(|(&(queue, sequence), &count)| Change::SetDeliveryCount {
+                queue,
+                sequence,
+                delivery: DeliveryCount::of(count),
+            })
+            .collect();
+        let position = journal.write_any(step, changes);
+        for ((queue, sequence), count) in counts {
+            queues.counted(queue, sequence, count, position);
+        }
+    }
+}

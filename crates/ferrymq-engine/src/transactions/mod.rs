@@ -1,0 +1,452 @@
+//! The open units of work. They are in memory only, so a crash backs them out.
+//!
+//! Invariants:
+//! - A unit of work belongs to one connection (invariant A6).
+//! - The byte total is the sum over all open units of work (rule U18).
+//! - Only this component changes an open unit of work. Commit and backout take it out first.
+
+mod delivery_counts;
+mod idle;
+mod isolation;
+mod unit;
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+use ferrymq_types::{
+    MessageId, MessageRow, ObjectId, Position, ReasonCode, Sequence, Timestamp, TopicString,
+    UnitOfWorkId, UnitOfWorkOutcome,
+};
+
+use crate::api::{Answer, ConnectionId, Failure, Reply, id_range};
+use crate::catalog::Catalog;
+use crate::connections::GroupMove;
+use crate::journal::{Journal, Note};
+use crate::limits::DELIVERY_NOTE_DELAY;
+use crate::queues::Queues;
+use unit::{LockedMessage, UnitOfWork, bytes_of_gets, properties_of};
+
+pub(crate) use isolation::{DELIVERED_MARK, Seen, blame, evidence_of};
+pub(crate) use unit::{PendingReport, PendingTrigger};
+
+#[derive(Debug, Default)]
+pub(crate) struct Transactions {
+    units: BTreeMap<UnitOfWorkId, UnitOfWork>,
+    unit_of_work_bytes: u64,
+    units_by_connection: BTreeSet<(ConnectionId, UnitOfWorkId)>,
+    /// When units of work are looked at next, and those that took too long, as long as their connection is there.
+    units_seen: Timestamp,
+    timed_out: BTreeSet<(ConnectionId, UnitOfWorkId)>,
+    /// Deliveries that are to be journaled if they last (rule U14).
+    notes: VecDeque<(Timestamp, ObjectId, Sequence)>,
+}
+
+impl Transactions {
+    pub(crate) fn next_tick(&self, catalog: &Catalog) -> Option<Timestamp> {
+        [
+            self.idle_units_due(catalog),
+            self.notes.front().map(|(due, ..)| *due),
+        ]
+        .into_iter()
+        .flatten()
+        .min()
+    }
+
+    pub(crate) fn get(&self, id: UnitOfWorkId) -> Option<&UnitOfWork> {
+        self.units.get(&id)
+    }
+
+    pub(crate) fn is_open(&self, id: UnitOfWorkId) -> bool {
+        self.units.contains_key(&id)
+    }
+
+    pub(crate) fn open_count(&self) -> usize {
+        self.units.len()
+    }
+
+    pub(crate) const fn bytes(&self) -> u64 {
+        self.unit_of_work_bytes
+    }
+
+    /// Adds a message log entry that is written with the commit.
+    pub(crate) fn note(&mut self, id: UnitOfWorkId, note: Note) {
+        if let Some(unit) = self.unit(id) {
+            unit.note(note);
+        }
+    }
+
+    /// Marks a put of the unit of work as the next retained publication of `topic`.
+    pub(crate) fn retain(
+        &mut self,
+        id: UnitOfWorkId,
+        topic: TopicString,
+        queue: ObjectId,
+        sequence: Sequence,
+    ) {
+        if let Some(unit) = self.unit(id) {
+            unit.retains.push((topic, queue, sequence));
+        }
+    }
+
+    pub(crate) fn take_retained(
+        &mut self,
+        id: UnitOfWorkId,
+    ) -> Vec<(TopicString, ObjectId, Sequence)> {
+        self.unit(id)
+            .map(|unit| std::mem::take(&mut unit.retains))
+            .unwrap_or_default()
+    }
+
+    /// The queue manager backs this unit of work out: its connection gets 2003 for it from now on.
+    pub(crate) fn revoke(&mut self, connection: ConnectionId, id: UnitOfWorkId) {
+        self.timed_out.insert((connection, id));
+    }
+
+    /// The connections that have locked messages.
+    pub(crate) fn holders(&self) -> BTreeSet<ConnectionId> {
+        let holders = self.units.values().filter(|unit| !unit.gets.is_empty());
+        holders.map(|unit| unit.connection).collect()
+    }
+
+    /// Counts a failed put or join against its unit of work.
+    pub(crate) fn note_failed_call(&mut self, connection: ConnectionId, id: Option<UnitOfWorkId>) {
+        let unit = id.and_then(|id| self.units.get_mut(&id));
+        if let Some(unit) = unit.filter(|unit| unit.connection == connection) {
+            unit.failed_calls = unit.failed_calls.saturating_add(1);
+        }
+    }
+
+    /// Gives the latest put of a unit of work its delivery time, if it has one.
+    pub(crate) fn delay_last_put(
+        &mut self,
+        queues: &mut Queues,
+        unit: UnitOfWorkId,
+        due: Option<Timestamp>,
+    ) {
+        if let Some(due) = due
+            && let Some(unit) = self.units.get_mut(&unit)
+            && let Some(&(_, sequence)) = unit.puts.last()
+        {
+            unit.delays.insert(sequence, due);
+            queues.discard_arrival(sequence);
+        }
+    }
+
+    /// A unit of work takes the handle back if it is backed out.
+    pub(crate) fn unit_moves(&mut self, to: &GroupMove) {
+        if let Some(unit) = to.syncpoint.and_then(|unit| self.unit(unit)) {
+            unit.moved_handles.insert(to.handle);
+        }
+    }
+
+    /// What an earlier put with a token came to; `None` if there was none. 2255 if the id is that of something else.
+    pub(crate) fn token_used(
+        &self,
+        journal: &Journal,
+        token: UnitOfWorkId,
+    ) -> Option<Result<(Position, MessageId), Failure>> {
+        let refused = || Some(Err(Failure::of(ReasonCode::UOW_NOT_AVAILABLE, &token)));
+        if self.units.contains_key(&id_range(token).0) {
+            return refused();
+        }
+        let outcome = journal.outcome(token)?;
+        match (outcome.row.outcome, outcome.row.message_id) {
+            (UnitOfWorkOutcome::Committed, Some(_)) if outcome.row.id != token => {
+                Some(Err(Failure::of(ReasonCode::PUT_ID_REUSED, &token)))
+            }
+            (UnitOfWorkOutcome::Committed, Some(id)) => Some(Ok((outcome.position, id))),
+            (UnitOfWorkOutcome::Committed | UnitOfWorkOutcome::BackedOut, _) => refused(),
+        }
+    }
+
+    /// Lets an open unit of work have the messages.
+    pub(crate) fn join(
+        &mut self,
+        catalog: &Catalog,
+        queues: &mut Queues,
+        connection: ConnectionId,
+        of: UnitOfWorkId,
+        messages: &[Sequence],
+        into: UnitOfWorkId,
+    ) -> Answer {
+        self.own_unit(connection, of)?;
+        self.own_unit(connection, into)?;
+        if of == into {
+            return Err(Failure::of(ReasonCode::UOW_NOT_AVAILABLE, &into));
+        }
+        // Before they are taken: given back, they would count as got once more, and as not shown to the application.
+        let reports = self.units.get(&of).map_or(0, |unit| {
+            let locked = messages.iter().filter_map(|m| unit.gets.get(m)?.report);
+            locked.fold(0_u64, |sum, report| sum.saturating_add(report.write_bytes))
+        });
+        self.check_unit_gets(catalog, into, messages.len(), reports)?;
+        let locked = self.take_locked(of, messages)?;
+        self.give_locked(queues, into, locked);
+        Ok((Position::ZERO, Reply::Done))
+    }
+
+    /// Takes the messages out of a unit of work; none of them if one is not there.
+    pub(crate) fn take_locked(
+        &mut self,
+        of: UnitOfWorkId,
+        messages: &[Sequence],
+    ) -> Result<Vec<(Sequence, LockedMessage)>, Failure> {
+        let unit = self
+            .unit(of)
+            .ok_or_else(|| Failure::of(ReasonCode::UOW_NOT_AVAILABLE, &of))?;
+        let taken = unit
+            .take_gets(messages)
+            .ok_or(ReasonCode::NO_MSG_UNDER_CURSOR)?;
+        for report in taken.iter().filter_map(|(_, locked)| locked.report) {
+            self.unit_of_work_bytes = self.unit_of_work_bytes.saturating_sub(report.bytes);
+        }
+        Ok(taken)
+    }
+
+    pub(crate) fn give_locked(
+        &mut self,
+        queues: &mut Queues,
+        to: UnitOfWorkId,
+        locked: Vec<(Sequence, LockedMessage)>,
+    ) {
+        for (sequence, message) in locked {
+            let LockedMessage {
+                queue, row, report, ..
+            } = message;
+            queues.wake_isolated(queue);
+            self.add_get(queues, to, queue, sequence, row, report);
+        }
+    }
+
+    pub(crate) fn begin(
+        &mut self,
+        catalog: &Catalog,
+        journal: &Journal,
+        connection: ConnectionId,
+        id: UnitOfWorkId,
+    ) -> Answer {
+        if self.units.contains_key(&id) || journal.outcome(id).is_some() {
+            return Err(Failure::of(ReasonCode::UOW_NOT_AVAILABLE, &id));
+        }
+        if self.units.len() >= catalog.limits().units_of_work_max {
+            return Err(ReasonCode::LIMIT_EXCEEDED.into());
+        }
+        self.units.insert(id, UnitOfWork::new(connection));
+        self.units_by_connection.insert((connection, id));
+        Ok((Position::ZERO, Reply::Done))
+    }
+
+    /// Whether a unit of work is open and this connection's (invariant A6). 2003 if it was backed out since it took too long.
+    pub(crate) fn own_unit(
+        &self,
+        connection: ConnectionId,
+        id: UnitOfWorkId,
+    ) -> Result<(), Failure> {
+        if self
+            .units
+            .get(&id)
+            .is_some_and(|unit| unit.connection == connection)
+        {
+            Ok(())
+        } else if self.timed_out.contains(&(connection, id)) {
+            Err(Failure::of(ReasonCode::BACKED_OUT, &id))
+        } else {
+            Err(Failure::of(ReasonCode::UOW_NOT_AVAILABLE, &id))
+        }
+    }
+
+    /// The application was given so many of the messages that were got in a unit of work.
+    pub(crate) fn shown_in(&mut self, connection: ConnectionId, id: UnitOfWorkId, messages: u64) {
+        let unit = self.units.get_mut(&id);
+        if let Some(unit) = unit.filter(|unit| unit.connection == connection) {
+            unit.shown = unit.shown.max(Some(messages));
+        }
+    }
+
+    /// Whether a unit of work can grow by one message: `MAXUMSGS`, the bytes that all hold together, the largest write set
+    /// (rules U18, U20).
+    pub(crate) fn check_unit_room(
+        &self,
+        catalog: &Catalog,
+        id: UnitOfWorkId,
+        bytes: u64,
+        write_bytes: u64,
+    ) -> Result<(), Failure> {
+        self.check_unit_room_for(catalog, id, 1, bytes, write_bytes)
+    }
+
+    /// As [`Transactions::check_unit_room`], for several messages together.
+    pub(crate) fn check_unit_room_for(
+        &self,
+        catalog: &Catalog,
+        id: UnitOfWorkId,
+        messages: u64,
+        bytes: u64,
+        write_bytes: u64,
+    ) -> Result<(), Failure> {
+        let Some(unit) = self.units.get(&id) else {
+            return Err(Failure::of(ReasonCode::UOW_NOT_AVAILABLE, &id));
+        };
+        let messages = messages.saturating_add(unit.messages() as u64);
+        if messages > u64::from(catalog.qmgr().attributes.max_uncommitted_messages)
+            || self.unit_of_work_bytes.saturating_add(bytes)
+                > catalog.limits().unit_of_work_bytes_max
+            || unit.write_bytes.saturating_add(write_bytes) > catalog.limits().write_set_bytes_max
+        {
+            return Err(Failure::of(ReasonCode::SYNCPOINT_LIMIT_REACHED, &id));
+        }
+        Ok(())
+    }
+
+    pub(crate) fn add_put(
+        &mut self,
+        queues: &mut Queues,
+        id: UnitOfWorkId,
+        queue: ObjectId,
+        sequence: Sequence,
+        bytes: u64,
+        write_bytes: u64,
+    ) {
+        queues.arrived_in(id, sequence);
+        if let Some(unit) = self.units.get_mut(&id) {
+            unit.puts.push((queue, sequence));
+            unit.bytes = unit.bytes.saturating_add(bytes);
+            unit.write_bytes = unit.write_bytes.saturating_add(write_bytes);
+            self.unit_of_work_bytes = self.unit_of_work_bytes.saturating_add(bytes);
+        }
+    }
+
+    /// Adds a trigger message that is seen when the unit of work ends.
+    pub(crate) fn add_trigger(&mut self, id: UnitOfWorkId, trigger: PendingTrigger, bytes: u64) {
+        if let Some(unit) = self.units.get_mut(&id) {
+            unit.triggers.push(trigger);
+            unit.bytes = unit.bytes.saturating_add(bytes);
+            self.unit_of_work_bytes = self.unit_of_work_bytes.saturating_add(bytes);
+        }
+    }
+
+    pub(crate) fn add_get(
+        &mut self,
+        queues: &mut Queues,
+        id: UnitOfWorkId,
+        queue: ObjectId,
+        sequence: Sequence,
+        row: Option<Box<MessageRow>>,
+        report: Option<PendingReport>,
+    ) {
+        if let Some(report) = report {
+            queues.arrived_in(id, report.sequence);
+        }
+        if let Some(unit) = self.units.get_mut(&id) {
+            let (bytes, write_bytes) = report.map_or((0, 0), |r| (r.bytes, r.write_bytes));
+            let properties = properties_of(row.as_deref());
+            unit.got = unit.got.saturating_add(1);
+            let locked = LockedMessage {
+                queue,
+                row,
+                report,
+                number: unit.got,
+            };
+            unit.gets.insert(sequence, locked);
+            unit.bytes = unit.bytes.saturating_add(bytes);
+            unit.write_bytes = unit
+                .write_bytes
+                .saturating_add(bytes_of_gets(1))
+                .saturating_add(properties)
+                .saturating_add(write_bytes);
+            self.unit_of_work_bytes = self.unit_of_work_bytes.saturating_add(bytes);
+        }
+    }
+
+    /// A unit of work of this step alone, which nobody else knows: it is committed before the step ends.
+    pub(crate) fn begin_own(&mut self, connection: ConnectionId) -> UnitOfWorkId {
+        let id = UnitOfWorkId::NONE;
+        self.units.insert(id, UnitOfWork::new(connection));
+        self.units_by_connection.insert((connection, id));
+        id
+    }
+
+    pub(crate) fn close_unit(
+        &mut self,
+        queues: &mut Queues,
+        id: UnitOfWorkId,
+    ) -> Option<UnitOfWork> {
+        let unit = self.units.remove(&id)?;
+        self.units_by_connection.remove(&(unit.connection, id));
+        self.unit_of_work_bytes = self.unit_of_work_bytes.saturating_sub(unit.bytes);
+        for locked in unit.gets.values() {
+            queues.wake_isolated(locked.queue);
+        }
+        Some(unit)
+    }
+
+    /// Whether a unit of work can have so many locked messages more: as [`Transactions::check_unit_room`].
+    fn check_unit_gets(
+        &self,
+        catalog: &Catalog,
+        id: UnitOfWorkId,
+        gets: usize,
+        report_bytes: u64,
+    ) -> Result<(), Failure> {
+        let Some(unit) = self.units.get(&id) else {
+            return Err(Failure::of(ReasonCode::UOW_NOT_AVAILABLE, &id));
+        };
+        let messages = unit.messages().saturating_add(gets) as u64;
+        let more = bytes_of_gets(gets).saturating_add(report_bytes);
+        if messages > u64::from(catalog.qmgr().attributes.max_uncommitted_messages)
+            || unit.write_bytes.saturating_add(more) > catalog.limits().write_set_bytes_max
+        {
+            return Err(Failure::of(ReasonCode::SYNCPOINT_LIMIT_REACHED, &id));
+        }
+        Ok(())
+    }
+
+    /// An open unit of work.
+    fn unit(&mut self, id: UnitOfWorkId) -> Option<&mut UnitOfWork> {
+        self.units.get_mut(&id)
+    }
+
+    /// The open units of work of a connection.
+    pub(crate) fn units_of(&self, connection: ConnectionId) -> Vec<UnitOfWorkId> {
+        let (first, last) = (UnitOfWorkId::NONE, UnitOfWorkId::new([u8::MAX; 16]));
+        let open = self
+            .units_by_connection
+            .range((connection, first)..=(connection, last));
+        open.map(|(_, id)| *id).collect()
+    }
+
+    /// How many units of work have uncommitted puts on each queue.
+    pub(crate) fn putters(&self) -> BTreeMap<ObjectId, u32> {
+        let mut putters = BTreeMap::new();
+        for unit in self.units.values() {
+            let targets: BTreeSet<ObjectId> = unit.puts.iter().map(|(queue, _)| *queue).collect();
+            for queue in targets {
+                let n: &mut u32 = putters.entry(queue).or_default();
+                *n = n.saturating_add(1);
+            }
+        }
+        putters
+    }
+
+    /// Keeps the timers running after the clock has gone back.
+    pub(crate) fn clamp(&mut self, catalog: &Catalog, now: Timestamp) {
+        if let Some(idle_max) = catalog.limits().unit_of_work_idle_max {
+            self.units_seen = self.units_seen.min(now.saturating_add(idle_max));
+        }
+        let latest = now.saturating_add(DELIVERY_NOTE_DELAY);
+        if self.notes.front().is_some_and(|(due, ..)| *due > latest) {
+            for (due, ..) in &mut self.notes {
+                *due = (*due).min(latest);
+            }
+        }
+    }
+
+    /// Forgets a connection that has no open unit of work left.
+    pub(crate) fn forget(&mut self, connection: ConnectionId) {
+        self.timed_out.retain(|(of, _)| *of != connection);
+    }
+
+    #[cfg(test)]
+    pub(crate) fn timed_out(&self) -> &BTreeSet<(ConnectionId, UnitOfWorkId)> {
+        &self.timed_out
+    }
+}

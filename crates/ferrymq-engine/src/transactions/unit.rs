@@ -1,0 +1,146 @@
+//! Units of work: in memory until they are committed, then one write set.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use ferrymq_types::{MessageRow, ObjectId, Sequence, Timestamp, TopicString};
+
+use super::idle::Idleness;
+use super::isolation::Deliveries;
+use crate::api::{ConnectionId, HandleId};
+use crate::entry::{DELETE_BYTES, ROW_BYTES};
+use crate::journal::Note;
+
+/// A unit of work that is open.
+#[derive(Debug)]
+pub(crate) struct UnitOfWork {
+    pub(crate) connection: ConnectionId,
+    pub(crate) puts: Vec<(ObjectId, Sequence)>,
+    /// By sequence, which is unique for the queue manager.
+    pub(crate) gets: BTreeMap<Sequence, LockedMessage>,
+    /// What a receiving channel discarded in it.
+    pub(crate) notes: Vec<Note>,
+    /// Trigger messages that its puts made.
+    pub(crate) triggers: Vec<PendingTrigger>,
+    /// Publications that are retained, by their topics.
+    pub(crate) retains: Vec<(TopicString, ObjectId, Sequence)>,
+    /// Handles that it moved on in a group: a backout takes them back.
+    pub(crate) moved_handles: BTreeSet<HandleId>,
+    /// Bytes that it holds in memory.
+    pub(super) bytes: u64,
+    /// Bytes of its write set, estimated.
+    pub(super) write_bytes: u64,
+    /// Messages that were got in it so far.
+    pub(crate) got: u64,
+    /// How many of them the application was given, if it says that: the others cannot have failed.
+    pub(crate) shown: Option<u64>,
+    /// For how long nothing has happened in it.
+    pub(super) idleness: Idleness,
+    pub(super) deliveries: Deliveries,
+    /// Puts and joins that were refused.
+    pub(crate) failed_calls: u32,
+    /// When its puts with a delivery delay are due.
+    pub(crate) delays: BTreeMap<Sequence, Timestamp>,
+}
+
+#[derive(Debug)]
+pub(crate) struct LockedMessage {
+    pub(crate) queue: ObjectId,
+    /// For the move to another queue, if its queue has a threshold or it was read for the get.
+    pub(crate) row: Option<Box<MessageRow>>,
+    /// The confirmation of its delivery, which shares its fate.
+    pub(crate) report: Option<PendingReport>,
+    /// Its place in the order in which messages were got, from 1.
+    pub(super) number: u64,
+}
+
+/// Bytes that the move of a message to a backout queue takes for its properties.
+pub(super) fn properties_of(row: Option<&MessageRow>) -> u64 {
+    row.map_or(0, |row| row.descriptor.properties.length() as u64)
+}
+
+impl UnitOfWork {
+    pub(crate) fn new(connection: ConnectionId) -> Self {
+        Self {
+            connection,
+            puts: Vec::new(),
+            gets: BTreeMap::new(),
+            notes: Vec::new(),
+            triggers: Vec::new(),
+            retains: Vec::new(),
+            moved_handles: BTreeSet::new(),
+            bytes: 0,
+            write_bytes: 0,
+            got: 0,
+            shown: None,
+            idleness: Idleness::default(),
+            deliveries: Deliveries::default(),
+            failed_calls: 0,
+            delays: BTreeMap::new(),
+        }
+    }
+
+    /// Adds an account entry that becomes durable with the commit.
+    pub(crate) fn note(&mut self, note: Note) {
+        self.notes.push(note);
+        self.write_bytes = self.write_bytes.saturating_add(ROW_BYTES);
+    }
+
+    /// Takes the locked messages out; none of them if one is not there.
+    pub(super) fn take_gets(
+        &mut self,
+        messages: &[Sequence],
+    ) -> Option<Vec<(Sequence, LockedMessage)>> {
+        let mut taken: Vec<(Sequence, LockedMessage)> = Vec::with_capacity(messages.len());
+        for sequence in messages {
+            match self.gets.remove(sequence) {
+                Some(locked) => taken.push((*sequence, locked)),
+                None => {
+                    self.gets.extend(taken);
+                    return None;
+                }
+            }
+        }
+        self.write_bytes = self.write_bytes.saturating_sub(bytes_of_gets(taken.len()));
+        for (_, locked) in &taken {
+            let properties = properties_of(locked.row.as_deref());
+            self.write_bytes = self.write_bytes.saturating_sub(properties);
+        }
+        for report in taken.iter().filter_map(|(_, locked)| locked.report) {
+            self.bytes = self.bytes.saturating_sub(report.bytes);
+            self.write_bytes = self.write_bytes.saturating_sub(report.write_bytes);
+        }
+        Some(taken)
+    }
+
+    pub(super) fn messages(&self) -> usize {
+        self.puts
+            .len()
+            .saturating_add(self.gets.len())
+            .saturating_add(self.notes.len())
+            .saturating_add(self.triggers.len())
+    }
+}
+
+/// What locked messages add to a write set: the deletion of row and body.
+pub(super) fn bytes_of_gets(gets: usize) -> u64 {
+    DELETE_BYTES.saturating_mul(2).saturating_mul(gets as u64)
+}
+
+/// A report that waits for the end of a unit of work.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct PendingReport {
+    pub(crate) queue: ObjectId,
+    pub(crate) sequence: Sequence,
+    /// Bytes in memory, and in the write set.
+    pub(crate) bytes: u64,
+    pub(crate) write_bytes: u64,
+}
+
+/// Trigger messages that wait for the end of a unit of work.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct PendingTrigger {
+    pub(crate) queue: ObjectId,
+    pub(crate) sequence: Sequence,
+    /// Whether it is seen even if the unit of work is backed out.
+    pub(crate) if_backed_out: bool,
+}
