@@ -1,5 +1,6 @@
 //! House rules that no compiler knows. Each finding is a line: where, which rule, what to do.
 
+mod components;
 pub(crate) mod documents;
 mod layers;
 mod members;
@@ -47,6 +48,7 @@ pub(crate) fn check(workspace: &Workspace) -> Result<(), Outcome> {
     let mut findings = layers::check(&graph);
     findings.extend(members::check(&graph)?);
     findings.extend(sources::check(&workspace.root)?);
+    findings.extend(components::check(&workspace.root)?);
     findings.extend(documents::check(&workspace.root)?);
     findings.sort();
     for finding in &findings {

@@ -98,7 +98,7 @@ fn has_word(line: &str, word: &str) -> bool {
 }
 
 /// The text with comments, strings and characters blanked out and its lines kept.
-fn code_only(text: &str) -> String {
+pub(super) fn code_only(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     let mut rest = text;
     while let Some(first) = rest.chars().next() {
