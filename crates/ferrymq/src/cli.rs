@@ -34,7 +34,7 @@ pub(crate) use replica::ReplicaCommand;
 pub(crate) use setup::{InitArgs, NODES_MAX, StatusArgs};
 pub(crate) use topics::{PublishArgs, SubscribeArgs};
 
-/// Carries business messages between applications and between sites: queue managers and their tools.
+/// Run and administer FerryMQ queue managers, and send and receive messages.
 #[derive(Debug, Parser)]
 #[command(
     name = "ferrymq",

@@ -88,7 +88,7 @@ async fn export(invocation: &mut Invocation, out: Option<&Path>) -> Result<(), F
         return output.exact(text.trim_end());
     };
     replace(path, text.trim_end())
-        .map_err(|error| Failure::System(format!("write {}: {error}", path.display())))?;
+        .map_err(|error| Failure::System(format!("cannot write {}: {error}", path.display())))?;
     if output.is_text() {
         output.line(&format!("Wrote {} to {}.", entries(&table), path.display()))
     } else {

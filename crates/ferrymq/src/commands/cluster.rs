@@ -208,7 +208,7 @@ async fn token(
     };
     writeln!(file, "{}", made?)
         .and_then(|()| file.persist_noclobber(path)?.sync_all())
-        .map_err(|error| Failure::System(format!("write {}: {error}", path.display())))?;
+        .map_err(|error| Failure::System(format!("cannot write {}: {error}", path.display())))?;
     let document = TokenDocument {
         file: Some(path.to_owned()),
         token: None,
@@ -224,7 +224,7 @@ fn stage_secret_file(path: &Path) -> Result<NamedTempFile, Failure> {
         )),
         Err(_) => NamedTempFile::new_in(path.parent().unwrap_or(path)),
     };
-    staged.map_err(|error| Failure::Usage(format!("create {}: {error}", path.display())))
+    staged.map_err(|error| Failure::Usage(format!("cannot create {}: {error}", path.display())))
 }
 
 async fn read_token(path: &Path) -> Result<String, Failure> {

@@ -62,7 +62,9 @@ pub(crate) async fn run(invocation: &mut Invocation, args: DevArgs) -> Result<()
     }
     let removed = std::fs::remove_dir_all(&data_dir);
     result.and(
-        removed.map_err(|error| Failure::System(format!("remove {}: {error}", data_dir.display()))),
+        removed.map_err(|error| {
+            Failure::System(format!("cannot remove {}: {error}", data_dir.display()))
+        }),
     )
 }
 
@@ -159,6 +161,6 @@ fn temporary_directory() -> Result<PathBuf, Failure> {
     std::os::unix::fs::DirBuilderExt::mode(&mut builder, 0o700);
     builder
         .create(&path)
-        .map_err(|error| Failure::System(format!("create {}: {error}", path.display())))?;
+        .map_err(|error| Failure::System(format!("cannot create {}: {error}", path.display())))?;
     Ok(path)
 }

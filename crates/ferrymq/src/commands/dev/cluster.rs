@@ -171,8 +171,9 @@ impl Node {
                 .stderr(File::options().create(true).append(true).open(&log)?)
                 .spawn()
         };
-        let process = spawn()
-            .map_err(|error| Failure::System(format!("start {}: {error}", settings.node.name)))?;
+        let process = spawn().map_err(|error| {
+            Failure::System(format!("cannot start {}: {error}", settings.node.name))
+        })?;
         Ok(Self {
             qmgr: settings.node.qmgrs.join(","),
             address: settings.listen.mq,
