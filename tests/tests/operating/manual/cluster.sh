@@ -38,6 +38,7 @@ doc tls/certlabl.1
 
 metrics=(127.0.0.1:9157 "$(listener 1 metrics)")
 doc runbook/first-look.1
+printed MQRC_Q_FULL
 doc runbook/daily-checks.1
 grep ORDERS QM1.mqsc
 fail 3 'customer locked' ORDERS
@@ -69,7 +70,7 @@ doc runbook/ferrymqdegraded.1 "${metrics[@]}"
 printed storage
 doc runbook/ferrymqmemberdown.1
 printed node2
-doc runbook/ferrymqcertificateexpiresin30days.1
+doc runbook/ferrymqcertificateexpiresin30days.1 127.0.0.1 "$host"
 doc runbook/ferrymqtlsreloadfailed.1
 openssl s_client -connect "$(listener 1 mq)" </dev/null | grep -F -- "$(sed -n 2p cluster/node1/node.crt)"
 

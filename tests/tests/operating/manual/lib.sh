@@ -33,7 +33,9 @@ fail() {
 
 # create_cluster NODES: writes cluster/, with small journals that are quick to create, and connects as its administrator.
 create_cluster() {
-    ferrymq init cluster --nodes "$1" --port 0
+    # A loopback address of this process, so that no other test takes a port while its node is stopped.
+    host=127.$((128 | $$ >> 16)).$(($$ >> 8 & 255)).$(($$ & 255))
+    ferrymq init cluster --hosts "$(yes $host | head -"$1" | paste -sd,)" --port 0
     sed -i 's/^\[tls\]/[storage]\nmax_message = "1MiB"\nsegment = "2MiB"\njournal = "16MiB"\n\n&/' cluster/node?/ferrymq.toml
     # No spontaneous elections on an overloaded machine.
     sed -i 's/^\[cluster\]/&\nelection_timeout = "20s"/' cluster/node?/ferrymq.toml
