@@ -7,8 +7,7 @@ use ferrymq_types::{AttributeValue, ChannelName, DESCRIPTION_LENGTH_MAX, Timesta
 use crate::attribute::{
     AttributeError, AttributeForm, AttributeProblem, AttributeSpec, Attributes,
 };
-use crate::kept::{NoEffect, reasons};
-use crate::table::{Words, mqsc_date, mqsc_time, stored, words};
+use crate::table::{NoEffect, Words, mqsc_date, mqsc_time, reasons, stored, words};
 
 /// Users of one `BLOCKUSER` record, addresses of one `BLOCKADDR` record. Source: IBM MQ allows 100 users.
 pub const RULE_LIST_MAX: usize = 256;

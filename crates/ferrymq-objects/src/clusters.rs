@@ -11,11 +11,11 @@ use ferrymq_types::{
 };
 
 use crate::attribute::{AttributeError, AttributeProblem};
-use crate::queue_table::local;
+use crate::queue::local;
 use crate::topic::topics_named;
 use crate::{
     Action, Attributes, Channel, Definitions, KeptKind, KeptName, ObjectKind, Queue, QueueManager,
-    SenderChannel, Usage,
+    SenderChannel, Usage, channel, kept, queue, queue_manager,
 };
 
 /// How many clusters one command, one name list or one queue manager's `SUSPEND` names at most.
@@ -172,7 +172,7 @@ impl Definitions {
         if mine.is_empty() {
             return clusters;
         }
-        let channels_max = me.attributes.kept.get("CLWLMRUC");
+        let channels_max = queue_manager::keys::CLWLMRUC.get(&me.attributes.kept);
         clusters.channels_max = channels_max.and_then(|n| usize::try_from(n.as_u32()?).ok());
         for other in self.queue_managers.values() {
             let members: Vec<Arc<ClusterMember>> = memberships(other)
@@ -186,7 +186,8 @@ impl Definitions {
                 add_queue(&mut clusters.queues, other, queue, &members);
             }
             for (topic, object) in topics_named(other) {
-                let advertised = clusters_named(other, &object.kept).into_iter();
+                let cluster = kept::topic::keys::CLUSTER.text(&object.kept);
+                let advertised = ClusterName::new(cluster).into_iter();
                 let mut shared = advertised
                     .filter(|cluster| members.iter().any(|m| m.cluster == *cluster))
                     .peekable();
@@ -210,13 +211,21 @@ impl Definitions {
     }
 }
 
+/// `CLUSTER` and `CLUSNL` of a queue.
+fn queue_clusters(queue: &Queue) -> [&str; 2] {
+    [queue::keys::CLUSTER, queue::keys::CLUSNL].map(|key| key.text(&queue.base().kept))
+}
+
+/// `CLUSTER` and `CLUSNL` of a channel.
+fn channel_clusters(channel: &Channel) -> [&str; 2] {
+    [channel::keys::CLUSTER, channel::keys::CLUSNL].map(|key| key.text(&channel.base().kept))
+}
+
 /// The clusters that `CLUSTER` and `CLUSNL` of an object name.
-fn clusters_named(owner: &QueueManager, kept: &Attributes) -> Vec<ClusterName> {
+fn clusters_named(owner: &QueueManager, [cluster, list]: [&str; 2]) -> Vec<ClusterName> {
     let name = |text: &str| ClusterName::new(text).ok();
-    let word = |keyword| kept.get(keyword).and_then(|v| v.as_str());
-    let mut named: Vec<ClusterName> = word("CLUSTER").and_then(name).into_iter().collect();
-    let list = word("CLUSNL").and_then(|list| owner.name_list(list));
-    for cluster in list.into_iter().flatten() {
+    let mut named: Vec<ClusterName> = name(cluster).into_iter().collect();
+    for cluster in owner.name_list(list).into_iter().flatten() {
         named.extend(name(cluster).filter(|c| !named.contains(c)));
     }
     named
@@ -230,14 +239,9 @@ fn memberships(of: &QueueManager) -> impl Iterator<Item = (&Channel, ClusterName
         is_receiver && c.connection_name().is_some_and(|name| !name.is_empty())
     });
     receivers.flat_map(|c| {
-        let clusters = clusters_named(of, &c.base().kept);
+        let clusters = clusters_named(of, channel_clusters(c));
         clusters.into_iter().map(move |cluster| (c, cluster))
     })
-}
-
-fn number(kept: &Attributes, keyword: &str, default: u32) -> u32 {
-    let found = kept.get(keyword).and_then(|v| v.as_u32());
-    found.unwrap_or(default)
 }
 
 fn member(
@@ -254,10 +258,10 @@ fn member(
         is_local: me.attributes.name == other.attributes.name,
         channel: Arc::new(sender_to(receiver)),
         is_defined: matches!(defined, Some(Channel::ClusterSender(_))),
-        rank: number(kept, "CLWLRANK", 0),
-        priority: number(kept, "CLWLPRTY", 0),
-        weight: number(kept, "CLWLWGHT", 50),
-        network_priority: number(kept, "NETPRTY", 0),
+        rank: channel::keys::CLWLRANK.number(kept),
+        priority: channel::keys::CLWLPRTY.number(kept),
+        weight: channel::keys::CLWLWGHT.number(kept),
+        network_priority: channel::keys::NETPRTY.number(kept),
         is_suspended: other.attributes.suspended.contains(&cluster),
         cluster,
     }
@@ -294,15 +298,15 @@ fn add_queue(
     if kept.is_empty() || is_transmission_queue {
         return;
     }
-    let advertised = clusters_named(owner, kept);
+    let advertised = clusters_named(owner, queue_clusters(queue));
     let mut definition = None;
     for member in members.iter().filter(|m| advertised.contains(&m.cluster)) {
         let definition = definition.get_or_insert_with(|| Arc::new(queue.clone()));
         let found = ClusterQueue {
             member: Arc::clone(member),
             definition: Arc::clone(definition),
-            rank: number(kept, "CLWLRANK", 0),
-            priority: number(kept, "CLWLPRTY", 0),
+            rank: queue::keys::CLWLRANK.number(kept),
+            priority: queue::keys::CLWLPRTY.number(kept),
             is_preferred: member.is_local && prefers_local(owner, kept),
         };
         let name = queue.base().name.clone();
@@ -322,8 +326,8 @@ fn add_once<T>(places: &mut Vec<T>, new: T, member: impl Fn(&T) -> &ClusterMembe
 
 /// `CLWLUSEQ` of a queue, or that of the queue manager.
 fn prefers_local(owner: &QueueManager, kept: &Attributes) -> bool {
-    let said = kept.get("CLWLUSEQ");
-    let said = said.or_else(|| owner.attributes.kept.get("CLWLUSEQ"));
+    let said = queue::keys::CLWLUSEQ.get(kept);
+    let said = said.or_else(|| queue_manager::keys::CLWLUSEQ.get(&owner.attributes.kept));
     said.and_then(|v| v.as_str()) != Some("ANY")
 }
 
@@ -331,7 +335,10 @@ impl Queue {
     /// `DEFBIND`.
     #[must_use]
     pub fn default_binding(&self) -> Binding {
-        match self.base().kept.get("DEFBIND").and_then(|v| v.as_str()) {
+        match queue::keys::DEFBIND
+            .get(&self.base().kept)
+            .and_then(|v| v.as_str())
+        {
             Some("NOTFIXED") => Binding::NotFixed,
             Some("GROUP") => Binding::Group,
             Some(_) | None => Binding::Open,
@@ -344,8 +351,8 @@ impl Queue {
     pub(crate) fn check_clusters(&self, before: Option<&Self>) -> Result<(), AttributeError> {
         let in_cluster = |queue: &Self| {
             let q = local(queue).filter(|q| q.usage == Usage::Transmission)?;
-            let mut clusters = ["CLUSTER", "CLUSNL"].into_iter();
-            clusters.find(|k| q.base.kept.get(k).is_some())
+            let mut clusters = [queue::keys::CLUSTER, queue::keys::CLUSNL].into_iter();
+            clusters.find_map(|key| key.get(&q.base.kept).map(|_| key.keyword))
         };
         match in_cluster(self) {
             Some(keyword) if before.and_then(in_cluster).is_none() => {
@@ -379,32 +386,32 @@ impl QueueManager {
     /// # Errors
     /// The name list through which one of them names the cluster: it may stand for other clusters, and for other objects.
     pub fn leaving(&self, cluster: &ClusterName, queues: bool) -> Result<Vec<Action>, String> {
-        let alter = |kind, name: &str, kept: &Attributes| {
-            let named = clusters_named(self, kept).contains(cluster);
-            let itself = kept.get("CLUSTER").and_then(|v| v.as_str()) == Some(cluster.as_str());
-            let list = kept.get("CLUSNL").and_then(|v| v.as_str());
-            match (named, list) {
-                (false, _) => Ok(None),
-                (true, Some(list)) if !itself => Err(list.to_owned()),
-                (true, _) => Ok(Some(Action::Alter {
-                    kind,
-                    name: name.to_owned(),
-                    attributes: [("CLUSTER", AttributeValue::text(""))]
-                        .into_iter()
-                        .collect(),
-                })),
-            }
+        let alter = |kind, name: &str, [direct, list]: [&str; 2]| match clusters_named(
+            self,
+            [direct, list],
+        )
+        .contains(cluster)
+        {
+            false => Ok(None),
+            true if direct != cluster.as_str() => Err(list.to_owned()),
+            true => Ok(Some(Action::Alter {
+                kind,
+                name: name.to_owned(),
+                attributes: [("CLUSTER", AttributeValue::text(""))]
+                    .into_iter()
+                    .collect(),
+            })),
         };
         let receivers = self
             .channels
             .values()
             .filter(|c| c.kind() == ObjectKind::ClusterReceiverChannel)
-            .map(|c| alter(c.kind(), c.base().name.as_str(), &c.base().kept));
+            .map(|c| alter(c.kind(), c.base().name.as_str(), channel_clusters(c)));
         let queues = self
             .queues
             .values()
             .filter(|_| queues)
-            .map(|q| alter(q.kind(), q.base().name.as_str(), &q.base().kept));
+            .map(|q| alter(q.kind(), q.base().name.as_str(), queue_clusters(q)));
         receivers
             .chain(queues)
             .filter_map(Result::transpose)
@@ -415,8 +422,7 @@ impl QueueManager {
     #[must_use]
     pub fn name_list(&self, list: &str) -> Option<&[String]> {
         let list = KeptName::new(KeptKind::NameList, list).ok()?;
-        let names = self.kept.get(&list)?.kept.get("NAMES");
-        Some(names.and_then(|n| n.as_list()).unwrap_or_default())
+        Some(self.kept.get(&list)?.names())
     }
 
     /// Whether a channel of this name is defined, or leads to another queue manager of a cluster.

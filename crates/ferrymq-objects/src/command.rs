@@ -5,10 +5,10 @@ use ferrymq_types::{
 };
 
 use crate::attribute::{AttributeError, AttributeProblem, Attributes};
+use crate::channel::attributes::RECEIVER;
 use crate::channel_rule::{CHECK_CLIENT, RULE_LIST_MAX, RULES_OF_PROFILE_MAX};
-use crate::channel_table::{MCA_USER, PUT_AUTHORITY, RECEIVER};
-use crate::kind::kept_default;
-use crate::queue_manager_table::AUTHORITY_CHECKS;
+use crate::kind::declaration;
+use crate::table::Declaration;
 use crate::{
     AuthorityChange, AuthorityProblem, AuthorityProfile, ChannelRuleProblem, ChannelRuleType,
     ENTITIES_OF_PROFILE_MAX, Entity, LastChange, ObjectClass, ObjectKind, RuleChange, mqsc_date,
@@ -273,7 +273,10 @@ impl Action {
         };
         attributes.retain(|keyword, value| {
             since(kind, keyword, value) <= version
-                || kept_default(kind, keyword).as_ref() != Some(value)
+                || declaration(kind, keyword)
+                    .and_then(Declaration::default_value)
+                    .as_ref()
+                    != Some(value)
         });
         self
     }
@@ -283,22 +286,15 @@ impl Action {
 fn since(kind: Option<ObjectKind>, keyword: &str, value: &AttributeValue) -> u32 {
     let receives = kind.is_some_and(|kind| RECEIVER.contains(&kind));
     let says = |word| value.as_str() == Some(word);
+    // Some values and uses are newer than their attribute.
     match keyword {
-        crate::REPLICAS if kind.is_none() => Command::VERSION_OF_REPLICAS,
-        "ACTVCONO" | "ACTVTRC" | "OTELPCTL" | "OTELTRAC" => Command::VERSION_OF_DUMPS,
         "USAGE" if kind == Some(ObjectKind::ModelQueue) && says("XMITQ") => {
             Command::VERSION_OF_DUMPS
         }
-        AUTHORITY_CHECKS if kind.is_none() => Command::VERSION_OF_AUTHORITIES,
-        "SUSPEND" | "RESUME" if kind.is_none() => Command::VERSION_OF_CLUSTERS,
         "TARGTYPE" if says("TOPIC") => Command::VERSION_OF_TOPICS,
         "COMPMSG" if value.as_str().is_some_and(|v| v.contains("ZSTD")) => Command::VERSION_OF_ZSTD,
-        "DLQSVC" | "DLQEXPIRY" => Command::VERSION_OF_SERVICE,
-        // They had no effect at first. What was kept first keeps its version when it gets one.
-        "AUTHOREV" | "COMPMSG" | "MAXINSTC" => Command::VERSION_OF_KEPT,
-        MCA_USER | PUT_AUTHORITY if receives => Command::VERSION_OF_KEPT,
-        _ if kept_default(kind, keyword).is_some() => Command::VERSION_OF_KEPT,
-        _ => 1,
+        "MCAUSER" if receives => Command::VERSION_OF_KEPT,
+        _ => declaration(kind, keyword).map_or(1, |attribute| attribute.since),
     }
 }
 

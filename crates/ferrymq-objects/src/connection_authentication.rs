@@ -4,8 +4,10 @@ use core::time::Duration;
 
 use ferrymq_types::AttributeValue;
 
-use crate::kind::kept_default;
-use crate::{CheckClient, KeptKind, KeptName, ObjectKind, QueueManager};
+use crate::kept::authinfo::keys;
+use crate::queue_manager::keys::CONNAUTH;
+use crate::table::Key;
+use crate::{CheckClient, KeptKind, KeptName, QueueManager};
 
 const AUTHINFO: KeptKind = KeptKind::AuthenticationInformation;
 
@@ -75,7 +77,7 @@ impl QueueManager {
     /// # Errors
     /// Why they cannot be enforced. Applications must then be refused.
     pub fn connection_authentication(&self) -> Result<ConnectionAuthentication, String> {
-        let named = self.attributes.kept.get("CONNAUTH");
+        let named = CONNAUTH.get(&self.attributes.kept);
         let Some(name) = named.and_then(AttributeValue::as_str) else {
             return Ok(ConnectionAuthentication::OFF);
         };
@@ -83,35 +85,33 @@ impl QueueManager {
             .ok()
             .and_then(|name| self.kept.get(&name));
         let object = object.ok_or_else(|| format!("AUTHINFO({name}) is not defined"))?;
-        let value = |keyword: &str| {
-            let default = || kept_default(Some(ObjectKind::Kept(AUTHINFO)), keyword);
-            object.kept.get(keyword).cloned().or_else(default)
-        };
-        let word = |keyword| {
-            value(keyword)
-                .and_then(|v| v.as_str().map(str::to_owned))
-                .unwrap_or_default()
-        };
-        for (keyword, supported) in [("AUTHTYPE", "IDPWOS"), ("AUTHENMD", "OS")] {
-            let found = word(keyword);
+        let kept = &object.kept;
+        // `AUTHENMD(PAM)` is not implemented, and fails closed.
+        let method = kept
+            .get("AUTHENMD")
+            .and_then(AttributeValue::as_str)
+            .unwrap_or("OS");
+        for (keyword, found, supported) in [
+            ("AUTHTYPE", keys::AUTHTYPE.text(kept), "IDPWOS"),
+            ("AUTHENMD", method, "OS"),
+        ] {
             if found != supported {
                 return Err(format!(
                     "AUTHINFO({name}) has {keyword}({found}), and only {keyword}({supported}) is supported"
                 ));
             }
         }
-        let check = |keyword| match word(keyword).as_str() {
+        let check = |key: Key| match key.text(kept) {
             "NONE" => CredentialCheck::None,
             "OPTIONAL" => CredentialCheck::Optional,
             "REQDADM" => CredentialCheck::Administrators,
             _ => CredentialCheck::Required,
         };
-        let delay = value("FAILDLAY").and_then(|seconds| seconds.as_u64());
         Ok(ConnectionAuthentication {
-            client: check("CHCKCLNT"),
-            local: check("CHCKLOCL"),
-            adopt: word("ADOPTCTX") == "YES",
-            failure_delay: Duration::from_secs(delay.unwrap_or_default()),
+            client: check(keys::CHCKCLNT),
+            local: check(keys::CHCKLOCL),
+            adopt: keys::ADOPTCTX.text(kept) == "YES",
+            failure_delay: Duration::from_secs(keys::FAILDLAY.number(kept).into()),
         })
     }
 }

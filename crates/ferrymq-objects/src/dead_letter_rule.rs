@@ -7,22 +7,16 @@ use core::time::Duration;
 use ferrymq_deadletter::{
     Code, Conditions, DeadLetterAction, PoisonAction, QuarantineAction, Terms,
 };
-use ferrymq_types::{
-    AttributeValue, DESCRIPTION_LENGTH_MAX, ObjectId, ObjectName, QueueManagerName, QueueName,
-    Timestamp,
-};
+use ferrymq_types::{ObjectId, ObjectName, QueueManagerName, QueueName, Timestamp};
 
-use crate::ObjectMap;
-use crate::attribute::{
-    AttributeError, AttributeForm, AttributeProblem, AttributeSpec, Attributes,
-};
 use crate::object::{Object, object_name};
-use crate::table::{
-    Row, Tabled, Words, YesNo, find_spec, mqsc_date, mqsc_time, queue_manager_name,
-    queue_manager_name_value, queue_name, queue_name_value, seconds, seconds_value, specs, stored,
-    text, words,
+use crate::table::codec::{Seconds, YesNo, codec, date, time};
+use crate::table::forms::{DESCRIPTION, NAME, NINES, SHOWN, number, one_of, text};
+use crate::table::{Row, Tabled, attributes, find_spec, specs, stored, words};
+use crate::{
+    AttributeError, AttributeForm, AttributeProblem, AttributeSpec, AttributeValue, Attributes,
+    CommandError, ObjectClass, ObjectKind, ObjectMap, QueueManager,
 };
-use crate::{CommandError, ObjectClass, ObjectKind, QueueManager};
 
 words!(DeadLetterAction: "IGNORE" = Ignore, "RETRY" = Retry, "KILL" = Kill, "FORWARD" = Forward, "REJECT" = Reject, "HOLD" = Hold);
 words!(PoisonAction: "MOVE" = Move, "DROP" = Drop, "REJECT" = Reject, "FAULT" = Fault);
@@ -70,242 +64,66 @@ pub struct DeadLetterRule {
     pub altered: Timestamp,
 }
 
-const KIND: &[ObjectKind] = &[ObjectKind::DeadLetterRule];
-
-const fn spec(keyword: &'static str, form: AttributeForm) -> AttributeSpec {
-    AttributeSpec {
-        keyword,
-        synonyms: &[],
-        form,
-        kinds: KIND,
-        settable: true,
-    }
-}
-
-const fn shown(keyword: &'static str) -> AttributeSpec {
-    AttributeSpec {
-        settable: false,
-        ..spec(keyword, AttributeForm::Text { max: 48 })
-    }
-}
-
-/// `set` of what is only shown.
-fn never(_: &mut DeadLetterRule, _: &AttributeValue) -> Option<()> {
-    None
-}
-
 const ANY: &str = "*";
 
-/// A pattern that messages have to fit.
-macro_rules! pattern_row {
-    ($keyword:literal, $synonyms:expr, $field:ident) => {
-        Row {
-            spec: AttributeSpec {
-                synonyms: $synonyms,
-                ..spec(
-                    $keyword,
-                    AttributeForm::Text {
-                        max: PATTERN_LENGTH_MAX,
-                    },
-                )
-            },
-            get: |r: &DeadLetterRule| {
-                let pattern = r.conditions.$field.as_deref();
-                Some(AttributeValue::text(pattern.unwrap_or(ANY)))
-            },
-            set: |r: &mut DeadLetterRule, v| {
-                r.conditions.$field = text(v).filter(|pattern| pattern != ANY);
-                Some(())
-            },
-        }
-    };
+/// A condition of a rule: `None` is `*`.
+struct Condition;
+
+codec!(
+    Condition: Option<String>,
+    |pattern| AttributeValue::text(pattern.as_deref().unwrap_or(ANY)),
+    |v| Some(v.as_str().filter(|pattern| *pattern != ANY).map(str::to_owned))
+);
+codec!(
+    Condition: Option<u32>,
+    |code| code.map_or_else(|| AttributeValue::Word(ANY.to_owned()), AttributeValue::number),
+    |v| Some(v.as_u32())
+);
+
+const PATTERN: AttributeForm = text(PATTERN_LENGTH_MAX);
+const COUNT: AttributeForm = number(0, 1_000);
+const SECONDS: AttributeForm = number(0, SECONDS_MAX);
+
+attributes! {
+    DeadLetterRule, &[ObjectKind::DeadLetterRule];
+    ALERT: one_of::<YesNo>() => field(alert as YesNo);
+    ALTDATE: SHOWN => computed(|o| Some(date(o.altered)));
+    ALTTIME: SHOWN => computed(|o| Some(time(o.altered)));
+    APPLIDAT: PATTERN => field(conditions.application_identity_data as Condition);
+    APPLNAME: PATTERN => field(conditions.application_name as Condition);
+    APPLTYPE: AttributeForm::Code(Code::ApplicationType) => field(conditions.application_type as Condition);
+    CAUSE: PATTERN => field(conditions.cause as Condition);
+    CYCLEDELAY: SECONDS => field(terms.cycle_delay as Seconds);
+    DESCR: DESCRIPTION => field(description);
+    DLQACT: one_of::<DeadLetterAction>() => field(terms.action);
+    FEEDBACK: AttributeForm::Code(Code::Reason) => field(conditions.feedback as Condition);
+    FORMAT: PATTERN => field(conditions.format as Condition);
+    FWDQ: NAME => field(forward_queue);
+    FWDQM: AttributeForm::QueueManagerName => field(forward_queue_manager);
+    HEADER: one_of::<YesNo>() => field(header as YesNo);
+    MAXCYCLES: COUNT => field(terms.cycles_max);
+    MAXPOISONCYCLES: COUNT => field(terms.poison_cycles_max);
+    MSGTYPE: AttributeForm::Code(Code::MessageType) => field(conditions.message_type as Condition);
+    OBSERVE: one_of::<YesNo>() => field(observe as YesNo);
+    OPERATION: PATTERN => field(conditions.operation as Condition);
+    ORIGQ: PATTERN => field(conditions.origin_queue as Condition).synonyms(&["DESTQ"]);
+    ORIGQM: PATTERN => field(conditions.origin_queue_manager as Condition).synonyms(&["DESTQM"]);
+    PERSIST: AttributeForm::Code(Code::Persistence) => field(conditions.persistence as Condition);
+    POISONACT: one_of::<PoisonAction>() => field(terms.poison_action);
+    PSNACT: one_of::<QuarantineAction>() => field(terms.quarantine_action);
+    PSNDELAY: SECONDS => field(terms.quarantine_delay as Seconds);
+    REASON: AttributeForm::Code(Code::Reason) => field(conditions.reason as Condition);
+    REPLYQ: PATTERN => field(conditions.reply_queue as Condition);
+    REPLYQM: PATTERN => field(conditions.reply_queue_manager as Condition);
+    SELECTOR: AttributeForm::Selector => field(selector);
+    SEQ: NINES => field(sequence);
+    UNDOWINDOW: SECONDS => field(undo_window as Seconds);
+    USERID: PATTERN => field(conditions.user as Condition);
 }
-
-/// A number that messages have to have.
-macro_rules! code_row {
-    ($keyword:literal, $code:expr, $field:ident) => {
-        Row {
-            spec: spec($keyword, AttributeForm::Code($code)),
-            get: |r: &DeadLetterRule| {
-                Some(match r.conditions.$field {
-                    Some(number) => AttributeValue::number(number),
-                    None => AttributeValue::Word(ANY.to_owned()),
-                })
-            },
-            set: |r: &mut DeadLetterRule, v| {
-                r.conditions.$field = v.as_u32();
-                Some(())
-            },
-        }
-    };
-}
-
-/// One of several words.
-macro_rules! word_row {
-    ($keyword:literal, $words:ty, $field:ident) => {
-        Row {
-            spec: spec($keyword, AttributeForm::Words(<$words as Words>::WORDS)),
-            get: |r: &DeadLetterRule| Some(r.terms.$field.value()),
-            set: |r: &mut DeadLetterRule, v| {
-                r.terms.$field = <$words as Words>::from_value(v)?;
-                Some(())
-            },
-        }
-    };
-}
-
-/// How often something is done at most.
-macro_rules! count_row {
-    ($keyword:literal, $field:ident) => {
-        Row {
-            spec: spec($keyword, COUNT),
-            get: |r: &DeadLetterRule| Some(AttributeValue::number(r.terms.$field)),
-            set: |r: &mut DeadLetterRule, v| {
-                r.terms.$field = v.as_u32()?;
-                Some(())
-            },
-        }
-    };
-}
-
-/// `YES` or `NO`.
-macro_rules! yes_no_row {
-    ($keyword:literal, $field:ident) => {
-        Row {
-            spec: spec($keyword, AttributeForm::Words(YesNo::WORDS)),
-            get: |r: &DeadLetterRule| Some(YesNo::from(r.$field).value()),
-            set: |r: &mut DeadLetterRule, v| {
-                r.$field = YesNo::from_value(v)?.into();
-                Some(())
-            },
-        }
-    };
-}
-
-const COUNT: AttributeForm = AttributeForm::Number { min: 0, max: 1_000 };
-const SECONDS: AttributeForm = AttributeForm::Number {
-    min: 0,
-    max: SECONDS_MAX,
-};
-
-static ROWS: &[Row<DeadLetterRule>] = &[
-    Row {
-        spec: shown("ALTDATE"),
-        get: |r| Some(AttributeValue::Text(mqsc_date(r.altered))),
-        set: never,
-    },
-    Row {
-        spec: shown("ALTTIME"),
-        get: |r| Some(AttributeValue::Text(mqsc_time(r.altered))),
-        set: never,
-    },
-    yes_no_row!("ALERT", alert),
-    pattern_row!("APPLIDAT", &[], application_identity_data),
-    pattern_row!("APPLNAME", &[], application_name),
-    code_row!("APPLTYPE", Code::ApplicationType, application_type),
-    pattern_row!("CAUSE", &[], cause),
-    Row {
-        spec: spec("CYCLEDELAY", SECONDS),
-        get: |r| Some(seconds_value(r.terms.cycle_delay)),
-        set: |r, v| {
-            r.terms.cycle_delay = seconds(v)?;
-            Some(())
-        },
-    },
-    Row {
-        spec: spec(
-            "DESCR",
-            AttributeForm::Text {
-                max: DESCRIPTION_LENGTH_MAX,
-            },
-        ),
-        get: |r| Some(AttributeValue::text(&r.description)),
-        set: |r, v| {
-            r.description = text(v)?;
-            Some(())
-        },
-    },
-    word_row!("DLQACT", DeadLetterAction, action),
-    code_row!("FEEDBACK", Code::Reason, feedback),
-    pattern_row!("FORMAT", &[], format),
-    Row {
-        spec: spec("FWDQ", AttributeForm::QueueName),
-        get: |r| Some(queue_name_value(r.forward_queue.as_ref())),
-        set: |r, v| {
-            r.forward_queue = queue_name(v)?;
-            Some(())
-        },
-    },
-    Row {
-        spec: spec("FWDQM", AttributeForm::QueueManagerName),
-        get: |r| Some(queue_manager_name_value(r.forward_queue_manager.as_ref())),
-        set: |r, v| {
-            r.forward_queue_manager = queue_manager_name(v)?;
-            Some(())
-        },
-    },
-    yes_no_row!("HEADER", header),
-    count_row!("MAXCYCLES", cycles_max),
-    count_row!("MAXPOISONCYCLES", poison_cycles_max),
-    code_row!("MSGTYPE", Code::MessageType, message_type),
-    yes_no_row!("OBSERVE", observe),
-    pattern_row!("OPERATION", &[], operation),
-    pattern_row!("ORIGQ", &["DESTQ"], origin_queue),
-    pattern_row!("ORIGQM", &["DESTQM"], origin_queue_manager),
-    code_row!("PERSIST", Code::Persistence, persistence),
-    word_row!("POISONACT", PoisonAction, poison_action),
-    word_row!("PSNACT", QuarantineAction, quarantine_action),
-    Row {
-        spec: spec("PSNDELAY", SECONDS),
-        get: |r| Some(seconds_value(r.terms.quarantine_delay)),
-        set: |r, v| {
-            r.terms.quarantine_delay = seconds(v)?;
-            Some(())
-        },
-    },
-    code_row!("REASON", Code::Reason, reason),
-    pattern_row!("REPLYQ", &[], reply_queue),
-    pattern_row!("REPLYQM", &[], reply_queue_manager),
-    Row {
-        spec: spec("SELECTOR", AttributeForm::Selector),
-        get: |r| Some(AttributeValue::text(&r.selector)),
-        set: |r, v| {
-            r.selector = text(v)?;
-            Some(())
-        },
-    },
-    Row {
-        spec: spec(
-            "SEQ",
-            AttributeForm::Number {
-                min: 0,
-                max: 999_999_999,
-            },
-        ),
-        get: |r| Some(AttributeValue::number(r.sequence)),
-        set: |r, v| {
-            r.sequence = v.as_u32()?;
-            Some(())
-        },
-    },
-    Row {
-        spec: spec("UNDOWINDOW", SECONDS),
-        get: |r| Some(seconds_value(r.undo_window)),
-        set: |r, v| {
-            r.undo_window = seconds(v)?;
-            Some(())
-        },
-    },
-    pattern_row!("USERID", &[], user),
-];
 
 impl Tabled for DeadLetterRule {
-    fn rows() -> &'static [Row<Self>] {
-        ROWS
-    }
-
-    fn not_supported() -> &'static [&'static str] {
-        &[]
+    fn rows(_: Option<ObjectKind>) -> impl Iterator<Item = &'static Row<Self>> {
+        ROWS.iter()
     }
 
     fn object_kind(&self) -> Option<ObjectKind> {

@@ -12,7 +12,7 @@ use crate::attribute::{Attributes, shorten};
 use crate::authority_record::change_authorities;
 use crate::channel_rule::{RuleError, change_rules, is_channel_profile};
 use crate::command::DeleteKind;
-use crate::kept_object::kept_name;
+use crate::kept::kept_name;
 use crate::object::{Object, channel_name, object_name, pattern, process_name, queue_name};
 use crate::table::Tabled;
 use crate::{

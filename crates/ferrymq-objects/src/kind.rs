@@ -2,18 +2,10 @@
 
 use core::fmt;
 
-use crate::attribute::{AttributeProblem, AttributeSpec};
-use crate::channel_table::{channel_attribute, channel_attributes};
-use crate::dead_letter_rule::{dead_letter_rule_attribute, dead_letter_rule_attributes};
-use crate::kept::NoEffect;
-use crate::kept_object::{kept_attribute, kept_attributes};
-use crate::process::{process_attribute, process_attributes};
-use crate::queue_table::{queue_attribute, queue_attributes};
-use crate::redelivery::{redelivery_attribute, redelivery_attributes};
-use crate::table::{default_kept, no_effect};
+use crate::table::{Declaration, find, find_spec, specs};
 use crate::{
-    AttributeValue, Attributes, Channel, Command, KeptKind, KeptObject, Queue,
-    QueueManagerAttributes,
+    AttributeProblem, AttributeSpec, AttributeValue, Attributes, Channel, Command, DeadLetterRule,
+    KeptKind, KeptObject, NoEffect, Process, Queue, QueueManagerAttributes, RedeliveryPolicy,
 };
 
 /// A kind of object. Queues of all kinds share one name space, and so do channels of all types; processes, redelivery policies
@@ -44,7 +36,7 @@ pub enum ObjectKind {
     Redelivery,
     /// `DLQRULE`.
     DeadLetterRule,
-    /// A kind that is kept and shown, and has no effect.
+    /// A kind whose attributes are all stored by keyword.
     Kept(KeptKind),
     /// `CHANNEL`, `CHLTYPE(CLUSSDR)`.
     ClusterSenderChannel,
@@ -254,13 +246,17 @@ impl ObjectKind {
     /// # Errors
     /// [`AttributeProblem`]: not known, not supported, or of another kind of object.
     pub fn attribute(self, word: &str) -> Result<&'static AttributeSpec, AttributeProblem> {
+        Ok(&self.declaration(word)?.spec)
+    }
+
+    fn declaration(self, word: &str) -> Result<&'static Declaration, AttributeProblem> {
         match self.class() {
-            ObjectClass::Queue => queue_attribute(Some(self), word),
-            ObjectClass::Channel => channel_attribute(Some(self), word),
-            ObjectClass::Process => process_attribute(word),
-            ObjectClass::Redelivery => redelivery_attribute(word),
-            ObjectClass::DeadLetterRule => dead_letter_rule_attribute(word),
-            ObjectClass::Kept(kind) => kept_attribute(kind, word),
+            ObjectClass::Queue => find::<Queue>(Some(self), word),
+            ObjectClass::Channel => find::<Channel>(Some(self), word),
+            ObjectClass::Process => find::<Process>(Some(self), word),
+            ObjectClass::Redelivery => find::<RedeliveryPolicy>(Some(self), word),
+            ObjectClass::DeadLetterRule => find::<DeadLetterRule>(Some(self), word),
+            ObjectClass::Kept(_) => find::<KeptObject>(Some(self), word),
         }
     }
 
@@ -268,12 +264,12 @@ impl ObjectKind {
     #[must_use]
     pub fn attributes(self) -> Vec<&'static AttributeSpec> {
         match self.class() {
-            ObjectClass::Queue => queue_attributes(Some(self)).collect(),
-            ObjectClass::Channel => channel_attributes(Some(self)).collect(),
-            ObjectClass::Process => process_attributes().collect(),
-            ObjectClass::Redelivery => redelivery_attributes().collect(),
-            ObjectClass::DeadLetterRule => dead_letter_rule_attributes().collect(),
-            ObjectClass::Kept(kind) => kept_attributes(kind).collect(),
+            ObjectClass::Queue => specs::<Queue>(Some(self)).collect(),
+            ObjectClass::Channel => specs::<Channel>(Some(self)).collect(),
+            ObjectClass::Process => specs::<Process>(Some(self)).collect(),
+            ObjectClass::Redelivery => specs::<RedeliveryPolicy>(Some(self)).collect(),
+            ObjectClass::DeadLetterRule => specs::<DeadLetterRule>(Some(self)).collect(),
+            ObjectClass::Kept(_) => specs::<KeptObject>(Some(self)).collect(),
         }
     }
 
@@ -281,23 +277,15 @@ impl ObjectKind {
     /// value is the default and asks for nothing, or if there is no such attribute.
     #[must_use]
     pub fn no_effect(self, keyword: &str, value: Option<&AttributeValue>) -> Option<NoEffect> {
-        match self.class() {
-            ObjectClass::Queue => no_effect::<Queue>(Some(self), keyword, value),
-            ObjectClass::Channel => no_effect::<Channel>(Some(self), keyword, value),
-            ObjectClass::Process | ObjectClass::Redelivery | ObjectClass::DeadLetterRule => None,
-            ObjectClass::Kept(_) => no_effect::<KeptObject>(Some(self), keyword, value),
-        }
+        self.declaration(keyword).ok()?.no_effect(value)
     }
 }
 
-/// The default of an attribute that is stored only where it says something else; without a kind, of the queue manager. `None` for all others.
-pub(crate) fn kept_default(kind: Option<ObjectKind>, keyword: &str) -> Option<AttributeValue> {
-    match kind.map(ObjectKind::class) {
-        None => default_kept::<QueueManagerAttributes>(None, keyword),
-        Some(ObjectClass::Queue) => default_kept::<Queue>(kind, keyword),
-        Some(ObjectClass::Channel) => default_kept::<Channel>(kind, keyword),
-        Some(ObjectClass::Process | ObjectClass::Redelivery | ObjectClass::DeadLetterRule) => None,
-        Some(ObjectClass::Kept(_)) => default_kept::<KeptObject>(kind, keyword),
+/// An attribute of `kind`; without a kind, of the queue manager.
+pub(crate) fn declaration(kind: Option<ObjectKind>, keyword: &str) -> Option<&'static Declaration> {
+    match kind {
+        Some(kind) => kind.declaration(keyword).ok(),
+        None => find::<QueueManagerAttributes>(None, keyword).ok(),
     }
 }
 
@@ -306,7 +294,7 @@ pub(crate) fn kept_default(kind: Option<ObjectKind>, keyword: &str) -> Option<At
 /// # Errors
 /// [`AttributeProblem`]: not known or not supported.
 pub fn any_queue_attribute(word: &str) -> Result<&'static AttributeSpec, AttributeProblem> {
-    queue_attribute(None, word)
+    find_spec::<Queue>(None, word)
 }
 
 /// The attribute that `word`, in upper case, means on a channel of any type.
@@ -314,5 +302,5 @@ pub fn any_queue_attribute(word: &str) -> Result<&'static AttributeSpec, Attribu
 /// # Errors
 /// [`AttributeProblem`]: not known or not supported.
 pub fn any_channel_attribute(word: &str) -> Result<&'static AttributeSpec, AttributeProblem> {
-    channel_attribute(None, word)
+    find_spec::<Channel>(None, word)
 }

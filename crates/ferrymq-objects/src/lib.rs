@@ -11,11 +11,7 @@
 mod attribute;
 mod authority_record;
 mod channel;
-mod channel_defaults;
-mod channel_kept;
-mod channel_parts;
 mod channel_rule;
-mod channel_table;
 mod clusters;
 mod command;
 mod connection_authentication;
@@ -23,9 +19,6 @@ mod dead_letter_rule;
 mod definitions;
 mod events;
 mod kept;
-mod kept_kinds;
-mod kept_object;
-mod kept_topics;
 mod kind;
 mod last_change;
 mod object;
@@ -33,15 +26,8 @@ mod outcome;
 mod placeholders;
 mod process;
 mod queue;
-mod queue_defaults;
-mod queue_kept;
 mod queue_manager;
-mod queue_manager_kept;
-mod queue_manager_table;
-mod queue_table;
 mod redelivery;
-mod redelivery_check;
-mod redelivery_pattern;
 mod replicas;
 mod resolve;
 mod statistics;
@@ -83,8 +69,8 @@ pub use dead_letter_rule::{
 pub use definitions::{Definitions, REQUESTS_REMEMBERED_MAX};
 pub use events::{QueueEvents, QueueManagerEvents, ServiceIntervalEvent};
 pub use ferrymq_types::AttributeValue;
-pub use kept::NoEffect;
-pub use kept_object::{KeptKind, KeptName, KeptObject, KindMessages};
+pub use kept::client_connection::ClientConnection;
+pub use kept::{KeptKind, KeptName, KeptObject, KindMessages};
 pub use kind::{ObjectClass, ObjectKind, any_channel_attribute, any_queue_attribute};
 pub use last_change::{DefinitionKey, LastChange};
 pub use outcome::Remembered;
@@ -95,24 +81,26 @@ pub use queue::{
     NonPersistentClass, PropertyControl, Queue, QueueBase, RemoteQueue, TargetType, TriggerType,
     Usage,
 };
-pub use queue_manager::{ObjectMap, QueueManager, QueueManagerAttributes};
-pub use queue_manager_table::{
-    CHANNEL_EVENT_QUEUE, CHANNEL_INITIATION_QUEUE, DEFAULT_INITIATION_QUEUE,
-    PERFORMANCE_EVENT_QUEUE, QUEUE_MANAGER_EVENT_QUEUE, STATISTICS_QUEUE, SYSTEM_DEAD_LETTER_QUEUE,
+pub use queue_manager::attributes::{
     queue_manager_attribute, queue_manager_attributes, queue_manager_no_effect,
 };
+pub use queue_manager::system_objects::{
+    CHANNEL_EVENT_QUEUE, CHANNEL_INITIATION_QUEUE, DEFAULT_INITIATION_QUEUE,
+    PERFORMANCE_EVENT_QUEUE, QUEUE_MANAGER_EVENT_QUEUE, STATISTICS_QUEUE, SYSTEM_DEAD_LETTER_QUEUE,
+};
+pub use queue_manager::{ObjectMap, QueueManager, QueueManagerAttributes};
+pub use redelivery::pattern::{PatternError, RedeliveryPattern};
 pub use redelivery::{
     BUILT_IN, DELAY_MAX, DeadLetterMode, DeliveryOrder, EffectiveField, ExpiryAction,
     FailuresAllowed, Redelivery, RedeliveryPolicy, effective_redelivery, redelivery_attribute,
     redelivery_attributes, redelivery_of,
 };
-pub use redelivery_pattern::{PatternError, RedeliveryPattern};
 pub use replicas::{REPLICAS, REPLICAS_MAX};
 pub use resolve::{ClusterTarget, Place, Resolution, Target};
 pub use subscription::{
     PublicationCorrelation, PublicationPriority, SubscriptionTerms, TermsError, WildcardSchema,
 };
-pub use table::{mqsc_date, mqsc_time};
+pub use table::{NoEffect, mqsc_date, mqsc_time};
 pub use topic::{
     BASE_TOPIC, DURABLE_MODEL_QUEUE, NON_DURABLE_MODEL_QUEUE, PublicationDelivery, TopicAttributes,
     TopicError, TopicTree,

@@ -3,7 +3,7 @@
 use ferrymq_types::{ChannelName, ObjectId, ObjectName, ProcessName, QueueName, Timestamp};
 
 use crate::attribute::shorten;
-use crate::redelivery_check::{check_change, check_new_queue};
+use crate::redelivery::check::{check_change, check_new_queue};
 use crate::table::Tabled;
 use crate::{
     Channel, Command, CommandError, ObjectClass, ObjectKind, ObjectMap, Process, Queue,

@@ -2,12 +2,13 @@
 
 use ferrymq_types::{ObjectId, ProcessName, Timestamp};
 
-use crate::attribute::{
-    AttributeError, AttributeForm, AttributeProblem, AttributeSpec, Attributes,
+use crate::table::codec::{codec, date, time};
+use crate::table::forms::{DESCRIPTION, SHOWN, text};
+use crate::table::{Row, Tabled, attributes, find_spec, specs, stored};
+use crate::{
+    AttributeError, AttributeForm, AttributeProblem, AttributeSpec, AttributeValue, Attributes,
+    ObjectKind, application_type_number, application_type_value,
 };
-use crate::table::{Row, Tabled, find_spec, mqsc_date, mqsc_time, specs, stored, text};
-use crate::{ObjectKind, application_type_number, application_type_value};
-use ferrymq_types::AttributeValue;
 
 /// An application that a trigger monitor starts. `PROCESS`.
 ///
@@ -32,83 +33,30 @@ pub struct Process {
     pub altered: Timestamp,
 }
 
-const KIND: &[ObjectKind] = &[ObjectKind::Process];
+struct ApplicationType;
 
-const fn spec(keyword: &'static str, form: AttributeForm) -> AttributeSpec {
-    AttributeSpec {
-        keyword,
-        synonyms: &[],
-        form,
-        kinds: KIND,
-        settable: true,
-    }
+codec!(ApplicationType: u32, |n| application_type_value(*n), |v| application_type_number(v));
+
+// Source: IBM MQ, "DEFINE PROCESS": defaults and lengths.
+attributes! {
+    Process, &[ObjectKind::Process];
+    ALTDATE: SHOWN => computed(|o| Some(date(o.altered)));
+    ALTTIME: SHOWN => computed(|o| Some(time(o.altered)));
+    APPLICID: text(256) => field(application_id);
+    APPLTYPE: AttributeForm::ApplicationType => field(application_type as ApplicationType);
+    DESCR: DESCRIPTION => field(description);
+    ENVRDATA: text(128) => field(environment_data);
+    USERDATA: text(128) => field(user_data);
 }
-
-const fn shown(keyword: &'static str) -> AttributeSpec {
-    AttributeSpec {
-        keyword,
-        synonyms: &[],
-        form: AttributeForm::Text { max: 48 },
-        kinds: KIND,
-        settable: false,
-    }
-}
-
-/// `set` of what is only shown.
-fn never(_: &mut Process, _: &AttributeValue) -> Option<()> {
-    None
-}
-
-/// An attribute that is text.
-macro_rules! text_row {
-    ($keyword:literal, $max:expr, $field:ident) => {
-        Row {
-            spec: spec($keyword, AttributeForm::Text { max: $max }),
-            get: |p: &Process| Some(AttributeValue::text(&p.$field)),
-            set: |p: &mut Process, v| {
-                p.$field = text(v)?;
-                Some(())
-            },
-        }
-    };
-}
-
-/// Source: IBM MQ, "DEFINE PROCESS": defaults and lengths.
-static ROWS: &[Row<Process>] = &[
-    Row {
-        spec: shown("ALTDATE"),
-        get: |p| Some(AttributeValue::Text(mqsc_date(p.altered))),
-        set: never,
-    },
-    Row {
-        spec: shown("ALTTIME"),
-        get: |p| Some(AttributeValue::Text(mqsc_time(p.altered))),
-        set: never,
-    },
-    text_row!("APPLICID", 256, application_id),
-    Row {
-        spec: spec("APPLTYPE", AttributeForm::ApplicationType),
-        get: |p| Some(application_type_value(p.application_type)),
-        set: |p, v| {
-            p.application_type = application_type_number(v)?;
-            Some(())
-        },
-    },
-    text_row!("DESCR", ferrymq_types::DESCRIPTION_LENGTH_MAX, description),
-    text_row!("ENVRDATA", 128, environment_data),
-    text_row!("USERDATA", 128, user_data),
-];
 
 /// Source: IBM MQ, "DEFINE PROCESS".
 const NOT_SUPPORTED: &[&str] = &["CMDSCOPE", "QSGDISP"];
 
 impl Tabled for Process {
-    fn rows() -> &'static [Row<Self>] {
-        ROWS
-    }
+    const NOT_SUPPORTED: &'static [&'static str] = NOT_SUPPORTED;
 
-    fn not_supported() -> &'static [&'static str] {
-        NOT_SUPPORTED
+    fn rows(_: Option<ObjectKind>) -> impl Iterator<Item = &'static Row<Self>> {
+        ROWS.iter()
     }
 
     fn object_kind(&self) -> Option<ObjectKind> {

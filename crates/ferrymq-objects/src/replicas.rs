@@ -5,6 +5,7 @@
 use std::collections::BTreeSet;
 
 use crate::attribute::shorten;
+use crate::queue_manager::keys;
 use crate::{
     Action, AttributeError, AttributeForm, AttributeProblem, AttributeValue, QueueManagerAttributes,
 };
@@ -24,7 +25,9 @@ impl QueueManagerAttributes {
     /// `REPLICAS`: node names, in the order given. Empty for a queue manager that has never been replicated.
     #[must_use]
     pub fn replicas(&self) -> &[String] {
-        let nodes = self.kept.get(REPLICAS).and_then(AttributeValue::as_list);
+        let nodes = keys::REPLICAS
+            .get(&self.kept)
+            .and_then(AttributeValue::as_list);
         nodes.unwrap_or_default()
     }
 

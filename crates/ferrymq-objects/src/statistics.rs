@@ -4,10 +4,7 @@ use core::time::Duration;
 
 use ferrymq_types::ChannelName;
 
-use crate::{Attributes, QueueManager};
-
-/// Default of `STATINT`, seconds.
-const INTERVAL_DEFAULT: u32 = 1800;
+use crate::{QueueManager, channel, queue_manager};
 
 impl QueueManager {
     /// Whether what a channel does is written to [`STATISTICS_QUEUE`](crate::STATISTICS_QUEUE). `LOW`, `MEDIUM` and `HIGH` are the same
@@ -16,26 +13,21 @@ impl QueueManager {
     /// Source: IBM MQ, `STATCHL`: `NONE` of the queue manager is off for every channel, whatever that says.
     #[must_use]
     pub fn writes_statistics_of(&self, channel: &ChannelName) -> bool {
-        let said = |kept: &Attributes| {
-            let value = kept.get("STATCHL");
-            value.and_then(|v| v.as_str()).map(str::to_owned)
-        };
-        let own = said(&self.attributes.kept).unwrap_or_default();
+        let own = queue_manager::keys::STATCHL.text(&self.attributes.kept);
         let defined = self.channels.get(channel).map(|c| &c.base().kept);
         let kept = defined.or_else(|| Some(&self.clusters.senders.get(channel)?.base.kept));
         let is_on = |level: &str| matches!(level, "LOW" | "MEDIUM" | "HIGH");
-        match kept.and_then(said) {
+        match kept.and_then(|kept| channel::keys::STATCHL.get(kept)?.as_str()) {
             _ if own == "NONE" => false,
-            Some(level) => is_on(&level),
-            None => kept.is_some() && is_on(&own),
+            Some(level) => is_on(level),
+            None => kept.is_some() && is_on(own),
         }
     }
 
     /// `STATINT`: how much time statistics are about.
     #[must_use]
     pub fn statistics_interval(&self) -> Duration {
-        let said = self.attributes.kept.get("STATINT");
-        let seconds = said.and_then(|v| v.as_u32()).unwrap_or(INTERVAL_DEFAULT);
+        let seconds = queue_manager::keys::STATINT.number(&self.attributes.kept);
         Duration::from_secs(seconds.into())
     }
 }

@@ -9,6 +9,8 @@ use ferrymq_types::{
     ReasonCode, TopicString,
 };
 
+use crate::kept::subscription::keys;
+use crate::table::Key;
 use crate::{KeptKind, KeptName, KeptObject, QueueManager, TopicError};
 
 /// What the wildcards of a subscription are. `WSCHEMA`.
@@ -126,17 +128,14 @@ impl KeptObject {
     /// # Errors
     /// [`TermsError`]: there is no such subscription until somebody mends it.
     pub fn terms(&self, queue_manager: &QueueManager) -> Result<SubscriptionTerms, TermsError> {
-        let text = |keyword| {
-            let value = self.kept.get(keyword).and_then(AttributeValue::as_str);
-            value.unwrap_or_default()
-        };
-        let topic = queue_manager.resolve_topic(text("TOPICOBJ"), text("TOPICSTR"))?;
-        let destination = match (text("DESTCLAS"), QueueName::new(text("DEST")).ok()) {
+        let text = |key: Key| key.text(&self.kept);
+        let topic = queue_manager.resolve_topic(text(keys::TOPICOBJ), text(keys::TOPICSTR))?;
+        let destination = match (text(keys::DESTCLAS), QueueName::new(text(keys::DEST)).ok()) {
             ("MANAGED", _) => None,
-            (_, Some(queue)) => Some((queue, QueueManagerName::new(text("DESTQMGR")).ok())),
+            (_, Some(queue)) => Some((queue, QueueManagerName::new(text(keys::DESTQMGR)).ok())),
             (_, None) => return Err(TermsError::Destination),
         };
-        let correlation = match digits(text("DESTCORL")) {
+        let correlation = match digits(text(keys::DESTCORL)) {
             "" => PublicationCorrelation::Subscription,
             given => match CorrelationId::from_hex(given) {
                 Some(id) if id.is_none() => PublicationCorrelation::Publisher,
@@ -144,11 +143,11 @@ impl KeptObject {
                 None => return Err(TermsError::Digits("DESTCORL")),
             },
         };
-        let accounting_token = match digits(text("PUBACCT")) {
+        let accounting_token = match digits(text(keys::PUBACCT)) {
             "" => None,
             given => Some(AccountingToken::from_hex(given).ok_or(TermsError::Digits("PUBACCT"))?),
         };
-        let priority = match self.kept.get("PUBPRTY") {
+        let priority = match keys::PUBPRTY.get(&self.kept) {
             Some(AttributeValue::Word(word)) if word == "ASQDEF" => {
                 PublicationPriority::AsQueueDefined
             }
@@ -157,25 +156,27 @@ impl KeptObject {
                 .and_then(|n| Priority::new(u8::try_from(n).ok()?))
                 .map_or(PublicationPriority::AsPublished, PublicationPriority::Given),
         };
-        let expiry = self.kept.get("EXPIRY").and_then(AttributeValue::as_u64);
+        let expiry = keys::EXPIRY
+            .get(&self.kept)
+            .and_then(AttributeValue::as_u64);
         Ok(SubscriptionTerms {
             topic,
-            schema: match text("WSCHEMA") {
+            schema: match text(keys::WSCHEMA) {
                 "CHAR" => WildcardSchema::Character,
                 _ => WildcardSchema::Topic,
             },
             destination,
             correlation,
-            selector: text("SELECTOR").to_owned(),
-            user_data: text("USERDATA").to_owned(),
+            selector: text(keys::SELECTOR).to_owned(),
+            user_data: text(keys::USERDATA).to_owned(),
             expiry: expiry.map(|tenths| Duration::from_millis(tenths.saturating_mul(100))),
-            has_properties: text("PSPROP") != "NONE",
+            has_properties: text(keys::PSPROP) != "NONE",
             accounting_token,
-            application_identity_data: text("PUBAPPID").to_owned(),
+            application_identity_data: text(keys::PUBAPPID).to_owned(),
             priority,
-            user: text("SUBUSER").to_owned(),
-            request_only: text("REQONLY") == "YES",
-            hears_others: text("SUBSCOPE") != "QMGR",
+            user: text(keys::SUBUSER).to_owned(),
+            request_only: text(keys::REQONLY) == "YES",
+            hears_others: text(keys::SUBSCOPE) != "QMGR",
         })
     }
 

@@ -12,7 +12,8 @@ use ferrymq_types::{
     topic_and_above,
 };
 
-use crate::table::{Tabled, Words, words};
+use crate::kept::topic::keys;
+use crate::table::{Key, Tabled, Words, words};
 use crate::{
     AliasQueue, DefaultInputUse, DefinitionType, Enabled, KeptKind, KeptName, KeptObject,
     ModelQueue, Queue, QueueManager, TargetType, UseDlq,
@@ -26,9 +27,6 @@ pub const DURABLE_MODEL_QUEUE: &str = "SYSTEM.DURABLE.MODEL.QUEUE";
 
 /// The same for subscriptions that end with their connection.
 pub const NON_DURABLE_MODEL_QUEUE: &str = "SYSTEM.NDURABLE.MODEL.QUEUE";
-
-/// What a topic object says where the one above it counts.
-const AS_PARENT: &str = "ASPARENT";
 
 /// Which subscribers must get a publication for it to be made. `PMSGDLV`, `NPMSGDLV`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -97,38 +95,36 @@ impl TopicAttributes {
 
     /// The same where an object says more.
     fn with(&self, object: &KeptObject) -> Self {
-        let said = |keyword| {
-            let value = object.kept.get(keyword)?;
-            (value.as_str() != Some(AS_PARENT)).then_some(value)
-        };
-        let model = |keyword, above: &QueueName| {
-            let name = said(keyword).and_then(AttributeValue::as_str);
+        // `ASPARENT` is the default, so it is not stored.
+        let said = |key: Key| key.get(&object.kept);
+        let model = |key, above: &QueueName| {
+            let name = said(key).and_then(AttributeValue::as_str);
             let name = name.and_then(|name| QueueName::new(name).ok());
             name.unwrap_or_else(|| above.clone())
         };
-        let scope = |keyword, above| {
-            let said = said(keyword).and_then(AttributeValue::as_str);
+        let scope = |key, above| {
+            let said = said(key).and_then(AttributeValue::as_str);
             said.map_or(above, |word| word != "QMGR")
         };
         Self {
-            publishes_elsewhere: scope("PUBSCOPE", self.publishes_elsewhere),
-            subscribes_elsewhere: scope("SUBSCOPE", self.subscribes_elsewhere),
-            publish: word(said("PUB"), self.publish),
-            subscribe: word(said("SUB"), self.subscribe),
-            durable_subscriptions: said("DURSUB")
+            publishes_elsewhere: scope(keys::PUBSCOPE, self.publishes_elsewhere),
+            subscribes_elsewhere: scope(keys::SUBSCOPE, self.subscribes_elsewhere),
+            publish: word(said(keys::PUB), self.publish),
+            subscribe: word(said(keys::SUB), self.subscribe),
+            durable_subscriptions: said(keys::DURSUB)
                 .and_then(AttributeValue::as_str)
                 .map_or(self.durable_subscriptions, |word| word == "YES"),
-            default_priority: said("DEFPRTY")
+            default_priority: said(keys::DEFPRTY)
                 .and_then(AttributeValue::as_u64)
                 .and_then(|n| Priority::new(u8::try_from(n).ok()?))
                 .unwrap_or(self.default_priority),
-            default_persistence: word(said("DEFPSIST"), self.default_persistence),
-            persistent_delivery: word(said("PMSGDLV"), self.persistent_delivery),
-            non_persistent_delivery: word(said("NPMSGDLV"), self.non_persistent_delivery),
-            use_dead_letter_queue: word(said("USEDLQ"), self.use_dead_letter_queue),
-            durable_model: model("MDURMDL", &self.durable_model),
-            non_durable_model: model("MNDURMDL", &self.non_durable_model),
-            cap_expiry: match said("CAPEXPRY") {
+            default_persistence: word(said(keys::DEFPSIST), self.default_persistence),
+            persistent_delivery: word(said(keys::PMSGDLV), self.persistent_delivery),
+            non_persistent_delivery: word(said(keys::NPMSGDLV), self.non_persistent_delivery),
+            use_dead_letter_queue: word(said(keys::USEDLQ), self.use_dead_letter_queue),
+            durable_model: model(keys::MDURMDL, &self.durable_model),
+            non_durable_model: model(keys::MNDURMDL, &self.non_durable_model),
+            cap_expiry: match said(keys::CAPEXPRY) {
                 Some(value) => value.as_u64().map(tenths),
                 None => self.cap_expiry,
             },
@@ -239,7 +235,9 @@ impl TopicTree {
         // What is above has a string that this one begins with: it comes first.
         for (string, object) in by_string {
             let attributes = Arc::new(tree.attributes(string).with(object));
-            let blocks = object.kept.get("WILDCARD").and_then(AttributeValue::as_str);
+            let blocks = keys::WILDCARD
+                .get(&object.kept)
+                .and_then(AttributeValue::as_str);
             let node = TopicNode {
                 object: object.name.as_str().to_owned(),
                 attributes,
@@ -298,7 +296,9 @@ pub(crate) fn topics_named(
 }
 
 fn topic_string_of(object: &KeptObject) -> &str {
-    let string = object.kept.get("TOPICSTR").and_then(AttributeValue::as_str);
+    let string = keys::TOPICSTR
+        .get(&object.kept)
+        .and_then(AttributeValue::as_str);
     string.unwrap_or_default()
 }
 

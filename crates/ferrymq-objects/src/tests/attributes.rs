@@ -6,7 +6,7 @@ use ferrymq_types::{
 };
 
 use super::{Bench, number, text, word};
-use crate::queue_table::queue_attributes;
+use crate::table::specs;
 use crate::{
     AttributeForm, AttributeProblem, AttributeValue, Attributes, Channel, DeadLetterRule, KeptKind,
     KeptName, KeptObject, ObjectKind, Process, Queue, QueueManagerAttributes,
@@ -245,7 +245,7 @@ fn tables_are_in_alphabetical_order_and_name_nothing_twice() {
         assert_eq!(keywords, sorted);
     };
     // A local queue shows its type, a model is given one: the keyword is there for both.
-    let mut any: Vec<&str> = queue_attributes(None).map(|s| s.keyword).collect();
+    let mut any: Vec<&str> = specs::<Queue>(None).map(|s| s.keyword).collect();
     any.dedup();
     check(any);
     check(queue_manager_attributes().map(|s| s.keyword).collect());

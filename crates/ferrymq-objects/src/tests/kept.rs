@@ -3,11 +3,10 @@
 use ferrymq_types::QueueName;
 
 use super::{Bench, attributes, define, number, text, word};
-use crate::kept::KeptRow;
 use crate::table::Tabled;
 use crate::{
-    Action, AttributeForm, AttributeValue, Attributes, Channel, DeleteKind, KeptKind, KeptName,
-    KeptObject, ObjectKind, Queue, QueueManagerAttributes, queue_manager_no_effect,
+    Action, AttributeValue, Channel, DeleteKind, KeptKind, KeptName, KeptObject, ObjectKind, Queue,
+    QueueManagerAttributes, queue_manager_no_effect,
 };
 
 const AUTHINFO: ObjectKind = ObjectKind::Kept(KeptKind::AuthenticationInformation);
@@ -29,28 +28,40 @@ fn shown(pairs: Vec<(&'static str, AttributeValue)>) -> String {
 
 #[test]
 fn every_default_can_be_read_and_is_not_stored() {
-    let check = |rows: &'static [KeptRow]| {
-        for row in rows {
-            let keyword = row.spec.keyword;
-            if row.spec.form != AttributeForm::Flag {
-                assert!(row.spec.form.read(row.default).is_ok(), "{keyword}");
-            }
-            let mut kept = Attributes::new();
-            row.set(&mut kept, &row.default_value()).unwrap();
-            assert!(kept.is_empty(), "{keyword}");
+    fn check<T: Tabled>(mut object: T) {
+        for row in T::rows(object.object_kind()).filter(|row| row.declaration.default.is_some()) {
+            let keyword = row.declaration.spec.keyword;
+            let default = row.declaration.default_value().expect(keyword);
+            row.store(&mut object, &default).unwrap();
+            assert!(object.kept().unwrap().is_empty(), "{keyword}");
         }
-    };
-    check(Queue::kept_rows(None));
-    check(Channel::kept_rows(None));
-    check(QueueManagerAttributes::kept_rows(None));
+    }
+    check(Queue::with_defaults(ObjectKind::LocalQueue, "Q".parse().unwrap()).unwrap());
+    check(Channel::with_defaults(ObjectKind::ReceiverChannel, "C".parse().unwrap()).unwrap());
+    check(Bench::new().qm1().attributes.clone());
     for kind in KeptKind::ALL {
-        check(KeptObject::kept_rows(Some(ObjectKind::Kept(kind))));
+        check(KeptObject::with_defaults(kept_name(kind)));
     }
 }
 
 #[test]
+fn rows_are_in_the_alphabetical_order_that_display_promises() {
+    fn check<T: Tabled>() {
+        let keywords: Vec<_> = T::rows(None)
+            .map(|row| row.declaration.spec.keyword)
+            .collect();
+        assert!(keywords.is_sorted(), "{keywords:?}");
+    }
+    check::<Queue>();
+    check::<Channel>();
+    check::<QueueManagerAttributes>();
+    check::<crate::Process>();
+    check::<crate::RedeliveryPolicy>();
+    check::<crate::DeadLetterRule>();
+}
+
+#[test]
 fn an_attribute_has_an_effect_or_is_kept_and_never_both() {
-    // Who gives one an effect takes it out of the table of what is kept, or says there that it is used.
     for kind in ObjectKind::ALL {
         let mut keywords: Vec<_> = kind.attributes().iter().map(|s| s.keyword).collect();
         let count = keywords.len();

@@ -1,12 +1,20 @@
 //! Queue definitions, attribute by attribute.
 
+mod attributes;
+mod defaults;
+
 use core::time::Duration;
 
 use ferrymq_types::{
     ObjectId, Persistence, Priority, ProcessName, QueueManagerName, QueueName, Timestamp,
 };
 
-use crate::{Attributes, QueueEvents};
+use crate::table::{Tabled, stored};
+use crate::{
+    AttributeError, AttributeProblem, AttributeValue, Attributes, ObjectKind, QueueEvents,
+};
+
+pub(crate) use attributes::keys;
 
 /// Whether something is allowed. `ENABLED`, `DISABLED`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
@@ -166,7 +174,7 @@ pub struct QueueBase {
     /// `CAPEXPRY`, in tenths of a second in MQSC: how long a message that is put through it lasts at most; `None` is `NOLIMIT`, the
     /// default. The lowest on the path counts.
     pub cap_expiry: Option<Duration>,
-    /// What is kept and has no effect, where it is not the default.
+    /// The attributes without a field of their own, where they differ from the default.
     pub kept: Attributes,
     /// `ALTDATE`, `ALTTIME`.
     pub altered: Timestamp,
@@ -291,5 +299,154 @@ impl Queue {
             Self::Alias(q) => &q.base,
             Self::Model(q) => &q.template.base,
         }
+    }
+}
+
+/// Of a model: the queue that it makes.
+pub(crate) const fn local(queue: &Queue) -> Option<&LocalQueue> {
+    match queue {
+        Queue::Local(q) => Some(q),
+        Queue::Model(q) => Some(&q.template),
+        Queue::Remote(_) | Queue::Alias(_) => None,
+    }
+}
+
+const fn local_mut(queue: &mut Queue) -> Option<&mut LocalQueue> {
+    match queue {
+        Queue::Local(q) => Some(q),
+        Queue::Model(q) => Some(&mut q.template),
+        Queue::Remote(_) | Queue::Alias(_) => None,
+    }
+}
+
+impl Queue {
+    /// Its kind.
+    #[must_use]
+    pub const fn kind(&self) -> ObjectKind {
+        match self {
+            Self::Local(_) => ObjectKind::LocalQueue,
+            Self::Remote(_) => ObjectKind::RemoteQueue,
+            Self::Alias(_) => ObjectKind::AliasQueue,
+            Self::Model(_) => ObjectKind::ModelQueue,
+        }
+    }
+
+    pub(crate) const fn base_mut(&mut self) -> &mut QueueBase {
+        match self {
+            Self::Local(q) => &mut q.base,
+            Self::Remote(q) => &mut q.base,
+            Self::Alias(q) => &mut q.base,
+            Self::Model(q) => &mut q.template.base,
+        }
+    }
+
+    /// Whether the attributes agree with each other: `QDEPTHLO` is not above `QDEPTHHI`.
+    pub(crate) fn check_attributes(&self) -> Result<(), AttributeError> {
+        let Some(q) = local(self) else {
+            return Ok(());
+        };
+        let (low, high) = (q.events.depth_low_percent, q.events.depth_high_percent);
+        if low > high {
+            let problem = AttributeProblem::Value {
+                given: low.to_string(),
+                allowed: format!("a number not above QDEPTHHI, which is {high}"),
+            };
+            return Err(AttributeError::new("QDEPTHLO", problem));
+        }
+        Ok(())
+    }
+
+    /// The queue as `ALTER` makes it.
+    ///
+    /// # Errors
+    /// [`AttributeError`]: an attribute that it has not, a value that is not allowed, or values that do not go together.
+    pub fn altered(&self, attributes: &Attributes, now: Timestamp) -> Result<Self, AttributeError> {
+        let mut altered = self.clone();
+        altered.set_all(attributes)?;
+        altered.base_mut().altered = now;
+        altered.check_attributes()?;
+        Ok(altered)
+    }
+
+    /// What commands can set, with its values.
+    #[must_use]
+    pub fn settings(&self) -> Attributes {
+        self.settable().collect()
+    }
+
+    /// One of them.
+    #[must_use]
+    pub fn setting(&self, keyword: &str) -> Option<AttributeValue> {
+        self.value_of(keyword)
+    }
+
+    /// What `DISPLAY` shows besides name and type, alphabetically.
+    #[must_use]
+    pub fn displayed(&self) -> Vec<(&'static str, AttributeValue)> {
+        self.all()
+    }
+
+    /// Everything, for a snapshot: [`Queue::from_attributes`] reads it back.
+    #[must_use]
+    pub fn to_attributes(&self) -> Attributes {
+        let base = self.base();
+        let mut fixed = vec![
+            (stored::QUEUE, AttributeValue::text(base.name.as_str())),
+            (
+                stored::TYPE,
+                AttributeValue::Word(self.kind().type_word().to_owned()),
+            ),
+            (stored::ID, AttributeValue::Number(base.id.get())),
+            (
+                stored::ALTERED,
+                AttributeValue::Number(base.altered.as_millis()),
+            ),
+        ];
+        if let Some(q) = local(self) {
+            fixed.push((
+                stored::CREATED,
+                AttributeValue::Number(q.created.as_millis()),
+            ));
+        }
+        let fixed = fixed.into_iter().map(|(k, v)| (k.to_owned(), v));
+        fixed.chain(self.to_store()).collect()
+    }
+
+    /// Reads what [`Queue::to_attributes`] made. An attribute that is missing, because it came later, has its default.
+    ///
+    /// # Errors
+    /// [`AttributeError`] for an attribute that is not known (a newer format), a value that is not allowed, or a missing
+    /// name, type, id or time.
+    pub fn from_attributes(attributes: &Attributes) -> Result<Self, AttributeError> {
+        let name = stored::required(attributes, stored::QUEUE, |v| {
+            QueueName::new(v.as_str()?).ok()
+        })?;
+        let kind = stored::required(attributes, stored::TYPE, |v| {
+            ObjectKind::from_type_word(v.as_str()?)
+        })?;
+        let mut queue = Self::with_defaults(kind, name)
+            .ok_or_else(|| AttributeError::new(stored::TYPE, AttributeProblem::NotApplicable))?;
+        queue.base_mut().id = ObjectId::new(stored::required(
+            attributes,
+            stored::ID,
+            AttributeValue::as_u64,
+        )?);
+        queue.base_mut().altered = Timestamp::from_millis(stored::required(
+            attributes,
+            stored::ALTERED,
+            AttributeValue::as_u64,
+        )?);
+        if let Some(q) = local_mut(&mut queue) {
+            q.created = Timestamp::from_millis(stored::required(
+                attributes,
+                stored::CREATED,
+                AttributeValue::as_u64,
+            )?);
+        }
+        attributes
+            .iter()
+            .filter(|(k, _)| !stored::KEYS.contains(k))
+            .try_for_each(|(k, v)| queue.set(k, v))?;
+        Ok(queue)
     }
 }

@@ -2,19 +2,20 @@
 //!
 //! Policies are ours; IBM MQ has `BOTHRESH` and `BOQNAME` of a queue alone, which beat what a policy says.
 
+mod attributes;
+pub(crate) mod check;
+pub(crate) mod pattern;
+
 use core::time::Duration;
 
-use ferrymq_types::{AttributeValue, DESCRIPTION_LENGTH_MAX, ObjectId, QueueName, Timestamp};
-
-use crate::attribute::{
-    AttributeError, AttributeForm, AttributeProblem, AttributeSpec, Attributes,
-};
-use crate::table::{
-    Row, Tabled, Words, YesNo, find_spec, mqsc_date, mqsc_time, queue_name, queue_name_value,
-    specs, stored, text, words,
-};
-use crate::{ObjectKind, RedeliveryPattern, Usage};
 use ferrymq_deadletter::{Backoff, Schedule};
+use ferrymq_types::{ObjectId, QueueName, Timestamp};
+
+use crate::table::{Tabled, find_spec, specs, stored, words};
+use crate::{
+    AttributeError, AttributeProblem, AttributeSpec, AttributeValue, Attributes, RedeliveryPattern,
+    Usage,
+};
 
 /// Longest delay, milliseconds: a day.
 pub const DELAY_MAX: u64 = 86_400_000;
@@ -122,216 +123,11 @@ pub struct RedeliveryPolicy {
     pub altered: Timestamp,
 }
 
-const KIND: &[ObjectKind] = &[ObjectKind::Redelivery];
-
-const fn spec(keyword: &'static str, form: AttributeForm) -> AttributeSpec {
-    AttributeSpec {
-        keyword,
-        synonyms: &[],
-        form,
-        kinds: KIND,
-        settable: true,
-    }
-}
-
-const fn shown(keyword: &'static str) -> AttributeSpec {
-    AttributeSpec {
-        settable: false,
-        ..spec(keyword, AttributeForm::Text { max: 48 })
-    }
-}
-
-/// `set` of what is only shown.
-fn never(_: &mut RedeliveryPolicy, _: &AttributeValue) -> Option<()> {
-    None
-}
-
-const DELAY: AttributeForm = AttributeForm::Number {
-    min: 0,
-    max: DELAY_MAX,
-};
-const NAME_PART: AttributeForm = AttributeForm::NamePart;
-
-/// A number that may be given.
-macro_rules! number_row {
-    ($keyword:literal, $form:expr, $field:ident) => {
-        Row {
-            spec: spec($keyword, $form),
-            get: |p: &RedeliveryPolicy| p.$field.map(AttributeValue::Number),
-            set: |p: &mut RedeliveryPolicy, v| {
-                p.$field = Some(v.as_u64()?);
-                Some(())
-            },
-        }
-    };
-}
-
-/// A word that may be given.
-macro_rules! word_row {
-    ($keyword:literal, $words:ty, $field:ident) => {
-        Row {
-            spec: spec($keyword, AttributeForm::Words(<$words as Words>::WORDS)),
-            get: |p: &RedeliveryPolicy| p.$field.map(Words::value),
-            set: |p: &mut RedeliveryPolicy, v| {
-                p.$field = Some(<$words as Words>::from_value(v)?);
-                Some(())
-            },
-        }
-    };
-}
-
-/// A part of a name that may be given.
-macro_rules! part_row {
-    ($keyword:literal, $field:ident) => {
-        Row {
-            spec: spec($keyword, NAME_PART),
-            get: |p: &RedeliveryPolicy| p.$field.as_deref().map(AttributeValue::text),
-            set: |p: &mut RedeliveryPolicy, v| {
-                p.$field = Some(text(v)?);
-                Some(())
-            },
-        }
-    };
-}
-
-/// The name of a queue that may be given.
-macro_rules! name_row {
-    ($keyword:literal, $field:ident) => {
-        Row {
-            spec: spec($keyword, AttributeForm::QueueName),
-            get: |p: &RedeliveryPolicy| p.$field.as_ref().map(|n| queue_name_value(n.as_ref())),
-            set: |p: &mut RedeliveryPolicy, v| {
-                p.$field = Some(queue_name(v)?);
-                Some(())
-            },
-        }
-    };
-}
-
-static ROWS: &[Row<RedeliveryPolicy>] = &[
-    Row {
-        spec: shown("ALTDATE"),
-        get: |p| Some(AttributeValue::Text(mqsc_date(p.altered))),
-        set: never,
-    },
-    Row {
-        spec: shown("ALTTIME"),
-        get: |p| Some(AttributeValue::Text(mqsc_time(p.altered))),
-        set: never,
-    },
-    word_row!("BACKOFF", Backoff, backoff),
-    Row {
-        spec: spec(
-            "DESCR",
-            AttributeForm::Text {
-                max: DESCRIPTION_LENGTH_MAX,
-            },
-        ),
-        get: |p| Some(AttributeValue::text(&p.description)),
-        set: |p, v| {
-            p.description = text(v)?;
-            Some(())
-        },
-    },
-    number_row!(
-        "DLQEXPIRY",
-        AttributeForm::Number {
-            min: 0,
-            max: 999_999_999,
-        },
-        dead_letter_expiry
-    ),
-    word_row!("DLQMODE", DeadLetterMode, dead_letter_mode),
-    name_row!("DLQNAME", dead_letter_name),
-    part_row!("DLQPREFIX", dead_letter_prefix),
-    part_row!("DLQSUFFIX", dead_letter_suffix),
-    word_row!("EXPACT", ExpiryAction, expiry_action),
-    name_row!("EXPNAME", expiry_name),
-    part_row!("EXPPREFIX", expiry_prefix),
-    part_row!("EXPSUFFIX", expiry_suffix),
-    number_row!("INITDELAY", DELAY, initial_delay),
-    number_row!("JITTER", AttributeForm::Number { min: 0, max: 100 }, jitter),
-    number_row!("MAXDELAY", DELAY, max_delay),
-    Row {
-        spec: spec(
-            "MAXFAIL",
-            AttributeForm::NumberOr {
-                word: "INFINITE",
-                min: 1,
-                max: 999_999_999,
-            },
-        ),
-        get: |p| {
-            p.max_failures.map(|allowed| match allowed {
-                FailuresAllowed::Infinite => AttributeValue::Word("INFINITE".to_owned()),
-                FailuresAllowed::Number(n) => AttributeValue::number(n),
-            })
-        },
-        set: |p, v| {
-            p.max_failures = Some(match v.as_u64() {
-                Some(n) => FailuresAllowed::Number(u32::try_from(n).ok()?),
-                None => FailuresAllowed::Infinite,
-            });
-            Some(())
-        },
-    },
-    Row {
-        spec: spec("MERGE", AttributeForm::Words(YesNo::WORDS)),
-        get: |p| Some(yes_no(p.merge)),
-        set: |p, v| {
-            p.merge = YesNo::from_value(v)?.into();
-            Some(())
-        },
-    },
-    Row {
-        spec: spec(
-            "MULT",
-            AttributeForm::Thousandths {
-                min: 1_000,
-                max: 100_000,
-            },
-        ),
-        get: |p| p.multiplier.map(AttributeValue::thousandths),
-        set: |p, v| {
-            p.multiplier = Some(v.as_thousandths()?);
-            Some(())
-        },
-    },
-    Row {
-        spec: spec("NPDLQ", AttributeForm::Words(YesNo::WORDS)),
-        get: |p| p.dead_letter_non_persistent.map(yes_no),
-        set: |p, v| {
-            p.dead_letter_non_persistent = Some(YesNo::from_value(v)?.into());
-            Some(())
-        },
-    },
-    word_row!("ORDER", DeliveryOrder, order),
-    number_row!("REDELAY", DELAY, redelivery_delay),
-];
-
-fn yes_no(yes: bool) -> AttributeValue {
-    YesNo::from(yes).value()
-}
-
 /// What a policy says of itself, which nothing inherits.
 const OWN: [&str; 4] = ["ALTDATE", "ALTTIME", "DESCR", "MERGE"];
 
 /// Where a field that no policy gives comes from.
 pub const BUILT_IN: &str = "default";
-
-impl Tabled for RedeliveryPolicy {
-    fn rows() -> &'static [Row<Self>] {
-        ROWS
-    }
-
-    fn not_supported() -> &'static [&'static str] {
-        &[]
-    }
-
-    fn object_kind(&self) -> Option<ObjectKind> {
-        Some(ObjectKind::Redelivery)
-    }
-}
 
 /// The attribute of a redelivery policy that `word`, in upper case, means.
 ///
@@ -498,18 +294,20 @@ pub(crate) fn merged(name: &str, usage: Usage, policies: &[&RedeliveryPolicy]) -
     let built_in = RedeliveryPolicy::built_in(first.pattern.clone());
     let mut policy = RedeliveryPolicy::empty(first.pattern.clone());
     let mut fields = Vec::new();
-    let rows = ROWS.iter().filter(|r| !OWN.contains(&r.spec.keyword));
+    let rows = attributes::ROWS
+        .iter()
+        .filter(|r| !OWN.contains(&r.declaration.spec.keyword));
     for row in rows {
         let given = matching
             .iter()
-            .find_map(|p| Some(((row.get)(p)?, p.pattern.to_string())));
+            .find_map(|p| Some((row.get(p)?, p.pattern.to_string())));
         let Some((value, from)) =
-            given.or_else(|| Some(((row.get)(&built_in)?, BUILT_IN.to_owned())))
+            given.or_else(|| Some((row.get(&built_in)?, BUILT_IN.to_owned())))
         else {
             continue;
         };
-        (row.set)(&mut policy, &value)?;
-        fields.push((row.spec.keyword, value, from));
+        row.store(&mut policy, &value).ok()?;
+        fields.push((row.declaration.spec.keyword, value, from));
     }
     Some(Merged { policy, fields })
 }

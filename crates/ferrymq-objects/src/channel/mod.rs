@@ -1,11 +1,18 @@
 //! Channel definitions, attribute by attribute.
 
+pub(crate) mod attributes;
+mod defaults;
+
 use core::time::Duration;
 use std::borrow::Cow;
 
 use ferrymq_types::{ChannelName, ObjectId, QueueName, Timestamp};
 
-use crate::Attributes;
+use crate::channel::defaults::TRANSMISSION_QUEUE_BLANK;
+use crate::table::{Tabled, stored};
+use crate::{AttributeError, AttributeProblem, AttributeValue, Attributes, ObjectKind};
+
+pub(crate) use attributes::keys;
 
 /// How non-persistent messages travel. `NPMSPEED`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
@@ -95,7 +102,7 @@ pub struct ChannelBase {
     pub max_message_length: u32,
     /// `HBINT`, seconds; 0 is none. Default 300.
     pub heartbeat_interval: u32,
-    /// What is kept and has no effect, where it is not the default.
+    /// The attributes without a field of their own, where they differ from the default.
     pub kept: Attributes,
     /// `ALTDATE`, `ALTTIME`.
     pub altered: Timestamp,
@@ -144,8 +151,7 @@ impl SenderChannel {
     /// `CONVERT(YES)`: messages leave as the partner's queue manager writes text and numbers. Default `NO`: whoever gets them converts.
     #[must_use]
     pub fn converts(&self) -> bool {
-        let said = self.base.kept.get("CONVERT");
-        said.and_then(|value| value.as_str()) == Some("YES")
+        keys::CONVERT.text(&self.base.kept) == "YES"
     }
 }
 
@@ -313,5 +319,175 @@ impl Channel {
             | Self::ServerConnection(_)
             | Self::ClusterSender(_) => None,
         }
+    }
+}
+
+impl ChannelBase {
+    /// `CERTLABL`, unless it is blank.
+    #[must_use]
+    pub fn certificate_label(&self) -> Option<&str> {
+        keys::CERTLABL.get(&self.kept)?.as_str()
+    }
+}
+
+impl Channel {
+    /// Its kind.
+    #[must_use]
+    pub const fn kind(&self) -> ObjectKind {
+        match self {
+            Self::Sender(_) => ObjectKind::SenderChannel,
+            Self::Receiver(_) => ObjectKind::ReceiverChannel,
+            Self::ServerConnection(_) => ObjectKind::ServerConnectionChannel,
+            Self::Server(_) => ObjectKind::ServerChannel,
+            Self::Requester(_) => ObjectKind::RequesterChannel,
+            Self::ClusterSender(_) => ObjectKind::ClusterSenderChannel,
+            Self::ClusterReceiver(_) => ObjectKind::ClusterReceiverChannel,
+        }
+    }
+
+    pub(crate) const fn base_mut(&mut self) -> &mut ChannelBase {
+        match self {
+            Self::Sender(c) => &mut c.base,
+            Self::Receiver(c) => &mut c.base,
+            Self::ServerConnection(c) => &mut c.base,
+            Self::Server(c) => &mut c.sender.base,
+            Self::Requester(c) => &mut c.receiver.base,
+            Self::ClusterSender(c) => &mut c.base,
+            Self::ClusterReceiver(c) => &mut c.sender.base,
+        }
+    }
+
+    /// `CONNAME`, of an end that connects; blank is nowhere.
+    #[must_use]
+    pub fn connection_name(&self) -> Option<&str> {
+        match self {
+            Self::Requester(c) => Some(&c.connection_name),
+            Self::Sender(_)
+            | Self::Server(_)
+            | Self::Receiver(_)
+            | Self::ServerConnection(_)
+            | Self::ClusterSender(_)
+            | Self::ClusterReceiver(_) => {
+                (attributes::SDR.get)(self).map(|c| c.connection_name.as_str())
+            }
+        }
+    }
+
+    /// `SSLCAUTH`, of an end that somebody connects to.
+    #[must_use]
+    pub const fn client_authentication(&self) -> Option<SslClientAuthentication> {
+        match self {
+            Self::Receiver(c) => Some(c.ssl_client_authentication),
+            Self::Requester(c) => Some(c.receiver.ssl_client_authentication),
+            Self::Server(c) => Some(c.ssl_client_authentication),
+            Self::ServerConnection(c) => Some(c.ssl_client_authentication),
+            Self::ClusterReceiver(c) => Some(c.receiver.ssl_client_authentication),
+            Self::Sender(_) | Self::ClusterSender(_) => None,
+        }
+    }
+
+    /// Whether it is the default object of its type: what others take their attributes from, and no channel.
+    #[must_use]
+    pub fn is_template(&self) -> bool {
+        self.base().name.as_str() == self.kind().default_object()
+    }
+
+    /// That whoever sends names its transmission queue, and whoever must connect its partner. Templates need not.
+    ///
+    /// Source: IBM MQ, "DEFINE CHANNEL": of a server `CONNAME` is optional.
+    pub(crate) fn check_required(&self) -> Result<(), AttributeError> {
+        let required = |k| Err(AttributeError::new(k, AttributeProblem::Required));
+        let blank = |c: &SenderChannel| c.transmission_queue.as_str() == TRANSMISSION_QUEUE_BLANK;
+        let is_server = matches!(self, Self::Server(_));
+        if self.is_template() {
+            Ok(())
+        } else if self.sending().is_some_and(blank) {
+            required("XMITQ")
+        } else if !is_server && self.connection_name() == Some("") {
+            required("CONNAME")
+        } else {
+            Ok(())
+        }
+    }
+
+    /// `MCAUSER`; `None` if it is an end that sends.
+    #[must_use]
+    pub fn mca_user(&self) -> Option<&str> {
+        match self {
+            Self::Receiver(c) => Some(&c.mca_user),
+            Self::Requester(c) => Some(&c.receiver.mca_user),
+            Self::ServerConnection(c) => Some(&c.mca_user),
+            Self::ClusterReceiver(c) => Some(&c.receiver.mca_user),
+            Self::Sender(_) | Self::Server(_) | Self::ClusterSender(_) => None,
+        }
+    }
+
+    /// What commands can set, with its values.
+    #[must_use]
+    pub fn settings(&self) -> Attributes {
+        self.settable().collect()
+    }
+
+    /// One of them.
+    #[must_use]
+    pub fn setting(&self, keyword: &str) -> Option<AttributeValue> {
+        self.value_of(keyword)
+    }
+
+    /// What `DISPLAY` shows besides name and type, alphabetically.
+    #[must_use]
+    pub fn displayed(&self) -> Vec<(&'static str, AttributeValue)> {
+        self.all()
+    }
+
+    /// Everything, for a snapshot: [`Channel::from_attributes`] reads it back.
+    #[must_use]
+    pub fn to_attributes(&self) -> Attributes {
+        let base = self.base();
+        let fixed = [
+            (stored::CHANNEL, AttributeValue::text(base.name.as_str())),
+            (
+                stored::TYPE,
+                AttributeValue::Word(self.kind().type_word().to_owned()),
+            ),
+            (stored::ID, AttributeValue::Number(base.id.get())),
+            (
+                stored::ALTERED,
+                AttributeValue::Number(base.altered.as_millis()),
+            ),
+        ];
+        let fixed = fixed.into_iter().map(|(k, v)| (k.to_owned(), v));
+        fixed.chain(self.to_store()).collect()
+    }
+
+    /// Reads what [`Channel::to_attributes`] made. An attribute that is missing, because it came later, has its default.
+    ///
+    /// # Errors
+    /// [`AttributeError`] for an attribute that is not known (a newer format), a value that is not allowed, or a missing
+    /// name, type, id or time.
+    pub fn from_attributes(attributes: &Attributes) -> Result<Self, AttributeError> {
+        let name = stored::required(attributes, stored::CHANNEL, |v| {
+            ChannelName::new(v.as_str()?).ok()
+        })?;
+        let kind = stored::required(attributes, stored::TYPE, |v| {
+            ObjectKind::from_type_word(v.as_str()?)
+        })?;
+        let mut channel = Self::with_defaults(kind, name)
+            .ok_or_else(|| AttributeError::new(stored::TYPE, AttributeProblem::NotApplicable))?;
+        channel.base_mut().id = ObjectId::new(stored::required(
+            attributes,
+            stored::ID,
+            AttributeValue::as_u64,
+        )?);
+        channel.base_mut().altered = Timestamp::from_millis(stored::required(
+            attributes,
+            stored::ALTERED,
+            AttributeValue::as_u64,
+        )?);
+        attributes
+            .iter()
+            .filter(|(k, _)| !stored::KEYS.contains(k))
+            .try_for_each(|(k, v)| channel.set(k, v))?;
+        Ok(channel)
     }
 }

@@ -1,19 +1,28 @@
-//! Objects that are kept and shown as a table says: name lists, listeners, services and more. Topics and subscriptions are read by
-//! `topic.rs` and `subscription.rs`; the others have no effect on messages.
+//! Objects that store all their attributes by keyword: topics, subscriptions, namelists, listeners and others.
 //!
-//! A new kind is a variant, a table in `kept_kinds.rs`, and nothing else.
+//! A new kind needs a variant of [`KeptKind`] and a module with its attribute table.
 
-use ferrymq_types::{AttributeValue, ChannelName, NameError, ObjectId, ObjectName, Timestamp};
+pub(crate) mod authinfo;
+pub(crate) mod client_connection;
+mod comminfo;
+mod listener;
+mod namelist;
+mod policy;
+mod service;
+pub(crate) mod subscription;
+pub(crate) mod topic;
 
-use crate::ObjectMap;
-use crate::attribute::{
-    AttributeError, AttributeForm, AttributeProblem, AttributeSpec, Attributes, shorten,
-};
-use crate::kept::{KeptRow, NoEffect};
-use crate::kept_kinds::KindTable;
+use ferrymq_types::{ChannelName, NameError, ObjectId, ObjectName, Timestamp};
+
+use crate::attribute::shorten;
 use crate::object::{Object, not_a_name};
-use crate::table::{Row, Tabled, find_spec, mqsc_date, mqsc_time, specs, stored};
-use crate::{CommandError, ObjectClass, ObjectKind, QueueManager};
+use crate::table::codec::{date, time};
+use crate::table::forms::{SHOWN, number};
+use crate::table::{Declaration, Row, Tabled, attributes, stored};
+use crate::{
+    AttributeError, AttributeProblem, AttributeSpec, AttributeValue, Attributes, CommandError,
+    NoEffect, ObjectClass, ObjectKind, ObjectMap, QueueManager,
+};
 
 /// A kind of object that is kept and shown. Each has a name space of its own.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -80,7 +89,7 @@ impl KeptKind {
     /// Why its objects have no effect; `None` if they have one.
     #[must_use]
     pub fn no_effect(self) -> Option<NoEffect> {
-        self.table().no_effect.if_none()
+        self.table().no_effect
     }
 
     /// The attribute that says of which type an object is, such as `AUTHTYPE`, and never changes.
@@ -88,7 +97,8 @@ impl KeptKind {
     pub fn type_attribute(self) -> Option<&'static AttributeSpec> {
         let keyword = self.table().type_keyword?;
         let mut rows = self.table().rows.iter();
-        rows.find(|r| r.spec.keyword == keyword).map(|r| &r.spec)
+        rows.find(|r| r.declaration.spec.keyword == keyword)
+            .map(|r| &r.declaration.spec)
     }
 
     /// Whether `DEFINE` must say of which type the object is.
@@ -188,27 +198,38 @@ pub struct KeptObject {
     pub id: ObjectId,
     /// Kind and name.
     pub name: KeptName,
-    /// What it says, where that is not the default.
+    /// The attributes without a field of their own, where they differ from the default.
     pub kept: Attributes,
     /// `ALTDATE`, `ALTTIME`.
     pub altered: Timestamp,
 }
 
-/// How many names a name list has: counted, not set.
-const COUNT: &str = "NAMCOUNT";
-
-/// `set` of what is only shown.
-fn never(_: &mut KeptObject, _: &AttributeValue) -> Option<()> {
-    None
+/// A kind of object.
+struct KindTable {
+    noun: &'static str,
+    /// The attribute that says of which type an object is.
+    type_keyword: Option<&'static str>,
+    /// The objects that new ones take from what they do not say, by their type; a new queue manager has them.
+    defaults: &'static [(&'static str, &'static str)],
+    /// In the order of display.
+    rows: &'static [Row<KeptObject>],
+    messages: KindMessages,
+    no_effect: Option<NoEffect>,
 }
 
-const fn shown(keyword: &'static str, kinds: &'static [ObjectKind]) -> AttributeSpec {
-    AttributeSpec {
-        keyword,
-        synonyms: &[],
-        form: AttributeForm::Text { max: 48 },
-        kinds,
-        settable: false,
+impl KindTable {
+    const fn of(kind: KeptKind) -> &'static Self {
+        match kind {
+            KeptKind::NameList => &namelist::KIND,
+            KeptKind::Listener => &listener::KIND,
+            KeptKind::Service => &service::KIND,
+            KeptKind::AuthenticationInformation => &authinfo::KIND,
+            KeptKind::CommunicationInformation => &comminfo::KIND,
+            KeptKind::Policy => &policy::KIND,
+            KeptKind::Topic => &topic::KIND,
+            KeptKind::Subscription => &subscription::KIND,
+            KeptKind::ClientConnection => &client_connection::KIND,
+        }
     }
 }
 
@@ -224,32 +245,13 @@ const EVERY: &[ObjectKind] = &[
     ObjectKind::Kept(KeptKind::ClientConnection),
 ];
 
-static ROWS: &[Row<KeptObject>] = &[
-    Row {
-        spec: shown("ALTDATE", EVERY),
-        get: |o| Some(AttributeValue::Text(mqsc_date(o.altered))),
-        set: never,
-    },
-    Row {
-        spec: shown("ALTTIME", EVERY),
-        get: |o| Some(AttributeValue::Text(mqsc_time(o.altered))),
-        set: never,
-    },
-    Row {
-        spec: AttributeSpec {
-            form: AttributeForm::Number { min: 0, max: 256 },
-            ..shown(COUNT, &[ObjectKind::Kept(KeptKind::NameList)])
-        },
-        get: |o| match (o.name.kind, o.kept.get("NAMES")) {
-            (KeptKind::NameList, Some(AttributeValue::List(names))) => {
-                Some(AttributeValue::Number(names.len() as u64))
-            }
-            (KeptKind::NameList, _) => Some(AttributeValue::Number(0)),
-            _ => None,
-        },
-        set: never,
-    },
-];
+// The read-only attributes. `DISPLAY` shows the count first and the dates last.
+attributes! {
+    KeptObject;
+    NAMCOUNT: &[ObjectKind::Kept(KeptKind::NameList)], number(0, 256) => computed(|o| Some(AttributeValue::Number(o.names().len() as u64)));
+    ALTDATE: EVERY, SHOWN => computed(|o| Some(date(o.altered)));
+    ALTTIME: EVERY, SHOWN => computed(|o| Some(time(o.altered)));
+}
 
 /// For z/OS or Windows alone. Source: IBM MQ, "DEFINE LISTENER", "DEFINE NAMELIST" and others.
 const NOT_SUPPORTED: &[&str] = &[
@@ -258,34 +260,30 @@ const NOT_SUPPORTED: &[&str] = &[
 ];
 
 impl Tabled for KeptObject {
-    fn rows() -> &'static [Row<Self>] {
-        ROWS
-    }
+    const NOT_SUPPORTED: &'static [&'static str] = NOT_SUPPORTED;
 
-    fn not_supported() -> &'static [&'static str] {
-        NOT_SUPPORTED
+    fn rows(kind: Option<ObjectKind>) -> impl Iterator<Item = &'static Row<Self>> {
+        let own = match kind {
+            Some(ObjectKind::Kept(kind)) => kind.table().rows,
+            Some(_) | None => &[],
+        };
+        let (count, dates) = ROWS.split_at(1);
+        count.iter().chain(own).chain(dates)
     }
 
     fn object_kind(&self) -> Option<ObjectKind> {
         Some(ObjectKind::Kept(self.name.kind))
     }
 
-    fn kept_rows(kind: Option<ObjectKind>) -> &'static [KeptRow] {
-        match kind {
-            Some(ObjectKind::Kept(kind)) => kind.table().rows,
-            Some(_) | None => &[],
-        }
-    }
-
-    fn kept(&self) -> &Attributes {
-        &self.kept
+    fn kept(&self) -> Option<&Attributes> {
+        Some(&self.kept)
     }
 
     fn kept_mut(&mut self) -> Option<&mut Attributes> {
         Some(&mut self.kept)
     }
 
-    fn has(&self, row: &KeptRow) -> bool {
+    fn has(&self, row: &Declaration) -> bool {
         row.types.is_empty()
             || self
                 .of_type()
@@ -312,17 +310,6 @@ impl Tabled for KeptObject {
         }
         Ok(())
     }
-}
-
-pub(crate) fn kept_attribute(
-    kind: KeptKind,
-    word: &str,
-) -> Result<&'static AttributeSpec, AttributeProblem> {
-    find_spec::<KeptObject>(Some(ObjectKind::Kept(kind)), word)
-}
-
-pub(crate) fn kept_attributes(kind: KeptKind) -> impl Iterator<Item = &'static AttributeSpec> {
-    specs::<KeptObject>(Some(ObjectKind::Kept(kind)))
 }
 
 impl KeptObject {
@@ -363,8 +350,8 @@ impl KeptObject {
     pub fn of_type(&self) -> Option<String> {
         let keyword = self.name.kind.table().type_keyword?;
         let mut rows = self.name.kind.table().rows.iter();
-        let row = rows.find(|r| r.spec.keyword == keyword)?;
-        row.get(&self.kept).as_str().map(str::to_owned)
+        let row = rows.find(|r| r.declaration.spec.keyword == keyword)?;
+        row.get(self)?.as_str().map(str::to_owned)
     }
 
     /// What commands can set, with its values.
@@ -376,11 +363,7 @@ impl KeptObject {
     /// What `DISPLAY` shows besides the name, in the order of the table; dates come last.
     #[must_use]
     pub fn displayed(&self) -> Vec<(&'static str, AttributeValue)> {
-        let own = ROWS.iter();
-        let own = own.filter_map(|r| Some((r.spec.keyword, (r.get)(self)?)));
-        let (counted, dates): (Vec<_>, Vec<_>) = own.partition(|(k, _)| *k == COUNT);
-        let all = counted.into_iter().chain(self.without_effect());
-        all.chain(dates).collect()
+        self.all()
     }
 
     /// Everything, for a snapshot: [`KeptObject::from_attributes`] reads it back.

@@ -1,0 +1,258 @@
+//! A queue manager: its own attributes and the objects that it owns.
+
+pub(crate) mod attributes;
+pub(crate) mod system_objects;
+
+use core::time::Duration;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use ferrymq_types::{
+    ChannelName, ClusterName, MESSAGE_LENGTH_DEFAULT, ObjectName, ProcessName, QueueManagerId,
+    QueueManagerName, QueueName, Timestamp, UNIT_OF_WORK_MESSAGES_DEFAULT,
+};
+use imbl::ordmap::DiffItem;
+
+use crate::events::INTERVAL_DEFAULT;
+use crate::table::{Tabled, mqsc_date, mqsc_time, stored};
+use crate::{
+    AttributeError, AttributeValue, Attributes, AuthorityChecks, AuthorityProfile,
+    AuthorityRecords, Channel, ChannelRule, Clusters, DeadLetterRule, DefinitionKey, Enabled,
+    KeptName, KeptObject, LastChange, LocalQueue, Process, Queue, QueueManagerEvents,
+    RedeliveryPattern, RedeliveryPolicy, Usage,
+};
+
+pub(crate) use attributes::keys;
+
+/// What `DISPLAY QMGR` shows and `ALTER QMGR` changes.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct QueueManagerAttributes {
+    /// `QMNAME`.
+    pub name: QueueManagerName,
+    /// `QMID` as bytes: made once, when the queue manager is created.
+    pub id: QueueManagerId,
+    /// `DESCR`, at most 64 characters.
+    pub description: String,
+    /// `DEADQ`: the dead-letter queue.
+    pub dead_letter_queue_name: Option<QueueName>,
+    /// `DEFXMITQ`: where messages for unknown queue managers go.
+    pub default_transmission_queue: Option<QueueName>,
+    /// `MAXMSGL`, bytes. Default 4194304.
+    pub max_message_length: u32,
+    /// `MAXPROPL`, bytes of the names and values of a message's properties; `None` is `NOLIMIT`, the default.
+    pub max_properties_length: Option<u32>,
+    /// `MAXUMSGS`, messages of one unit of work. Default 10000.
+    pub max_uncommitted_messages: u32,
+    /// `MAXHANDS`, handles of one connection. Default 256.
+    pub max_handles: u32,
+    /// `TRIGINT`, in milliseconds in MQSC: how long after a trigger message of `TRIGTYPE(FIRST)` another message triggers
+    /// again. Default 999999999.
+    pub trigger_interval: Duration,
+    /// `MARKINT`, in milliseconds in MQSC: how long a message stays marked for co-operating browses; `None` is `NOLIMIT`. Default
+    /// 5000.
+    pub mark_interval: Option<Duration>,
+    /// `CHLAUTH`: whether channel authentication records are looked at. Default `ENABLED`.
+    pub channel_authentication: Enabled,
+    /// `AUTHREC`: whether authority records decide what users may do. Default `AUTO`.
+    pub authority_checks: AuthorityChecks,
+    /// Clusters in which others are to avoid this queue manager: `SUSPEND QMGR`, `RESUME QMGR`.
+    pub suspended: BTreeSet<ClusterName>,
+    /// Which events are reported.
+    pub events: QueueManagerEvents,
+    /// The attributes without a field of their own, where they differ from the default.
+    pub kept: Attributes,
+    /// `CRDATE`, `CRTIME`.
+    pub created: Timestamp,
+    /// `ALTDATE`, `ALTTIME`.
+    pub altered: Timestamp,
+}
+
+/// Default of `MAXHANDS`.
+const HANDLES_DEFAULT: u32 = 256;
+
+/// Default of `MARKINT`.
+const MARK_INTERVAL_DEFAULT: Duration = Duration::from_secs(5);
+
+impl QueueManagerAttributes {
+    /// A queue manager with IBM MQ's defaults.
+    #[must_use]
+    pub const fn with_defaults(
+        name: QueueManagerName,
+        id: QueueManagerId,
+        created: Timestamp,
+    ) -> Self {
+        Self {
+            name,
+            id,
+            description: String::new(),
+            dead_letter_queue_name: None,
+            default_transmission_queue: None,
+            max_message_length: MESSAGE_LENGTH_DEFAULT,
+            max_properties_length: None,
+            max_uncommitted_messages: UNIT_OF_WORK_MESSAGES_DEFAULT,
+            max_handles: HANDLES_DEFAULT,
+            trigger_interval: INTERVAL_DEFAULT,
+            mark_interval: Some(MARK_INTERVAL_DEFAULT),
+            channel_authentication: Enabled::Yes,
+            authority_checks: AuthorityChecks::Automatic,
+            suspended: BTreeSet::new(),
+            events: QueueManagerEvents::DEFAULT,
+            kept: Attributes::new(),
+            created,
+            altered: created,
+        }
+    }
+
+    /// `CERTLABL`, unless it is blank.
+    #[must_use]
+    pub fn certificate_label(&self) -> Option<&str> {
+        keys::CERTLABL.get(&self.kept)?.as_str()
+    }
+
+    /// `CHLEV`: whether a channel event is reported. `EXCEPTION` reports only those with `is_exception`.
+    #[must_use]
+    pub fn reports_channel_event(&self, is_exception: bool) -> bool {
+        match keys::CHLEV.text(&self.kept) {
+            "ENABLED" => true,
+            "EXCEPTION" => is_exception,
+            _ => false,
+        }
+    }
+
+    /// `QMID` as shown: the name, and date and time of the creation.
+    #[must_use]
+    pub fn id_text(&self) -> String {
+        let (date, time) = (mqsc_date(self.created), mqsc_time(self.created));
+        format!("{}_{date}_{time}", self.name)
+    }
+
+    /// What commands can set, with its values.
+    #[must_use]
+    pub fn settings(&self) -> Attributes {
+        // Without a blank `REPLICAS`, the export of a single copy also applies to a replicated queue manager.
+        self.settable()
+            .filter(|(keyword, _)| *keyword != crate::REPLICAS || self.is_replicated())
+            .collect()
+    }
+
+    /// What `DISPLAY QMGR` shows besides the name, alphabetically.
+    #[must_use]
+    pub fn displayed(&self) -> Vec<(&'static str, AttributeValue)> {
+        self.all()
+    }
+
+    /// Everything, for a snapshot: [`QueueManagerAttributes::from_attributes`] reads it back.
+    #[must_use]
+    pub fn to_attributes(&self) -> Attributes {
+        let fixed = [
+            (stored::QMNAME, AttributeValue::text(self.name.as_str())),
+            (stored::QMIDBYTES, AttributeValue::Text(self.id.to_string())),
+            (
+                stored::CREATED,
+                AttributeValue::Number(self.created.as_millis()),
+            ),
+            (
+                stored::ALTERED,
+                AttributeValue::Number(self.altered.as_millis()),
+            ),
+        ];
+        let fixed = fixed.into_iter().map(|(k, v)| (k.to_owned(), v));
+        fixed.chain(self.to_store()).collect()
+    }
+
+    /// Reads what [`QueueManagerAttributes::to_attributes`] made. An attribute that is missing, because it came later, has
+    /// its default.
+    ///
+    /// # Errors
+    /// [`AttributeError`] for an attribute that is not known (a newer format), a value that is not allowed, or a missing
+    /// name, id or time.
+    pub fn from_attributes(attributes: &Attributes) -> Result<Self, AttributeError> {
+        let name = stored::required(attributes, stored::QMNAME, |v| {
+            QueueManagerName::new(v.as_str()?).ok()
+        })?;
+        let id = stored::required(attributes, stored::QMIDBYTES, |v| {
+            let text = v.as_str()?;
+            QueueManagerId::from_hex(text).filter(|id| id.to_string() == text)
+        })?;
+        let time = |key| {
+            stored::required(attributes, key, AttributeValue::as_u64).map(Timestamp::from_millis)
+        };
+        let mut found = Self::with_defaults(name, id, time(stored::CREATED)?);
+        found.altered = time(stored::ALTERED)?;
+        attributes
+            .iter()
+            .filter(|(k, _)| !stored::KEYS.contains(k))
+            .try_for_each(|(k, v)| found.set(k, v))?;
+        Ok(found)
+    }
+}
+
+/// Objects by name. A copy shares what did not change since, and costs next to nothing.
+pub type ObjectMap<K, V> = imbl::OrdMap<K, V>;
+
+/// A queue manager and its objects, as of one applied command.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct QueueManager {
+    /// Its attributes.
+    pub attributes: QueueManagerAttributes,
+    /// Its queues of all kinds.
+    pub queues: ObjectMap<QueueName, Queue>,
+    /// Its channels of all types.
+    pub channels: ObjectMap<ChannelName, Channel>,
+    /// Its processes.
+    pub processes: ObjectMap<ProcessName, Process>,
+    /// Its channel authentication records, by profile. No profile has none.
+    pub channel_rules: ObjectMap<String, Vec<ChannelRule>>,
+    /// Its redelivery policies.
+    pub redelivery: ObjectMap<RedeliveryPattern, RedeliveryPolicy>,
+    /// Its rules for dead messages.
+    pub dead_letter_rules: ObjectMap<ObjectName, DeadLetterRule>,
+    /// Its topics, subscriptions, namelists and other objects of a [`crate::KeptKind`].
+    pub kept: ObjectMap<KeptName, KeptObject>,
+    /// Its authority records. No profile has none.
+    pub authorities: ObjectMap<AuthorityProfile, AuthorityRecords>,
+    /// Who changed each definition last, since the cluster notes it.
+    pub changes: ObjectMap<DefinitionKey, LastChange>,
+    /// What it knows of others in its clusters. It is in no definition: [`crate::Definitions::known_by`] makes it from all of them.
+    pub clusters: Arc<Clusters>,
+    /// The node that hosts it.
+    pub node: u64,
+}
+
+impl QueueManager {
+    /// What a local queue is for, as it is treated: one that `DEADQ` names is a dead-letter queue while it is named, whatever its
+    /// `USAGE` says.
+    #[must_use]
+    pub fn usage_of(&self, queue: &LocalQueue) -> Usage {
+        if self.attributes.dead_letter_queue_name.as_ref() == Some(&queue.base.name)
+            && !queue.usage.is_last()
+        {
+            Usage::DeadLetter
+        } else {
+            queue.usage
+        }
+    }
+
+    /// The queues whose definitions are not what they were, with both versions. Costs what changed, not what there is.
+    pub fn queues_changed_since<'a>(
+        &'a self,
+        before: &'a Self,
+    ) -> impl Iterator<Item = (&'a QueueName, Option<&'a Queue>, Option<&'a Queue>)> {
+        before.queues.diff(&self.queues).map(|item| match item {
+            DiffItem::Add(name, new) => (name, None, Some(new)),
+            DiffItem::Update {
+                old: (_, old),
+                new: (name, new),
+            } => (name, Some(old), Some(new)),
+            DiffItem::Remove(name, old) => (name, Some(old), None),
+        })
+    }
+
+    /// The redelivery policies in an order in which they can be defined one after the other.
+    #[must_use]
+    pub fn redelivery_in_order(&self) -> Vec<&RedeliveryPolicy> {
+        let mut policies: Vec<_> = self.redelivery.values().collect();
+        policies.sort_by(|a, b| a.pattern.definition_order(&b.pattern));
+        policies
+    }
+}

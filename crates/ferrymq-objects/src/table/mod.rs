@@ -1,0 +1,152 @@
+//! Attribute tables. Each object kind has one, with one row per attribute. Parsing, `DISPLAY`, export, snapshots, command versions and
+//! `config check` all derive from that row.
+//!
+//! | Row | Effect | How code reads it |
+//! |---|---|---|
+//! | `field(PART, name as Codec)`, `custom(get, set)` | yes | a field of the definition, always stored |
+//! | `sparse(default)` | yes | the generated constant in `keys`; stored in `kept` unless it is the default |
+//! | `descriptive(default)` | describes the object | it has no key; stored like `sparse` |
+//! | `ignored(default, REASON)` | no, and `config check` reports it | it has no key; stored like `sparse` |
+//! | `computed(get)` | read-only | it is derived for `DISPLAY` |
+//!
+//! The compiler checks the declared effect: using the key of an `ignored` attribute is an error, and a `sparse` attribute that nothing
+//! reads is dead code. To implement an ignored attribute, make it `sparse`; stored definitions stay valid. Never change a stored default.
+
+pub(crate) mod codec;
+pub(crate) mod forms;
+mod macros;
+pub(crate) mod reasons;
+mod row;
+pub(crate) mod stored;
+
+use ferrymq_types::AttributeValue;
+
+pub(crate) use codec::{Words, words};
+pub use codec::{mqsc_date, mqsc_time};
+pub(crate) use macros::{attributes, key, part, row};
+pub use reasons::NoEffect;
+pub(crate) use row::{Declaration, Key, Part, Row};
+
+use crate::{AttributeError, AttributeProblem, AttributeSpec, Attributes, ObjectKind};
+
+/// A definition with an attribute table.
+pub(crate) trait Tabled: Sized + 'static {
+    /// Keywords that IBM MQ has for it and FerryMQ refuses.
+    const NOT_SUPPORTED: &'static [&'static str] = &[];
+
+    /// The table that covers `kind`, in display order. It may have rows of other kinds too.
+    fn rows(kind: Option<ObjectKind>) -> impl Iterator<Item = &'static Row<Self>>;
+
+    /// Its kind; `None` for the queue manager itself.
+    fn object_kind(&self) -> Option<ObjectKind>;
+
+    /// The values that are stored by keyword, if the definition has any.
+    fn kept(&self) -> Option<&Attributes> {
+        None
+    }
+
+    fn kept_mut(&mut self) -> Option<&mut Attributes> {
+        None
+    }
+
+    /// Whether its type, such as `AUTHTYPE`, has this attribute of its kind.
+    fn has(&self, _attribute: &Declaration) -> bool {
+        true
+    }
+
+    /// Sets one attribute.
+    fn set(&mut self, keyword: &str, value: &AttributeValue) -> Result<(), AttributeError> {
+        find_row::<Self>(self.object_kind(), keyword)
+            .and_then(|row| row.set(self, value))
+            .map_err(|problem| AttributeError::new(keyword, problem))
+    }
+
+    /// Sets every attribute given.
+    fn set_all(&mut self, attributes: &Attributes) -> Result<(), AttributeError> {
+        attributes.iter().try_for_each(|(k, v)| self.set(k, v))
+    }
+
+    /// The values of the selected attributes, in display order.
+    fn values(
+        &self,
+        select: impl Fn(&Declaration) -> bool,
+    ) -> impl Iterator<Item = (&'static str, AttributeValue)> {
+        rows_of::<Self>(self.object_kind())
+            .filter(move |row| select(&row.declaration) && self.has(&row.declaration))
+            .filter_map(|row| Some((row.declaration.spec.keyword, row.get(self)?)))
+    }
+
+    /// Every attribute that can be set, except passwords.
+    fn settable(&self) -> impl Iterator<Item = (&'static str, AttributeValue)> {
+        self.values(Declaration::is_exported)
+    }
+
+    /// One of the [`Self::settable`] attributes.
+    fn value_of(&self, keyword: &str) -> Option<AttributeValue> {
+        let mut found = self.values(|row| row.spec.keyword == keyword && row.is_exported());
+        found.next().map(|(_, value)| value)
+    }
+
+    /// The attributes in a snapshot: all fields, and the other attributes that differ from their defaults.
+    fn to_store(&self) -> impl Iterator<Item = (String, AttributeValue)> {
+        let fields = self.values(|row| row.spec.settable && row.default.is_none());
+        let kept = self.kept().into_iter().flat_map(Attributes::iter);
+        fields
+            .map(|(k, v)| (k.to_owned(), v))
+            .chain(kept.map(|(k, v)| (k.to_owned(), v.clone())))
+    }
+
+    /// Every attribute, in display order.
+    fn all(&self) -> Vec<(&'static str, AttributeValue)> {
+        self.values(|_| true).collect()
+    }
+}
+
+fn rows_of<T: Tabled>(kind: Option<ObjectKind>) -> impl Iterator<Item = &'static Row<T>> {
+    T::rows(kind).filter(move |row| row.declaration.applies_to(kind))
+}
+
+fn find_row<T: Tabled>(
+    kind: Option<ObjectKind>,
+    word: &str,
+) -> Result<&'static Row<T>, AttributeProblem> {
+    let named = || T::rows(kind).filter(|row| row.declaration.spec.is(word));
+    named()
+        .find(|row| row.declaration.applies_to(kind))
+        .ok_or_else(|| {
+            if named().next().is_some() {
+                AttributeProblem::NotApplicable
+            } else if T::NOT_SUPPORTED.contains(&word) {
+                AttributeProblem::NotSupported
+            } else {
+                AttributeProblem::Unknown
+            }
+        })
+}
+
+/// The attribute that `word` names for `kind`; without a kind, for any kind of the table.
+pub(crate) fn find<T: Tabled>(
+    kind: Option<ObjectKind>,
+    word: &str,
+) -> Result<&'static Declaration, AttributeProblem> {
+    Ok(&find_row::<T>(kind, word)?.declaration)
+}
+
+/// The public part of [`find`].
+pub(crate) fn find_spec<T: Tabled>(
+    kind: Option<ObjectKind>,
+    word: &str,
+) -> Result<&'static AttributeSpec, AttributeProblem> {
+    Ok(&find::<T>(kind, word)?.spec)
+}
+
+/// The attributes of a definition of `kind`, alphabetically.
+pub(crate) fn specs<T: Tabled>(
+    kind: Option<ObjectKind>,
+) -> impl Iterator<Item = &'static AttributeSpec> {
+    let mut all: Vec<_> = rows_of::<T>(kind)
+        .map(|row| &row.declaration.spec)
+        .collect();
+    all.sort_by_key(|spec| spec.keyword);
+    all.into_iter()
+}

@@ -1,0 +1,37 @@
+//! The parts of a stored definition that no command sets.
+
+use crate::{AttributeError, AttributeProblem, AttributeValue, Attributes};
+
+pub(crate) const QUEUE: &str = "QUEUE";
+pub(crate) const CHANNEL: &str = "CHANNEL";
+pub(crate) const PROCESS: &str = "PROCESSNAME";
+pub(crate) const PATTERN: &str = "PATTERN";
+pub(crate) const TYPE: &str = "TYPE";
+/// Of an object that is kept and shown: its noun.
+pub(crate) const KIND: &str = "OBJECTKIND";
+/// Of an object that is kept and shown.
+pub(crate) const NAME: &str = "OBJECTNAME";
+/// The object id.
+pub(crate) const ID: &str = "OBJECTID";
+/// Milliseconds since 1970.
+pub(crate) const CREATED: &str = "CREATED";
+/// Milliseconds since 1970.
+pub(crate) const ALTERED: &str = "ALTERED";
+pub(crate) const QMNAME: &str = "QMNAME";
+/// The bytes of the queue manager's id, as hexadecimal digits.
+pub(crate) const QMIDBYTES: &str = "QMIDBYTES";
+
+pub(crate) const KEYS: [&str; 8] = [
+    QUEUE, CHANNEL, TYPE, ID, CREATED, ALTERED, QMNAME, QMIDBYTES,
+];
+
+pub(crate) fn required<'a, T>(
+    attributes: &'a Attributes,
+    key: &str,
+    read: impl FnOnce(&'a AttributeValue) -> Option<T>,
+) -> Result<T, AttributeError> {
+    attributes
+        .get(key)
+        .and_then(read)
+        .ok_or_else(|| AttributeError::new(key, AttributeProblem::Required))
+}
