@@ -1,8 +1,10 @@
 //! What of the definitions of a queue manager does nothing, or leads nowhere.
 
+use std::collections::BTreeSet;
+
 use ferrymq_objects::{
-    AttributeForm, AttributeValue, AuthorityChecks, NoEffect, ObjectKind, Queue, QueueManager,
-    Usage, channel_rule_no_effect, queue_manager_attribute, queue_manager_no_effect,
+    AttributeForm, AttributeValue, AuthorityChecks, KeptKind, NoEffect, ObjectKind, Queue,
+    QueueManager, Usage, channel_rule_no_effect, queue_manager_attribute, queue_manager_no_effect,
 };
 use ferrymq_types::{CipherSpec, ProcessName, QueueName};
 
@@ -52,7 +54,12 @@ impl core::fmt::Display for Finding {
 pub fn findings(queue_manager: &QueueManager) -> Vec<Finding> {
     let mut found = Vec::new();
     let mut records = 0_u64;
-    for definition in definitions(queue_manager) {
+    let definitions = definitions(queue_manager);
+    let used_lists: BTreeSet<&str> = definitions
+        .iter()
+        .filter_map(|d| d.attributes.get("CLUSNL")?.as_str())
+        .collect();
+    for definition in &definitions {
         if let Subject::Object { kind, name } = &definition.subject
             && let Some(why) = crate::dead_letter_problem(queue_manager, *kind, name)
         {
@@ -70,11 +77,12 @@ pub fn findings(queue_manager: &QueueManager) -> Vec<Finding> {
                 name,
             } => match kind.no_effect() {
                 _ if name.starts_with("SYSTEM.") => {}
-                Some(whole) => found.push(no_effect(&definition, None, whole)),
-                None => attributes(&definition, queue_manager, &mut found),
+                _ if *kind == KeptKind::NameList && used_lists.contains(name.as_str()) => {}
+                Some(whole) => found.push(no_effect(definition, None, whole)),
+                None => attributes(definition, queue_manager, &mut found),
             },
             Subject::QueueManager | Subject::Object { .. } | Subject::ChannelRule { .. } => {
-                attributes(&definition, queue_manager, &mut found);
+                attributes(definition, queue_manager, &mut found);
             }
         }
     }
@@ -172,6 +180,8 @@ fn missing(
         AttributeForm::QueueName if matches!(keyword, "RNAME" | "DLQNAME" | "EXPNAME" | "FWDQ") => {
             None
         }
+        // Not a queue, although it has the same form.
+        AttributeForm::QueueName if keyword == "CLUSTER" => None,
         // Perhaps at another queue manager.
         AttributeForm::QueueName if keyword == "DEST" => None,
         AttributeForm::QueueName => {

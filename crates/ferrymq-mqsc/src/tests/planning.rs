@@ -267,3 +267,17 @@ fn a_mistake_behind_an_insert_is_told_with_its_line() {
     assert_eq!(lines("Q"), 4);
     assert_eq!(lines("a queue manager with a name that is long"), 4);
 }
+
+#[test]
+fn working_cluster_definitions_are_not_findings() {
+    let mut bench = super::Bench::new();
+    bench.must("DEFINE NAMELIST(USED) NAMES(EAST,WEST)");
+    bench.must("DEFINE NAMELIST(UNUSED) NAMES(EAST)");
+    bench.must("DEFINE QLOCAL(ORDERS) CLUSNL(USED)");
+    bench.must("DEFINE TOPIC(NEWS) TOPICSTR('news') CLUSTER(EAST)");
+    let subjects: Vec<_> = findings(bench.qm1())
+        .into_iter()
+        .map(|f| f.subject)
+        .collect();
+    assert_eq!(subjects, ["NAMELIST('UNUSED')"]);
+}
