@@ -52,6 +52,9 @@ impl Command {
     /// The first version with replicated queue managers.
     pub const VERSION_OF_REPLICAS: u32 = 10;
 
+    /// The first version in which `ALTER` creates the queue of retained publications if it does not exist yet.
+    pub const VERSION_OF_RETAINED_QUEUE: u32 = 10;
+
     /// The first version with all default objects of IBM MQ, unlimited subscription queues, and cluster receivers without `CONNAME`.
     pub const VERSION_OF_IBM_DEFAULTS: u32 = 9;
 

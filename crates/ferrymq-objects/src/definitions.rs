@@ -17,9 +17,9 @@ use crate::object::{Object, channel_name, object_name, pattern, process_name, qu
 use crate::table::Tabled;
 use crate::{
     Action, Applied, AuthorityChange, AuthorityChecks, AuthorityObject, AuthorityProfile, Channel,
-    ChannelRule, Command, CommandError, DeadLetterRule, Entity, KeptName, KeptObject, ObjectClass,
-    ObjectKind, Process, Queue, QueueManager, QueueManagerAttributes, RedeliveryPattern,
-    RedeliveryPolicy, Remembered, RuleChange,
+    ChannelRule, Command, CommandError, DeadLetterRule, Entity, KeptName, KeptObject, LocalQueue,
+    ObjectClass, ObjectKind, Process, Queue, QueueManager, QueueManagerAttributes, RETAINED_QUEUE,
+    RedeliveryPattern, RedeliveryPolicy, Remembered, RuleChange,
 };
 
 /// How many answers are remembered for repeated requests.
@@ -224,6 +224,12 @@ impl Definitions {
                     version: self.command_version,
                 };
                 match kind.class() {
+                    ObjectClass::Queue
+                        if name == RETAINED_QUEUE
+                            && alteration.version >= Command::VERSION_OF_RETAINED_QUEUE =>
+                    {
+                        alteration.of_retained_queue(queue_manager, &mut self.next_object_id)
+                    }
                     ObjectClass::Queue => alteration.perform(&queue_name(name)?, queue_manager),
                     ObjectClass::Channel => alteration.perform(&channel_name(name)?, queue_manager),
                     ObjectClass::Process => alteration.perform(&process_name(name)?, queue_manager),
@@ -559,6 +565,27 @@ struct Alter<'a> {
 }
 
 impl Alter<'_> {
+    /// In IBM MQ this queue always exists, so scripts alter it without defining it.
+    fn of_retained_queue(
+        &self,
+        queue_manager: &mut Arc<QueueManager>,
+        next_id: &mut ObjectId,
+    ) -> Result<Applied, CommandError> {
+        let mut queue = LocalQueue::for_retained_publications();
+        let name = queue.base.name.clone();
+        if queue_manager.queues.contains_key(&name) {
+            return self.perform(&name, queue_manager);
+        }
+        (queue.base.id, queue.created) = (*next_id, self.now);
+        let mut with_queue = Arc::clone(queue_manager);
+        Arc::make_mut(&mut with_queue)
+            .queues
+            .insert(name.clone(), Queue::Local(queue));
+        let applied = self.perform(&name, &mut with_queue)?;
+        (*queue_manager, *next_id) = (with_queue, next_id.next());
+        Ok(applied)
+    }
+
     fn perform<N: Named>(
         &self,
         name: &N,

@@ -32,6 +32,22 @@ pub const CHANNEL_EVENT_QUEUE: &str = "SYSTEM.ADMIN.CHANNEL.EVENT";
 /// Where statistics go; every new queue manager has it.
 pub const STATISTICS_QUEUE: &str = "SYSTEM.ADMIN.STATISTICS.QUEUE";
 
+/// Holds retained publications. Unless a command defines it, the first retained publication creates it as a dynamic queue.
+pub const RETAINED_QUEUE: &str = "SYSTEM.RETAINED.PUB.QUEUE";
+
+impl LocalQueue {
+    /// [`RETAINED_QUEUE`] with its default limits.
+    #[must_use]
+    pub fn for_retained_publications() -> Self {
+        let name = QueueName::new(RETAINED_QUEUE).expect("a constant that is a name");
+        Self {
+            max_depth: 100_000,
+            max_message_length: MESSAGE_LENGTH_MAX,
+            ..Self::with_defaults(name)
+        }
+    }
+}
+
 impl QueueManager {
     /// A new queue manager with the system objects that a command of `version` gives it, their ids counted from `next_id`, which
     /// moves on.

@@ -165,3 +165,31 @@ fn a_transmission_queue_in_a_cluster_is_refused_where_it_is_new() {
     b.must(alter(("CLUSTER", text(""))));
     b.apply(alter(("CLUSTER", text("C")))).unwrap_err();
 }
+
+#[test]
+fn alter_creates_the_retained_queue_once_every_node_does_so() {
+    let alter = |depth| Action::Alter {
+        kind: ObjectKind::LocalQueue,
+        name: crate::RETAINED_QUEUE.into(),
+        attributes: attributes(&[("MAXDEPTH", number(depth))]),
+    };
+    let mut b = Bench::new();
+    b.definitions.raise_version(9);
+    assert!(matches!(
+        b.apply(alter(7)),
+        Err(CommandError::NotFound { .. })
+    ));
+    b.definitions
+        .raise_version(Command::VERSION_OF_RETAINED_QUEUE);
+    let id = b.definitions.next_object_id;
+    b.apply(alter(u64::MAX)).unwrap_err();
+    b.must(alter(7));
+    b.must(alter(8));
+    let queue = &b.qm1().queues[&QueueName::new(crate::RETAINED_QUEUE).unwrap()];
+    assert_eq!(queue.setting("MAXDEPTH"), Some(number(8)));
+    assert_eq!(queue.setting("MAXMSGL"), Some(number(104_857_600)));
+    assert_eq!(
+        (queue.base().id, b.definitions.next_object_id),
+        (id, id.next())
+    );
+}
