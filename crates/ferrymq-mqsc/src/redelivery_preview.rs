@@ -124,7 +124,7 @@ pub fn dead_letter_problem(qmgr: &QueueManager, kind: ObjectKind, name: &str) ->
     let Queue::Local(queue) = qmgr.queues.get(&QueueName::new(name).ok()?)? else {
         return None;
     };
-    let policy = redelivery_of(name, qmgr.usage_of(queue), qmgr.redelivery.values())?;
+    let policy = qmgr.redelivery_for(name, qmgr.usage_of(queue))?;
     if let Some(target) = &policy.dead_letter_queue
         && let Some(why) = obstacle(qmgr, target, Usage::DeadLetter)
     {

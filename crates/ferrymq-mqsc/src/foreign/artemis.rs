@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use ferrymq_objects::RedeliveryPattern;
+use ferrymq_objects::{ObjectMap, RedeliveryPattern};
 
 use super::classic::NOT_ABOUT_FAILURES;
 use super::xml::{Element, Given};
@@ -33,7 +33,7 @@ const SETTINGS: [&str; 13] = [
 ];
 
 /// An `address-setting`.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 struct Setting<'a> {
     line: u64,
     pattern: RedeliveryPattern,
@@ -68,11 +68,16 @@ pub(super) fn read(root: Element<'_>) -> Result<Reading, NotReadable> {
             _ => reading.pass_over(element),
         }
     }
+    // Of several settings with one pattern, the later one overrides.
+    let mut by_pattern: ObjectMap<RedeliveryPattern, Setting<'_>> = ObjectMap::new();
     for setting in &settings {
-        let inherited = settings
-            .iter()
-            .filter(|other| setting.pattern.inherits_from(&other.pattern));
-        match setting.fields(&inherited.collect::<Vec<_>>()) {
+        let merged = by_pattern
+            .entry(setting.pattern.clone())
+            .or_insert_with(|| setting.clone());
+        merged.given.extend(setting.given.clone());
+    }
+    for setting in &settings {
+        match setting.fields(&setting.pattern.inherited_in(&by_pattern)) {
             Ok((fields, _)) if fields.is_empty() => {
                 let (line, part) = (setting.line, setting.pattern.as_str());
                 reading.leave(Verdict::Ignored, line, part, NOT_ABOUT_FAILURES);

@@ -6,7 +6,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use ferrymq_types::QueueName;
 
-use crate::redelivery::{Merged, merged};
+use super::lookup::{as_local, queues_matching, queues_within};
+use super::policies::Policies;
+use super::{Merged, merged};
 use crate::{
     BUILT_IN, CommandError, DeadLetterMode, ExpiryAction, FailuresAllowed, LocalQueue, Queue,
     QueueManager, Redelivery, RedeliveryPattern, RedeliveryPolicy, Usage,
@@ -25,17 +27,12 @@ pub(crate) fn check_change(
     pattern: &RedeliveryPattern,
     changed: Option<&RedeliveryPolicy>,
 ) -> Result<(), CommandError> {
-    let all = queue_manager.redelivery.values();
-    let others = all.filter(|p| p.pattern != *pattern);
-    let policies: Vec<_> = others.chain(changed).collect();
-    let scope = Some(pattern).filter(|pattern| !may_match_a_target(pattern, &policies));
-    let after = complaints(queue_manager, &policies, scope);
-    if after.is_empty() {
-        return Ok(());
-    }
-    let before = queue_manager.redelivery.values().collect::<Vec<_>>();
-    let before = complaints(queue_manager, &before, scope);
-    let mut broken: Vec<_> = after.difference(&before).collect();
+    let (before, after) = (
+        Policies::of(queue_manager),
+        Policies::after(queue_manager, pattern, changed),
+    );
+    let scope = Scope::of_change(queue_manager, pattern, &before, &after);
+    let mut broken = scope.new_complaints(queue_manager, &before, &after);
     // What is wrong with the policy itself says more than what follows from it.
     broken.sort_by_key(|(of, _)| of.as_ref() != Some(pattern));
     let Some((of, why)) = broken.first() else {
@@ -63,8 +60,11 @@ pub(crate) fn check_new_queue(
     queue_manager: &QueueManager,
     queue: &LocalQueue,
 ) -> Result<(), CommandError> {
-    let policies: Vec<&RedeliveryPolicy> = queue_manager.redelivery.values().collect();
+    let policies = Policies::of(queue_manager);
     for (target, owner) in owned(queue_manager, &policies, queue) {
+        if !may_clash(queue_manager, &policies, &target, &owner) {
+            continue;
+        }
         // Of queues that share it by the word of a policy there may be very many. They are in the way only where it is to be for one alone.
         for other in may_own(queue_manager, &policies, &target, owner.alone) {
             let theirs = owned(queue_manager, &policies, other);
@@ -84,7 +84,7 @@ impl QueueManager {
     /// A queue whose failed or expired messages go to `target`, as redelivery policies say.
     #[must_use]
     pub fn fails_to(&self, target: &QueueName) -> Option<&QueueName> {
-        let policies: Vec<&RedeliveryPolicy> = self.redelivery.values().collect();
+        let policies = Policies::of(self);
         let leads_there = |queue: &&LocalQueue| {
             let theirs = owned(self, &policies, queue);
             let mut theirs = theirs.iter().filter(|(name, _)| name == target.as_str());
@@ -100,14 +100,11 @@ impl QueueManager {
 /// `shared` every queue, if a policy gives the name itself.
 fn may_own<'a>(
     queue_manager: &'a QueueManager,
-    policies: &[&RedeliveryPolicy],
+    policies: &Policies<'_>,
     target: &str,
     shared: bool,
 ) -> Vec<&'a LocalQueue> {
-    let local = |queue: &'a Queue| match queue {
-        Queue::Local(local) => Some(local),
-        Queue::Remote(_) | Queue::Alias(_) | Queue::Model(_) => None,
-    };
+    let policies: Vec<_> = policies.map().values().collect();
     let Some(first) = policies.first() else {
         return Vec::new();
     };
@@ -117,7 +114,7 @@ fn may_own<'a>(
         .flatten()
         .flatten();
     if shared && given.any(|name| name.as_str() == target) {
-        return queue_manager.queues.values().filter_map(local).collect();
+        return queue_manager.queues.values().filter_map(as_local).collect();
     }
     let built_in = RedeliveryPolicy::built_in(first.pattern.clone());
     let policies = policies.iter().copied().chain(slice::from_ref(&built_in));
@@ -139,65 +136,101 @@ fn may_own<'a>(
     }
     let names = names.into_iter().filter_map(|n| QueueName::new(n).ok());
     names
-        .filter_map(|name| local(queue_manager.queues.get(&name)?))
+        .filter_map(|name| as_local(queue_manager.queues.get(&name)?))
         .collect()
 }
 
-/// Whether `pattern` might match a dead-letter or expiry queue of one of the policies. If it cannot, a change of its policy affects
-/// only the policies and queues that it matches.
-fn may_match_a_target(pattern: &RedeliveryPattern, policies: &[&RedeliveryPolicy]) -> bool {
-    let word = pattern.as_str().split('.').next().unwrap_or_default();
-    let built_in = RedeliveryPolicy::built_in(pattern.clone());
-    policies.iter().copied().chain([&built_in]).any(|policy| {
-        let prefixes = [&policy.dead_letter_prefix, &policy.expiry_prefix];
-        let names = [&policy.dead_letter_name, &policy.expiry_name];
-        prefixes
-            .into_iter()
-            .flatten()
-            .any(|prefix| prefix.starts_with(word) || word.starts_with(prefix.as_str()))
-            || names
-                .into_iter()
-                .flatten()
-                .flatten()
-                .any(|name| name.as_str().starts_with(word) && pattern.matches(name.as_str()))
-    })
+/// The definitions that must be checked again after a change.
+struct Scope<'a> {
+    policies: BTreeSet<&'a RedeliveryPattern>,
+    queues: bool,
 }
 
-/// With a `scope`, only the complaints that a change of the policy with that pattern can affect.
-fn complaints(
-    queue_manager: &QueueManager,
-    policies: &[&RedeliveryPolicy],
-    scope: Option<&RedeliveryPattern>,
-) -> Complaints {
-    let in_scope = |name: &str| scope.is_none_or(|scope| scope.matches(name));
-    let mut complaints = Complaints::new();
-    for policy in policies
-        .iter()
-        .filter(|policy| in_scope(policy.pattern.as_str()))
-    {
-        if let Err(why) = policy.check_among(policies) {
-            complaints.insert((Some(policy.pattern.clone()), why));
+impl<'a> Scope<'a> {
+    fn of_change(
+        qmgr: &QueueManager,
+        pattern: &RedeliveryPattern,
+        before: &Policies<'_>,
+        after: &'a Policies<'_>,
+    ) -> Self {
+        let queues = queues_matching(qmgr, pattern).into_iter().any(|queue| {
+            let (old, new) = (owned(qmgr, before, queue), owned(qmgr, after, queue));
+            old != new
+                && (old
+                    .iter()
+                    .any(|(target, owner)| may_clash(qmgr, before, target, owner))
+                    || new.iter().any(|(target, owner)| {
+                        may_clash(qmgr, after, target, owner)
+                            || unusable(qmgr, target, owner).is_some()
+                    }))
+        });
+        Self {
+            policies: after.affected_by(pattern),
+            queues,
         }
     }
-    if queue_manager
-        .queues
-        .keys()
-        .any(|name| in_scope(name.as_str()))
-    {
-        complain_of_queues(queue_manager, policies, &mut complaints);
+
+    fn new_complaints(
+        &self,
+        qmgr: &QueueManager,
+        before: &Policies<'_>,
+        after: &Policies<'_>,
+    ) -> Vec<(Option<RedeliveryPattern>, String)> {
+        let found = self.complaints(qmgr, after);
+        if found.is_empty() {
+            return Vec::new();
+        }
+        found
+            .difference(&self.complaints(qmgr, before))
+            .cloned()
+            .collect()
     }
-    complaints
+
+    fn complaints(&self, qmgr: &QueueManager, policies: &Policies<'_>) -> Complaints {
+        let mut complaints = Complaints::new();
+        for policy in self
+            .policies
+            .iter()
+            .filter_map(|pattern| policies.map().get(*pattern))
+        {
+            if let Err(why) = policy.check_among(policies) {
+                complaints.insert((Some(policy.pattern.clone()), why));
+            }
+        }
+        if self.queues {
+            complain_of_queues(qmgr, policies, &mut complaints);
+        }
+        complaints
+    }
+}
+
+/// Whether another use of `target` might conflict with that of `owner`. `false` is certain, and saves a check of all queues.
+fn may_clash(
+    qmgr: &QueueManager,
+    policies: &Policies<'_>,
+    target: &str,
+    owner: &Owner<'_>,
+) -> bool {
+    // Shared names have no index, so this costs one string comparison per policy.
+    let is_shared = policies.map().values().any(|policy| {
+let names = |kind, name: &Option<Option<QueueName>>| matches!(name, Some(Some(name)) if (owner.alone || kind != owner.kind) && name.as_str() == target);
+names(Kind::DeadLetter, &policy.dead_letter_name) || names(Kind::Expiry, &policy.expiry_name)
+});
+    is_shared
+        || queues_within(qmgr, target)
+            .into_iter()
+            .flat_map(|queue| owned(qmgr, policies, queue))
+            .any(|(name, other)| {
+                name == target && other != *owner && clash(target, &other, owner).is_some()
+            })
 }
 
 impl RedeliveryPolicy {
     /// Whether what it and the less specific policies say together can be meant, wherever it is the most specific one.
-    fn check_among(&self, policies: &[&Self]) -> Result<(), String> {
+    fn check_among(&self, policies: &Policies<'_>) -> Result<(), String> {
         // Its own pattern stands for the names that it matches: words of their own for its wildcards.
         let name = self.pattern.sample();
-        let inherited = policies.iter().copied();
-        let inherited: Vec<&Self> = inherited
-            .filter(|p| self.pattern.inherits_from(&p.pattern))
-            .collect();
+        let inherited = self.pattern.inherited_in(policies.map());
         let Some(Merged { policy, fields }) = merged(&name, Usage::Normal, &inherited) else {
             return Ok(());
         };
@@ -235,7 +268,7 @@ impl RedeliveryPolicy {
         &self,
         name: &str,
         target: &OffQueue<'_>,
-        policies: &[&Self],
+        policies: &Policies<'_>,
     ) -> Result<(), String> {
         let OffQueue { name: to, kind } = target;
         // A pattern that names the first word is for such queues as well.
@@ -246,8 +279,9 @@ impl RedeliveryPolicy {
                 kind.word()
             ));
         }
-        if let Some(next) = policies.iter().find(|p| reaches(p))
-            && let Some(back) = merged(to, kind.usage(), policies)
+        if let Some(next) = policies.matching(to).into_iter().find(|p| reaches(p))
+            && let Some(back) = policies
+                .merged(to, kind.usage())
                 .and_then(|m| m.policy.resolved(to).dead_letter_queue)
             && self.pattern.matches(&back)
             && self.pattern.names_first_word_of(&back)
@@ -310,6 +344,7 @@ fn targets(redelivery: &Redelivery) -> impl Iterator<Item = OffQueue<'_>> {
 }
 
 /// Whose queue for failed or expired messages a name is.
+#[derive(PartialEq, Eq)]
 struct Owner<'a> {
     queue: &'a QueueName,
     kind: Kind,
@@ -321,7 +356,7 @@ struct Owner<'a> {
 /// can have, that no other queue has for itself, and that is not taken by a queue for something else.
 fn complain_of_queues(
     queue_manager: &QueueManager,
-    policies: &[&RedeliveryPolicy],
+    policies: &Policies<'_>,
     complaints: &mut Complaints,
 ) {
     let mut owners: BTreeMap<String, Owner<'_>> = BTreeMap::new();
@@ -344,12 +379,12 @@ fn complain_of_queues(
 /// The dead-letter and the expiry queue that policies give a queue.
 fn owned<'a>(
     queue_manager: &QueueManager,
-    policies: &[&RedeliveryPolicy],
+    policies: &Policies<'_>,
     queue: &'a LocalQueue,
 ) -> Vec<(String, Owner<'a>)> {
     let name = &queue.base.name;
     let usage = queue_manager.usage_of(queue);
-    let Some(Merged { policy, .. }) = merged(name.as_str(), usage, policies) else {
+    let Some(Merged { policy, .. }) = policies.merged(name.as_str(), usage) else {
         return Vec::new();
     };
     // Nobody chose the names of system queues: what fails there goes on to the next of the chain.
@@ -418,4 +453,98 @@ fn unusable(queue_manager: &QueueManager, target: &str, owner: &Owner<'_>) -> Op
             "{target}, the {of} queue of {queue}, is there and is no {of} queue: ALTER QLOCAL({target}) USAGE({usage}), or choose another name"
         )
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use ferrymq_types::{ObjectId, QueueManagerId, Timestamp};
+    use proptest::collection::vec;
+    use proptest::option::of;
+    use proptest::prelude::*;
+    use proptest::sample::select;
+
+    use super::*;
+    use crate::{QueueManagerAttributes, redelivery_of};
+
+    const NAME: &str = r"(A|B|A%)(\.(A|B)){0,2}";
+
+    prop_compose! {
+        fn policy()(
+            pattern in r"((A|B|A%|\*)\.){0,2}(A|B|A%|\*|>|>)",
+            mode in of(select(&[DeadLetterMode::Individual, DeadLetterMode::Shared][..])),
+            names in vec(of(NAME), 2),
+            prefix in of(r"(A\.|B\.|A)?"),
+            suffix in of(r"(\.A|%)?"),
+            expiry_action in of(Just(ExpiryAction::ExpiryQueue)),
+            merge in proptest::bool::weighted(0.8),
+        ) -> RedeliveryPolicy {
+            RedeliveryPolicy {
+                dead_letter_mode: mode,
+                dead_letter_name: names[0].as_ref().map(|name| name.parse().ok()),
+                dead_letter_prefix: prefix,
+                dead_letter_suffix: suffix,
+                expiry_name: names[1].as_ref().map(|name| name.parse().ok()),
+                expiry_action,
+                merge,
+                ..RedeliveryPolicy::empty(RedeliveryPattern::new(&pattern).unwrap())
+            }
+        }
+    }
+
+    fn compare_with_full_check(queues: &[String], changes: &[RedeliveryPolicy]) {
+        let attributes = QueueManagerAttributes::with_defaults(
+            "QM".parse().unwrap(),
+            QueueManagerId::NONE,
+            Timestamp::ZERO,
+        );
+        let mut qmgr = QueueManager::create(attributes, 1, &mut ObjectId::new(1), 1);
+        qmgr.queues.clear();
+        for name in queues {
+            let queue = LocalQueue::with_defaults(name.parse().unwrap());
+            qmgr.queues
+                .insert(queue.base.name.clone(), Queue::Local(queue));
+        }
+        let deletions = changes.iter().map(|p| (&p.pattern, None));
+        for (pattern, policy) in changes
+            .iter()
+            .map(|p| (&p.pattern, Some(p)))
+            .chain(deletions)
+        {
+            let (before, after) = (Policies::of(&qmgr), Policies::after(&qmgr, pattern, policy));
+            let full = Scope {
+                policies: after.map().keys().collect(),
+                queues: true,
+            };
+            assert_eq!(
+                Scope::of_change(&qmgr, pattern, &before, &after)
+                    .new_complaints(&qmgr, &before, &after),
+                full.new_complaints(&qmgr, &before, &after)
+            );
+            qmgr.redelivery = after.map().clone();
+            let all = || qmgr.redelivery.values();
+            assert!(
+                all()
+                    .filter(|p| pattern.inherits_from(&p.pattern))
+                    .eq(pattern.inherited_in(&qmgr.redelivery))
+            );
+            for name in queues {
+                assert_eq!(
+                    qmgr.redelivery_for(name, Usage::Normal),
+                    redelivery_of(name, Usage::Normal, all())
+                );
+            }
+        }
+    }
+
+    proptest! {
+        #![proptest_config(ProptestConfig {
+            rng_seed: proptest::test_runner::RngSeed::Fixed(1),
+            ..ProptestConfig::default()
+        })]
+
+        #[test]
+        fn the_scope_of_a_change_misses_nothing(queues in vec(NAME, 0..4), changes in vec(policy(), 1..10)) {
+            compare_with_full_check(&queues, &changes);
+        }
+    }
 }

@@ -4,7 +4,9 @@
 
 mod attributes;
 pub(crate) mod check;
+mod lookup;
 pub(crate) mod pattern;
+mod policies;
 
 use core::time::Duration;
 
@@ -13,8 +15,8 @@ use ferrymq_types::{ObjectId, QueueName, Timestamp};
 
 use crate::table::{Tabled, find_spec, specs, stored, words};
 use crate::{
-    AttributeError, AttributeProblem, AttributeSpec, AttributeValue, Attributes, RedeliveryPattern,
-    Usage,
+    AttributeError, AttributeProblem, AttributeSpec, AttributeValue, Attributes, QueueManager,
+    RedeliveryPattern, Usage,
 };
 
 /// Longest delay, milliseconds: a day.
@@ -324,6 +326,18 @@ pub fn redelivery_of<'a>(
 ) -> Option<Redelivery> {
     let policies: Vec<&RedeliveryPolicy> = policies.into_iter().collect();
     Some(merged(name, usage, &policies)?.policy.resolved(name))
+}
+
+impl QueueManager {
+    /// As [`redelivery_of`] with this queue manager's policies, but visits only those that match.
+    #[must_use]
+    pub fn redelivery_for(&self, name: &str, usage: Usage) -> Option<Redelivery> {
+        redelivery_of(
+            name,
+            usage,
+            lookup::overlapping(&self.redelivery, name).into_values(),
+        )
+    }
 }
 
 /// As [`redelivery_of`], field by field with the pattern that each comes from.

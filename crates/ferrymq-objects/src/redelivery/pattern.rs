@@ -1,5 +1,6 @@
 //! Patterns for names of queues, word by word.
 
+use core::borrow::Borrow;
 use core::cmp::Ordering;
 use core::fmt;
 
@@ -79,6 +80,8 @@ impl RedeliveryPattern {
     /// Whether a name is meant.
     #[must_use]
     pub fn matches(&self, name: &str) -> bool {
+        #[cfg(test)]
+        crate::tests::count_work();
         // Most patterns differ from the name before their first wildcard, which is cheaper to see than to split both into words.
         let literal = self
             .0
@@ -147,6 +150,12 @@ impl RedeliveryPattern {
     /// A name that it matches, with words that no other pattern names: a question mark for each wildcard.
     pub(crate) fn sample(&self) -> String {
         self.0.replace(['*', '>'], "?")
+    }
+}
+
+impl Borrow<str> for RedeliveryPattern {
+    fn borrow(&self) -> &str {
+        &self.0
     }
 }
 

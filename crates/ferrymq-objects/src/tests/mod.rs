@@ -13,11 +13,13 @@ mod kept;
 mod last_change;
 mod redelivery;
 mod resolution;
+mod scaling;
 mod topics;
 mod versions;
 
 use ferrymq_types::{QueueManagerId, QueueManagerName, Timestamp};
 
+pub(crate) use self::scaling::count_work;
 use crate::{
     Action, Applied, AttributeValue, Attributes, Command, CommandError, Definitions, ObjectKind,
     QueueManager,

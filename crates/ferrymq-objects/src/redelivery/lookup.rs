@@ -1,0 +1,147 @@
+//! Finds patterns and queue names without a scan: the ordered maps of the definitions are walked as tries.
+
+use core::ops::Bound::{Excluded, Included, Unbounded};
+use std::collections::{BTreeMap, BTreeSet};
+
+use ferrymq_types::QueueName;
+
+use crate::{LocalQueue, ObjectMap, Queue, QueueManager, RedeliveryPattern};
+
+type Found<'a, V> = BTreeMap<&'a RedeliveryPattern, &'a V>;
+
+impl RedeliveryPattern {
+    /// The entries of `map` that this pattern [inherits from](Self::inherits_from), including its own. Other entries are not visited.
+    #[must_use]
+    pub fn inherited_in<'a, V>(&self, map: &'a ObjectMap<Self, V>) -> Vec<&'a V> {
+        let found = overlapping(map, &self.sample()).into_iter();
+        found
+            .filter(|(other, _)| self.inherits_from(other))
+            .map(|(_, value)| value)
+            .collect()
+    }
+}
+
+/// The entries whose pattern matches a name that `query` matches too. A word of `query` that contains a wildcard counts as that wildcard.
+pub(super) fn overlapping<'a, V>(
+    map: &'a ObjectMap<RedeliveryPattern, V>,
+    query: &str,
+) -> Found<'a, V> {
+    let mut found = Found::new();
+    if !map.is_empty() {
+        walk(map, "", &query.split('.').collect::<Vec<_>>(), &mut found);
+    }
+    found
+}
+
+/// `prefix` is empty or ends with a dot; `words` is the rest of the query.
+fn walk<'a, V>(
+    map: &'a ObjectMap<RedeliveryPattern, V>,
+    prefix: &str,
+    words: &[&str],
+    found: &mut Found<'a, V>,
+) {
+    #[cfg(test)]
+    crate::tests::count_work();
+    let below = map.range::<_, str>((Included(prefix), Unbounded));
+    let mut below = below
+        .take_while(|(pattern, _)| pattern.as_str().starts_with(prefix))
+        .peekable();
+    if below.peek().is_none() {
+        return;
+    }
+    found.extend(map.get_key_value(format!("{prefix}>").as_str()));
+    let Some((word, rest)) = words.split_first() else {
+        return;
+    };
+    if word.contains('>') {
+        found.extend(below);
+        return;
+    }
+    let children = if word.contains('*') {
+        next_words(map, prefix)
+    } else {
+        BTreeSet::from([*word, "*"])
+    };
+    for child in children {
+        let path = format!("{prefix}{child}");
+        if rest.first().is_none_or(|next| next.contains('>')) {
+            found.extend(map.get_key_value(path.as_str()));
+        }
+        walk(map, &format!("{path}."), rest, found);
+    }
+}
+
+/// The words that follow `prefix` in some pattern.
+fn next_words<'a, V>(map: &'a ObjectMap<RedeliveryPattern, V>, prefix: &str) -> BTreeSet<&'a str> {
+    let mut words = BTreeSet::new();
+    let mut from = Included(prefix.to_owned());
+    loop {
+        let next = map
+            .range::<_, str>((from.as_ref().map(String::as_str), Unbounded))
+            .next();
+        let Some(rest) = next.and_then(|(pattern, _)| pattern.as_str().strip_prefix(prefix)) else {
+            return words;
+        };
+        let (word, after) = match rest.split_once('.') {
+            // `/` follows `.` in ASCII, so this skips every pattern below the word.
+            Some((word, _)) => (word, Included(format!("{prefix}{word}/"))),
+            None => (rest, Excluded(format!("{prefix}{rest}"))),
+        };
+        words.insert(word);
+        from = after;
+    }
+}
+
+pub(super) const fn as_local(queue: &Queue) -> Option<&LocalQueue> {
+    match queue {
+        Queue::Local(local) => Some(local),
+        Queue::Remote(_) | Queue::Alias(_) | Queue::Model(_) => None,
+    }
+}
+
+/// The queues whose names start with `prefix`, in order.
+fn queues_from<'a>(
+    qmgr: &'a QueueManager,
+    prefix: &str,
+) -> impl Iterator<Item = (&'a QueueName, &'a Queue)> {
+    let start = QueueName::new(prefix).map_or(Unbounded, Included);
+    qmgr.queues
+        .range::<_, QueueName>((start, Unbounded))
+        .take_while(move |(name, _)| name.as_str().starts_with(prefix))
+}
+
+/// The local queues that `pattern` matches.
+pub(super) fn queues_matching<'a>(
+    qmgr: &'a QueueManager,
+    pattern: &RedeliveryPattern,
+) -> Vec<&'a LocalQueue> {
+    let text = pattern.as_str();
+    // `A.>` also matches `A`.
+    let exact = QueueName::new(text.strip_suffix(".>").unwrap_or(text)).ok();
+    let below = text
+        .split_once(['*', '>'])
+        .map(|(literal, _)| queues_from(qmgr, literal));
+    let below = below
+        .into_iter()
+        .flatten()
+        .filter(|(name, _)| pattern.matches(name.as_str()));
+    below
+        .map(|(_, queue)| queue)
+        .chain(exact.and_then(|name| qmgr.queues.get(&name)))
+        .filter_map(as_local)
+        .collect()
+}
+
+/// The local queues whose names are part of `text`.
+pub(super) fn queues_within<'a>(qmgr: &'a QueueManager, text: &str) -> Vec<&'a LocalQueue> {
+    let mut found = Vec::new();
+    for rest in (0..text.len()).filter_map(|start| text.get(start..)) {
+        for part in (1..=rest.len()).filter_map(|end| rest.get(..end)) {
+            let Some((name, queue)) = queues_from(qmgr, part).next() else {
+                break;
+            };
+            found.extend(as_local(queue).filter(|_| name.as_str() == part));
+        }
+    }
+    found
+}
