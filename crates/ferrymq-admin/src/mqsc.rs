@@ -7,13 +7,11 @@ use ferrymq_objects::{
     queue_manager_attribute,
 };
 use ferrymq_proto::admin_v1 as pb;
-use ferrymq_types::ReasonCode;
+use ferrymq_types::{ReasonCode, mqrccf};
 use serde_json::Value;
 
 use crate::error::{Error, Result};
 
-/// `MQRCCF_CHL_STATUS_NOT_FOUND`.
-const NO_CHANNEL_STATUS: ReasonCode = ReasonCode::new(3065);
 /// Keywords without a value that have an opposite starting with NO.
 const NEGATABLE: [&str; 5] = ["REPLACE", "PURGE", "SHARE", "TRIGGER", "HARDENBO"];
 /// Keywords without a value and without an opposite.
@@ -162,7 +160,7 @@ fn condition(text: &str) -> Result<String> {
 }
 
 pub(crate) fn means_no_match(reason: ReasonCode) -> bool {
-    reason == ReasonCode::UNKNOWN_OBJECT_NAME || reason == NO_CHANNEL_STATUS
+    reason == ReasonCode::UNKNOWN_OBJECT_NAME || reason == mqrccf::CHL_STATUS_NOT_FOUND
 }
 
 pub(crate) fn succeeded(report: pb::RunMqscResponse) -> Result<pb::RunMqscResponse> {

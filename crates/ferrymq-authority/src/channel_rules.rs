@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 
 use ferrymq_objects::{ChannelRule, ChannelRuleType, QueueManager, UserSource};
-use ferrymq_types::DistinguishedName;
+use ferrymq_types::{DistinguishedName, Glob};
 
 use crate::address::AddressPattern;
 use crate::client_authentication::PeerCertificateNames;
@@ -53,30 +53,6 @@ fn profile_rank(profile: &str) -> (usize, usize) {
     (profile.find('*').unwrap_or(usize::MAX), plain)
 }
 
-/// Whether a text matches a pattern with `*` anywhere. Linear in both for patterns with few `*`; both are names, at most 48 bytes.
-fn matches_pattern(pattern: &str, text: &str) -> bool {
-    let mut pieces = pattern.split('*');
-    let first = pieces.next().unwrap_or_default();
-    let Some(mut rest) = text.strip_prefix(first) else {
-        return false;
-    };
-    let pieces: Vec<&str> = pieces.collect();
-    let Some((last, middle)) = pieces.split_last() else {
-        return rest.is_empty();
-    };
-    for piece in middle {
-        match rest.find(piece) {
-            Some(at) => {
-                rest = rest
-                    .get(at.saturating_add(piece.len())..)
-                    .unwrap_or_default()
-            }
-            None => return false,
-        }
-    }
-    rest.len() >= last.len() && rest.ends_with(last)
-}
-
 /// How exactly a record recognises a partner: the kind of identity, how much is said of it, the address. `None`: not at all.
 type Rank = ((usize, usize), u8, (usize, usize), (u8, usize, usize));
 
@@ -110,10 +86,9 @@ fn rank(rule: &ChannelRule, applicant: &Applicant<'_>) -> Option<Rank> {
         (ChannelRuleType::ClientUser, Identity::Client(user)) => {
             (rule.client_user == user).then_some((2, (1, 0)))?
         }
-        (ChannelRuleType::QueueManager, Identity::QueueManager(name)) => {
-            matches_pattern(&rule.queue_manager, name)
-                .then_some((2, profile_rank(&rule.queue_manager)))?
-        }
+        (ChannelRuleType::QueueManager, Identity::QueueManager(name)) => Glob::Asterisk
+            .matches(&rule.queue_manager, name)
+            .then_some((2, profile_rank(&rule.queue_manager)))?,
         (ChannelRuleType::Address, _) => (1, (0, 0)),
         (ChannelRuleType::ClientUser, Identity::QueueManager(_))
         | (ChannelRuleType::QueueManager, Identity::Client(_))
@@ -156,7 +131,9 @@ pub fn admit<'a>(
             AddressPattern::parse(text).is_ok_and(|p| p.matches(applicant.address))
                 || AddressPattern::parse(text).is_err()
         };
-        if matches_pattern(&rule.profile, applicant.channel) && rule.addresses.iter().any(blocks) {
+        if Glob::Asterisk.matches(&rule.profile, applicant.channel)
+            && rule.addresses.iter().any(blocks)
+        {
             if !rule.warn {
                 return Err(rule);
             }
@@ -165,7 +142,7 @@ pub fn admit<'a>(
     }
     let fitting = rules(queue_manager)
         .filter(|r| r.rule_type.is_map())
-        .filter(|r| matches_pattern(&r.profile, applicant.channel))
+        .filter(|r| Glob::Asterisk.matches(&r.profile, applicant.channel))
         .filter_map(|r| Some((rank(r, applicant)?, r)));
     let Some((_, best)) = fitting.max_by_key(|(rank, _)| *rank) else {
         return Ok(admission);
@@ -192,7 +169,7 @@ pub fn check_user<'a>(
 ) -> Result<(), &'a ChannelRule> {
     let fitting = rules(queue_manager)
         .filter(|r| r.rule_type == ChannelRuleType::BlockUser)
-        .filter(|r| matches_pattern(&r.profile, channel));
+        .filter(|r| Glob::Asterisk.matches(&r.profile, channel));
     let Some(best) = fitting.max_by_key(|r| profile_rank(&r.profile)) else {
         return Ok(());
     };

@@ -2,7 +2,7 @@
 
 use core::fmt;
 
-use ferrymq_types::{DistinguishedName, DnAttribute, DnAttributeType, ReasonCode};
+use ferrymq_types::{DistinguishedName, DnAttribute, DnAttributeType, ReasonCode, mqrccf};
 
 use crate::pattern::{PeerPattern, ValuePattern, is_invisible};
 
@@ -59,7 +59,7 @@ impl PatternError {
     /// `MQRCCF_SSL_PEER_NAME_ERROR` (4093).
     #[must_use]
     pub fn reason(&self) -> ReasonCode {
-        ReasonCode::new(4093)
+        mqrccf::SSL_PEER_NAME_ERROR
     }
 }
 

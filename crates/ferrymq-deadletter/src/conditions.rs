@@ -1,6 +1,6 @@
 //! Which dead messages a rule is for.
 
-use ferrymq_types::MessageDescriptor;
+use ferrymq_types::{Glob, MessageDescriptor};
 
 use crate::cause_hash;
 
@@ -123,36 +123,7 @@ fn fits_cause(wanted: &str, cause: &str) -> bool {
 /// Whether a text fits a pattern in which `*` stands for any characters and `?` for one. Takes at most their lengths multiplied.
 #[must_use]
 pub fn fits(pattern: &str, text: &str) -> bool {
-    let (mut pattern, mut text) = (pattern.chars(), text.chars());
-    // Where to go on if what follows the last asterisk does not fit here: one character later.
-    let mut again = None;
-    loop {
-        let (before, rest) = (text.clone(), pattern.clone());
-        match (pattern.next(), text.next()) {
-            (None, None) => return true,
-            (Some('*'), _) => {
-                text = before;
-                again = Some((pattern.clone(), text.clone()));
-            }
-            (Some('?'), Some(_)) => {}
-            (Some(p), Some(t)) if p == t => {}
-            (Some(_), None) => {
-                // Asterisks alone may be left.
-                return rest.clone().all(|c| c == '*');
-            }
-            (None | Some(_), Some(_)) => {
-                let Some((after, mut from)) = again.take() else {
-                    return false;
-                };
-                if from.next().is_none() {
-                    return false;
-                }
-                pattern = after.clone();
-                text = from.clone();
-                again = Some((after, from));
-            }
-        }
-    }
+    Glob::AsteriskAndQuestionMark.matches(pattern, text)
 }
 
 #[cfg(test)]

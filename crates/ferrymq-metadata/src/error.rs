@@ -4,7 +4,7 @@ use std::io;
 
 use ferrymq_objects::CommandError;
 use ferrymq_store::StoreError;
-use ferrymq_types::ReasonCode;
+use ferrymq_types::{ReasonCode, mqrccf};
 
 use crate::config::ConfigError;
 
@@ -192,7 +192,7 @@ impl MembershipError {
     #[must_use]
     pub const fn reason(&self) -> ReasonCode {
         match self {
-            Self::Refused(_) => ReasonCode::new(3008),
+            Self::Refused(_) => mqrccf::COMMAND_FAILED,
             Self::NoQuorum(_) => ReasonCode::NO_QUORUM,
             Self::InDoubt(_) => ReasonCode::IN_DOUBT,
         }

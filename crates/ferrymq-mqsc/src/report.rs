@@ -1,7 +1,7 @@
 //! Answers and reports in the shape of `runmqsc`.
 
 use ferrymq_objects::{Applied, AttributeValue, CommandError, ObjectClass, OperatorMessage};
-use ferrymq_types::ReasonCode;
+use ferrymq_types::{ReasonCode, mqrccf};
 
 use crate::SyntaxError;
 use crate::display::{DisplayedObject, clean};
@@ -23,14 +23,6 @@ pub struct Answer {
     /// The index of the log up to which whoever reads it has seen the definitions that it is about. 0: not known.
     pub seen: u64,
 }
-
-const CHANNEL_STATUS_NOT_FOUND: ReasonCode = ReasonCode::new(3065);
-const CHANNEL_RULE_NOT_FOUND: ReasonCode = ReasonCode::new(3338);
-const COMMAND_FAILED: ReasonCode = ReasonCode::new(3008);
-const CHANNEL_TYPE_ERROR: ReasonCode = ReasonCode::new(4034);
-const CHANNEL_IN_USE: ReasonCode = ReasonCode::new(4031);
-const CHANNEL_NOT_FOUND: ReasonCode = ReasonCode::new(4032);
-const CHANNEL_NOT_ACTIVE: ReasonCode = ReasonCode::new(4064);
 
 impl Answer {
     /// A command that was done, or not, with a line.
@@ -266,13 +258,13 @@ impl Answer {
                 "AMQ9507E",
                 format!("Channel '{object}' is currently in doubt."),
             ),
-            CHANNEL_TYPE_ERROR => (
+            mqrccf::WRONG_CHANNEL_TYPE => (
                 "FMQ8001E",
                 format!("Channel '{object}' is of a type that the command is not for."),
             ),
-            CHANNEL_NOT_FOUND => ("AMQ8227E", format!("Channel {object} not found.")),
-            CHANNEL_STATUS_NOT_FOUND => ("AMQ8420I", "Channel Status not found.".to_owned()),
-            CHANNEL_RULE_NOT_FOUND => (
+            mqrccf::CHANNEL_NOT_FOUND => ("AMQ8227E", format!("Channel {object} not found.")),
+            mqrccf::CHL_STATUS_NOT_FOUND => ("AMQ8420I", "Channel Status not found.".to_owned()),
+            mqrccf::CHLAUTH_NOT_FOUND => (
                 "AMQ8884E",
                 "FerryMQ channel authentication record not found.".to_owned(),
             ),
@@ -283,8 +275,8 @@ impl Answer {
             ReasonCode::SUBSCRIPTION_IN_USE => {
                 ("FMQ8036E", format!("FerryMQ subscription {object} in use."))
             }
-            CHANNEL_IN_USE => ("AMQ9514E", format!("Channel '{object}' is in use.")),
-            CHANNEL_NOT_ACTIVE => (
+            mqrccf::CHANNEL_IN_USE => ("AMQ9514E", format!("Channel '{object}' is in use.")),
+            mqrccf::CHANNEL_NOT_ACTIVE => (
                 "AMQ9533W",
                 format!("Channel '{object}' is not currently active."),
             ),
@@ -307,7 +299,7 @@ impl Answer {
             id: "AMQ8999E",
             text,
         };
-        Self::message(&message, COMMAND_FAILED)
+        Self::message(&message, mqrccf::COMMAND_FAILED)
     }
 
     /// A command that could not be read: the message, the command up to the error, what is wrong with it, and a blank line.
@@ -335,7 +327,7 @@ impl Answer {
     fn unreadable(lines: Vec<String>) -> Self {
         Self {
             lines,
-            reason: COMMAND_FAILED,
+            reason: mqrccf::COMMAND_FAILED,
             syntax_error: true,
             objects: Vec::new(),
             seen: 0,
@@ -347,8 +339,8 @@ impl Answer {
     pub fn displayed(display: &Display, objects: Vec<DisplayedObject>) -> Self {
         if objects.is_empty() {
             let reason = match display.noun {
-                DisplayNoun::ChannelStatus { .. } => CHANNEL_STATUS_NOT_FOUND,
-                DisplayNoun::ChannelRule { .. } => CHANNEL_RULE_NOT_FOUND,
+                DisplayNoun::ChannelStatus { .. } => mqrccf::CHL_STATUS_NOT_FOUND,
+                DisplayNoun::ChannelRule { .. } => mqrccf::CHLAUTH_NOT_FOUND,
                 DisplayNoun::SubscriptionStatus => ReasonCode::NO_SUBSCRIPTION,
                 DisplayNoun::Queue { .. }
                 | DisplayNoun::ClusterQueue { .. }
@@ -429,7 +421,7 @@ impl Answer {
             "Listener '{name}' is not started on port {port}: this node listens on {listens_on}, as listen.mq of its configuration says."
         );
         let id = "FMQ8028E";
-        Self::message(&OperatorMessage { id, text }, COMMAND_FAILED)
+        Self::message(&OperatorMessage { id, text }, mqrccf::COMMAND_FAILED)
     }
 
     /// `STOP LISTENER`: a node listens for all of its queue managers, as long as it runs.

@@ -2,7 +2,7 @@
 
 use ferrymq_authority::{PeerPattern, check_rule_texts};
 use ferrymq_objects::{AttributeValue, ChannelRule, CommandError, OperatorMessage};
-use ferrymq_types::{CipherSpec, CipherSpecError, ReasonCode};
+use ferrymq_types::{CipherSpec, CipherSpecError, mqrccf};
 
 use crate::{Answer, Statement, SyntaxError};
 
@@ -60,6 +60,6 @@ impl Answer {
             id: "AMQ8405E",
             text: format!("Attribute {keyword} does not take this value: {why}."),
         };
-        Self::message(&message, ReasonCode::new(4005))
+        Self::message(&message, mqrccf::ATTR_VALUE_ERROR)
     }
 }

@@ -6,7 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ferrymq_types::AttributeValue;
+use ferrymq_types::{AttributeValue, Glob};
 
 use crate::attribute::{AttributeError, AttributeProblem, Attributes};
 use crate::table::{Words, stored, words};
@@ -353,44 +353,8 @@ impl AuthorityProfile {
     /// Whether it covers an object of this name.
     #[must_use]
     pub fn covers(&self, name: &str) -> bool {
-        self.profile == name || matches(self.profile.as_bytes(), name.as_bytes())
+        self.profile == name || Glob::Qualifiers.matches(&self.profile, name)
     }
-}
-
-/// Whether a profile matches a name. Nothing is tried twice, and both are short.
-fn matches(pattern: &[u8], name: &[u8]) -> bool {
-    // What of the name can be matched by the pattern so far: `reached[n]` for its first n characters.
-    let mut reached = vec![false; name.len().saturating_add(1)];
-    if let Some(nothing) = reached.first_mut() {
-        *nothing = true;
-    }
-    let mut rest = pattern;
-    while let Some((&first, tail)) = rest.split_first() {
-        let over_dots = first == b'*' && tail.first() == Some(&b'*');
-        let mut next = vec![false; reached.len()];
-        for (at, _) in reached.iter().enumerate().filter(|(_, r)| **r) {
-            let left = name.get(at..).unwrap_or_default();
-            let longest = match first {
-                b'*' if over_dots => left.len(),
-                b'*' => left.iter().take_while(|c| **c != b'.').count(),
-                b'?' => usize::from(!left.is_empty()),
-                other => usize::from(left.first() == Some(&other)),
-            };
-            let shortest = usize::from(first != b'*');
-            for taken in shortest..=longest {
-                if let Some(slot) = next.get_mut(at.saturating_add(taken)) {
-                    *slot = true;
-                }
-            }
-        }
-        reached = next;
-        rest = if over_dots {
-            tail.get(1..).unwrap_or_default()
-        } else {
-            tail
-        };
-    }
-    reached.last() == Some(&true)
 }
 
 /// What users and groups may do with the objects of one profile.

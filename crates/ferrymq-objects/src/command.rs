@@ -1,7 +1,7 @@
 //! What can be asked of the definitions, and what became of it.
 
 use ferrymq_types::{
-    AttributeValue, ObjectId, QueueManagerId, QueueManagerName, ReasonCode, Timestamp,
+    AttributeValue, ObjectId, QueueManagerId, QueueManagerName, ReasonCode, Timestamp, mqrccf,
 };
 
 use crate::attribute::{AttributeError, AttributeProblem, Attributes};
@@ -513,27 +513,27 @@ impl CommandError {
     /// The `MQRCCF` or `MQRC` number.
     #[must_use]
     pub const fn reason(&self) -> ReasonCode {
-        ReasonCode::new(match self {
-            Self::Version { .. } => return ReasonCode::UNEXPECTED_ERROR,
-            Self::NotYet { .. } => return ReasonCode::NODES_TOO_OLD,
-            Self::Changed { .. } => return ReasonCode::CHANGED_MEANWHILE,
-            Self::QueueManagerExists { .. } => 4001,
-            Self::QueueManagerNotFound { .. } => 4006,
+        match self {
+            Self::Version { .. } => ReasonCode::UNEXPECTED_ERROR,
+            Self::NotYet { .. } => ReasonCode::NODES_TOO_OLD,
+            Self::Changed { .. } => ReasonCode::CHANGED_MEANWHILE,
+            Self::QueueManagerExists { .. } => mqrccf::OBJECT_ALREADY_EXISTS,
+            Self::QueueManagerNotFound { .. } => mqrccf::UNKNOWN_Q_MGR,
             Self::Exists { kind, .. } => match kind.class() {
                 ObjectClass::Queue
                 | ObjectClass::Process
                 | ObjectClass::Redelivery
                 | ObjectClass::DeadLetterRule
-                | ObjectClass::Kept(_) => 4001,
-                ObjectClass::Channel => 4042,
+                | ObjectClass::Kept(_) => mqrccf::OBJECT_ALREADY_EXISTS,
+                ObjectClass::Channel => mqrccf::CHANNEL_ALREADY_EXISTS,
             },
             Self::NotFound { class, .. } => match class {
                 ObjectClass::Queue
                 | ObjectClass::Process
                 | ObjectClass::Redelivery
                 | ObjectClass::DeadLetterRule
-                | ObjectClass::Kept(_) => 2085,
-                ObjectClass::Channel => 4032,
+                | ObjectClass::Kept(_) => ReasonCode::UNKNOWN_OBJECT_NAME,
+                ObjectClass::Channel => mqrccf::CHANNEL_NOT_FOUND,
             },
             Self::WrongType { found, .. } | Self::LikeWrongType { found, .. } => {
                 match found.class() {
@@ -541,22 +541,22 @@ impl CommandError {
                     | ObjectClass::Process
                     | ObjectClass::Redelivery
                     | ObjectClass::DeadLetterRule
-                    | ObjectClass::Kept(_) => 4002,
-                    ObjectClass::Channel => 4041,
+                    | ObjectClass::Kept(_) => mqrccf::OBJECT_WRONG_TYPE,
+                    ObjectClass::Channel => mqrccf::WRONG_CHANNEL_TYPE,
                 }
             }
-            Self::Name { .. } => 2152,
+            Self::Name { .. } => ReasonCode::new(2152),
             Self::ChannelRule { problem, .. } => match problem {
-                ChannelRuleProblem::Exists => 3337,
-                ChannelRuleProblem::NotFound => 3338,
-                ChannelRuleProblem::TooMany => 3334,
+                ChannelRuleProblem::Exists => mqrccf::CHLAUTH_ALREADY_EXISTS,
+                ChannelRuleProblem::NotFound => mqrccf::CHLAUTH_NOT_FOUND,
+                ChannelRuleProblem::TooMany => mqrccf::CHLAUTH_MAX_EXCEEDED,
             },
             Self::Authority { problem, .. } => match problem {
-                AuthorityProblem::NotFound => 2085,
-                AuthorityProblem::TooMany => 4005,
+                AuthorityProblem::NotFound => ReasonCode::UNKNOWN_OBJECT_NAME,
+                AuthorityProblem::TooMany => mqrccf::ATTR_VALUE_ERROR,
             },
-            Self::Redelivery { .. } | Self::Attribute(_) => 4005,
-        })
+            Self::Redelivery { .. } | Self::Attribute(_) => mqrccf::ATTR_VALUE_ERROR,
+        }
     }
 
     /// The line that `runmqsc` would print for it.

@@ -87,8 +87,7 @@ impl MessageFields<'_> {
     fn jms(&self, name: &str) -> Option<Value<'_>> {
         let d = self.descriptor;
         let id = |bytes: &[u8; 24]| {
-            let digits = bytes.iter().map(|byte| format!("{byte:02x}"));
-            let text = core::iter::once("ID:".to_owned()).chain(digits).collect();
+            let text = format!("ID:{}", hex::encode(bytes));
             (bytes != &[0; 24]).then_some(Value::String(Cow::Owned(text)))
         };
         match name {

@@ -188,7 +188,7 @@ impl<'a> Lexer<'a> {
         let text = self.quoted('"', position)?;
         let digits = text.strip_prefix("0x").or_else(|| text.strip_prefix("0X"));
         digits
-            .and_then(bytes_of_hex)
+            .and_then(|digits| hex::decode(digits).ok())
             .ok_or_else(|| error(position, SelectorErrorKind::ByteString))
     }
 
@@ -330,23 +330,4 @@ fn begins_name(character: char) -> bool {
 
 fn continues_name(character: char) -> bool {
     character.is_alphanumeric() || matches!(character, '_' | '$')
-}
-
-/// `None` if they are no pairs of hex digits.
-fn bytes_of_hex(digits: &str) -> Option<Vec<u8>> {
-    if !digits.len().is_multiple_of(2) {
-        return None;
-    }
-    let digit = |d: u8| {
-        char::from(d)
-            .to_digit(16)
-            .and_then(|value| u8::try_from(value).ok())
-    };
-    let pairs = digits.as_bytes().chunks_exact(2);
-    pairs
-        .map(|pair| match pair {
-            [high, low] => Some(digit(*high)? << 4 | digit(*low)?),
-            _ => None,
-        })
-        .collect()
 }

@@ -423,27 +423,10 @@ fn parse_put_time(date: &str, time: &str) -> Option<Timestamp> {
     if h > 23 || mi > 59 || s > 59 {
         return None;
     }
-    // Days of the civil date, the inverse of `Timestamp::civil`.
-    let year = if m <= 2 { y.checked_sub(1)? } else { y };
-    let (era, yoe) = (year / 400, year % 400);
-    let mp = if m > 2 {
-        m.checked_sub(3)?
-    } else {
-        m.checked_add(9)?
-    };
-    let doy = mp.checked_mul(153)?.checked_add(2)? / 5 + d.checked_sub(1)?;
-    let doe = yoe
-        .checked_mul(365)?
-        .checked_add(yoe / 4)?
-        .checked_sub(yoe / 100)?
-        .checked_add(doy)?;
-    let days = era
-        .checked_mul(146_097)?
-        .checked_add(doe)?
-        .checked_sub(719_468)?;
-    let seconds = days
-        .checked_mul(86_400)?
-        .checked_add(h * 3600 + mi * 60 + s)?;
+    let month = time::Month::try_from(u8::try_from(m).ok()?).ok()?;
+    let first = time::Date::from_calendar_date(y.try_into().ok()?, month, 1).ok()?;
+    let start = u64::try_from(first.midnight().assume_utc().unix_timestamp()).ok()?;
+    let seconds = start + (d - 1) * 86_400 + h * 3600 + mi * 60 + s;
     Some(Timestamp::from_millis(
         seconds.checked_mul(1000)?.checked_add(th * 10)?,
     ))

@@ -97,17 +97,7 @@ macro_rules! bytes_id {
             /// Returns `None` if a character is no digit, the number of digits is odd, or there are too many.
             #[must_use]
             pub fn from_hex(text: &str) -> Option<Self> {
-                let digits = text.as_bytes();
-                if !digits.len().is_multiple_of(2) {
-                    return None;
-                }
-                let mut bytes = Vec::with_capacity(digits.len() / 2);
-                for pair in digits.chunks_exact(2) {
-                    let [high, low] = pair else { return None };
-                    let value = |d: u8| char::from(d).to_digit(16).and_then(|v| u8::try_from(v).ok());
-                    bytes.push(value(*high)? << 4 | value(*low)?);
-                }
-                Self::from_slice(&bytes)
+                Self::from_slice(&hex::decode(text).ok()?)
             }
 
             /// Its bytes.

@@ -14,11 +14,13 @@ mod cipher_spec;
 mod descriptor;
 mod distinguished_name;
 mod failure_record;
+mod glob;
 mod header;
 mod ids;
 mod job;
 mod limits;
 mod message;
+pub mod mqrccf;
 mod names;
 mod pcf;
 mod properties;
@@ -42,6 +44,7 @@ pub use failure_record::{
     CAUSE_LENGTH_MAX, DEATHS_KEPT_MAX, Death, FailureRecord, HOPS_MAX, Intervention,
     LAST_CONSUMER_LENGTH_MAX, PastDeaths, Rejection, Removal, Sent, cause_kept,
 };
+pub use glob::Glob;
 pub use header::{DeadLetterHeader, HeaderError, TransmissionHeader};
 pub use ids::{
     AccountingToken, BodyId, CorrelationId, Epoch, MessageId, ObjectId, Position, QueueManagerId,

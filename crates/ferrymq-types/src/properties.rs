@@ -126,7 +126,7 @@ impl PropertyValue {
             "null" if text.is_empty() => Self::Null,
             "boolean" if text.eq_ignore_ascii_case("true") => Self::Boolean(true),
             "boolean" if text.eq_ignore_ascii_case("false") => Self::Boolean(false),
-            "bytes" => Self::Bytes(bytes_of_hex(text).ok_or(wrong)?),
+            "bytes" => Self::Bytes(hex::decode(text).map_err(|_| wrong)?.into()),
             "int8" => Self::Int8(text.parse().map_err(|_| wrong)?),
             "int16" => Self::Int16(text.parse().map_err(|_| wrong)?),
             "int32" => Self::Int32(text.parse().map_err(|_| wrong)?),
@@ -137,18 +137,6 @@ impl PropertyValue {
             _ => return Err(wrong),
         })
     }
-}
-
-fn bytes_of_hex(text: &str) -> Option<Bytes> {
-    let digit = |d: u8| u8::try_from(char::from(d).to_digit(16)?).ok();
-    let pairs = text.as_bytes().chunks(2);
-    let bytes: Option<Vec<u8>> = pairs
-        .map(|pair| match pair {
-            [high, low] => Some(digit(*high)? << 4 | digit(*low)?),
-            _ => None,
-        })
-        .collect();
-    bytes.map(Bytes::from)
 }
 
 /// A property.

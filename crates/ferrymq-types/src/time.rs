@@ -3,6 +3,8 @@
 use core::fmt;
 use core::time::Duration;
 
+use time::UtcDateTime;
+
 /// A point in time: milliseconds since 1970-01-01T00:00:00Z.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct Timestamp(u64);
@@ -39,45 +41,19 @@ impl Timestamp {
     }
 
     /// `(year, month, day, hour, minute, second, hundredths)` in UTC, for the `YYYYMMDD` and `HHMMSSTH` forms of descriptors
-    /// and headers.
+    /// and headers. Later times than the year 9999 give its last second.
     #[must_use]
     pub fn civil(self) -> (u64, u64, u64, u64, u64, u64, u64) {
-        let (seconds, ms) = (self.0 / 1000, self.0 % 1000);
-        let (days, rest) = (seconds / 86_400, seconds % 86_400);
-        // Days to a date of the proleptic Gregorian calendar, counted from 0000-03-01 in eras of 400 years.
-        let z = days.saturating_add(719_468);
-        let era = z / 146_097;
-        let doe = z % 146_097;
-        let yoe = doe
-            .saturating_sub(doe / 1460)
-            .saturating_add(doe / 36_524)
-            .saturating_sub(doe / 146_096)
-            / 365;
-        let doy = doe.saturating_sub(
-            yoe.saturating_mul(365)
-                .saturating_add(yoe / 4)
-                .saturating_sub(yoe / 100),
-        );
-        let mp = doy.saturating_mul(5).saturating_add(2) / 153;
-        let day = doy
-            .saturating_sub(mp.saturating_mul(153).saturating_add(2) / 5)
-            .saturating_add(1);
-        let month = if mp < 10 {
-            mp.saturating_add(3)
-        } else {
-            mp.saturating_sub(9)
-        };
-        let year = yoe
-            .saturating_add(era.saturating_mul(400))
-            .saturating_add(u64::from(month <= 2));
+        let seconds = (self.0 / 1000).cast_signed();
+        let t = UtcDateTime::from_unix_timestamp(seconds).unwrap_or(UtcDateTime::MAX);
         (
-            year,
-            month,
-            day,
-            rest / 3600,
-            rest / 60 % 60,
-            rest % 60,
-            ms / 10,
+            t.year().unsigned_abs().into(),
+            u8::from(t.month()).into(),
+            t.day().into(),
+            t.hour().into(),
+            t.minute().into(),
+            t.second().into(),
+            self.0 % 1000 / 10,
         )
     }
 

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use base64::prelude::{BASE64_STANDARD, Engine as _};
 use bytes::Bytes;
 use ferrymq_client::wire;
 use ferrymq_types::{
@@ -92,17 +93,13 @@ struct ReplyTo<'a> {
 /// Message properties by name: numbers, booleans, strings, null; byte strings in hex digits.
 type Properties<'a> = BTreeMap<&'a str, serde_json::Value>;
 
-fn hexadecimal_digits(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
-}
-
 fn properties(descriptor: &wire::MessageDescriptor) -> Properties<'_> {
     use wire::property::Value as V;
     let named = descriptor.properties.iter().map(|property| {
         let value = match &property.value {
             None => serde_json::Value::Null,
             Some(V::Boolean(value)) => (*value).into(),
-            Some(V::Bytes(value)) => hexadecimal_digits(value).into(),
+            Some(V::Bytes(value)) => hex::encode(value).into(),
             Some(V::Int8(value) | V::Int16(value) | V::Int32(value)) => (*value).into(),
             Some(V::Int64(value)) => (*value).into(),
             Some(V::Float32(value)) => (*value).into(),
@@ -289,7 +286,7 @@ fn header_time(date: &str, time: &str) -> Option<String> {
 
 fn body(data: &[u8], decoding: Decoding) -> (&'static str, Body<'_>) {
     let Ok(text) = core::str::from_utf8(data) else {
-        return ("base64", Body::Base64(base64(data)));
+        return ("base64", Body::Base64(BASE64_STANDARD.encode(data)));
     };
     // Printed as it is, JSON must not break the line that it is printed on.
     let may_be_json = decoding == Decoding::Readable
@@ -299,26 +296,6 @@ fn body(data: &[u8], decoding: Decoding) -> (&'static str, Body<'_>) {
         Ok(json) if may_be_json && json.get().len() == text.len() => ("json", Body::Json(json)),
         Ok(_) | Err(_) => ("text", Body::Text(text)),
     }
-}
-
-/// Base64 with padding. Source: RFC 4648, section 4.
-fn base64(data: &[u8]) -> String {
-    const ALPHABET: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-    let mut text = String::with_capacity(data.len().div_ceil(3).saturating_mul(4));
-    for chunk in data.chunks(3) {
-        let byte = |i: usize| u32::from(chunk.get(i).copied().unwrap_or(0));
-        let group = byte(0) << 16 | byte(1) << 8 | byte(2);
-        for digit in 0..4usize {
-            if digit > chunk.len() {
-                text.push('=');
-                continue;
-            }
-            let index = group >> (18 - 6 * digit) & 0x3f;
-            let letter = usize::try_from(index).ok().and_then(|i| ALPHABET.get(i));
-            text.push(char::from(*letter.unwrap_or(&b'=')));
-        }
-    }
-    text
 }
 
 pub(crate) fn message_id(descriptor: &wire::MessageDescriptor) -> String {
@@ -503,7 +480,7 @@ pub(crate) fn hexadecimal(number: u64, d: &wire::MessageDescriptor, data: &Bytes
 /// Sixteen bytes a line: offset, pairs of bytes, characters.
 fn hexadecimal_lines(data: &[u8]) -> impl Iterator<Item = String> {
     data.chunks(16).enumerate().map(|(index, chunk)| {
-        let pair = |pair: &[u8]| pair.iter().map(|b| format!("{b:02X}")).collect::<String>();
+        let pair = |pair: &[u8]| hex::encode_upper(pair);
         let pairs: Vec<String> = chunk.chunks(2).map(pair).collect();
         let character = |b: &u8| {
             if (0x20..0x7f).contains(b) {
@@ -611,19 +588,6 @@ pub(crate) mod tests {
         check(b"{} ", Decoding::Readable, "text", r#""{} ""#);
         check(b"", Decoding::Readable, "text", r#""""#);
         check(b"\xff\x00", Decoding::Exact, "base64", r#""/wA=""#);
-    }
-
-    #[test]
-    fn base64_is_that_of_the_standard() {
-        for (data, text) in [
-            ("", ""),
-            ("f", "Zg=="),
-            ("fo", "Zm8="),
-            ("foo", "Zm9v"),
-            ("foobar", "Zm9vYmFy"),
-        ] {
-            assert_eq!(base64(data.as_bytes()), text);
-        }
     }
 
     #[test]

@@ -4,6 +4,7 @@ use core::fmt;
 use core::str::FromStr;
 use std::time::Duration;
 
+use ferrymq_qmgr::config::{ByteSize, Interval};
 use ferrymq_types::{
     CorrelationId, MessageId, Property, PropertyValue, QueueManagerName, QueueName, ReasonCode,
     Timestamp,
@@ -25,39 +26,15 @@ pub(crate) fn duration(text: &str) -> Result<Duration, String> {
         return Ok(Duration::ZERO);
     }
     let wrong = || format!("`{text}` is not a valid duration; examples: 500ms, 10s, 5m, 2h, 30d");
-    let unit_at = text.find(|c: char| !c.is_ascii_digit()).ok_or_else(wrong)?;
-    let (number, unit) = text.split_at(unit_at);
-    let number: u64 = number.parse().map_err(|_| wrong())?;
-    let unit_ms: u64 = match unit {
-        "ms" => 1,
-        "s" => 1000,
-        "m" => 60_000,
-        "h" => 3_600_000,
-        "d" => 86_400_000,
-        _ => return Err(wrong()),
-    };
-    number
-        .checked_mul(unit_ms)
-        .map(Duration::from_millis)
-        .ok_or_else(wrong)
+    let interval = Interval::parse(text).filter(|_| !text.contains(char::is_whitespace));
+    Ok(interval.ok_or_else(wrong)?.0)
 }
 
 /// A number of bytes: `1024`, `64KiB`, `1MiB`, `2GiB`.
 pub(crate) fn byte_count(text: &str) -> Result<usize, String> {
     let wrong = || format!("`{text}` is not a valid size; examples: 1024, 64KiB, 1MiB, 2GiB");
-    let unit_at = text
-        .find(|c: char| !c.is_ascii_digit())
-        .unwrap_or(text.len());
-    let (number, unit) = text.split_at(unit_at);
-    let number: usize = number.parse().map_err(|_| wrong())?;
-    let unit: usize = match unit {
-        "" => 1,
-        "KiB" => 1024,
-        "MiB" => 1024 * 1024,
-        "GiB" => 1024 * 1024 * 1024,
-        _ => return Err(wrong()),
-    };
-    number.checked_mul(unit).ok_or_else(wrong)
+    let size = ByteSize::parse(text).ok_or_else(wrong)?;
+    usize::try_from(size.0).map_err(|_| wrong())
 }
 
 /// The length of a message that says who sent it and when.

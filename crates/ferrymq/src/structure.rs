@@ -64,11 +64,7 @@ fn value(value: PcfValue) -> Value {
         PcfValue::Texts(texts) => texts.into(),
         PcfValue::Long(number) => number.into(),
         PcfValue::Group(parts) => Value::Object(named(parts).into_iter().collect()),
-        PcfValue::Bytes(bytes) => bytes
-            .iter()
-            .map(|byte| format!("{byte:02x}"))
-            .collect::<String>()
-            .into(),
+        PcfValue::Bytes(bytes) => hex::encode(bytes).into(),
     }
 }
 

@@ -9,7 +9,7 @@ use ferrymq_channel::{
 };
 use ferrymq_engine::{Failure, Reply, Request, Resolution};
 use ferrymq_objects::{Channel, QueueManager, RequesterChannel, SenderChannel};
-use ferrymq_types::{ChannelName, QueueManagerName, ReasonCode};
+use ferrymq_types::{ChannelName, QueueManagerName, ReasonCode, mqrccf};
 use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
 use tokio_util::task::TaskTracker;
@@ -49,10 +49,10 @@ impl ChannelCommandError {
     /// `MQRCCF_*` or `MQRC_*`.
     pub(crate) fn reason(&self) -> ReasonCode {
         match self {
-            Self::NotFound(_) => ReasonCode::new(4032),
-            Self::InUse(_) => ReasonCode::new(4031),
-            Self::NotActive(_) => ReasonCode::new(4064),
-            Self::WrongType(_) => ReasonCode::new(4034),
+            Self::NotFound(_) => mqrccf::CHANNEL_NOT_FOUND,
+            Self::InUse(_) => mqrccf::CHANNEL_IN_USE,
+            Self::NotActive(_) => mqrccf::CHANNEL_NOT_ACTIVE,
+            Self::WrongType(_) => mqrccf::WRONG_CHANNEL_TYPE,
             Self::SeveralInDoubt => ReasonCode::CHANNEL_INDOUBT,
             Self::OtherBatch => ReasonCode::CHANNEL_SEQUENCE_ERROR,
             Self::Ping(failure) => failure.reason,

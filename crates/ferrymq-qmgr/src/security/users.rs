@@ -8,7 +8,7 @@ use ferrymq_metadata::{UserAccount, Users};
 use ferrymq_objects::Command;
 use ferrymq_proto::admin_v1 as pb;
 use ferrymq_proto::status::CallError;
-use ferrymq_types::ReasonCode;
+use ferrymq_types::{ReasonCode, mqrccf};
 
 use super::principal::LOCAL;
 use super::{error, shorten};
@@ -22,11 +22,6 @@ const GROUPS_MAX: usize = 64;
 const USERS_MAX: usize = 10_000;
 /// How long a change waits for the nodes of a new cluster to agree on a command version.
 const VERSION_TIMEOUT: Duration = Duration::from_secs(5);
-
-/// `MQRCCF_OBJECT_ALREADY_EXISTS`.
-const ALREADY_EXISTS: ReasonCode = ReasonCode::new(4001);
-/// `MQRCCF_ATTR_VALUE_ERROR`.
-const INVALID_VALUE: ReasonCode = ReasonCode::new(4005);
 
 /// Whether the user must exist beforehand.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -42,7 +37,7 @@ pub(crate) async fn store(
     change: pb::UpdateUserRequest,
     mode: Mode,
 ) -> Result<pb::User, CallError> {
-    validate(&change).map_err(|text| error(INVALID_VALUE, text))?;
+    validate(&change).map_err(|text| error(mqrccf::ATTR_VALUE_ERROR, text))?;
     let name = change.name.as_str();
     let hash = match change.password {
         Some(password) => Some(node.security().authenticator.hash(password).await?),
@@ -53,7 +48,7 @@ pub(crate) async fn store(
     match (before, mode) {
         (Some(_), Mode::Add) => {
             return Err(error(
-                ALREADY_EXISTS,
+                mqrccf::OBJECT_ALREADY_EXISTS,
                 format!("user '{name}' already exists"),
             ));
         }

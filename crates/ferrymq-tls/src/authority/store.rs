@@ -4,6 +4,8 @@ use std::fs::{File, OpenOptions};
 use std::io::{self, Write};
 use std::path::Path;
 
+use base64::prelude::{BASE64_STANDARD, Engine as _};
+
 use super::CertificatePaths;
 use crate::error::TlsError;
 
@@ -74,7 +76,7 @@ fn create_new(path: &Path, _mode: u32) -> io::Result<File> {
 /// PEM text of DER bytes.
 pub(super) fn pem(label: &str, der: &[u8]) -> String {
     let mut text = format!("-----BEGIN {label}-----\n");
-    for (index, c) in base64(der).chars().enumerate() {
+    for (index, c) in BASE64_STANDARD.encode(der).chars().enumerate() {
         if index > 0 && index % 64 == 0 {
             text.push('\n');
         }
@@ -82,46 +84,4 @@ pub(super) fn pem(label: &str, der: &[u8]) -> String {
     }
     text.push_str(&format!("\n-----END {label}-----\n"));
     text
-}
-
-fn base64(bytes: &[u8]) -> String {
-    const ALPHABET: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-    let mut text = String::new();
-    for chunk in bytes.chunks(3) {
-        let group = chunk
-            .iter()
-            .chain(std::iter::repeat(&0))
-            .take(3)
-            .fold(0u32, |sum, byte| sum << 8 | u32::from(*byte));
-        for place in 0..4usize {
-            if place > chunk.len() {
-                text.push('=');
-            } else {
-                let index = (group >> (18 - 6 * place)) & 0x3f;
-                // `index` is below 64.
-                let letter = ALPHABET.get(index as usize).copied().unwrap_or(b'=');
-                text.push(char::from(letter));
-            }
-        }
-    }
-    text
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn base64_pads() {
-        for (bytes, text) in [
-            (&b""[..], ""),
-            (b"f", "Zg=="),
-            (b"fo", "Zm8="),
-            (b"foo", "Zm9v"),
-            (b"foobar", "Zm9vYmFy"),
-            (&[0xff, 0xfe, 0xfd], "//79"),
-        ] {
-            assert_eq!(base64(bytes), text);
-        }
-    }
 }

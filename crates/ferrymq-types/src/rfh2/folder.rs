@@ -352,10 +352,7 @@ fn described(value: &PropertyValue) -> (&'static str, String) {
         PropertyValue::Boolean(value) => {
             (" dt='boolean'", if *value { "1" } else { "0" }.to_owned())
         }
-        PropertyValue::Bytes(bytes) => (
-            " dt='bin.hex'",
-            bytes.iter().map(|byte| format!("{byte:02X}")).collect(),
-        ),
+        PropertyValue::Bytes(bytes) => (" dt='bin.hex'", hex::encode_upper(bytes)),
         PropertyValue::Int8(n) => (" dt='i1'", n.to_string()),
         PropertyValue::Int16(n) => (" dt='i2'", n.to_string()),
         PropertyValue::Int32(n) => (" dt='i4'", n.to_string()),
