@@ -54,7 +54,10 @@ fn a_configuration_of_activemq_becomes_policies() {
     let printed = file(&home, "printed.xml", &text.replace('"', "”"));
     let import = ["config", "import", "--from", "activemq"];
     let (_, err) = check(&home.run(&[&import[..], &[&printed]].concat()), 2);
-    assert!(err.contains("typographic marks: ” in place of \""), "{err}");
+    assert!(
+        err.contains("typographic quotes or dashes: ” in place of \""),
+        "{err}"
+    );
     assert!(err.contains("first on line 2 at character 26"), "{err}");
 
     let plain = file(&home, "activemq.xml", text);
@@ -179,7 +182,7 @@ fn messages_are_moved_to_an_empty_queue_or_added_to_others() {
     );
     let out = moved("MOVE QLOCAL(A) TOQLOCAL(B) TYPE(ADD)", 10);
     assert!(
-        out.contains("FMQ8053E: 1 messages were moved. 1 stay"),
+        out.contains("FMQ8053E: 1 messages were moved. 1 could not be moved"),
         "{out}"
     );
     let out = moved("MOVE QLOCAL(A) TOQLOCAL(NONE)", 10);

@@ -32,7 +32,7 @@ impl Given {
             "PRINCIPAL" | "GROUP" => {
                 let entities = read_entities(clause)?;
                 if self.entities.is_some() {
-                    return Err(wrong(clause, "PRINCIPAL or GROUP is given once"));
+                    return Err(wrong(clause, "PRINCIPAL or GROUP may be given only once"));
                 }
                 self.entities = Some(entities);
             }
@@ -55,7 +55,7 @@ impl Given {
         };
         AuthorityProfile::new(object, text).ok_or_else(|| {
             let message = format!(
-                "not a profile of at most {AUTHORITY_PROFILE_LENGTH_MAX} characters of names, ? and *"
+                "invalid profile: use at most {AUTHORITY_PROFILE_LENGTH_MAX} name characters, ? and *"
             );
             SyntaxError::at(second.end, text, message)
         })
@@ -71,9 +71,8 @@ impl Given {
 /// The users or groups of a clause.
 fn read_entities(clause: &Clause) -> Result<Vec<Entity>, SyntaxError> {
     let entities = several(clause)?.iter().map(|item| {
-        Entity::new(&clause.keyword, &item.text).ok_or_else(|| {
-            SyntaxError::at(item.end, &item.text, "not the name of a user or a group")
-        })
+        Entity::new(&clause.keyword, &item.text)
+            .ok_or_else(|| SyntaxError::at(item.end, &item.text, "invalid user or group name"))
     });
     entities.collect()
 }
@@ -99,7 +98,7 @@ pub(crate) fn set_authorities(second: &Clause, rest: Clauses) -> Result<Statemen
                     "AUTHRMV",
                     "SERVCOMP",
                 ];
-                return Err(wrong(&clause, "not a word of SET AUTHREC").suggest(words));
+                return Err(wrong(&clause, "not a keyword of SET AUTHREC").suggest(words));
             }
         }
     }
@@ -132,7 +131,7 @@ fn authorities(
     for item in several(clause)? {
         let word = item.text.to_ascii_uppercase();
         let found = object.authorities(&word).ok_or_else(|| {
-            SyntaxError::at(item.end, &item.text, "not an authority").suggest(Authority::words())
+            SyntaxError::at(item.end, &item.text, "unknown authority").suggest(Authority::words())
         })?;
         all.extend(found);
     }
@@ -146,7 +145,7 @@ pub(crate) fn delete_authorities(second: &Clause, rest: Clauses) -> Result<State
     for clause in rest {
         if !given.read(&clause)? {
             let words = ["PROFILE", "OBJTYPE", "PRINCIPAL", "GROUP", "SERVCOMP"];
-            return Err(wrong(&clause, "not a word of DELETE AUTHREC").suggest(words));
+            return Err(wrong(&clause, "not a keyword of DELETE AUTHREC").suggest(words));
         }
     }
     Ok(Statement::ChangeAuthorities {
@@ -179,7 +178,7 @@ pub(crate) fn display_rights(second: &Clause, rest: Clauses) -> Result<Statement
             }
             _ => {
                 let words = ["OBJTYPE", "OBJNAME", "PRINCIPAL", "GROUP", "AUTHLIST"];
-                return Err(wrong(&clause, "not a word of DISPLAY ENTAUTH").suggest(words));
+                return Err(wrong(&clause, "not a keyword of DISPLAY ENTAUTH").suggest(words));
             }
         }
     }
@@ -231,7 +230,7 @@ pub(crate) fn display_authorities(
             _ if given.read(&clause)? => {}
             _ => {
                 let words = ["PROFILE", "OBJTYPE", "PRINCIPAL", "GROUP", "MATCH", "ALL"];
-                let error = wrong(&clause, "not a word of DISPLAY AUTHREC");
+                let error = wrong(&clause, "not a keyword of DISPLAY AUTHREC");
                 return Err(error.suggest(words.into_iter().chain(SHOWN)));
             }
         }
@@ -241,7 +240,7 @@ pub(crate) fn display_authorities(
         return Err(SyntaxError::at(
             second.end,
             "",
-            "one user or group is displayed",
+            "give only one user or group",
         ));
     }
     if all.is_some() {

@@ -21,7 +21,7 @@ pub(crate) fn start_channel(second: &Clause, rest: Clauses) -> Result<Statement,
         if clause.keyword == "IGNSTATE" {
             once(&mut ignore, &clause, yes_no(&clause)?)?;
         } else {
-            return Err(wrong(&clause, "not a word of START CHANNEL").suggest(["IGNSTATE"]));
+            return Err(wrong(&clause, "not a keyword of START CHANNEL").suggest(["IGNSTATE"]));
         }
     }
     Ok(Statement::StartChannel {
@@ -54,14 +54,14 @@ pub(crate) fn stop_channel(second: &Clause, rest: Clauses) -> Result<Statement, 
             "IGNSTATE" => once(&mut ignore, &clause, yes_no(&clause)?)?,
             _ => {
                 let words = ["MODE", "STATUS", "CONNAME", "QMNAME", "IGNSTATE"];
-                return Err(wrong(&clause, "not a word of STOP CHANNEL").suggest(words));
+                return Err(wrong(&clause, "not a keyword of STOP CHANNEL").suggest(words));
             }
         }
     }
     // One partner alone cannot be disabled: the channel is.
     let one_partner = connection.is_some() || partner.is_some();
     if one_partner && status == Some(StopStatus::Stopped) {
-        let message = "STATUS(STOPPED) does not go with CONNAME or QMNAME";
+        let message = "STATUS(STOPPED) cannot be combined with CONNAME or QMNAME";
         return Err(SyntaxError::at(second.end, "", message));
     }
     let default = if one_partner {
@@ -87,7 +87,7 @@ fn number(clause: &Clause, limits: core::ops::RangeInclusive<u32>) -> Result<u32
         .ok()
         .filter(|n| limits.contains(n))
         .ok_or_else(|| {
-            let message = format!("allowed is {} to {}", limits.start(), limits.end());
+            let message = format!("expected {} to {}", limits.start(), limits.end());
             SyntaxError::at(item.end, &item.text, message)
         })
 }
@@ -100,7 +100,7 @@ pub(crate) fn reset_channel(second: &Clause, rest: Clauses) -> Result<Statement,
         if clause.keyword == "SEQNUM" {
             once(&mut sequence, &clause, number(&clause, 1..=SEQUENCE_MAX)?)?;
         } else {
-            return Err(wrong(&clause, "not a word of RESET CHANNEL").suggest(["SEQNUM"]));
+            return Err(wrong(&clause, "not a keyword of RESET CHANNEL").suggest(["SEQNUM"]));
         }
     }
     Ok(Statement::ResetChannel {
@@ -117,7 +117,7 @@ fn unit_of_work(clause: &Clause) -> Result<UnitOfWorkId, SyntaxError> {
         .filter(|text| text.len() == digits)
         .and_then(UnitOfWorkId::from_hex)
         .ok_or_else(|| {
-            let message = format!("it takes {digits} hexadecimal digits, as LSTLUWID shows them");
+            let message = format!("expected {digits} hexadecimal digits, as shown in LSTLUWID");
             SyntaxError::at(item.end, &item.text, message)
         })
 }
@@ -134,7 +134,7 @@ pub(crate) fn resolve_channel(second: &Clause, rest: Clauses) -> Result<Statemen
             }
             "LUWID" => once(&mut last_batch, &clause, unit_of_work(&clause)?)?,
             _ => {
-                let error = wrong(&clause, "not a word of RESOLVE CHANNEL");
+                let error = wrong(&clause, "not a keyword of RESOLVE CHANNEL");
                 return Err(error.suggest(["ACTION", "LUWID"]));
             }
         }
@@ -142,7 +142,7 @@ pub(crate) fn resolve_channel(second: &Clause, rest: Clauses) -> Result<Statemen
     let action =
         action.ok_or_else(|| SyntaxError::at(second.end, "", "RESOLVE CHANNEL needs an ACTION"))?;
     if action == ResolveAction::Backout && last_batch.is_some() {
-        let message = "LUWID does not go with ACTION(BACKOUT)";
+        let message = "LUWID cannot be combined with ACTION(BACKOUT)";
         return Err(SyntaxError::at(second.end, "", message));
     }
     Ok(Statement::ResolveChannel {
@@ -160,7 +160,7 @@ pub(crate) fn ping_channel(second: &Clause, rest: Clauses) -> Result<Statement, 
         if clause.keyword == "DATALEN" {
             once(&mut length, &clause, number(&clause, PING_LENGTHS)?)?;
         } else {
-            return Err(wrong(&clause, "not a word of PING CHANNEL").suggest(["DATALEN"]));
+            return Err(wrong(&clause, "not a keyword of PING CHANNEL").suggest(["DATALEN"]));
         }
     }
     Ok(Statement::PingChannel {

@@ -16,7 +16,7 @@ pub(crate) fn profile(clause: &Clause) -> Result<String, SyntaxError> {
     if is_channel_profile(&item.text) {
         return Ok(item.text.clone());
     }
-    let message = "not a channel name of at most 20 characters, nor a pattern of them with *";
+    let message = "expected a channel name or a pattern with *, at most 20 characters";
     Err(SyntaxError::at(item.end, &item.text, message))
 }
 
@@ -42,7 +42,7 @@ pub(crate) fn set_channel_rule(second: &Clause, rest: Clauses) -> Result<Stateme
         return Err(SyntaxError::at(second.end, "", "TYPE is required"));
     };
     if rule_type == ChannelRuleType::BlockAddress && profile != "*" {
-        let message = "TYPE(BLOCKADDR) is for all channels: CHLAUTH('*')";
+        let message = "TYPE(BLOCKADDR) applies to all channels: use CHLAUTH('*')";
         return Err(wrong(second, message));
     }
     let mut collector = Collector::new("CHLAUTH".to_owned());
@@ -74,7 +74,7 @@ pub(crate) fn refresh_security(second: &Clause, rest: Clauses) -> Result<Stateme
     let mut found = None;
     for clause in rest {
         if clause.keyword != "TYPE" {
-            return Err(wrong(&clause, "not a word of REFRESH SECURITY").suggest(["TYPE"]));
+            return Err(wrong(&clause, "not a keyword of REFRESH SECURITY").suggest(["TYPE"]));
         }
         let types = ["AUTHSERV", "CONNAUTH", "SSL"];
         let chosen = choice(&clause, &types, core::convert::identity)?;

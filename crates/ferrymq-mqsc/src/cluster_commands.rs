@@ -40,12 +40,12 @@ pub(crate) fn suspension(
                 } else {
                     &["CLUSTER", "CLUSNL"]
                 };
-                let error = wrong(&clause, "not a word of this command");
+                let error = wrong(&clause, "not a keyword of this command");
                 return Err(error.suggest(words.iter().copied()));
             }
         }
     }
-    let missing = || SyntaxError::at(second.end, "", "it needs CLUSTER or CLUSNL");
+    let missing = || SyntaxError::at(second.end, "", "CLUSTER or CLUSNL is required");
     Ok(Statement::Suspension {
         suspend,
         clusters: clusters.ok_or_else(missing)?,
@@ -61,7 +61,7 @@ pub(crate) fn refresh_cluster(second: &Clause, rest: Clauses) -> Result<Statemen
     let mut repositories = None;
     for clause in rest {
         if clause.keyword != "REPOS" {
-            return Err(wrong(&clause, "not a word of REFRESH CLUSTER").suggest(["REPOS"]));
+            return Err(wrong(&clause, "not a keyword of REFRESH CLUSTER").suggest(["REPOS"]));
         }
         once(&mut repositories, &clause, yes_no(&clause)?)?;
     }
@@ -93,7 +93,7 @@ pub(crate) fn remove_from_cluster(
             "QUEUES" => once(&mut queues, &clause, yes_no(&clause)?)?,
             _ => {
                 let words = ["ACTION", "QMID", "QMNAME", "QUEUES"];
-                return Err(wrong(&clause, "not a word of RESET CLUSTER").suggest(words));
+                return Err(wrong(&clause, "not a keyword of RESET CLUSTER").suggest(words));
             }
         }
     }

@@ -244,7 +244,7 @@ impl DisplayParts {
             "QMNAME" => &mut self.check.queue_manager,
             "SSLPEER" => &mut self.check.peer_name,
             "SSLCERTI" => &mut self.check.issuer_name,
-            _ => return Err(wrong(clause, "not a word of DISPLAY CHLAUTH")),
+            _ => return Err(wrong(clause, "not a keyword of DISPLAY CHLAUTH")),
         };
         slot.clone_from(&value(clause)?.text);
         Ok(())
@@ -368,14 +368,14 @@ impl DisplayParts {
             }
             full => {
                 let Some(kind) = queue_kind(full) else {
-                    let message = "allowed is QLOCAL, QREMOTE, QALIAS, QMODEL, ALL";
+                    let message = "expected QLOCAL, QREMOTE, QALIAS, QMODEL, ALL";
                     let error = SyntaxError::at(item.end, &item.text, message);
                     return Err(error.suggest(["QLOCAL", "QREMOTE", "QALIAS", "QMODEL"]));
                 };
                 if let DisplayNoun::Queue { kind: Some(asked) } = self.noun
                     && asked != kind
                 {
-                    let message = format!("TYPE does not go with {}", asked.noun());
+                    let message = format!("TYPE cannot be combined with {}", asked.noun());
                     return Err(SyntaxError::at(item.end, &item.text, message));
                 }
                 self.noun = DisplayNoun::Queue { kind: Some(kind) };
@@ -452,7 +452,7 @@ impl DisplayParts {
         let given = operator.text.to_ascii_uppercase();
         let Some(chosen) = Operator::ALL.into_iter().find(|o| o.word() == given) else {
             let words = Operator::ALL.map(Operator::word).join(", ");
-            return Err(at(operator, format!("not an operator: allowed is {words}")));
+            return Err(at(operator, format!("not an operator: expected {words}")));
         };
         let fits = match chosen {
             Operator::Less
@@ -468,13 +468,13 @@ impl DisplayParts {
             | Operator::ExcludesLike => found.list,
         };
         if !fits || found.flag {
-            let message = format!("{} cannot be compared so", found.keyword);
+            let message = format!("{} does not support this operator", found.keyword);
             return Err(at(operator, message));
         }
         let text = compared.text.trim_end_matches(' ');
         let filter_value = if found.number {
             let number = text.parse().ok().filter(|_| !text.starts_with('+'));
-            let message = format!("{} is a number", found.keyword);
+            let message = format!("{} must be compared with a number", found.keyword);
             FilterValue::Number(number.ok_or_else(|| at(compared, message))?)
         } else {
             FilterValue::Text(text.to_owned())

@@ -44,7 +44,7 @@ impl core::fmt::Display for Finding {
             FindingKind::NoEffect | FindingKind::Missed => {
                 write!(f, " has no effect: {}", self.why)
             }
-            FindingKind::LeadsNowhere => write!(f, " leads nowhere: {}", self.why),
+            FindingKind::LeadsNowhere => write!(f, " is unusable: {}", self.why),
         }
     }
 }
@@ -190,7 +190,7 @@ fn missing(
             match queue_manager.queues.get(&name) {
                 None => Some(format!("there is no queue {name}")),
                 Some(Queue::Local(q)) if transmits && q.usage != Usage::Transmission => {
-                    Some(format!("queue {name} is no transmission queue"))
+                    Some(format!("queue {name} is not a transmission queue"))
                 }
                 Some(Queue::Local(_) | Queue::Remote(_) | Queue::Alias(_) | Queue::Model(_)) => {
                     None

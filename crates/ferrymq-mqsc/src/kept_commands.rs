@@ -78,7 +78,7 @@ pub(crate) fn act_on_listener(
             once(&mut ignore, &clause, yes_no(&clause)?)?;
         } else {
             return Err(
-                wrong(&clause, format!("not a word of {verb} LISTENER")).suggest(["IGNSTATE"])
+                wrong(&clause, format!("not a keyword of {verb} LISTENER")).suggest(["IGNSTATE"])
             );
         }
     }

@@ -93,7 +93,7 @@ impl<'a> Lexer<'a> {
                 return Err(SyntaxError::at(
                     self.text.len(),
                     rest,
-                    "the closing apostrophe is missing",
+                    "the closing quote is missing",
                 ));
             };
             text.push_str(rest.get(..end).unwrap_or_default());
@@ -120,7 +120,7 @@ impl<'a> Lexer<'a> {
             self.skip_separators();
             match self.peek() {
                 None => {
-                    let message = "the closing bracket is missing";
+                    let message = "the closing parenthesis is missing";
                     return Err(SyntaxError::at(self.text.len().max(opened), "", message));
                 }
                 Some(')') => {
@@ -129,7 +129,7 @@ impl<'a> Lexer<'a> {
                 }
                 Some('(') => {
                     self.advance(1);
-                    let message = "a value with brackets needs apostrophes";
+                    let message = "a value with parentheses needs single quotes";
                     return Err(SyntaxError::at(self.at, "(", message));
                 }
                 Some('\'') => items.push(self.quoted()?),
@@ -140,7 +140,7 @@ impl<'a> Lexer<'a> {
                         |c: char| is_plain(c) || (c == '+' && inserts) || (c == '-' && node_names);
                     if let Some(bad) = word.chars().find(|c| !good(*c)) {
                         let message =
-                            format!("a value with the character {bad:?} needs apostrophes");
+                            format!("a value with the character {bad:?} needs single quotes");
                         return Err(SyntaxError::at(end, word, message));
                     }
                     items.push(Item {
@@ -181,19 +181,19 @@ pub(crate) fn lex(text: &str) -> Result<Vec<Clause>, SyntaxError> {
                 let items = lexer.items(keyword, opened)?;
                 let last = clauses.last_mut().filter(|c| c.items.is_none());
                 let Some(last) = last else {
-                    let message = "a bracket without a keyword before it";
+                    let message = "a parenthesis without a keyword before it";
                     return Err(SyntaxError::at(opened.saturating_add(1), "(", message));
                 };
                 last.items = Some(items);
                 last.end = lexer.at;
             }
             Some(')') => {
-                let message = "a closing bracket without an opening one";
+                let message = "a closing parenthesis without an opening one";
                 return Err(SyntaxError::at(lexer.at.saturating_add(1), ")", message));
             }
             Some('\'') => {
                 let item = lexer.quoted()?;
-                let message = "a text in apostrophes belongs in brackets after a keyword";
+                let message = "a quoted string belongs in parentheses after a keyword";
                 return Err(SyntaxError::at(item.end, &item.text, message));
             }
             Some(_) => {

@@ -38,7 +38,7 @@ fn parse_command(command: &str) -> Result<Statement, SyntaxError> {
         clauses: clauses.into_iter(),
     };
     let Some(first) = rest.next() else {
-        return Err(SyntaxError::at(0, "", "there is no command"));
+        return Err(SyntaxError::at(0, "", "the command is empty"));
     };
     if matches!(first.keyword.as_str(), "END" | "QUIT" | "EXIT") && first.items.is_none() {
         return rest.none_left().map(|()| Statement::End);
@@ -47,12 +47,12 @@ fn parse_command(command: &str) -> Result<Statement, SyntaxError> {
         return Err(wrong(&first, "not a command").suggest(words::verbs()));
     };
     let Some(second) = rest.next() else {
-        let message = format!("{verb} needs to say what of");
+        let message = format!("{verb} needs an object type");
         return Err(SyntaxError::at(first.end, "", message));
     };
     let nouns = words::nouns(verb);
     let Some(noun) = words::noun(&second.keyword).filter(|n| nouns.contains(n)) else {
-        let message = format!("{verb} does not go with this");
+        let message = format!("not a valid object type for {verb}");
         return Err(wrong(&second, message).suggest(nouns.iter().copied()));
     };
     if let ("DEFINE" | "ALTER", "CHANNEL" | "LISTENER", Ok(name)) = (verb, noun, value(&second))
@@ -81,7 +81,7 @@ impl Clauses {
     fn none_left(mut self) -> Result<(), SyntaxError> {
         match self.next() {
             None => Ok(()),
-            Some(clause) => Err(wrong(&clause, "nothing may follow")),
+            Some(clause) => Err(wrong(&clause, "unexpected text after the command")),
         }
     }
 }
@@ -147,25 +147,25 @@ fn statement(
 pub(crate) fn value(clause: &Clause) -> Result<&Item, SyntaxError> {
     match clause.items.as_deref() {
         Some([item]) => Ok(item),
-        Some([]) => Err(wrong(clause, "the brackets are empty")),
+        Some([]) => Err(wrong(clause, "the parentheses are empty")),
         Some([_, second, ..]) => Err(SyntaxError::at(
             second.end,
             &second.text,
             format!(
-                "{} takes one value; blanks and commas need apostrophes",
+                "{} takes one value; spaces and commas need single quotes",
                 clause.keyword
             ),
         )),
         None => Err(wrong(
             clause,
-            format!("{} needs a value in brackets", clause.keyword),
+            format!("{} needs a value in parentheses", clause.keyword),
         )),
     }
 }
 
 /// The values of a clause that may have several.
 pub(crate) fn several(clause: &Clause) -> Result<&[Item], SyntaxError> {
-    let message = || format!("{} needs values in brackets", clause.keyword);
+    let message = || format!("{} needs values in parentheses", clause.keyword);
     clause
         .items
         .as_deref()
@@ -225,7 +225,7 @@ pub(crate) fn yes_no(clause: &Clause) -> Result<bool, SyntaxError> {
     match item.text.to_ascii_uppercase().as_str() {
         "YES" => Ok(true),
         "NO" => Ok(false),
-        _ => Err(SyntaxError::at(item.end, &item.text, "allowed is YES, NO")),
+        _ => Err(SyntaxError::at(item.end, &item.text, "expected YES, NO")),
     }
 }
 
@@ -242,7 +242,7 @@ pub(crate) fn choice<T: Copy>(
         .find(|v| word(*v) == given)
         .ok_or_else(|| {
             let allowed: Vec<&str> = all.iter().map(|v| word(*v)).collect();
-            let message = format!("allowed is {}", allowed.join(", "));
+            let message = format!("expected {}", allowed.join(", "));
             SyntaxError::at(item.end, &item.text, message).suggest(allowed)
         })
 }
@@ -291,7 +291,7 @@ pub(crate) fn channel_type(clause: &Clause) -> Result<ChannelType, SyntaxError> 
         return Ok(ChannelType::NotSupported(format!("CHLTYPE({word})")));
     }
     let words: Vec<&str> = channel_types().collect();
-    let message = format!("not a channel type: allowed is {}", words.join(", "));
+    let message = format!("not a channel type: expected {}", words.join(", "));
     Err(SyntaxError::at(item.end, &item.text, message).suggest(words))
 }
 
@@ -444,12 +444,12 @@ fn move_queue(second: &Clause, rest: Clauses) -> Result<Statement, SyntaxError> 
                 once(&mut kind, &clause, word)?;
             }
             _ => {
-                let error = wrong(&clause, "not a word of MOVE QLOCAL");
+                let error = wrong(&clause, "not a keyword of MOVE QLOCAL");
                 return Err(error.suggest(["TOQLOCAL", "TYPE"]));
             }
         }
     }
-    let missing = || SyntaxError::at(second.end, "", "it needs TOQLOCAL");
+    let missing = || SyntaxError::at(second.end, "", "TOQLOCAL is required");
     Ok(Statement::MoveQueue {
         from,
         to: to.ok_or_else(missing)?,
@@ -577,7 +577,7 @@ fn delete(noun: &str, second: &Clause, rest: Clauses) -> Result<Statement, Synta
                 } else {
                     &["IGNSTATE", "AUTHREC"]
                 };
-                let error = wrong(&clause, "not a word of DELETE");
+                let error = wrong(&clause, "not a keyword of DELETE");
                 return Err(error.suggest(words.iter().copied()));
             }
         }

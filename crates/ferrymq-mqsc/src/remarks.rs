@@ -109,7 +109,7 @@ impl Statement {
         });
         let shares = self.shares_dead_letter_queue().then(|| OperatorMessage {
             id: "FMQ8014W",
-            text: "With DLQMODE(SHARED) the dead messages of many queues lie on one: who looks after one of them has to pick its own. DLQMODE(INDIVIDUAL) keeps them apart.".to_owned(),
+            text: "DLQMODE(SHARED) mixes dead letters from several queues, so operators must filter them by origin. DLQMODE(INDIVIDUAL) keeps them apart.".to_owned(),
         });
         missed
             .chain(placeholder)

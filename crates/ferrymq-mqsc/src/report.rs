@@ -218,12 +218,14 @@ impl Answer {
     pub fn queue_moved(moved: u64, held: u64, refused: Option<(u64, ReasonCode)>) -> Self {
         let mut text = format!("{moved} messages were moved.");
         if held > 0 {
-            text.push_str(&format!(" {held} stay, as somebody has them in hand."));
+            text.push_str(&format!(" {held} locked messages were not moved."));
         }
         let Some((count, reason)) = refused else {
             return Self::done("FMQ8052I", &text);
         };
-        text.push_str(&format!(" {count} stay, the first one for {reason}."));
+        text.push_str(&format!(
+            " {count} could not be moved; the first failed with {reason}."
+        ));
         Self::message(
             &OperatorMessage {
                 id: "FMQ8053E",
@@ -260,7 +262,7 @@ impl Answer {
             ),
             mqrccf::WRONG_CHANNEL_TYPE => (
                 "FMQ8001E",
-                format!("Channel '{object}' is of a type that the command is not for."),
+                format!("The command does not apply to the type of channel '{object}'."),
             ),
             mqrccf::CHANNEL_NOT_FOUND => ("AMQ8227E", format!("Channel {object} not found.")),
             mqrccf::CHL_STATUS_NOT_FOUND => ("AMQ8420I", "Channel Status not found.".to_owned()),
@@ -418,7 +420,7 @@ impl Answer {
     #[must_use]
     pub fn listener_not_started(name: &str, port: u32, listens_on: &str) -> Self {
         let text = format!(
-            "Listener '{name}' is not started on port {port}: this node listens on {listens_on}, as listen.mq of its configuration says."
+            "Listener '{name}' is not started on port {port}: this node listens on {listens_on}, set by listen.mq in its configuration."
         );
         let id = "FMQ8028E";
         Self::message(&OperatorMessage { id, text }, mqrccf::COMMAND_FAILED)
@@ -428,7 +430,7 @@ impl Answer {
     #[must_use]
     pub fn listener_not_stopped(name: &str, listens_on: &str) -> Self {
         let text = format!(
-            "Listener '{name}' is not stopped: this node listens on {listens_on} for all of its queue managers. STOP CHANNEL keeps applications and other queue managers away."
+            "Listener '{name}' is not stopped: this node listens on {listens_on} for all of its queue managers. Use STOP CHANNEL to block applications and other queue managers."
         );
         let id = "FMQ8054W";
         Self::done(id, &text)

@@ -25,7 +25,7 @@ pub(crate) fn clear_topic(second: &Clause, rest: Clauses) -> Result<Statement, S
             "CLRTYPE" => (&mut cleared, &["RETAINED"]),
             "SCOPE" => (&mut scope, &["LOCAL", "GLOBAL"]),
             _ => {
-                let error = wrong(&clause, "not a word of CLEAR TOPICSTR");
+                let error = wrong(&clause, "not a keyword of CLEAR TOPICSTR");
                 return Err(error.suggest(["CLRTYPE", "SCOPE"]));
             }
         };

@@ -134,12 +134,12 @@ impl AttributeForm {
                 format!("{}, or a number from {min} to {max}", words.join(", "))
             }
             Self::Thousandths { min, max } => format!(
-                "a number from {} to {} with at most three digits behind the point",
+                "a number from {} to {} with at most three decimal places",
                 AttributeValue::thousandths(min).as_str().unwrap_or_default(),
                 AttributeValue::thousandths(max).as_str().unwrap_or_default()
             ),
             Self::NamePart => {
-                "a part of the name of a queue (at most 47 characters of A-Z a-z 0-9 . / _ %) or blank"
+                "a queue name prefix or suffix (at most 47 characters of A-Z a-z 0-9 . / _ %) or blank"
                     .to_owned()
             }
             Self::Text { max: 0 } => "blank".to_owned(),
@@ -147,12 +147,12 @@ impl AttributeForm {
                 format!("text of at most {max} characters without control characters")
             }
             Self::List { items, item } => format!(
-                "at most {items} texts of at most {item} characters without control characters"
+                "at most {items} values of at most {item} characters without control characters"
             ),
             Self::Words(words) => words.join(", "),
             Self::WordList(words) => format!("one or more of {}", words.join(", ")),
             Self::Secret => format!("text of at most {SECRET_LENGTH_MAX} characters"),
-            Self::Flag => "no value: the word stands alone".to_owned(),
+            Self::Flag => "the keyword without a value".to_owned(),
             Self::QueueName => {
                 "the name of a queue (at most 48 characters of A-Z a-z 0-9 . / _ %) or blank"
                     .to_owned()
@@ -459,7 +459,7 @@ pub enum AttributeProblem {
     #[error("is given more than once")]
     Repeated,
     /// Its value is not allowed.
-    #[error("does not take the value '{given}': allowed is {allowed}")]
+    #[error("does not take the value '{given}': expected {allowed}")]
     Value {
         /// The value, shortened.
         given: String,

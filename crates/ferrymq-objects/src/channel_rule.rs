@@ -418,7 +418,7 @@ impl ChannelRule {
                     "MCAUSER",
                     AttributeProblem::Value {
                         given: self.mca_user.clone(),
-                        allowed: "nothing unless USERSRC is MAP".to_owned(),
+                        allowed: "a blank value unless USERSRC is MAP".to_owned(),
                     },
                 ))
             }

@@ -359,7 +359,7 @@ impl Queue {
                 let problem = AttributeProblem::Value {
                     given: "XMITQ".to_owned(),
                     allowed: format!(
-                        "another one while {keyword} says that the queue is in a cluster"
+                        "another usage, because {keyword} puts the queue in a cluster"
                     ),
                 };
                 Err(AttributeError::new("USAGE", problem))

@@ -458,7 +458,7 @@ pub enum CommandError {
         found: ObjectKind,
     },
     /// The name is not one.
-    #[error("'{name}' is not a name: {why}")]
+    #[error("'{name}' is not a valid name: {why}")]
     Name {
         /// What was given, shortened.
         name: String,
@@ -570,7 +570,7 @@ impl CommandError {
             Self::Version { .. } => message("AMQ8101S", format!("Unexpected error: {self}.")),
             Self::NotYet { .. } => message(
                 "FMQ8050E",
-                "This needs every node of the cluster to run this release of FerryMQ: start those that are down, and upgrade those that are older."
+                "This command needs every node of the cluster to run this release of FerryMQ. Start the stopped nodes and upgrade the older ones."
                     .to_owned(),
             ),
             Self::Changed { what, last } => {
@@ -582,7 +582,7 @@ impl CommandError {
                 message(
                     "FMQ8051E",
                     format!(
-                        "{what} was changed by {by} on {date} at {time} UTC, after you looked at it. Display it, then repeat the command if it is still right."
+                        "{what} was changed by {by} on {date} at {time} UTC, after you last read it. Display it, then repeat the command if it still applies."
                     ),
                 )
             }

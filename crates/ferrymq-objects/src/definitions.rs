@@ -394,7 +394,8 @@ fn set_channel_rule(
     if !is_channel_profile(&profile) {
         return Err(CommandError::Name {
             name: shorten(&profile),
-            why: "a profile has at most 20 characters of a channel name and *".to_owned(),
+            why: "a profile is a channel name or a pattern with *, at most 20 characters"
+                .to_owned(),
         });
     }
     let found = queue_manager.channel_rules.get(&profile);

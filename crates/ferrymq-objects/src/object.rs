@@ -22,8 +22,7 @@ pub(crate) fn queue_name(text: &str) -> Result<QueueName, CommandError> {
     if name.is_poison_queue() {
         return Err(CommandError::Name {
             name: shorten(text),
-            why: "a poison queue is made when a message comes to it, and not by a command"
-                .to_owned(),
+            why: "poison queues are created automatically and cannot be defined".to_owned(),
         });
     }
     Ok(name)

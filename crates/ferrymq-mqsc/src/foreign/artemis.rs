@@ -44,7 +44,7 @@ struct Setting<'a> {
 pub(super) fn read(root: Element<'_>) -> Result<Reading, NotReadable> {
     if ["beans", "broker", "destinationPolicy", "plugins"].contains(&root.name()) {
         let why = format!(
-            "{} is of ActiveMQ Classic: use --from activemq",
+            "{} is an ActiveMQ Classic element: use --from activemq",
             root.name()
         );
         return Err(NotReadable(why));
@@ -106,7 +106,7 @@ fn words(reading: &mut Reading, element: Element<'_>) {
             .iter()
             .find(|(name, value)| given.name == *name && given.value != *value);
         if let Some((name, value)) = other {
-            let why = format!("here it is {value:?}: write the patterns so");
+            let why = format!("only {value:?} is supported: rewrite the patterns to use it");
             reading.leave(Verdict::Unsupported, given.line, name, &why);
         }
     }
@@ -123,7 +123,7 @@ fn setting<'a>(reading: &mut Reading, element: Element<'a>) -> Option<Setting<'a
             Verdict::Ignored,
             line,
             pattern,
-            "it is for the broker's own addresses",
+            "applies to the broker's internal addresses",
         );
         return None;
     }
@@ -159,16 +159,16 @@ fn setting<'a>(reading: &mut Reading, element: Element<'a>) -> Option<Setting<'a
                 given.insert(name, setting);
             }
             "no-expiry" | "expiry-delay" | "min-expiry-delay" | "max-expiry-delay" => {
-                let why = "how long a message lives is up to whoever puts it";
+                let why = "the producer sets the message expiry";
                 reading.leave(Verdict::Unsupported, line, name, why);
             }
             "send-to-dla-on-no-route" => {
-                let why = "whoever puts a message that no queue takes is told so";
+                let why = "a put that cannot be routed fails with a reason code";
                 reading.leave(Verdict::Ignored, line, name, why);
             }
             name => match near() {
                 Some(near) => {
-                    let why = format!("it is not known; did you mean {near}?");
+                    let why = format!("unknown setting; did you mean {near}?");
                     reading.leave(Verdict::Wrong, line, name, &why);
                 }
                 None => vain.push(name),

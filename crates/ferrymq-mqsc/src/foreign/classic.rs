@@ -40,7 +40,10 @@ pub(super) fn is_known(name: &str) -> bool {
 
 pub(super) fn read(root: Element<'_>) -> Result<Reading, NotReadable> {
     if ["configuration", "core", "address-settings"].contains(&root.name()) {
-        let why = format!("{} is of ActiveMQ Artemis: use --from artemis", root.name());
+        let why = format!(
+            "{} is an ActiveMQ Artemis element: use --from artemis",
+            root.name()
+        );
         return Err(NotReadable(why));
     }
     let has_broker =
@@ -86,10 +89,10 @@ pub(super) fn read(root: Element<'_>) -> Result<Reading, NotReadable> {
 }
 
 /// Why most of a configuration is left out.
-pub(super) const NOT_ABOUT_FAILURES: &str = "it does not say what becomes of messages that fail";
+pub(super) const NOT_ABOUT_FAILURES: &str = "not a redelivery or dead-letter setting";
 
 const DISCARDS: &str =
-    "it drops messages that failed: here they go to the dead-letter queue of the queue manager";
+    "failed messages are not discarded: they go to the queue manager's dead-letter queue";
 
 /// The patterns of queues that an entry is for; `None` if it is for something else.
 fn queues(element: Element<'_>, weight: Weight) -> Result<Option<String>, Wrong> {
@@ -112,7 +115,10 @@ fn queues(element: Element<'_>, weight: Weight) -> Result<Option<String>, Wrong>
     if weight == Weight::Fallback {
         return Ok(Some(ALL.to_owned()));
     }
-    let (line, why) = (element.line(), "it names no queue".to_owned());
+    let (line, why) = (
+        element.line(),
+        "the entry has no queue attribute".to_owned(),
+    );
     Err(Wrong { line, why })
 }
 
@@ -130,7 +136,7 @@ fn take(
 ) -> Result<(), Wrong> {
     let line = element.line();
     let Some(queues) = queues(element, weight)? else {
-        let why = "it is for temporary destinations, or has no dead-letter strategy";
+        let why = "the entry is for temporary destinations, or has no dead-letter strategy";
         reading.leave(Verdict::Ignored, line, element.name(), why);
         return Ok(());
     };
@@ -211,7 +217,7 @@ fn policy_entry(reading: &mut Reading, element: Element<'_>, weight: Weight) -> 
         match given.name {
             "queue" | "topic" | "tempQueue" | "tempTopic" => {}
             "deadLetterStrategy" => {
-                let why = "a strategy that stands elsewhere is not found: write it into the entry";
+                let why = "references to a strategy are not resolved: write it into the entry";
                 let (line, why) = (given.line, why.to_owned());
                 return Err(Wrong { line, why });
             }
@@ -297,7 +303,7 @@ fn strategy_detail(reading: &mut Reading, given: Given<'_>) -> Result<(), Wrong>
     let (verdict, why) = match given.name {
         "enableAudit" | "maxAuditDepth" | "maxProducersToAudit" => (
             Verdict::Ignored,
-            "a message that fails again is kept, however often",
+            "dead letters are not deduplicated: a message is kept every time it fails",
         ),
         "topicPrefix" | "topicSuffix" | "queuePrefix" | "queueSuffix" => (
             Verdict::Ignored,
@@ -310,7 +316,7 @@ fn strategy_detail(reading: &mut Reading, given: Given<'_>) -> Result<(), Wrong>
         "useQueueForQueueMessages" | "useQueueForTopicMessages" if given.yes_no()? => return Ok(()),
         "useQueueForTopicMessages" => (Verdict::Ignored, "dead letters go to queues"),
         "useQueueForQueueMessages" => (Verdict::Unsupported, "dead letters go to queues"),
-        _ => (Verdict::Unsupported, "it is not known"),
+        _ => (Verdict::Unsupported, "unknown setting"),
     };
     let part = format!("{}=\"{}\"", given.name, given.value);
     reading.leave(verdict, given.line, &part, why);
@@ -322,7 +328,7 @@ fn plugin(reading: &mut Reading, element: Element<'_>) -> Result<(), Wrong> {
         let drops = ["fallbackToDeadLetter", "sendToDlqIfMaxRetriesExceeded"];
         if drops.contains(&given.name) && !given.yes_no()? {
             let part = format!("{}=\"false\"", given.name);
-            let why = "messages that fail are not dropped: they go where dead letters go";
+            let why = "failed messages are not discarded: they are dead-lettered";
             reading.leave(Verdict::Unsupported, given.line, &part, why);
         }
     }
@@ -409,7 +415,7 @@ fn redelivery_policy(
                 let why = "the queue manager counts failures itself";
                 reading.leave(Verdict::Ignored, given.line, given.name, why);
             }
-            name => reading.leave(Verdict::Unsupported, given.line, name, "it is not known"),
+            name => reading.leave(Verdict::Unsupported, given.line, name, "unknown setting"),
         }
     }
     let mut remarks = Vec::new();

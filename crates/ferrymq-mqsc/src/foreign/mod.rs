@@ -182,7 +182,7 @@ impl Reading {
         if self.is_incomplete || fields.iter().any(|(keyword, _)| said(*keyword)) {
             return;
         }
-        let remark = "the configuration does not say it: this is what its product does by itself";
+        let remark = "the broker's default, because the file does not set it";
         let piece = |pattern| Piece {
             line,
             pattern,

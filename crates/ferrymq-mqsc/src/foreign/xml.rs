@@ -47,7 +47,7 @@ fn typography(text: &str) -> Option<String> {
     }
     (!found.is_empty()).then(|| {
         format!(
-            "it is not XML, but was printed with typographic marks: {}. Write plain ones",
+            "invalid XML with typographic quotes or dashes: {}. Replace them with ASCII characters",
             found.join("; ")
         )
     })
@@ -199,7 +199,7 @@ fn texts<'a>(node: Node<'a, 'a>) -> impl Iterator<Item = &'a str> {
 impl Given<'_> {
     fn wrong(&self, expected: &str) -> Wrong {
         let Self { name, value, line } = self;
-        let why = format!("{name} is {value:?} and not {expected}");
+        let why = format!("{name} is {value:?}: expected {expected}");
         Wrong { line: *line, why }
     }
 
@@ -220,6 +220,6 @@ impl Given<'_> {
         let number = self.value.parse().ok();
         number
             .filter(|n: &f64| n.is_finite() && *n >= 0.0)
-            .ok_or_else(|| self.wrong("a number from 0 on"))
+            .ok_or_else(|| self.wrong("a non-negative number"))
     }
 }

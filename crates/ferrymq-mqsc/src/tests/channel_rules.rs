@@ -179,15 +179,15 @@ fn what_is_wrong_is_named() {
         ),
         (
             "SET CHLAUTH('A') TYPE(BLOCKADDR) ADDRLIST('*')",
-            "TYPE(BLOCKADDR) is for all channels",
+            "TYPE(BLOCKADDR) applies to all channels",
         ),
         (
             "SET CHLAUTH('A B') TYPE(BLOCKUSER) USERLIST('x')",
-            "not a channel name",
+            "expected a channel name",
         ),
         (
             "SET CHLAUTH(ABCDEFGHIJKLMNOPQRSTU) TYPE(BLOCKUSER) USERLIST('x')",
-            "not a channel name",
+            "expected a channel name",
         ),
         (
             "SET CHLAUTH('A') TYPE(ADDRESSMAP) ADDRESS('*') USERSRC(NONE)",
@@ -195,7 +195,7 @@ fn what_is_wrong_is_named() {
         ),
         (
             "SET CHLAUTH('A') TYPE(ADDRESSMAP) ACTION(DELETE)",
-            "allowed is ADD, REPLACE, REMOVE, REMOVEALL",
+            "expected ADD, REPLACE, REMOVE, REMOVEALL",
         ),
         (
             "DISPLAY CHLAUTH('A') MATCH(RUNCHECK) CLNTUSER('a')",

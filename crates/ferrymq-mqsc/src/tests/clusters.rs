@@ -28,9 +28,9 @@ fn commands_about_clusters_are_read() {
         ("RESUME QMGR CLUSTER(C)", "RESUME QMGR CLUSTER('C')"),
         (
             "RESUME QMGR CLUSTER(C) MODE(FORCE)",
-            "!not a word of this command near 'MODE'",
+            "!not a keyword of this command near 'MODE'",
         ),
-        ("SUSPEND QMGR", "!it needs CLUSTER or CLUSNL"),
+        ("SUSPEND QMGR", "!CLUSTER or CLUSNL is required"),
         ("REFRESH CLUSTER(C) REPOS(YES)", "REFRESH CLUSTER(*)"),
         (
             "RESET CLUSTER(C) ACTION(FORCEREMOVE) QMNAME(QM4) QUEUES(YES)",

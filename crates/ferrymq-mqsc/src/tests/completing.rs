@@ -79,8 +79,12 @@ fn what_is_offered_is_understood() {
                         command.push_str(first.as_deref().unwrap_or("1)"));
                     }
                     if let Err(error) = parse(&command) {
-                        let unknown =
-                            ["not known", "not a word", "takes no value", "needs a value"];
+                        let unknown = [
+                            "not known",
+                            "not a keyword",
+                            "takes no value",
+                            "needs a value",
+                        ];
                         let is_unknown = unknown.iter().any(|u| error.message.contains(u));
                         assert!(!is_unknown, "{command}: {error}");
                     }

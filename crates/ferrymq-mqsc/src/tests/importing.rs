@@ -307,13 +307,13 @@ fn typographic_marks_are_named_with_their_place() {
         let printed = text.replace('"', "”").replace("--", "–");
         let why = refused(Product::ActiveMq, &printed);
         assert!(
-            why.starts_with("it is not XML, but was printed with typographic marks: ”"),
+            why.starts_with("invalid XML with typographic quotes or dashes: ”"),
             "{why}"
         );
         assert!(why.contains("– in place of --"), "{why}");
     }
     let printed = DEAD_LETTERS.replace('"', "”");
-    let expected = "it is not XML, but was printed with typographic marks: ” in place of \", first on line 2 at character 15. Write plain ones";
+    let expected = "invalid XML with typographic quotes or dashes: ” in place of \", first on line 2 at character 15. Replace them with ASCII characters";
     assert_eq!(refused(Product::ActiveMq, &printed), expected);
 }
 

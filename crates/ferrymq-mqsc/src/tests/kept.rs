@@ -14,7 +14,7 @@ fn a_listener_is_shown_in_its_own_order() {
         defined,
         [
             "AMQ8626I: FerryMQ listener created.",
-            "FMQ8029W: LISTENER has no effect: a node listens where its configuration says (listen.mq), for all of its queue managers."
+            "FMQ8029W: LISTENER has no effect: listen.mq in the node's configuration sets the listener for all of its queue managers."
         ]
     );
     assert_eq!(
@@ -204,15 +204,15 @@ fn mistakes_in_authority_records_are_named() {
         ),
         (
             "SET AUTHREC PROFILE(A) OBJTYPE(QUEUE) GROUP('a') AUTHADD(GETS)",
-            "not an authority near 'GETS'; did you mean GET?",
+            "unknown authority near 'GETS'; did you mean GET?",
         ),
         (
             "SET AUTHREC PROFILE('A B') OBJTYPE(QUEUE) GROUP('a') AUTHADD(GET)",
-            "not a profile",
+            "invalid profile",
         ),
         (
             "SET AUTHREC PROFILE(A) OBJTYPE(QUEUE) GROUP('a') PRINCIPAL('b') AUTHADD(GET)",
-            "PRINCIPAL or GROUP is given once",
+            "PRINCIPAL or GROUP may be given only once",
         ),
         ("SET AUTHREC PROFIL(A)", "did you mean PROFILE?"),
     ] {

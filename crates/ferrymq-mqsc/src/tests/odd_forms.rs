@@ -160,7 +160,10 @@ fn inserts_of_uniform_clusters_stand_without_quotes() {
     assert!(refused[0].contains("'+' at position 6"), "{refused:?}");
     // A plus sign that belongs to none is a mistake.
     let refused = run("DEFINE NAMELIST(A) NAMES(A+B)");
-    assert!(refused[0].contains("'+' needs apostrophes"), "{refused:?}");
+    assert!(
+        refused[0].contains("'+' needs single quotes"),
+        "{refused:?}"
+    );
 }
 
 #[test]
@@ -258,7 +261,7 @@ fn what_is_wrong_does_not_stop_the_script() {
         ),
         (
             "DEFINE QREMOTE (A) RQMNAME (B') XMITQ (X)",
-            "the closing apostrophe is missing",
+            "the closing quote is missing",
         ),
         ("# text", "not a keyword near '#'"),
         ("cat << 'EOF' > x.mqsc", "not a keyword near '<<'"),
@@ -268,11 +271,11 @@ fn what_is_wrong_does_not_stop_the_script() {
         ("ALTER QMGR DESCR(A)   * note", "not a keyword near '*'"),
         (
             "DEF LISTENER(L) PORT($P)",
-            "'$' needs apostrophes near '$P'",
+            "'$' needs single quotes near '$P'",
         ),
         (
             "ALTER AUTHINFO(A) AUTHTYPE(IDPWOS) CHCKCLNT({{ .X }})",
-            "'{' needs apostrophes",
+            "'{' needs single quotes",
         ),
         ("DEFINE AUTHINFO(A) CHCKCLNT(NONE)", "AUTHTYPE is required"),
     ] {

@@ -308,7 +308,7 @@ fn every_command_of_ibm_mq_for_multiplatforms_is_known() {
                 // It lacks a name or what else it needs: so it is known.
                 Err(error) => {
                     assert!(
-                        !error.message.contains("does not go with this"),
+                        !error.message.contains("not a valid object type"),
                         "{command}"
                     );
                     assert!(!error.message.contains("not a command"), "{command}");
@@ -325,7 +325,7 @@ fn what_is_wrong_is_named_with_its_place_and_a_suggestion() {
         (
             "REFRESH SECURTY TYPE(CONNAUTH)",
             "REFRESH SECURTY",
-            "REFRESH does not go with this near 'SECURTY'; did you mean SECURITY?",
+            "not a valid object type for REFRESH near 'SECURTY'; did you mean SECURITY?",
         ),
         (
             "DEFNE QL(A)",
@@ -335,7 +335,7 @@ fn what_is_wrong_is_named_with_its_place_and_a_suggestion() {
         (
             "ALTER CHL CHLTYPE(NORTH.SOUTH) DISCINT(0)",
             "ALTER CHL",
-            "CHL needs a value in brackets near 'CHL'",
+            "CHL needs a value in parentheses near 'CHL'",
         ),
         (
             "DEFINE QLOCAL('q') + DESCR('x')",
@@ -350,7 +350,7 @@ fn what_is_wrong_is_named_with_its_place_and_a_suggestion() {
         (
             "DEFINE QREMOTE (A) RNAME (B) RQMNAME (QM') XMITQ (X)",
             "DEFINE QREMOTE (A) RNAME (B) RQMNAME (QM') XMITQ (X)",
-            "the closing apostrophe is missing near ') XMITQ (X)'",
+            "the closing quote is missing near ') XMITQ (X)'",
         ),
         ("# text", "#", "not a keyword near '#'"),
         ("cat << 'EOF' > x.mqsc", "cat <<", "not a keyword near '<<'"),
@@ -362,8 +362,8 @@ fn what_is_wrong_is_named_with_its_place_and_a_suggestion() {
             "ALTER QMGR DESCR(A)  *",
             "not a keyword near '*'",
         ),
-        ("", "", "there is no command"),
-        ("DEFINE", "DEFINE", "DEFINE needs to say what of"),
+        ("", "", "the command is empty"),
+        ("DEFINE", "DEFINE", "DEFINE needs an object type"),
         (
             "DEF QL(A) LIKE(B) LIKE(C)",
             "DEF QL(A) LIKE(B) LIKE(C)",
@@ -384,7 +384,11 @@ fn what_is_wrong_is_named_with_its_place_and_a_suggestion() {
             "DEF QL(A) PUT(ENABLED) PUT(DISABLED)",
             "attribute PUT is given more than once near 'PUT'",
         ),
-        ("DEF QL()", "DEF QL()", "the brackets are empty near 'QL'"),
+        (
+            "DEF QL()",
+            "DEF QL()",
+            "the parentheses are empty near 'QL'",
+        ),
         (
             "DEF QL('A B')",
             "DEF QL('A B'",
@@ -393,38 +397,38 @@ fn what_is_wrong_is_named_with_its_place_and_a_suggestion() {
         (
             "DEF QL(A B)",
             "DEF QL(A B",
-            "QL takes one value; blanks and commas need apostrophes near 'B'",
+            "QL takes one value; spaces and commas need single quotes near 'B'",
         ),
-        ("DEF QL(A", "DEF QL(A", "the closing bracket is missing"),
+        ("DEF QL(A", "DEF QL(A", "the closing parenthesis is missing"),
         (
             "DEF QL(A))",
             "DEF QL(A))",
-            "a closing bracket without an opening one near ')'",
+            "a closing parenthesis without an opening one near ')'",
         ),
         (
             "DEF QL((A))",
             "DEF QL((",
-            "a value with brackets needs apostrophes near '('",
+            "a value with parentheses needs single quotes near '('",
         ),
         (
             "DEF QL(A)(B)",
             "DEF QL(A)(",
-            "a bracket without a keyword before it near '('",
+            "a parenthesis without a keyword before it near '('",
         ),
         (
             "DEF QL(A) 'x'",
             "DEF QL(A) 'x'",
-            "a text in apostrophes belongs in brackets after a keyword near 'x'",
+            "a quoted string belongs in parentheses after a keyword near 'x'",
         ),
         (
             "DEFINE LISTENER(L) PORT($P)",
             "DEFINE LISTENER(L) PORT($P",
-            "a value with the character '$' needs apostrophes near '$P'",
+            "a value with the character '$' needs single quotes near '$P'",
         ),
         (
             "DEF QL(A) MAXDEPTH",
             "DEF QL(A) MAXDEPTH",
-            "MAXDEPTH needs a value in brackets near 'MAXDEPTH'",
+            "MAXDEPTH needs a value in parentheses near 'MAXDEPTH'",
         ),
         (
             "DEF QL(A) TRIGGER(YES)",
@@ -434,7 +438,7 @@ fn what_is_wrong_is_named_with_its_place_and_a_suggestion() {
         (
             "DEF QL(A) MAXDEPTH(1000000000) PUT(ENABLED)",
             "DEF QL(A) MAXDEPTH(1000000000",
-            "MAXDEPTH does not take the value '1000000000': allowed is a number from 0 to 999999999 near 'MAXDEPTH'",
+            "MAXDEPTH does not take the value '1000000000': expected a number from 0 to 999999999 near 'MAXDEPTH'",
         ),
         (
             "DEF QL(A) XMITQ(B)",
@@ -450,52 +454,52 @@ fn what_is_wrong_is_named_with_its_place_and_a_suggestion() {
         (
             "DEF CHL(A) CHLTYPE(SDX)",
             "DEF CHL(A) CHLTYPE(SDX",
-            "not a channel type: allowed is SDR, RCVR, SVRCONN, SVR, RQSTR, CLNTCONN, CLUSSDR, CLUSRCVR near 'SDX'; did you mean SDR?",
+            "not a channel type: expected SDR, RCVR, SVRCONN, SVR, RQSTR, CLNTCONN, CLUSSDR, CLUSRCVR near 'SDX'; did you mean SDR?",
         ),
         (
             "STOP CHL(A) MODE(HARD)",
             "STOP CHL(A) MODE(HARD",
-            "allowed is QUIESCE, FORCE, TERMINATE near 'HARD'",
+            "expected QUIESCE, FORCE, TERMINATE near 'HARD'",
         ),
         (
             "STOP CHL(A) CONNAME(H) STATUS(STOPPED)",
             "STOP CHL(A)",
-            "STATUS(STOPPED) does not go with CONNAME or QMNAME",
+            "STATUS(STOPPED) cannot be combined with CONNAME or QMNAME",
         ),
         (
             "DELETE QR(A) PURGE",
             "DELETE QR(A) PURGE",
-            "not a word of DELETE near 'PURGE'",
+            "not a keyword of DELETE near 'PURGE'",
         ),
         (
             "PING QMGR NOW",
             "PING QMGR NOW",
-            "nothing may follow near 'NOW'",
+            "unexpected text after the command near 'NOW'",
         ),
         (
             "RESET CHANNEL(A) SEQNUM(0)",
             "RESET CHANNEL(A) SEQNUM(0",
-            "allowed is 1 to 999999999 near '0'",
+            "expected 1 to 999999999 near '0'",
         ),
         (
             "PING CHANNEL(A) DATALEN(15)",
             "PING CHANNEL(A) DATALEN(15",
-            "allowed is 16 to 32768 near '15'",
+            "expected 16 to 32768 near '15'",
         ),
         (
             "RESOLVE CHANNEL(A) ACTION(KEEP)",
             "RESOLVE CHANNEL(A) ACTION(KEEP",
-            "allowed is COMMIT, BACKOUT near 'KEEP'",
+            "expected COMMIT, BACKOUT near 'KEEP'",
         ),
         (
             "RESOLVE CHANNEL(A) ACTION(COMMIT) LUWID(00AB)",
             "RESOLVE CHANNEL(A) ACTION(COMMIT) LUWID(00AB",
-            "it takes 32 hexadecimal digits, as LSTLUWID shows them near '00AB'",
+            "expected 32 hexadecimal digits, as shown in LSTLUWID near '00AB'",
         ),
         (
             "RESOLVE CHANNEL(A) ACTION(BACKOUT) LUWID(00AB00000000000000000000000000CD)",
             "RESOLVE CHANNEL(A)",
-            "LUWID does not go with ACTION(BACKOUT)",
+            "LUWID cannot be combined with ACTION(BACKOUT)",
         ),
         (
             "DIS QMGR(QM1)",
@@ -510,7 +514,7 @@ fn what_is_wrong_is_named_with_its_place_and_a_suggestion() {
         (
             "DIS Q(A?C)",
             "DIS Q(A?C",
-            "a value with the character '?' needs apostrophes near 'A?C'",
+            "a value with the character '?' needs single quotes near 'A?C'",
         ),
         (
             "DIS Q('A*C')",
@@ -520,22 +524,22 @@ fn what_is_wrong_is_named_with_its_place_and_a_suggestion() {
         (
             "DIS Q(*) WHERE(CURDEPTH GT A)",
             "DIS Q(*) WHERE(CURDEPTH GT A",
-            "CURDEPTH is a number near 'A'",
+            "CURDEPTH must be compared with a number near 'A'",
         ),
         (
             "DIS Q(*) WHERE(CURDEPTH LK 1)",
             "DIS Q(*) WHERE(CURDEPTH LK",
-            "CURDEPTH cannot be compared so near 'LK'",
+            "CURDEPTH does not support this operator near 'LK'",
         ),
         (
             "DIS Q(*) WHERE(SHARE EQ YES)",
             "DIS Q(*) WHERE(SHARE EQ",
-            "SHARE cannot be compared so near 'EQ'",
+            "SHARE does not support this operator near 'EQ'",
         ),
         (
             "DIS Q(*) WHERE(DESCR CT A)",
             "DIS Q(*) WHERE(DESCR CT",
-            "DESCR cannot be compared so near 'CT'",
+            "DESCR does not support this operator near 'CT'",
         ),
         (
             "DIS Q(*) WHERE(CURDEPTH)",
@@ -545,7 +549,7 @@ fn what_is_wrong_is_named_with_its_place_and_a_suggestion() {
         (
             "DIS QL(*) TYPE(QALIAS)",
             "DIS QL(*) TYPE(QALIAS",
-            "TYPE does not go with QLOCAL near 'QALIAS'",
+            "TYPE cannot be combined with QLOCAL near 'QALIAS'",
         ),
         (
             "DIS QL(*) CURDEPHT",

@@ -222,13 +222,13 @@ fn findings_name_what_does_nothing_and_what_leads_nowhere() {
     assert_eq!(
         lines,
         [
-            "QMGR CONNAUTH('PW') leads nowhere: AUTHINFO(PW) is not defined, so all applications are refused",
-            "QMGR DEADQ('DLQ') leads nowhere: there is no queue DLQ",
-            "QALIAS('A') TARGET('NONE') leads nowhere: there is no queue NONE",
-            "QLOCAL('Q') PROCESS('P') leads nowhere: there is no process P",
-            "QLOCAL('Q') SCOPE(CELL) has no effect: there are no cell directories",
-            "QREMOTE('R') XMITQ('PLAIN') leads nowhere: queue PLAIN is no transmission queue",
-            "LISTENER('L') has no effect: a node listens where its configuration says (listen.mq), for all of its queue managers",
+            "QMGR CONNAUTH('PW') is unusable: AUTHINFO(PW) is not defined, so all applications are refused",
+            "QMGR DEADQ('DLQ') is unusable: there is no queue DLQ",
+            "QALIAS('A') TARGET('NONE') is unusable: there is no queue NONE",
+            "QLOCAL('Q') PROCESS('P') is unusable: there is no process P",
+            "QLOCAL('Q') SCOPE(CELL) has no effect: cell directories are not supported",
+            "QREMOTE('R') XMITQ('PLAIN') is unusable: queue PLAIN is not a transmission queue",
+            "LISTENER('L') has no effect: listen.mq in the node's configuration sets the listener for all of its queue managers",
             "AUTHREC (records: 2) has no effect: AUTHREC of the queue manager is not ENABLED",
         ]
     );
@@ -270,7 +270,7 @@ fn a_mistake_behind_an_insert_is_told_with_its_line() {
 
 #[test]
 fn working_cluster_definitions_are_not_findings() {
-    let mut bench = super::Bench::new();
+    let mut bench = Bench::new();
     bench.must("DEFINE NAMELIST(USED) NAMES(EAST,WEST)");
     bench.must("DEFINE NAMELIST(UNUSED) NAMES(EAST)");
     bench.must("DEFINE QLOCAL(ORDERS) CLUSNL(USED)");

@@ -33,11 +33,11 @@ fn a_rule_for_dead_messages_is_defined_shown_changed_and_deleted() {
         ("ALTER DLQRULE(LOCKS) DLQACT(FORWARD)", "FWDQ is required"),
         (
             "ALTER DLQRULE(LOCKS) REASON(MQRC_NO_SUCH)",
-            "allowed is *, a number, or a name such as MQRC_Q_FULL",
+            "expected *, a number, or a name such as MQRC_Q_FULL",
         ),
         (
             "ALTER DLQRULE(LOCKS) SELECTOR('a = ')",
-            "allowed is a message selector",
+            "expected a message selector",
         ),
     ] {
         let answer = match parse(refused) {
@@ -104,7 +104,7 @@ fn a_dead_letter_queue_for_many_queues_is_remarked_on() {
     let shared = "DEFINE REDELIVERY('>') DLQMODE(SHARED) DLQNAME(DEAD)";
     let answer = lines(&mut bench, shared);
     assert_eq!(answer.len(), 2, "{answer:?}");
-    assert!(answer[1].starts_with("FMQ8014W: With DLQMODE(SHARED)"));
+    assert!(answer[1].starts_with("FMQ8014W: DLQMODE(SHARED)"));
     for quiet in [
         "ALTER REDELIVERY('>') MAXFAIL(3)",
         "ALTER REDELIVERY('>') DLQMODE(INDIVIDUAL)",
@@ -174,7 +174,7 @@ fn a_policy_that_others_need_is_not_deleted() {
     assert_eq!(
         lines(&mut bench, "DELETE REDELIVERY('>')"),
         [
-            "FMQ8004E: Redelivery policy > is refused: policy A.> would be wrong without it: MAXDELAY(300000) is shorter than INITDELAY(600000) or REDELAY(0): raise MAXDELAY."
+            "FMQ8004E: Redelivery policy > is refused: policy A.> would be invalid without it: MAXDELAY(300000) is shorter than INITDELAY(600000) or REDELAY(0): raise MAXDELAY."
         ]
     );
 }
@@ -182,11 +182,8 @@ fn a_policy_that_others_need_is_not_deleted() {
 #[test]
 fn what_is_wrong_names_the_word() {
     let table = [
-        (
-            "DEFINE REDELIVERY('A*')",
-            "a wildcard stands for whole words",
-        ),
-        ("DEFINE REDELIVERY('A.>.B')", "stands at the end alone"),
+        ("DEFINE REDELIVERY('A*')", "a wildcard must be a whole word"),
+        ("DEFINE REDELIVERY('A.>.B')", "allowed only at the end"),
         (
             "DEFINE REDELIVERY('>') MAXFAIL(0)",
             "INFINITE, or a number from 1 to 999999999",
@@ -202,7 +199,7 @@ fn what_is_wrong_names_the_word() {
         ),
         (
             "DEFINE REDELIVERY('>') DLQPREFIX('A B')",
-            "a part of the name of a queue",
+            "a queue name prefix or suffix",
         ),
         (
             "DISPLAY REDELIVERY(*) EFFECTIVE('A B')",

@@ -133,5 +133,5 @@ fn a_topic_string_is_cleared_of_its_retained_publication() {
     let error = clear("CLEAR TOPICSTR('a')").unwrap_err();
     assert!(error.contains("CLRTYPE is required"), "{error}");
     let error = clear("CLEAR TOPICSTR('a') CLRTYPE(ALL)").unwrap_err();
-    assert!(error.contains("allowed is RETAINED"), "{error}");
+    assert!(error.contains("expected RETAINED"), "{error}");
 }

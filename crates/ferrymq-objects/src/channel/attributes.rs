@@ -117,17 +117,17 @@ const LEVELS: AttributeForm = words(&["QMGR", "OFF", "LOW", "MEDIUM", "HIGH"]);
 pub(crate) const EXIT: AttributeForm = text(999);
 
 const COMPRESSION: NoEffect =
-    NoEffect::new("headers are small here: the data of messages is compressed (COMPMSG)");
-const OF_APPLICATIONS: NoEffect = NoEffect::new("what applications send is not compressed");
+    NoEffect::new("headers are not compressed; COMPMSG compresses message data");
+const OF_APPLICATIONS: NoEffect = NoEffect::new("client traffic is not compressed");
 /// Source: IBM MQ, "Keepalive Interval (KAINT)": outside z/OS it is stored and no more, and `HBINT` does what it is for.
-const KEEP_ALIVE: NoEffect = NoEffect::new(
-    "every connection is kept alive, and HBINT says how soon a dead partner is noticed",
-);
+const KEEP_ALIVE: NoEffect =
+    NoEffect::new("keepalive is always on, and HBINT sets how soon a dead partner is detected");
 const ADDRESSES: NoEffect = NoEffect::new("the operating system chooses the local address");
-const TASKS: NoEffect = NoEffect::new("every channel is a task of the node");
-const TRANSPORTS: NoEffect = NoEffect::new("there is one transport");
+const TASKS: NoEffect = NoEffect::new("channels run as tasks inside the node process");
+const TRANSPORTS: NoEffect = NoEffect::new("TCP is the only transport");
 const PROPERTIES: NoEffect = NoEffect::new("properties always travel with their message");
-const SHARING: NoEffect = NoEffect::new("a connection carries as many sessions as it is given");
+const SHARING: NoEffect =
+    NoEffect::new("the channel does not limit sharing or idle time of client connections");
 const POLICIES: NoEffect = NoEffect::missed(
     "no policy signs or encrypts messages; the channel admits nobody while this is set",
 );

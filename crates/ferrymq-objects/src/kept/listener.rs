@@ -6,7 +6,7 @@ use crate::table::forms::{DESCRIPTION, NINES, number, text, words};
 use crate::{AttributeForm, KeptKind, KeptObject, KindMessages, NoEffect, ObjectKind};
 
 const LISTENERS: NoEffect = NoEffect::missed(
-    "a node listens where its configuration says (listen.mq), for all of its queue managers",
+    "listen.mq in the node's configuration sets the listener for all of its queue managers",
 );
 
 /// Source: IBM MQ, "DEFINE LISTENER".

@@ -298,7 +298,7 @@ impl Tabled for KeptObject {
             if !self.kept.is_empty() && value.as_str() != Some(&before) {
                 let problem = AttributeProblem::Value {
                     given: shorten(value.as_str().unwrap_or_default()),
-                    allowed: format!("{before}, the type that it has"),
+                    allowed: format!("{before}, because the type cannot be changed"),
                 };
                 return Err(AttributeError::new(keyword, problem));
             }
@@ -459,7 +459,7 @@ impl Object for KeptObject {
             (Some(before), Some(now), Some(spec)) if before != now => {
                 let problem = AttributeProblem::Value {
                     given: now,
-                    allowed: format!("{before}, the type that it has"),
+                    allowed: format!("{before}, because the type cannot be changed"),
                 };
                 Err(AttributeError::new(spec.keyword, problem).into())
             }

@@ -7,7 +7,7 @@ use crate::{
     AttributeForm, AttributeValue, KeptKind, KeptObject, KindMessages, NoEffect, ObjectKind,
 };
 
-const LISTS: NoEffect = NoEffect::new("only CLUSNL looks a name list up");
+const LISTS: NoEffect = NoEffect::new("namelists are used only by CLUSNL");
 
 /// Source: IBM MQ, "DEFINE NAMELIST": 256 names.
 pub(super) static KIND: KindTable = KindTable {

@@ -7,7 +7,7 @@ use crate::table::forms::{DESCRIPTION, text, words};
 use crate::{AttributeForm, KeptKind, KeptObject, KindMessages, NoEffect, ObjectKind};
 
 const PROGRAMS: NoEffect =
-    NoEffect::missed("a queue manager starts no programs; the operating system can");
+    NoEffect::missed("FerryMQ does not start programs; use the operating system's service manager");
 
 /// Source: IBM MQ, "DEFINE SERVICE".
 pub(super) static KIND: KindTable = KindTable {

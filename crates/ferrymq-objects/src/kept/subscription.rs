@@ -30,9 +30,9 @@ const PRIORITY: AttributeForm = AttributeForm::NumberOrWords {
 };
 const PROPERTIES: AttributeForm = words(&["MSGPROP", "COMPAT", "NONE", "RFH2"]);
 
-const LEVELS: NoEffect =
-    NoEffect::new("no subscription gets publications before others do, to change them");
-const USERS: NoEffect = NoEffect::new("who may use a subscription is asked of its queue");
+const LEVELS: NoEffect = NoEffect::new("subscriptions cannot intercept publications");
+const USERS: NoEffect =
+    NoEffect::new("authority on the destination queue controls access to a subscription");
 
 attributes! {
     KeptObject, &[ObjectKind::Kept(KeptKind::Subscription)];

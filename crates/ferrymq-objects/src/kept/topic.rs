@@ -40,9 +40,10 @@ const EXPIRY: AttributeForm = AttributeForm::NumberOrWords {
 /// Source: IBM MQ, `MQ_TOPIC_STR_LENGTH`, `MQ_SELECTOR_LENGTH`, `MQ_USER_DATA_LENGTH`.
 pub(super) const LONG: AttributeForm = text(10_240);
 
-const RESPONSES: NoEffect = NoEffect::new("every put is answered when it is done");
-const EVERY_MEMBER: NoEffect =
-    NoEffect::new("publications on a topic of a cluster go straight to each of its queue managers");
+const RESPONSES: NoEffect = NoEffect::new("every put is acknowledged when it completes");
+const EVERY_MEMBER: NoEffect = NoEffect::new(
+    "publications on a cluster topic go directly to every queue manager in the cluster",
+);
 
 attributes! {
     KeptObject, &[ObjectKind::Kept(KeptKind::Topic)];

@@ -58,13 +58,12 @@ const EVENTS: Part<Queue, QueueEvents> =
     part!(Queue::Local(q) => q.events, Queue::Model(q) => q.template.events);
 
 const RESPONSES: NoEffect =
-    NoEffect::new("each application says itself whether it waits for answers");
-const READ_AHEAD: NoEffect =
-    NoEffect::new("each consumer says itself how many messages it is sent");
-const LISTS: NoEffect = NoEffect::new("there are no distribution lists");
+    NoEffect::new("each application chooses synchronous or asynchronous puts");
+const READ_AHEAD: NoEffect = NoEffect::new("each consumer sets its own prefetch");
+const LISTS: NoEffect = NoEffect::new("distribution lists are not supported");
 const FILES: NoEffect = NoEffect::new("all queues share one store");
-const RETENTION: NoEffect = NoEffect::new("it is a note for administrators");
-const CELLS: NoEffect = NoEffect::new("there are no cell directories");
+const RETENTION: NoEffect = NoEffect::new("the retention interval is informational");
+const CELLS: NoEffect = NoEffect::new("cell directories are not supported");
 const STREAMING: NoEffect = NoEffect::missed("messages are not copied to a second queue");
 
 // Source: IBM MQ, "DEFINE queues": defaults and ranges.

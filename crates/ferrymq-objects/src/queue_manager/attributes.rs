@@ -34,25 +34,24 @@ const INTERVAL: AttributeForm = number(1, 604_800);
 const SUITES: AttributeForm = AttributeForm::WordList(&["NONE", "128_BIT", "192_BIT"]);
 
 const ACTIVITY: NoEffect = NoEffect::new("activity and trace-route reports are not written");
-const AUTO_DEFINITION: NoEffect = NoEffect::new("channels are not defined by themselves");
+const AUTO_DEFINITION: NoEffect = NoEffect::new("channel auto-definition is not supported");
 const EVENTS: NoEffect = NoEffect::new("events of this kind are not reported");
-const TEXT: NoEffect = NoEffect::new("text of the queue manager itself is UTF-8");
+const TEXT: NoEffect = NoEffect::new("the queue manager always uses UTF-8");
 const NETWORK: NoEffect =
-    NoEffect::new("addresses are used as the configuration and CONNAME give them");
-const COMMANDS: NoEffect =
-    NoEffect::new("channels and commands are served whenever the queue manager runs");
+    NoEffect::new("the addresses in the configuration and in CONNAME determine the IP version");
+const COMMANDS: NoEffect = NoEffect::new("the channel initiator and the command server always run");
 const SWITCHES: NoEffect = NoEffect::new(
-    "PUB and SUB of topics, as of SYSTEM.BASE.TOPIC, say who may publish and subscribe",
+    "use PUB and SUB of a topic, such as SYSTEM.BASE.TOPIC, to disable publishing or subscribing",
 );
-const TREE: NoEffect = NoEffect::new("nothing is kept of topics that nobody uses");
+const TREE: NoEffect = NoEffect::new("no state is kept for unused topics");
 const HOST_NAMES: NoEffect =
     NoEffect::new("host names are not looked up: channel authentication records match addresses");
 const SUITE_RULES: NoEffect =
-    NoEffect::missed("TLS 1.2 and 1.3 with the suites of rustls are used, whatever it says");
+    NoEffect::missed("TLS 1.2 and 1.3 use the cipher suites and key handling of rustls");
 const CERTIFIED_MODES: NoEffect =
     NoEffect::missed("there is no FIPS or Suite B mode; channels admit nobody while this is set");
 const KEY_STORES: NoEffect = NoEffect::missed(
-    "key stores are not read: certificates are those of the node's configuration ([tls])",
+    "key stores are not read: certificates come from the node's [tls] configuration",
 );
 const REVOCATION: NoEffect = NoEffect::missed(
     "LDAP and OCSP servers are not queried (use tls.crl); channels admit nobody while this is set",

@@ -41,7 +41,7 @@ pub(crate) fn check_change(
     let change = if changed.is_some() { "with" } else { "without" };
     let why = match of {
         Some(other) if other != pattern => {
-            format!("policy {other} would be wrong {change} it: {why}")
+            format!("policy {other} would be invalid {change} it: {why}")
         }
         Some(_) | None => why.clone(),
     };
@@ -250,7 +250,7 @@ impl RedeliveryPolicy {
             policy.max_failures == Some(FailuresAllowed::Infinite) && is_given("MAXFAIL");
         if is_infinite && (initial == 0 && later == 0 || longest == 0) {
             return Err(
-                "MAXFAIL(INFINITE) without a delay delivers a message that fails for ever without a pause: give INITDELAY or REDELAY of at least 1"
+                "MAXFAIL(INFINITE) without a delay redelivers a failing message in a tight loop: set INITDELAY or REDELAY to at least 1"
                     .to_owned(),
             );
         }
@@ -275,7 +275,7 @@ impl RedeliveryPolicy {
         let reaches = |p: &Self| p.pattern.matches(to) && p.pattern.names_first_word_of(to);
         if *to == name || reaches(self) {
             return Err(format!(
-                "the {} queue {to} would be one of its own queues: choose another prefix or name",
+                "the {} queue {to} would match the policy itself: choose another prefix or name",
                 kind.word()
             ));
         }
@@ -287,7 +287,7 @@ impl RedeliveryPolicy {
             && self.pattern.names_first_word_of(&back)
         {
             return Err(format!(
-                "the {} queue {to} is a queue of policy {}, whose dead-letter queue {back} is one of this policy: they lead into each other",
+                "the {} queue {to} matches policy {}, whose dead-letter queue {back} matches this policy: they form a loop",
                 kind.word(),
                 next.pattern
             ));
@@ -445,12 +445,12 @@ fn unusable(queue_manager: &QueueManager, target: &str, owner: &Owner<'_>) -> Op
     let queue = owner.queue;
     let Ok(target) = QueueName::new(target) else {
         return Some(format!(
-            "{target}, the {of} queue of {queue}, is longer than the name of a queue can be: give {queue} a policy with a shorter {part}PREFIX or {part}SUFFIX"
+            "{target}, the {of} queue of {queue}, is longer than 48 characters: give {queue} a policy with a shorter {part}PREFIX or {part}SUFFIX"
         ));
     };
     (!may_take(queue_manager, &target, owner.kind)).then(|| {
         format!(
-            "{target}, the {of} queue of {queue}, is there and is no {of} queue: ALTER QLOCAL({target}) USAGE({usage}), or choose another name"
+            "{target}, the {of} queue of {queue}, is defined with another type or USAGE: ALTER QLOCAL({target}) USAGE({usage}), or choose another name"
         )
     })
 }

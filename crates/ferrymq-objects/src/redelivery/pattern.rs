@@ -28,10 +28,10 @@ pub enum PatternError {
     )]
     Character(char),
     /// A wildcard beside other characters, as in `A*`.
-    #[error("a wildcard stands for whole words: write A.* or A.>, not A*")]
+    #[error("a wildcard must be a whole word: write A.* or A.>, not A*")]
     PartOfWord,
     /// `>` before the end.
-    #[error("the wildcard > stands at the end alone")]
+    #[error("the wildcard > is allowed only at the end")]
     NotLast,
 }
 

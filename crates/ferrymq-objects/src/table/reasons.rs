@@ -25,18 +25,16 @@ pub(crate) const REPOSITORIES: NoEffect =
 pub(crate) const CLUSTER_QUEUES: NoEffect =
     NoEffect::new("each cluster-sender channel has a transmission queue of its own");
 pub(crate) const STATISTICS: NoEffect =
-    NoEffect::new("no accounting, statistics or monitoring data are collected for it");
-pub(crate) const TRACES: NoEffect = NoEffect::new(
-    "calls of applications are not traced; the context of a trace travels with a message as its properties do",
-);
+    NoEffect::new("this accounting, statistics or monitoring data is not collected");
+pub(crate) const TRACES: NoEffect =
+    NoEffect::new("application calls are not traced; trace context travels in message properties");
 pub(crate) const EXITS: NoEffect = NoEffect::missed("user exits are not called");
 pub(crate) const CERTIFICATES: NoEffect =
-    NoEffect::new("certificates are those of the node's configuration ([tls])");
+    NoEffect::new("certificates come from the node's [tls] configuration");
 pub(crate) const PUBLICATIONS: NoEffect = NoEffect::new(
-    "topics say which publications other queue managers of a cluster hear of, and these travel as other messages do",
+    "topic objects control publishing across a cluster, and publications travel as ordinary messages",
 );
 pub(crate) const MULTICAST: NoEffect = NoEffect::new("publications are not sent by multicast");
-pub(crate) const MEDIA: NoEffect = NoEffect::new(
-    "the journal is checkpointed by itself, and backups are made by `ferrymq backup`",
-);
-pub(crate) const CUSTOM: NoEffect = NoEffect::new("no custom attribute is known");
+pub(crate) const MEDIA: NoEffect =
+    NoEffect::new("the journal is checkpointed automatically; use `ferrymq backup` for backups");
+pub(crate) const CUSTOM: NoEffect = NoEffect::new("no custom attributes are supported");

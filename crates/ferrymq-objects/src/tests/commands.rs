@@ -329,7 +329,7 @@ fn a_refusal_has_its_message_and_changes_nothing() {
         (
             alter(LocalQueue, "Q", &wrong),
             4005,
-            "AMQ8405E: Attribute MAXDEPTH does not take the value '1000000000': allowed is a number from 0 to 999999999.",
+            "AMQ8405E: Attribute MAXDEPTH does not take the value '1000000000': expected a number from 0 to 999999999.",
         ),
         (
             alter(

@@ -169,7 +169,7 @@ fn an_authentication_object_has_the_attributes_of_its_type() {
     );
     assert_eq!(
         refused(&mut b, &[("AUTHTYPE", word("OCSP"))]),
-        "attribute AUTHTYPE does not take the value 'OCSP': allowed is IDPWOS, the type that it has"
+        "attribute AUTHTYPE does not take the value 'OCSP': expected IDPWOS, because the type cannot be changed"
     );
     // An object of another type is no source: what it gives would belong to that type.
     let like = Action::Define {
@@ -181,7 +181,7 @@ fn an_authentication_object_has_the_attributes_of_its_type() {
     };
     let refused = b.apply(like).unwrap_err().to_string();
     assert!(
-        refused.ends_with("allowed is IDPWOS, the type that it has"),
+        refused.ends_with("expected IDPWOS, because the type cannot be changed"),
         "{refused}"
     );
     // What is not given comes from the default object of the type.

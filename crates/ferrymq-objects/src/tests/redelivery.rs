@@ -243,18 +243,18 @@ fn policies_that_cannot_be_meant_are_refused_and_say_what_to_do() {
     let cap = world.refused("A", &[("INITDELAY", n(5000)), ("MAXDELAY", n(1000))]);
     assert!(cap.contains("raise MAXDELAY"), "{cap}");
     let endless = world.refused("A", &[("MAXFAIL", w("INFINITE"))]);
-    assert!(endless.contains("give INITDELAY or REDELAY"), "{endless}");
+    assert!(endless.contains("set INITDELAY or REDELAY"), "{endless}");
     let uncapped = [("MAXFAIL", w("INFINITE")), ("MAXDELAY", n(0))];
-    assert!(world.refused("A", &uncapped).contains("without a pause"));
+    assert!(world.refused("A", &uncapped).contains("in a tight loop"));
     let unnamed = world.refused("A", &[("DLQMODE", w("SHARED"))]);
     assert!(unnamed.contains("needs DLQNAME"), "{unnamed}");
     let own = world.refused("DLQ.>", &[("DLQMODE", w("INDIVIDUAL"))]);
-    assert!(own.contains("one of its own queues"), "{own}");
+    assert!(own.contains("would match the policy itself"), "{own}");
     let itself = [("DLQMODE", w("INDIVIDUAL")), ("DLQPREFIX", t(""))];
     assert!(
         world
             .refused("A", &itself)
-            .contains("one of its own queues")
+            .contains("would match the policy itself")
     );
     // A number that no delivery has, in the table of the attribute.
     let zero = world.policy("A", &[("MAXFAIL", n(0))]);
@@ -288,7 +288,7 @@ fn policies_that_lead_into_each_other_are_refused() {
     let to = |name: &str| [("DLQMODE", w("SHARED")), ("DLQNAME", t(name))];
     world.policy("A.>", &to("B.DEAD")).unwrap();
     let back = world.refused("B.>", &to("A.DEAD"));
-    assert!(back.contains("lead into each other"), "{back}");
+    assert!(back.contains("form a loop"), "{back}");
     world.policy("B.>", &to("C.DEAD")).unwrap();
 }
 
@@ -418,7 +418,7 @@ fn regression_a_policy_that_others_need_stays() {
     };
     assert_eq!(pattern, ">");
     assert!(
-        why.contains("policy A.> would be wrong without it"),
+        why.contains("policy A.> would be invalid without it"),
         "{why}"
     );
     world.policy("A.>", &[("INITDELAY", n(1))]).unwrap();
@@ -467,9 +467,12 @@ fn regression_expiry_queues_are_checked_as_dead_letter_queues_are() {
         }
         let why = world.refused("A", &[(mode, w(on))]);
         assert!(why.contains(&format!("{taken}, the ")), "{why}");
-        assert!(why.contains("is there and is no "), "{why}");
+        assert!(
+            why.contains("is defined with another type or USAGE"),
+            "{why}"
+        );
         let why = world.refused(&long, &[(mode, w(on))]);
-        assert!(why.contains("longer than the name of a queue"), "{why}");
+        assert!(why.contains("longer than 48 characters"), "{why}");
         // The other use is none that it can have.
         let other = if mode == "EXPACT" { "DLQ" } else { "EXPIRY" };
         let usage = [("USAGE", w(other))];
