@@ -24,13 +24,10 @@ const CONVERSION: core::ops::RangeInclusive<u32> = 2110..=2120;
 
 /// `CHLEV`: whether this is to be reported. `is_exception`: also with `EXCEPTION`.
 fn is_on(handle: &QueueManagerHandle, is_exception: bool) -> bool {
-    let objects = handle.objects();
-    let said = objects.attributes.kept.get("CHLEV");
-    match said.and_then(|value| value.as_str()) {
-        Some("ENABLED") => true,
-        Some("EXCEPTION") => is_exception,
-        Some(_) | None => false,
-    }
+    handle
+        .objects()
+        .attributes
+        .reports_channel_event(is_exception)
 }
 
 fn event(handle: &QueueManagerHandle, reason: u32, channel: &ChannelName) -> PcfMessage {
