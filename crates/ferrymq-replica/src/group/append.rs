@@ -1,0 +1,176 @@
+//! The leader's pipelined stream of entries to one follower.
+
+use std::collections::VecDeque;
+use std::pin::Pin;
+
+use futures::StreamExt as _;
+use futures::channel::mpsc;
+use futures::stream::BoxStream;
+use tokio::sync::watch;
+use tokio::time::{Instant, Sleep};
+use tonic::Streaming;
+
+use ferrymq_proto::replica_v1 as pb;
+
+use super::network::Peer;
+use super::wire::{Append, Appended, append_to_proto, appended_from_proto};
+use crate::types::LogId;
+
+/// No more is read from the log while this much is unacknowledged. It bounds the memory that a slow follower costs.
+const WINDOW_BYTES: usize = 8 << 20;
+/// A follower that is this many requests behind gets fewer and larger ones.
+const WINDOW_REQUESTS: usize = 32;
+
+/// The unacknowledged requests, as their last log id and size.
+#[derive(Debug, Default)]
+struct Window {
+    requests: VecDeque<(Option<LogId>, usize)>,
+    bytes: usize,
+}
+
+impl Window {
+    fn is_empty(&self) -> bool {
+        self.requests.is_empty()
+    }
+
+    fn has_room(&self) -> bool {
+        self.bytes < WINDOW_BYTES && self.requests.len() < WINDOW_REQUESTS
+    }
+
+    fn push(&mut self, last: Option<LogId>, bytes: usize) {
+        self.requests.push_back((last, bytes));
+        self.bytes += bytes;
+    }
+
+    /// Removes the oldest request, and returns whether openraft may be told of its success.
+    ///
+    /// openraft matches responses by log id, and would take this one as the response to later requests without entries too. A
+    /// response that waited in a socket while the leader was paused would then prove leadership after the pause.
+    fn acknowledge(&mut self) -> bool {
+        let Some((last, bytes)) = self.requests.pop_front() else {
+            return false;
+        };
+        self.bytes -= bytes;
+        self.requests.front().is_none_or(|(next, _)| *next != last)
+    }
+}
+
+/// Polls openraft's requests itself instead of giving them to the HTTP/2 task, which could go on taking them after a failure.
+pub(super) struct AppendStream<'a> {
+    peer: &'a Peer,
+    input: BoxStream<'static, Append>,
+    requests: mpsc::UnboundedSender<pb::AppendRequest>,
+    responses: Streaming<pb::AppendResponse>,
+    window: Window,
+    term: u64,
+    purged: watch::Receiver<Option<u64>>,
+    stalled: Pin<Box<Sleep>>,
+}
+
+impl<'a> AppendStream<'a> {
+    pub(super) async fn open(
+        peer: &'a Peer,
+        input: BoxStream<'static, Append>,
+    ) -> Result<Self, String> {
+        let timeout = peer.local.config.stall_max();
+        let (requests, body) = mpsc::unbounded();
+        let call = peer.bulk.call(
+            &peer.address,
+            timeout,
+            body,
+            |mut client, request| async move { client.append(request).await },
+        );
+        let responses = call.await?;
+        Ok(Self {
+            peer,
+            input,
+            requests,
+            responses,
+            window: Window::default(),
+            term: 0,
+            purged: peer.local.store.watch_purged(),
+            stalled: Box::pin(tokio::time::sleep(timeout)),
+        })
+    }
+
+    /// Sends requests until there is a result for openraft. `None` once the input has ended and all of it is acknowledged.
+    pub(super) async fn next(&mut self) -> Result<Option<Appended>, String> {
+        loop {
+            let input_ended = self.requests.is_closed();
+            tokio::select! {
+                biased;
+                response = self.responses.message() => match response {
+                    Ok(Some(response)) => {
+                        self.restart_timer();
+                        let result = self.peer.check(self.term, appended_from_proto(response.response)?)?;
+                        if result.is_err() || self.window.acknowledge() {
+                            return Ok(Some(result));
+                        }
+                    }
+                    Ok(None) if input_ended && self.window.is_empty() => return Ok(None),
+                    Ok(None) => return Err("the replica closed the stream".to_owned()),
+                    Err(status) => return Err(self.peer.bulk.failed(&status)),
+                },
+                request = self.input.next(), if !input_ended && self.window.has_room() => {
+                    if self.window.is_empty() {
+                        self.restart_timer();
+                    }
+                    match request {
+                        Some(request) => self.send(&request)?,
+                        None => self.requests.close_channel(),
+                    }
+                }
+                () = &mut self.stalled, if input_ended || !self.window.is_empty() => {
+                    return Err(self.peer.bulk.timed_out(self.peer.local.config.stall_max()));
+                }
+            }
+        }
+    }
+
+    fn restart_timer(&mut self) {
+        let deadline = Instant::now() + self.peer.local.config.stall_max();
+        self.stalled.as_mut().reset(deadline);
+    }
+
+    fn send(&mut self, request: &Append) -> Result<(), String> {
+        let last = request.entries.last().map(|entry| entry.log_id);
+        // The store purges without waiting for followers, but openraft turns to a snapshot only after the stream has failed.
+        if last.is_none() && request.prev_log_id.map(|id| id.index) < *self.purged.borrow() {
+            return Err("it is catching up from a snapshot".to_owned());
+        }
+        self.term = request.vote.leader_id.term;
+        let message = append_to_proto(request);
+        let bytes = message.entries.iter().map(|entry| entry.len()).sum();
+        self.window.push(last.or(request.prev_log_id), bytes);
+        let sent = self.requests.unbounded_send(message);
+        sent.map_err(|_| "the replica closed the stream".to_owned())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_response_is_withheld_while_a_later_request_ends_at_the_same_entry() {
+        let mut window = Window::default();
+        for index in [1, 2, 2, 2, 3] {
+            window.push(Some(LogId::new_term_index(1, index)), 0);
+        }
+        let passed = [(); 5].map(|()| window.acknowledge());
+        assert_eq!(passed, [true, false, false, true, true]);
+    }
+
+    #[test]
+    fn the_window_limits_both_bytes_and_requests() {
+        for (bytes, expected) in [(1 << 20, 8), (1, 32)] {
+            let mut window = Window::default();
+            while window.has_room() {
+                window.push(None, bytes);
+            }
+            assert_eq!(window.requests.len(), expected);
+            window.acknowledge();
+            assert!(window.has_room());
+        }
+    }
+}

@@ -1,0 +1,196 @@
+//! Authenticated connections to other nodes.
+
+use std::collections::BTreeMap;
+use std::error::Error as _;
+use std::fmt;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use futures::FutureExt as _;
+use futures::future::{BoxFuture, Shared};
+use tonic::metadata::MetadataMap;
+use tonic::transport::Channel;
+use tonic::{Code, Extensions, Request, Response, Status};
+
+use ferrymq_metadata::{Connecting, Metadata};
+use ferrymq_proto::replica_v1 as pb;
+use ferrymq_proto::replica_v1::replica_service_client::ReplicaServiceClient;
+
+use super::error::with_causes;
+use super::lock;
+use super::wire::{Address, MESSAGE_BYTES_MAX};
+
+/// How long a node has to describe its replica, connecting included.
+pub(super) const DESCRIBE_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// How nodes reach and authenticate each other.
+#[tonic::async_trait]
+pub trait Transport: fmt::Debug + Send + Sync + 'static {
+    /// The id of this node.
+    fn node(&self) -> u64;
+
+    /// Opens a new connection to `node`, within a time limit of its own.
+    fn connect(&self, node: u64) -> Connecting;
+
+    /// The headers that identify a call to `node`.
+    ///
+    /// # Errors
+    /// If they cannot be encoded.
+    fn headers(&self, node: u64) -> Result<MetadataMap, Status>;
+
+    /// Checks that a request comes from another node of the cluster.
+    ///
+    /// # Errors
+    /// The status to refuse it with.
+    async fn admit(&self, headers: &MetadataMap, extensions: &Extensions) -> Result<(), Status>;
+}
+
+#[tonic::async_trait]
+impl Transport for Metadata {
+    fn node(&self) -> u64 {
+        self.node_id()
+    }
+
+    fn connect(&self, node: u64) -> Connecting {
+        self.connect_peer(node)
+    }
+
+    fn headers(&self, node: u64) -> Result<MetadataMap, Status> {
+        self.peer_headers(node)
+    }
+
+    async fn admit(&self, headers: &MetadataMap, extensions: &Extensions) -> Result<(), Status> {
+        self.admit_peer(headers, extensions).await
+    }
+}
+
+type Opening = Shared<BoxFuture<'static, Result<Channel, String>>>;
+
+/// One connection to a node. It is opened on first use and again after a failure.
+#[derive(Debug)]
+pub(super) struct Link {
+    transport: Arc<dyn Transport>,
+    node: u64,
+    connection: Mutex<Option<Opening>>,
+}
+
+impl Link {
+    /// Connects in a task, so that callers with short time limits do not restart the handshake.
+    fn open(&self) -> Opening {
+        let mut connection = lock(&self.connection);
+        let opening = connection.get_or_insert_with(|| {
+            let task = tokio::spawn(self.transport.connect(self.node));
+            let opened = task.map(|joined| match joined {
+                Ok(connected) => connected.map_err(|error| with_causes(error.as_ref())),
+                Err(error) => Err(error.to_string()),
+            });
+            opened.boxed().shared()
+        });
+        opening.clone()
+    }
+
+    /// Makes the next call use a new connection. Calls in progress keep the old one.
+    pub(super) fn reset(&self) {
+        *lock(&self.connection) = None;
+    }
+
+    /// Makes one call. The error is a sentence for operators.
+    pub(super) async fn call<M, R, F>(
+        &self,
+        address: &Address,
+        timeout: Duration,
+        message: M,
+        method: impl FnOnce(ReplicaServiceClient<Channel>, Request<M>) -> F,
+    ) -> Result<R, String>
+    where
+        F: Future<Output = Result<Response<R>, Status>>,
+    {
+        let call = async {
+            let channel = self.open().await.inspect_err(|_| self.reset())?;
+            let client =
+                ReplicaServiceClient::new(channel).max_decoding_message_size(MESSAGE_BYTES_MAX);
+            let headers = self.transport.headers(self.node);
+            let headers = headers.and_then(|headers| address.add_to(headers));
+            let headers = headers.map_err(|status| self.failed(&status))?;
+            let request = Request::from_parts(headers, Extensions::new(), message);
+            match method(client, request).await {
+                Ok(response) => Ok(response.into_inner()),
+                Err(status) => Err(self.failed(&status)),
+            }
+        };
+        let result = tokio::time::timeout(timeout, call).await;
+        result.unwrap_or_else(|_| Err(self.timed_out(timeout)))
+    }
+
+    /// Describes a failed call, and drops the connection if that is the cause.
+    pub(super) fn failed(&self, status: &Status) -> String {
+        match status.source() {
+            Some(cause) => {
+                self.reset();
+                format!("connection lost: {}", with_causes(cause))
+            }
+            None if status.code() == Code::Unimplemented => {
+                "the node runs a release without replication: upgrade it".to_owned()
+            }
+            None => status.message().to_owned(),
+        }
+    }
+
+    /// Describes a timeout and drops the connection: after a partition, a new one works sooner than TCP retransmits.
+    pub(super) fn timed_out(&self, timeout: Duration) -> String {
+        self.reset();
+        format!("no response within {timeout:?}")
+    }
+}
+
+/// A node's connections to the others.
+#[derive(Debug)]
+pub(super) struct Links {
+    transport: Arc<dyn Transport>,
+    control: Mutex<BTreeMap<u64, Arc<Link>>>,
+}
+
+impl Links {
+    pub(super) fn new(transport: Arc<dyn Transport>) -> Self {
+        Self {
+            transport,
+            control: Mutex::default(),
+        }
+    }
+
+    pub(super) fn transport(&self) -> &dyn Transport {
+        self.transport.as_ref()
+    }
+
+    /// A connection for one stream of entries, snapshots or bodies, so that nothing else queues behind it.
+    pub(super) fn dedicated(&self, node: u64) -> Link {
+        Link {
+            transport: Arc::clone(&self.transport),
+            node,
+            connection: Mutex::default(),
+        }
+    }
+
+    /// The connection that all groups share for votes, heartbeats and status.
+    pub(super) fn control(&self, node: u64) -> Arc<Link> {
+        let mut control = lock(&self.control);
+        let link = control.entry(node);
+        Arc::clone(link.or_insert_with(|| Arc::new(self.dedicated(node))))
+    }
+
+    /// Asks `node` about its replica of `qmgr`.
+    pub(super) async fn describe(
+        &self,
+        qmgr: &str,
+        node: u64,
+    ) -> Result<pb::DescribeResponse, String> {
+        self.control(node)
+            .call(
+                &Address::any_replica(qmgr),
+                DESCRIBE_TIMEOUT,
+                pb::DescribeRequest {},
+                |mut client, request| async move { client.describe(request).await },
+            )
+            .await
+    }
+}

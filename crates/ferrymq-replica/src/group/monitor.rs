@@ -1,0 +1,257 @@
+//! The task beside each replica's Raft: polls the other nodes, publishes the status, changes the membership and follows purges.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::error::Error;
+use std::time::Duration;
+
+use futures::future::BoxFuture;
+use futures::stream::FuturesUnordered;
+use futures::{FutureExt as _, StreamExt as _};
+use openraft::async_runtime::WatchReceiver as _;
+use openraft::{ChangeMembers, LogIdOptionExt as _};
+use tokio::time::{Instant, MissedTickBehavior};
+
+use ferrymq_proto::replica_v1 as pb;
+
+use super::Metrics;
+use super::error::Ended;
+use super::membership::Change;
+use super::replica::Replica;
+use super::status::GroupStatus;
+use super::view::{Polled, View};
+use crate::types::{LogId, ReplicaNode};
+
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
+/// A replica is in sync if it has what was committed this long ago.
+const LAG_MAX: Duration = Duration::from_secs(1);
+
+type Failure = Box<dyn Error + Send + Sync>;
+type Poll<'a> = BoxFuture<'a, (u64, Result<pb::DescribeResponse, String>)>;
+
+/// Runs until the replica must end.
+pub(super) async fn run(replica: &Replica) -> Ended {
+    let monitor = Monitor {
+        replica,
+        polled: Polled::new(),
+        polling: BTreeSet::new(),
+        polls: FuturesUnordered::new(),
+        change: FuturesUnordered::new(),
+        commits: VecDeque::new(),
+        has_polled_all: false,
+    };
+    tokio::select! {
+        biased;
+        () = replica.stopping().cancelled() => Ended::Shutdown,
+        ended = monitor.run() => ended,
+        Err(error) = follow_purges(replica) => Ended::Failed(error.to_string()),
+    }
+}
+
+struct Monitor<'a> {
+    replica: &'a Replica,
+    polled: Polled,
+    /// The nodes that `polls` wait for.
+    polling: BTreeSet<u64>,
+    polls: FuturesUnordered<Poll<'a>>,
+    /// At most one.
+    change: FuturesUnordered<BoxFuture<'a, ()>>,
+    /// Samples of the committed log id during the last [`LAG_MAX`].
+    commits: VecDeque<(Instant, Option<LogId>)>,
+    has_polled_all: bool,
+}
+
+impl Monitor<'_> {
+    async fn run(mut self) -> Ended {
+        let mut server = self.replica.raft().server_metrics();
+        let mut ticks = tokio::time::interval(POLL_INTERVAL);
+        ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        loop {
+            let poll = tokio::select! {
+                _ = ticks.tick() => true,
+                Ok(()) = server.changed() => true,
+                () = self.replica.changed() => true,
+                Some(()) = self.change.next() => false,
+                Some((node, result)) = self.polls.next() => {
+                    self.polling.remove(&node);
+                    self.polled.insert(node, result);
+                    false
+                }
+            };
+            if let Err(ended) = self.review(poll) {
+                return ended;
+            }
+        }
+    }
+
+    fn review(&mut self, poll: bool) -> Result<(), Ended> {
+        let replica = self.replica;
+        let (local, metrics) = (replica.local(), replica.metrics());
+        let fatal = metrics
+            .running_state
+            .as_ref()
+            .err()
+            .map(ToString::to_string);
+        if let Some(cause) = local.store.health().failure.or(fatal) {
+            return Err(Ended::Failed(cause));
+        }
+        let sync_mark = self.sync_mark(&metrics);
+        let view = View::new(replica, &metrics, &self.polled, sync_mark);
+        if let Some(ended) = view.verdict() {
+            return Err(ended);
+        }
+        let status = view.status();
+        log_changes(&local.config.qmgr, &replica.status(), &status);
+        local.contacts.retain_catch_up(|id| view.is_catching_up(id));
+        for member in status.members.iter().filter(|member| member.in_sync) {
+            local.contacts.set_problem(member.replica, None);
+            if member.replica == replica.id() {
+                delete_snapshot_files(replica);
+            }
+        }
+        replica.publish(status, view.space_problem());
+        if self.change.is_empty()
+            && let Some(change) = view.next_change()
+        {
+            self.change.push(change_membership(replica, change).boxed());
+        }
+
+        let mut others = view.nodes();
+        others.remove(&local.node);
+        self.polled.retain(|node, _| others.contains(node));
+        // Replicas that return after a forced recovery must learn of it before they elect a leader among themselves.
+        self.has_polled_all |= self.polled.len() == others.len();
+        replica
+            .raft()
+            .runtime_config()
+            .elect(self.has_polled_all && replica.is_electable());
+        for node in others {
+            if poll && self.polling.insert(node) {
+                self.polls
+                    .push(async move { (node, local.describe(node).await) }.boxed());
+            }
+        }
+        Ok(())
+    }
+
+    fn sync_mark(&mut self, metrics: &Metrics) -> Option<LogId> {
+        self.commits.retain(|(at, _)| at.elapsed() <= LAG_MAX);
+        self.commits
+            .push_back((Instant::now(), metrics.local_committed));
+        self.commits.front()?.1
+    }
+}
+
+fn log_changes(qmgr: &str, old: &GroupStatus, new: &GroupStatus) {
+    if !(old.is_from_leader() && new.is_from_leader()) {
+        return;
+    }
+    for member in &new.members {
+        let (node, problem) = (member.node, member.problem.as_deref());
+        match (
+            old.member(node).is_some_and(|old| old.in_sync),
+            member.in_sync,
+        ) {
+            (false, true) => tracing::info!(id = "FMQ9822I", qmgr, node, "a replica is in sync"),
+            (true, false) => {
+                tracing::info!(
+                    id = "FMQ9823I",
+                    qmgr,
+                    node,
+                    problem,
+                    "a replica is no longer in sync"
+                );
+            }
+            _ => {}
+        }
+    }
+}
+
+fn delete_snapshot_files(replica: &Replica) {
+    if let Ok(mut incoming) = replica.incoming().try_lock_owned()
+        && incoming.has_files()
+    {
+        let qmgr = replica.local().config.qmgr.clone();
+        tokio::task::spawn_blocking(move || {
+            if let Err(error) = incoming.clear() {
+                tracing::warn!(id = "FMQ9827W", qmgr, %error, "cannot delete a received snapshot: it uses disk space until the next start");
+            }
+        });
+    }
+}
+
+async fn change_membership(replica: &Replica, change: Change) {
+    if let Err(error) = try_change_membership(replica, change).await {
+        tracing::debug!(%error, "a membership change failed and will be planned again");
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
+}
+
+async fn try_change_membership(replica: &Replica, change: Change) -> Result<(), Failure> {
+    let (raft, local) = (replica.raft(), replica.local());
+    let qmgr = &local.config.qmgr;
+    match change {
+        Change::AddLearner { replica: id, node } => {
+            // The founder's messages are not in the log. A learner that was sent the log from its start would lack them.
+            if replica.metrics().purged.is_none() {
+                let applied = local
+                    .store
+                    .checkpoint()
+                    .await?
+                    .ok_or("nothing is applied yet")?;
+                purge(replica, applied.index).await?;
+                let wait = raft.wait(Some(local.config.stall_max()));
+                wait.metrics(|metrics| metrics.purged.is_some(), "purge")
+                    .await?;
+            }
+            let learner = BTreeMap::from([(id, ReplicaNode { node })]);
+            raft.change_membership(ChangeMembers::AddNodes(learner), false)
+                .await?;
+            tracing::info!(id = "FMQ9820I", qmgr, node, "building a new replica");
+        }
+        Change::RemoveLearner { replica: id } => {
+            raft.change_membership(ChangeMembers::RemoveNodes([id].into()), false)
+                .await?;
+        }
+        Change::SetVoters(voters) => {
+            let changed = raft
+                .change_membership(ChangeMembers::ReplaceAllVoters(voters), false)
+                .await?;
+            let members = changed.membership.unwrap_or_default();
+            let nodes: BTreeSet<u64> = members.nodes().map(|(_, on)| on.node).collect();
+            tracing::info!(
+                id = "FMQ9821I",
+                qmgr,
+                ?nodes,
+                "the voting replicas have changed"
+            );
+        }
+    }
+    Ok(())
+}
+
+/// Tells Raft what the store has purged, so that it sends a snapshot to followers that are further behind.
+async fn follow_purges(replica: &Replica) -> Result<(), Failure> {
+    let mut purged = replica.local().store.watch_purged();
+    loop {
+        let index = *purged.borrow_and_update();
+        if let Some(index) = index {
+            purge(replica, index).await?;
+        }
+        purged.changed().await?;
+    }
+}
+
+async fn purge(replica: &Replica, index: u64) -> Result<(), Failure> {
+    let raft = replica.raft();
+    let covers = |metrics: &Metrics| metrics.snapshot.index() >= Some(index);
+    // Raft purges only what its snapshot covers, and ignores the trigger while it builds one.
+    while !covers(&replica.metrics()) {
+        raft.trigger().snapshot().await?;
+        drop(
+            raft.wait(Some(POLL_INTERVAL))
+                .metrics(covers, "snapshot")
+                .await,
+        );
+    }
+    Ok(raft.trigger().purge_log(index).await?)
+}

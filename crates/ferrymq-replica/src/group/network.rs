@@ -1,0 +1,279 @@
+//! openraft's network traits over the replica protocol.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::{FutureExt as _, Stream, StreamExt as _, stream};
+use openraft::base::{BoxFuture, BoxStream};
+use openraft::errors::{RPCError, ReplicationClosed, StreamingError, Unreachable};
+use openraft::network::{
+    Backoff, NetBackoff, NetSnapshot, NetStreamAppend, NetTransferLeader, NetVote, RPCOption,
+    RaftNetworkFactory,
+};
+use openraft::raft::{
+    SnapshotResponse, TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
+};
+use openraft::type_config::alias::SnapshotOf;
+
+use ferrymq_proto::{raft_v1, replica_v1 as pb};
+
+use super::append::AppendStream;
+use super::link::Link;
+use super::replica::Local;
+use super::snapshot;
+use super::wire::{Address, Append, Appended, append_to_proto, appended_from_proto, required_vote};
+use crate::storage::SnapshotData;
+use crate::types::{
+    ReplicaNode, TypeConfig, Vote, log_id_from_proto, log_id_to_proto, vote_to_proto,
+};
+
+type RpcError = RPCError<TypeConfig>;
+
+/// openraft backs off only while it produces a request, so it would retry a failed connection in a busy loop.
+const APPEND_RETRY_DELAY: Duration = Duration::from_millis(100);
+const SNAPSHOT_RETRY_DELAY: Duration = Duration::from_millis(500);
+
+fn unreachable(problem: impl ToString) -> RpcError {
+    RPCError::Unreachable(Unreachable::from_string(problem))
+}
+
+pub(super) struct Network(pub(super) Arc<Local>);
+
+impl RaftNetworkFactory<TypeConfig> for Network {
+    type Network = Peer;
+
+    async fn new_client(&mut self, target: u64, node: &ReplicaNode) -> Peer {
+        Peer::new(&self.0, target, node.node)
+    }
+
+    async fn new_heartbeat_client(&mut self, target: u64, node: &ReplicaNode) -> Peer {
+        Peer {
+            sends_heartbeats: true,
+            ..Peer::new(&self.0, target, node.node)
+        }
+    }
+}
+
+/// A client of another replica.
+pub(super) struct Peer {
+    pub(super) local: Arc<Local>,
+    pub(super) node: u64,
+    pub(super) address: Address,
+    pub(super) bulk: Link,
+    control: Arc<Link>,
+    sends_heartbeats: bool,
+}
+
+impl Peer {
+    pub(super) fn new(local: &Arc<Local>, replica: u64, node: u64) -> Self {
+        Self {
+            local: Arc::clone(local),
+            node,
+            address: Address {
+                qmgr: local.config.qmgr.clone(),
+                replica,
+                group: local.group.get(),
+            },
+            bulk: local.links.dedicated(node),
+            control: local.links.control(node),
+            sends_heartbeats: false,
+        }
+    }
+
+    /// Sets what the status shows while the replica is not in sync.
+    pub(super) fn set_problem(&self, problem: Option<String>) {
+        self.local
+            .contacts
+            .set_problem(self.address.replica, problem);
+    }
+
+    pub(super) fn check(&self, term: u64, result: Appended) -> Result<Appended, String> {
+        self.local
+            .contacts
+            .check(self.address.replica, term, &result)?;
+        Ok(result)
+    }
+
+    async fn heartbeat(&self, request: Append) -> Result<Appended, String> {
+        let message = pb::HeartbeatRequest {
+            request: Some(append_to_proto(&request)),
+        };
+        let timeout = self.local.config.stall_max();
+        let call = self.control.call(
+            &self.address,
+            timeout,
+            message,
+            |mut client, request| async move { client.heartbeat(request).await },
+        );
+        let result = appended_from_proto(call.await?.response)?;
+        self.check(request.vote.leader_id.term, result)
+    }
+
+    async fn request_vote(
+        &self,
+        request: VoteRequest<TypeConfig>,
+        pre_vote: bool,
+    ) -> Result<VoteResponse<TypeConfig>, RpcError> {
+        let message = pb::VoteRequest {
+            request: Some(raft_v1::VoteRequest {
+                vote: Some(vote_to_proto(&request.vote)),
+                last: request.last_log_id.as_ref().map(log_id_to_proto),
+                leadership_transfer: request.leadership_transfer,
+            }),
+            pre_vote,
+        };
+        let timeout = self.local.config.stall_max();
+        let call = self.control.call(
+            &self.address,
+            timeout,
+            message,
+            |mut client, request| async move { client.vote(request).await },
+        );
+        let response = call
+            .await
+            .map_err(unreachable)?
+            .response
+            .unwrap_or_default();
+        Ok(VoteResponse {
+            vote: required_vote(response.vote).map_err(unreachable)?,
+            vote_granted: response.granted,
+            last_log_id: response.last.as_ref().map(log_id_from_proto),
+        })
+    }
+
+    async fn append_failed(&self, problem: String) -> RpcError {
+        let error = unreachable(&problem);
+        self.set_problem(Some(problem));
+        tokio::time::sleep(APPEND_RETRY_DELAY).await;
+        error
+    }
+
+    pub(super) async fn fetch_body(&self, body: u64) -> Result<Vec<u8>, String> {
+        let timeout = self.local.config.stall_max();
+        let message = pb::FetchBodyRequest { body };
+        let call = self.bulk.call(
+            &self.address,
+            timeout,
+            message,
+            |mut client, request| async move { client.fetch_body(request).await },
+        );
+        let mut chunks = call.await?;
+        let mut body = Vec::new();
+        loop {
+            match tokio::time::timeout(timeout, chunks.message()).await {
+                Ok(Ok(Some(chunk))) if chunk.data.is_empty() => return Ok(body),
+                Ok(Ok(Some(chunk))) => body.extend_from_slice(&chunk.data),
+                Ok(Ok(None)) => return Err("the body is incomplete".to_owned()),
+                Ok(Err(status)) => return Err(self.bulk.failed(&status)),
+                Err(_) => return Err(self.bulk.timed_out(timeout)),
+            }
+        }
+    }
+}
+
+impl NetStreamAppend<TypeConfig> for Peer {
+    fn stream_append<'s, S>(
+        &'s mut self,
+        input: S,
+        _: RPCOption,
+    ) -> BoxFuture<'s, Result<BoxStream<'s, Result<Appended, RpcError>>, RpcError>>
+    where
+        S: Stream<Item = Append> + Send + Unpin + 'static,
+    {
+        let peer = &*self;
+        async move {
+            if peer.sends_heartbeats {
+                let results = input.then(move |request| peer.heartbeat(request));
+                return Ok(results.map(|result| result.map_err(unreachable)).boxed());
+            }
+            let appends = match AppendStream::open(peer, input.boxed()).await {
+                Ok(appends) => appends,
+                Err(problem) => return Err(peer.append_failed(problem).await),
+            };
+            let results = stream::unfold(Some(appends), move |appends| async move {
+                let mut appends = appends?;
+                match appends.next().await.transpose()? {
+                    Ok(result) => Some((Ok(result), Some(appends))),
+                    Err(problem) => Some((Err(peer.append_failed(problem).await), None)),
+                }
+            });
+            Ok(results.boxed())
+        }
+        .boxed()
+    }
+}
+
+impl NetVote<TypeConfig> for Peer {
+    async fn vote(
+        &mut self,
+        request: VoteRequest<TypeConfig>,
+        _: RPCOption,
+    ) -> Result<VoteResponse<TypeConfig>, RpcError> {
+        self.request_vote(request, false).await
+    }
+
+    async fn pre_vote(
+        &mut self,
+        request: VoteRequest<TypeConfig>,
+        _: RPCOption,
+    ) -> Result<VoteResponse<TypeConfig>, RpcError> {
+        self.request_vote(request, true).await
+    }
+}
+
+impl NetSnapshot<TypeConfig> for Peer {
+    type SnapshotData = SnapshotData;
+
+    async fn full_snapshot(
+        &mut self,
+        vote: Vote,
+        snapshot: SnapshotOf<TypeConfig, SnapshotData>,
+        cancel: impl Future<Output = ReplicationClosed> + Send + 'static,
+        _: RPCOption,
+    ) -> Result<SnapshotResponse<TypeConfig>, StreamingError<TypeConfig>> {
+        let sent = tokio::select! {
+            closed = cancel => return Err(StreamingError::Closed(closed)),
+            sent = Box::pin(snapshot::send(self, vote, snapshot)) => sent,
+        };
+        match sent {
+            Ok(vote) => Ok(SnapshotResponse::new(vote)),
+            Err(problem) => {
+                let contacts = &self.local.contacts;
+                contacts.retain_catch_up(|replica| replica != self.address.replica);
+                self.set_problem(Some(format!("cannot send it a snapshot: {problem}")));
+                tokio::time::sleep(SNAPSHOT_RETRY_DELAY).await;
+                Err(StreamingError::Unreachable(Unreachable::from_string(
+                    problem,
+                )))
+            }
+        }
+    }
+}
+
+impl NetTransferLeader<TypeConfig> for Peer {
+    async fn transfer_leader(
+        &mut self,
+        request: TransferLeaderRequest<TypeConfig>,
+        _: RPCOption,
+    ) -> Result<TransferLeaderResponse<TypeConfig>, RpcError> {
+        let message = pb::TransferLeaderRequest {
+            from: Some(vote_to_proto(request.from_leader())),
+            to: *request.to_node_id(),
+            last: request.last_log_id().map(log_id_to_proto),
+        };
+        let timeout = self.local.config.stall_max();
+        let call = self.control.call(
+            &self.address,
+            timeout,
+            message,
+            |mut client, request| async move { client.transfer_leader(request).await },
+        );
+        call.await.map(|_| Ok(())).map_err(unreachable)
+    }
+}
+
+impl NetBackoff<TypeConfig> for Peer {
+    fn backoff(&self) -> Option<Backoff> {
+        None
+    }
+}

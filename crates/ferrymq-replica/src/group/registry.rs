@@ -1,0 +1,162 @@
+//! The replicas of one node.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
+
+use futures::StreamExt as _;
+use futures::stream::FuturesUnordered;
+
+use ferrymq_metadata::Metadata;
+use ferrymq_proto::replica_v1 as pb;
+
+use super::config::ReplicaConfig;
+use super::contacts::Contacts;
+use super::error::ReplicaError;
+use super::founding::{self, Start};
+use super::link::{Links, Transport};
+use super::replica::{Local, Replica};
+use super::service::{self, ReplicaServer};
+use super::status::GroupStatus;
+use super::{lock, monitor};
+use crate::ReplicaStore;
+
+/// Whether other nodes have a group for a queue manager.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Survey {
+    /// All of them run an empty replica.
+    NoGroup,
+    /// At least one has a replica that belongs to a group.
+    Exists,
+    /// Why one of them gave no answer.
+    Unknown(String),
+}
+
+/// The replicas of one node, by queue manager. Clones share them.
+#[derive(Debug, Clone)]
+pub struct Replicas {
+    links: Arc<Links>,
+    running: Arc<Mutex<BTreeMap<String, Replica>>>,
+}
+
+impl Replicas {
+    /// With no replica running.
+    #[must_use]
+    pub fn new(transport: Arc<dyn Transport>) -> Self {
+        Self {
+            links: Arc::new(Links::new(transport)),
+            running: Arc::default(),
+        }
+    }
+
+    /// Uses the cluster's node addresses and authentication.
+    #[must_use]
+    pub fn of_cluster(metadata: &Metadata) -> Self {
+        Self::new(Arc::new(metadata.clone()))
+    }
+
+    /// The service for the peer listener.
+    #[must_use]
+    pub fn service(&self) -> ReplicaServer {
+        service::server(self.clone())
+    }
+
+    /// Starts a replica. It runs until [`Replica::ended`]; then the caller closes the store.
+    ///
+    /// # Errors
+    /// [`ReplicaError::ElectionTimeout`], [`ReplicaError::Start`].
+    pub async fn start(
+        &self,
+        config: ReplicaConfig,
+        store: ReplicaStore,
+        start: Start,
+    ) -> Result<Replica, ReplicaError> {
+        let (qmgr, node) = (config.qmgr.clone(), self.transport().node());
+        let raft_config = config.raft()?;
+        if self.get(&qmgr).is_some() {
+            return Err(ReplicaError::Start("it is already running".to_owned()));
+        }
+        let mut superseded = 0;
+        if start == Start::Force {
+            let mut answers = self.ask_others(&qmgr, &config.wanted);
+            while let Some(answer) = answers.next().await {
+                superseded = superseded.max(answer.map_or(0, |other| other.group));
+            }
+        }
+        let group = founding::prepare(&store, node, start, superseded).await;
+        let local = Local {
+            config,
+            node,
+            group: group.map_err(ReplicaError::start)?,
+            store,
+            links: Arc::clone(&self.links),
+            contacts: Contacts::default(),
+        };
+        let replica = Box::pin(Replica::new(local, raft_config)).await?;
+        lock(&self.running).insert(qmgr.clone(), replica.clone());
+        let (running, monitored) = (Arc::clone(&self.running), replica.clone());
+        tokio::spawn(async move {
+            let ended = Box::pin(monitor::run(&monitored)).await;
+            lock(&running).remove(&qmgr);
+            monitored.finish(ended).await;
+        });
+        Ok(replica)
+    }
+
+    /// Asks the others of `nodes` whether they have a group. A node whose own store was lost must not found a second one.
+    pub async fn survey(&self, qmgr: &str, nodes: &[u64]) -> Survey {
+        let mut survey = Survey::NoGroup;
+        let mut answers = self.ask_others(qmgr, nodes);
+        while let Some(answer) = answers.next().await {
+            match answer {
+                Ok(other) if other.group != 0 => return Survey::Exists,
+                Ok(_) => {}
+                Err(problem) => survey = Survey::Unknown(problem),
+            }
+        }
+        survey
+    }
+
+    /// The status according to the leader, or else to any replica. `None` if none answers.
+    pub async fn status_of(&self, qmgr: &str, nodes: &[u64]) -> Option<GroupStatus> {
+        let mut best = self.get(qmgr).map(|replica| replica.status());
+        let mut answers = self.ask_others(qmgr, nodes);
+        while !best.as_ref().is_some_and(GroupStatus::is_from_leader)
+            && let Some(answer) = answers.next().await
+        {
+            if let Ok(status) = answer.as_ref().map(GroupStatus::of)
+                && (status.is_from_leader()
+                    || best.as_ref().is_none_or(|best| best.epoch < status.epoch))
+            {
+                best = Some(status);
+            }
+        }
+        best
+    }
+
+    fn ask_others(
+        &self,
+        qmgr: &str,
+        nodes: &[u64],
+    ) -> FuturesUnordered<impl Future<Output = Result<pb::DescribeResponse, String>> + use<>> {
+        let calls = FuturesUnordered::new();
+        for &node in nodes
+            .iter()
+            .filter(|node| **node != self.transport().node())
+        {
+            let (links, qmgr) = (Arc::clone(&self.links), qmgr.to_owned());
+            calls.push(async move {
+                let answer = links.describe(&qmgr, node).await;
+                answer.map_err(|problem| format!("node {node}: {problem}"))
+            });
+        }
+        calls
+    }
+
+    pub(super) fn transport(&self) -> &dyn Transport {
+        self.links.transport()
+    }
+
+    pub(super) fn get(&self, qmgr: &str) -> Option<Replica> {
+        lock(&self.running).get(qmgr).cloned()
+    }
+}

@@ -1,0 +1,352 @@
+//! The handle of a running replica.
+
+use std::collections::BTreeSet;
+use std::fmt;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex};
+
+use bytes::Bytes;
+use futures::StreamExt as _;
+use futures::stream::FuturesUnordered;
+use openraft::async_runtime::WatchReceiver as _;
+use openraft::{LogIdOptionExt as _, ServerState};
+use tokio::sync::{Notify, watch};
+use tokio::time::{Instant, timeout};
+use tokio_util::sync::CancellationToken;
+
+use ferrymq_proto::replica_v1 as pb;
+use ferrymq_types::BodyId;
+
+use super::config::ReplicaConfig;
+use super::contacts::Contacts;
+use super::error::{Ended, ReplicaError};
+use super::founding::GroupId;
+use super::link::Links;
+use super::network::{Network, Peer};
+use super::proposer::Leadership;
+use super::snapshot::Incoming;
+use super::status::GroupStatus;
+use super::{Metrics, Raft, lock};
+use crate::ReplicaStore;
+use crate::types::Vote;
+
+/// The parts of a replica that exist before Raft does, shared with its network.
+pub(super) struct Local {
+    pub(super) config: ReplicaConfig,
+    pub(super) node: u64,
+    pub(super) group: GroupId,
+    pub(super) store: ReplicaStore,
+    pub(super) links: Arc<Links>,
+    pub(super) contacts: Contacts,
+}
+
+impl Local {
+    /// Asks `node` about its replica of this queue manager.
+    pub(super) async fn describe(&self, node: u64) -> Result<pb::DescribeResponse, String> {
+        let description = self.links.describe(&self.config.qmgr, node).await?;
+        if description.qmgr_id != self.config.qmgr_id {
+            return Err("its node has another queue manager of this name".to_owned());
+        }
+        Ok(description)
+    }
+}
+
+/// One replica of a queue manager. Clones share it.
+#[derive(Clone)]
+pub struct Replica(Arc<Inner>);
+
+struct Inner {
+    local: Arc<Local>,
+    raft: Raft,
+    incoming: Arc<tokio::sync::Mutex<Incoming>>,
+    wanted: Mutex<BTreeSet<u64>>,
+    electable: AtomicBool,
+    /// The highest term in which a leader has called, and when it last did.
+    leader_contact: Mutex<Option<(u64, Instant)>>,
+    /// Ends the current [`Leadership`].
+    leadership: Mutex<CancellationToken>,
+    status: watch::Sender<GroupStatus>,
+    space_problem: Mutex<Option<String>>,
+    /// Wakes the monitor.
+    changed: Notify,
+    stopping: CancellationToken,
+    ended: watch::Sender<Option<Ended>>,
+}
+
+impl fmt::Debug for Replica {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "Replica({}, {})", self.local().config.qmgr, self.id())
+    }
+}
+
+impl Replica {
+    pub(super) async fn new(local: Local, config: openraft::Config) -> Result<Self, ReplicaError> {
+        let local = Arc::new(local);
+        let store = &local.store;
+        let incoming = Incoming::new(store.incoming_dir());
+        let network = Network(Arc::clone(&local));
+        let raft = Raft::new(
+            store.replica_id(),
+            Arc::new(config),
+            network,
+            store.log(),
+            store.machine(),
+        );
+        Ok(Self(Arc::new(Inner {
+            raft: raft.await.map_err(ReplicaError::start)?,
+            incoming: Arc::new(incoming.into()),
+            wanted: Mutex::new(local.config.wanted.iter().copied().collect()),
+            electable: AtomicBool::new(true),
+            leader_contact: Mutex::default(),
+            leadership: Mutex::default(),
+            status: watch::Sender::new(GroupStatus {
+                node: local.node,
+                ..GroupStatus::default()
+            }),
+            space_problem: Mutex::default(),
+            changed: Notify::new(),
+            stopping: CancellationToken::new(),
+            ended: watch::Sender::new(None),
+            local,
+        })))
+    }
+
+    /// Sets the nodes that should have a replica. The leader changes the membership to match.
+    pub fn set_wanted(&self, nodes: Vec<u64>) {
+        *lock(&self.0.wanted) = nodes.into_iter().collect();
+        self.0.changed.notify_one();
+    }
+
+    /// Sets whether this replica stands for election and accepts a transfer. It votes either way.
+    pub fn set_electable(&self, electable: bool) {
+        self.0.electable.store(electable, Ordering::Relaxed);
+        self.0.changed.notify_one();
+    }
+
+    /// The group's state as this replica knows it.
+    #[must_use]
+    pub fn status(&self) -> GroupStatus {
+        self.0.status.borrow().clone()
+    }
+
+    /// Follows [`Replica::status`].
+    #[must_use]
+    pub fn watch(&self) -> watch::Receiver<GroupStatus> {
+        self.0.status.subscribe()
+    }
+
+    /// Why puts must be refused, if the leader's majority depends on a follower that is out of space.
+    #[must_use]
+    pub fn space_problem(&self) -> Option<String> {
+        lock(&self.0.space_problem).clone()
+    }
+
+    /// Ends any earlier [`Leadership`], and waits until this replica is elected and has applied everything that was ever
+    /// committed. Cancel safe.
+    ///
+    /// # Errors
+    /// The replica ended first.
+    pub async fn lead(&self) -> Result<Leadership, Ended> {
+        let token = self.stopping().child_token();
+        std::mem::replace(&mut *lock(&self.0.leadership), token.clone()).cancel();
+        tokio::select! {
+            Some(leadership) = Leadership::acquire(self, token) => {
+                self.0.changed.notify_one();
+                Ok(leadership)
+            }
+            ended = self.ended() => Err(ended),
+        }
+    }
+
+    /// Transfers leadership to the replica on `to_node`, or to any that is in sync. Returns the new leader's node.
+    ///
+    /// Batches that are uncommitted at this point have an unknown outcome.
+    ///
+    /// # Errors
+    /// [`ReplicaError::NotLeader`] and [`ReplicaError::NoSuccessor`] change nothing; [`ReplicaError::TransferTimeout`].
+    pub async fn transfer(&self, to_node: Option<u64>) -> Result<u64, ReplicaError> {
+        if self.metrics().state != ServerState::Leader {
+            return Err(ReplicaError::NotLeader);
+        }
+        if to_node == Some(self.local().node) {
+            return Ok(self.local().node);
+        }
+        let time = self.local().config.silence_max();
+        let successor = timeout(time, self.find_successor(to_node)).await;
+        let (replica, node) = successor.ok().flatten().ok_or(ReplicaError::NoSuccessor)?;
+        let triggered = self.raft().trigger().transfer_leader(replica).await;
+        triggered.map_err(|_| ReplicaError::NotLeader)?;
+        lock(&self.0.leadership).cancel();
+
+        let mut status = self.watch();
+        let moved = status.wait_for(|status| status.quorum && !status.is_from_leader());
+        let moved = timeout(time * 2, moved).await.ok();
+        let active = moved.and_then(|status| status.ok()?.active);
+        active.ok_or(ReplicaError::TransferTimeout(node))
+    }
+
+    /// Replica and node id of the first voter that is electable and has the log as it is now.
+    async fn find_successor(&self, to_node: Option<u64>) -> Option<(u64, u64)> {
+        let metrics = self.metrics();
+        let last = metrics.last_log_index;
+        let mut candidates = FuturesUnordered::new();
+        for (replica, node) in self.other_voters(&metrics) {
+            if to_node.is_some_and(|to| to != node) {
+                continue;
+            }
+            candidates.push(async move {
+                let other = self.local().describe(node).await.ok();
+                other.filter(|other| other.replica == replica && other.electable)?;
+                let has_log = |metrics: &Metrics| {
+                    let matched = metrics
+                        .replication
+                        .as_ref()
+                        .and_then(|all| all.get(&replica));
+                    matched.is_some_and(|matched| matched.index() >= last)
+                };
+                self.raft()
+                    .wait(None)
+                    .metrics(has_log, "successor")
+                    .await
+                    .ok()?;
+                Some((replica, node))
+            });
+        }
+        loop {
+            if let Some(found) = candidates.next().await? {
+                return Some(found);
+            }
+        }
+    }
+
+    /// Reads a body from another replica, which verifies its checksum. `None` if none of them can provide it.
+    pub async fn fetch_body(&self, body: BodyId) -> Option<Bytes> {
+        let (qmgr, status) = (&self.local().config.qmgr, self.status());
+        let mut voters = self.other_voters(&self.metrics());
+        voters.sort_by_key(|(_, node)| !status.member(*node).is_some_and(|member| member.in_sync));
+        for (replica, node) in voters {
+            match Peer::new(&self.0.local, replica, node)
+                .fetch_body(body.get())
+                .await
+            {
+                Ok(bytes) => {
+                    tracing::info!(id = "FMQ9825I", qmgr, node, %body, "read a message body from another replica");
+                    return Some(bytes.into());
+                }
+                Err(problem) => {
+                    tracing::info!(id = "FMQ9826I", qmgr, node, %body, problem, "cannot read a message body from another replica");
+                }
+            }
+        }
+        None
+    }
+
+    fn other_voters(&self, metrics: &Metrics) -> Vec<(u64, u64)> {
+        let members = metrics.membership_config.membership();
+        let others = members.voter_ids().filter(|id| *id != self.id());
+        others
+            .filter_map(|id| Some((id, members.get_node(&id)?.node)))
+            .collect()
+    }
+
+    /// Waits until the replica has ended and Raft has stopped.
+    pub async fn ended(&self) -> Ended {
+        let mut ended = self.0.ended.subscribe();
+        let ended = ended.wait_for(Option::is_some).await.ok();
+        ended
+            .and_then(|ended| ended.clone())
+            .unwrap_or(Ended::Shutdown)
+    }
+
+    /// Stops the replica without a transfer. The store stays open.
+    pub async fn shutdown(&self) {
+        self.stopping().cancel();
+        self.ended().await;
+    }
+
+    pub(super) async fn finish(&self, ended: Ended) {
+        self.stopping().cancel();
+        if let Err(error) = self.raft().shutdown().await {
+            tracing::debug!(%error, "Raft had already stopped");
+        }
+        // The caller may move the directory once no snapshot file is being written.
+        drop(self.0.incoming.lock().await);
+        self.0.status.send_modify(|status| {
+            *status = GroupStatus {
+                node: status.node,
+                epoch: status.epoch,
+                ..GroupStatus::default()
+            };
+        });
+        self.0.ended.send_replace(Some(ended));
+    }
+
+    pub(super) fn description(&self) -> pb::DescribeResponse {
+        let local = self.local();
+        let health = local.store.health();
+        pb::DescribeResponse {
+            qmgr_id: local.config.qmgr_id.clone(),
+            replica: self.id(),
+            group: local.group.get(),
+            term: self.metrics().current_term,
+            electable: self.is_electable() && health.damage.is_none(),
+            client_address: local.config.client_address.clone(),
+            status: Some(self.status().into_proto()),
+            reverted: local.contacts.reverted(),
+            space_problem: health.problem,
+        }
+    }
+
+    pub(super) fn publish(&self, status: GroupStatus, space_problem: Option<String>) {
+        *lock(&self.0.space_problem) = space_problem;
+        if *self.0.status.borrow() != status {
+            self.0.status.send_replace(status);
+        }
+    }
+
+    pub(super) fn note_leader_contact(&self, vote: &Vote) {
+        let mut contact = lock(&self.0.leader_contact);
+        *contact = (*contact).max(Some((vote.leader_id.term, Instant::now())));
+    }
+
+    pub(super) fn hears_leader(&self) -> bool {
+        let contact = *lock(&self.0.leader_contact);
+        contact.is_some_and(|(_, at)| at.elapsed() < self.local().config.silence_max())
+    }
+
+    pub(super) async fn changed(&self) {
+        self.0.changed.notified().await;
+    }
+
+    pub(super) fn id(&self) -> u64 {
+        *self.raft().node_id()
+    }
+
+    pub(super) fn local(&self) -> &Arc<Local> {
+        &self.0.local
+    }
+
+    pub(super) fn raft(&self) -> &Raft {
+        &self.0.raft
+    }
+
+    pub(super) fn metrics(&self) -> Metrics {
+        self.raft().metrics().borrow_watched().clone()
+    }
+
+    pub(super) fn incoming(&self) -> Arc<tokio::sync::Mutex<Incoming>> {
+        Arc::clone(&self.0.incoming)
+    }
+
+    pub(super) fn wanted(&self) -> BTreeSet<u64> {
+        lock(&self.0.wanted).clone()
+    }
+
+    pub(super) fn is_electable(&self) -> bool {
+        self.0.electable.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn stopping(&self) -> &CancellationToken {
+        &self.0.stopping
+    }
+}

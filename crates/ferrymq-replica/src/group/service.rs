@@ -1,0 +1,271 @@
+//! The server side of the replica protocol.
+
+use std::io;
+use std::pin::pin;
+
+use bytes::Bytes;
+use futures::stream::BoxStream;
+use futures::{StreamExt as _, stream};
+use tonic::{Request, Response, Status, Streaming};
+
+use ferrymq_proto::replica_v1::replica_service_server::{ReplicaService, ReplicaServiceServer};
+use ferrymq_proto::{raft_v1, replica_v1 as pb};
+use ferrymq_types::BodyId;
+
+use super::error::with_causes;
+use super::registry::Replicas;
+use super::replica::Replica;
+use super::snapshot::blocking;
+use super::wire::{
+    Address, Append, CHUNK_BYTES, MESSAGE_BYTES_MAX, append_from_proto, appended_to_proto, invalid,
+    required_vote,
+};
+use crate::types::{Vote, log_id_from_proto, log_id_to_proto, vote_to_proto};
+
+/// Routes calls from other nodes to this node's replicas.
+#[derive(Debug)]
+pub struct PeerService {
+    replicas: Replicas,
+}
+
+/// The service for the peer listener's router.
+pub type ReplicaServer = ReplicaServiceServer<PeerService>;
+
+pub(super) fn server(replicas: Replicas) -> ReplicaServer {
+    ReplicaServiceServer::new(PeerService { replicas }).max_decoding_message_size(MESSAGE_BYTES_MAX)
+}
+
+fn stopped(error: impl std::fmt::Display) -> Status {
+    Status::unavailable(format!("the replica has stopped: {error}"))
+}
+
+impl PeerService {
+    /// Authenticates the caller and finds the queue manager's replica.
+    async fn find<T>(&self, request: Request<T>) -> Result<(Replica, Address, T), Status> {
+        let (headers, extensions, message) = request.into_parts();
+        self.replicas
+            .transport()
+            .admit(&headers, &extensions)
+            .await?;
+        let address = Address::read(&headers)?;
+        let replica = self.replicas.get(&address.qmgr).ok_or_else(|| {
+            Status::not_found("the node does not run a replica of this queue manager: see its log")
+        })?;
+        Ok((replica, address, message))
+    }
+
+    /// Also checks replica and group id, so that an empty store never acts as the voter that it replaces.
+    async fn admit<T>(&self, request: Request<T>) -> Result<(Replica, T), Status> {
+        let (replica, address, message) = self.find(request).await?;
+        if address.replica != replica.id() {
+            return Err(Status::failed_precondition("its node has a new replica"));
+        }
+        if !replica.local().group.join(address.group) {
+            return Err(Status::failed_precondition(
+                "it belongs to another group since a forced recovery",
+            ));
+        }
+        Ok((replica, message))
+    }
+}
+
+/// The next request of a stream, once the store has room for it: any storage error would stop Raft.
+async fn next_append(
+    replica: &Replica,
+    requests: &mut Streaming<pb::AppendRequest>,
+) -> Option<Append> {
+    let local = replica.local();
+    match append_from_proto(requests.message().await.ok()??) {
+        Ok(request) => {
+            if !request.entries.is_empty() {
+                // The leader gives the stream up after this time and opens another.
+                let room =
+                    tokio::time::timeout(local.config.stall_max(), local.store.wait_for_room());
+                room.await.ok()?;
+            }
+            replica.note_leader_contact(&request.vote);
+            Some(request)
+        }
+        Err(status) => {
+            tracing::error!(
+                id = "FMQ9829E",
+                qmgr = local.config.qmgr,
+                error = status.message(),
+                "refused invalid entries from the active replica: check that the nodes run compatible releases"
+            );
+            None
+        }
+    }
+}
+
+async fn install(replica: Replica, transfer: u64, vote: Vote) -> Result<Vote, String> {
+    let incoming = replica.incoming().lock_owned().await;
+    let mut incoming =
+        blocking(move || incoming.check_complete(transfer).map(|()| incoming)).await?;
+    match replica.local().store.received_snapshot().await {
+        Ok(snapshot) => {
+            let installed = replica.raft().install_full_snapshot(vote, snapshot).await;
+            Ok(installed.map_err(|e| e.to_string())?.vote)
+        }
+        Err(error) => {
+            // The next attempt must not resume a damaged file.
+            blocking(move || incoming.clear()).await?;
+            Err(with_causes(&error))
+        }
+    }
+}
+
+#[tonic::async_trait]
+impl ReplicaService for PeerService {
+    type AppendStream = BoxStream<'static, Result<pb::AppendResponse, Status>>;
+    type FetchBodyStream = BoxStream<'static, Result<pb::FetchBodyResponse, Status>>;
+
+    async fn append(
+        &self,
+        request: Request<Streaming<pb::AppendRequest>>,
+    ) -> Result<Response<Self::AppendStream>, Status> {
+        let (replica, requests) = self.admit(request).await?;
+        let requests = stream::unfold(
+            (replica.clone(), requests),
+            |(replica, mut requests)| async move {
+                let request = next_append(&replica, &mut requests).await?;
+                Some((request, (replica, requests)))
+            },
+        );
+        // Both directions end with the replica, or the listener would wait for them at shutdown.
+        let stopping = || replica.stopping().clone().cancelled_owned();
+        let results = replica
+            .raft()
+            .stream_append(requests.take_until(stopping()));
+        let responses = results.take_until(stopping()).map(|result| {
+            let response = Some(appended_to_proto(result.map_err(stopped)?));
+            Ok(pb::AppendResponse { response })
+        });
+        Ok(Response::new(responses.boxed()))
+    }
+
+    async fn heartbeat(
+        &self,
+        request: Request<pb::HeartbeatRequest>,
+    ) -> Result<Response<pb::HeartbeatResponse>, Status> {
+        let (replica, message) = self.admit(request).await?;
+        let request = message.request.filter(|request| request.entries.is_empty());
+        let request = append_from_proto(request.ok_or_else(|| invalid("request"))?)?;
+        replica.note_leader_contact(&request.vote);
+        let mut results = pin!(replica.raft().stream_append(stream::iter([request])));
+        let result = results.next().await.ok_or_else(|| stopped("shut down"))?;
+        let response = Some(appended_to_proto(result.map_err(stopped)?));
+        Ok(Response::new(pb::HeartbeatResponse { response }))
+    }
+
+    async fn vote(
+        &self,
+        request: Request<pb::VoteRequest>,
+    ) -> Result<Response<pb::VoteResponse>, Status> {
+        let (replica, message) = self.admit(request).await?;
+        let request = message.request.unwrap_or_default();
+        let request = openraft::raft::VoteRequest {
+            vote: required_vote(request.vote)?,
+            last_log_id: request.last.as_ref().map(log_id_from_proto),
+            leadership_transfer: request.leadership_transfer,
+        };
+        let response = if message.pre_vote {
+            replica.raft().pre_vote(request).await
+        } else {
+            replica.raft().vote(request).await
+        };
+        let response = response.map_err(stopped)?;
+        Ok(Response::new(pb::VoteResponse {
+            response: Some(raft_v1::VoteResponse {
+                vote: Some(vote_to_proto(&response.vote)),
+                granted: response.vote_granted,
+                last: response.last_log_id.as_ref().map(log_id_to_proto),
+            }),
+        }))
+    }
+
+    async fn transfer_leader(
+        &self,
+        request: Request<pb::TransferLeaderRequest>,
+    ) -> Result<Response<pb::TransferLeaderResponse>, Status> {
+        let (replica, message) = self.admit(request).await?;
+        let request = openraft::raft::TransferLeaderRequest::new(
+            required_vote(message.from)?,
+            message.to,
+            message.last.as_ref().map(log_id_from_proto),
+        );
+        let handled = replica.raft().handle_transfer_leader(request).await;
+        handled
+            .map_err(stopped)?
+            .map_err(|refusal| Status::aborted(refusal.to_string()))?;
+        Ok(Response::new(pb::TransferLeaderResponse {}))
+    }
+
+    async fn offer_snapshot(
+        &self,
+        request: Request<pb::OfferSnapshotRequest>,
+    ) -> Result<Response<pb::OfferSnapshotResponse>, Status> {
+        let (replica, offer) = self.admit(request).await?;
+        if offer.term < replica.metrics().current_term {
+            return Err(Status::aborted("another replica has become the leader"));
+        }
+        let mut incoming = replica.incoming().lock_owned().await;
+        let response = blocking(move || incoming.offer(offer)).await;
+        response.map(Response::new).map_err(Status::aborted)
+    }
+
+    async fn write_snapshot(
+        &self,
+        request: Request<pb::WriteSnapshotRequest>,
+    ) -> Result<Response<pb::WriteSnapshotResponse>, Status> {
+        let (replica, chunk) = self.admit(request).await?;
+        let mut incoming = replica.incoming().lock_owned().await;
+        blocking(move || incoming.write(&chunk))
+            .await
+            .map_err(Status::aborted)?;
+        Ok(Response::new(pb::WriteSnapshotResponse {}))
+    }
+
+    async fn install_snapshot(
+        &self,
+        request: Request<pb::InstallSnapshotRequest>,
+    ) -> Result<Response<pb::InstallSnapshotResponse>, Status> {
+        let (replica, message) = self.admit(request).await?;
+        let vote = required_vote(message.vote.filter(|vote| vote.committed))?;
+        // In a task, so that the files stay locked to the end even if the caller disconnects.
+        let installed = tokio::spawn(install(replica, message.transfer, vote)).await;
+        let vote = installed.map_err(stopped)?.map_err(Status::aborted)?;
+        Ok(Response::new(pb::InstallSnapshotResponse {
+            vote: Some(vote_to_proto(&vote)),
+        }))
+    }
+
+    async fn describe(
+        &self,
+        request: Request<pb::DescribeRequest>,
+    ) -> Result<Response<pb::DescribeResponse>, Status> {
+        let (replica, ..) = self.find(request).await?;
+        Ok(Response::new(replica.description()))
+    }
+
+    async fn fetch_body(
+        &self,
+        request: Request<pb::FetchBodyRequest>,
+    ) -> Result<Response<Self::FetchBodyStream>, Status> {
+        let (replica, message) = self.admit(request).await?;
+        let (reader, id) = (replica.local().store.reader(), BodyId::new(message.body));
+        let body = blocking(move || reader.fetch_body(id).map_err(io::Error::other)).await;
+        let body = body.map_err(Status::data_loss)?;
+        let body = body.ok_or_else(|| Status::not_found(format!("it has no body {id}")))?;
+        let chunks: Vec<_> = body
+            .chunks(CHUNK_BYTES)
+            .map(|chunk| body.slice_ref(chunk))
+            .collect();
+        let chunks = stream::iter(chunks).chain(stream::iter([Bytes::new()]));
+        Ok(Response::new(
+            chunks
+                .map(|data| Ok(pb::FetchBodyResponse { data }))
+                .boxed(),
+        ))
+    }
+}

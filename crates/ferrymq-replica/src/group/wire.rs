@@ -1,0 +1,135 @@
+//! Conversions between openraft's messages and the replica protocol.
+
+use openraft::LogIdOptionExt as _;
+use openraft::raft::{AppendEntriesRequest, StreamAppendError, StreamAppendResult};
+use tonic::Status;
+use tonic::metadata::MetadataMap;
+
+use ferrymq_proto::raft_v1::stream_append_response::Result as Outcome;
+use ferrymq_proto::{raft_v1, replica_v1 as pb, storage_v1};
+
+use super::error::with_causes;
+use crate::types::{
+    TypeConfig, Vote, decode_entry, encode_entry, log_id_from_proto, log_id_to_proto,
+    vote_from_proto, vote_to_proto,
+};
+
+/// The largest gRPC message between replicas.
+pub(super) const MESSAGE_BYTES_MAX: usize = 8 << 20;
+/// Files and bodies are sent in chunks of this size.
+pub(super) const CHUNK_BYTES: usize = 1 << 20;
+
+const QMGR: &str = "ferrymq-qmgr";
+const REPLICA: &str = "ferrymq-replica";
+const GROUP: &str = "ferrymq-group";
+
+pub(super) type Append = AppendEntriesRequest<TypeConfig>;
+pub(super) type Appended = StreamAppendResult<TypeConfig>;
+
+/// The replica that a call is for, and the group that it comes from.
+#[derive(Debug)]
+pub(super) struct Address {
+    pub(super) qmgr: String,
+    pub(super) replica: u64,
+    pub(super) group: u64,
+}
+
+impl Address {
+    pub(super) fn any_replica(qmgr: &str) -> Self {
+        Self {
+            qmgr: qmgr.to_owned(),
+            replica: 0,
+            group: 0,
+        }
+    }
+
+    pub(super) fn add_to(&self, mut headers: MetadataMap) -> Result<MetadataMap, Status> {
+        headers.insert(QMGR, self.qmgr.parse().map_err(|_| invalid(QMGR))?);
+        headers.insert(REPLICA, self.replica.into());
+        headers.insert(GROUP, self.group.into());
+        Ok(headers)
+    }
+
+    pub(super) fn read(headers: &MetadataMap) -> Result<Self, Status> {
+        let text = |key: &'static str| {
+            let text = headers.get(key).and_then(|value| value.to_str().ok());
+            text.ok_or_else(|| invalid(key))
+        };
+        let number = |key| text(key)?.parse::<u64>().map_err(|_| invalid(key));
+        Ok(Self {
+            qmgr: text(QMGR)?.to_owned(),
+            replica: number(REPLICA)?,
+            group: number(GROUP)?,
+        })
+    }
+}
+
+pub(super) fn invalid(field: &str) -> Status {
+    Status::invalid_argument(format!("{field} is missing or invalid"))
+}
+
+pub(super) fn required_vote(vote: Option<storage_v1::RaftVote>) -> Result<Vote, Status> {
+    let vote = vote.as_ref().map(vote_from_proto);
+    vote.ok_or_else(|| invalid("vote"))
+}
+
+pub(super) fn append_to_proto(request: &Append) -> pb::AppendRequest {
+    pb::AppendRequest {
+        vote: Some(vote_to_proto(&request.vote)),
+        previous: request.prev_log_id.as_ref().map(log_id_to_proto),
+        entries: request.entries.iter().map(encode_entry).collect(),
+        leader_commit: request.leader_commit.as_ref().map(log_id_to_proto),
+    }
+}
+
+/// Also checks what openraft assumes: the sender is elected, and the entries are consecutive and not of a later term.
+pub(super) fn append_from_proto(request: pb::AppendRequest) -> Result<Append, Status> {
+    let vote = required_vote(request.vote.filter(|vote| vote.committed))?;
+    let prev_log_id = request.previous.as_ref().map(log_id_from_proto);
+    let mut last = prev_log_id;
+    let mut entries = Vec::with_capacity(request.entries.len());
+    for bytes in request.entries {
+        let entry = decode_entry(bytes).map_err(|e| Status::invalid_argument(with_causes(&e)))?;
+        let id = entry.log_id;
+        if id.index != last.next_index()
+            || Some(id) < last
+            || id.leader_id.term > vote.leader_id.term
+        {
+            return Err(Status::invalid_argument(format!(
+                "entry {id} is out of order"
+            )));
+        }
+        last = Some(id);
+        entries.push(entry);
+    }
+    Ok(Append {
+        vote,
+        prev_log_id,
+        entries,
+        leader_commit: request.leader_commit.as_ref().map(log_id_from_proto),
+    })
+}
+
+pub(super) fn appended_to_proto(result: Appended) -> raft_v1::StreamAppendResponse {
+    let outcome = match result {
+        Ok(matched) => Outcome::Matched(raft_v1::Matched {
+            log_id: matched.as_ref().map(log_id_to_proto),
+        }),
+        Err(StreamAppendError::Conflict(at)) => Outcome::Conflict(log_id_to_proto(&at)),
+        Err(StreamAppendError::HigherVote(vote)) => Outcome::HigherVote(vote_to_proto(&vote)),
+    };
+    raft_v1::StreamAppendResponse {
+        result: Some(outcome),
+    }
+}
+
+pub(super) fn appended_from_proto(
+    response: Option<raft_v1::StreamAppendResponse>,
+) -> Result<Appended, String> {
+    let outcome = response.and_then(|response| response.result);
+    Ok(match outcome.ok_or("the response has no result")? {
+        Outcome::Matched(matched) => Ok(matched.log_id.as_ref().map(log_id_from_proto)),
+        Outcome::Conflict(at) => Err(StreamAppendError::Conflict(log_id_from_proto(&at))),
+        Outcome::HigherVote(vote) => Err(StreamAppendError::HigherVote(vote_from_proto(&vote))),
+    })
+}
