@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use ferrymq_objects::{DeliveryOrder, RedeliveryPattern, RedeliveryPolicy, TriggerType};
-use ferrymq_types::UnitOfWorkOutcome;
+use ferrymq_types::{ReasonCode, UnitOfWorkOutcome};
 
 use super::harness::{C1, C2, World, definitions, get, put, queue_name, unit};
 use super::triggers::monitored;
@@ -51,6 +51,23 @@ fn a_commit_that_was_forgotten_early_is_never_called_backed_out() {
         resolve(&mut w, 4, Duration::ZERO),
         Some(UnitOfWorkOutcome::BackedOut)
     );
+}
+
+#[test]
+fn a_resolved_token_is_still_refused_after_a_restart() {
+    let mut w = World::new();
+    let request = ClientRequest::Resolve {
+        id: unit(1),
+        age: Duration::ZERO,
+    };
+    let (after, _) = w.answer(C2, Request::Client(request));
+    w.crash_at(after);
+    let late = Put {
+        token: Some(unit(1)),
+        ..put("A", "x")
+    };
+    assert_eq!(w.put_refused(late), ReasonCode::UOW_NOT_AVAILABLE);
+    assert_eq!(w.depth("A"), 0);
 }
 
 #[test]

@@ -255,7 +255,7 @@ impl BackoutHandler<'_> {
         }
     }
 
-    /// Ensures that `id` cannot commit from now on. The fence needs no write: a late request dies with this process's sockets.
+    /// Ensures that `id` cannot commit from now on. An unseen id is journaled, because a delayed put can reach a later engine.
     pub(crate) fn fence(&mut self, step: &mut Step<'_>, id: UnitOfWorkId, age: Duration) {
         let sent = earlier(step.now, age.saturating_add(AGE_MARGIN));
         if let Some(connection) = self.transactions.get(id).map(|unit| unit.connection) {
@@ -269,7 +269,9 @@ impl BackoutHandler<'_> {
                 time: step.now,
                 message_id: None,
             };
-            self.journal.remember_outcome(row, Position::ZERO, false);
+            let change = Change::SetUnitOfWork(row.clone());
+            let position = self.journal.write(step, vec![change]);
+            self.journal.remember_outcome(row, position, true);
         }
     }
 
