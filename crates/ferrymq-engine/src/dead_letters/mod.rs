@@ -96,7 +96,7 @@ impl DeadLetters {
         queue: ObjectId,
         sequence: Sequence,
     ) {
-        let cause = "it used up its cycles and stopped the queue";
+        let cause = "retry cycles exhausted; POISONACT(FAULT) stopped the queue";
         let failed = Failed::new(ReasonCode::QUEUE_FAULTED, cause, "");
         // The account says how it came here.
         self.hold_recovered(queues, queue, sequence, failed, true);

@@ -93,7 +93,7 @@ impl SubscriptionHandler<'_> {
                 queue_admin_handler!(self).delete_dynamic(
                     step,
                     queue,
-                    "a subscription that names its queue now",
+                    "change of a subscription to DESTCLAS(PROVIDED)",
                 );
             }
         }
@@ -179,7 +179,7 @@ impl SubscriptionHandler<'_> {
             queue_admin_handler!(self).delete_dynamic(
                 step,
                 queue,
-                "a subscription that was not made",
+                "cleanup of a managed queue without a subscription",
             );
         }
     }
