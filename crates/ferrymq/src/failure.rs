@@ -69,6 +69,8 @@ pub(crate) enum Failure {
     Connection(Box<ConnectionError>),
     /// There was no message, or none that matched (2033).
     NoMessage,
+    /// A browse of this queue found no available message (2033).
+    NothingToBrowse(ferrymq_types::QueueName),
     /// There is nothing of what was asked for: why, in words.
     NothingThere(String),
     /// Some of it was done before `cause` stopped it.
@@ -139,7 +141,7 @@ impl Failure {
                 (None, ReasonCode::Q_MGR_NAME_ERROR) => Exit::Refused,
                 (None, _) => Exit::Unreachable,
             },
-            Self::NoMessage | Self::NothingThere(_) => Exit::NoMessage,
+            Self::NoMessage | Self::NothingToBrowse(_) | Self::NothingThere(_) => Exit::NoMessage,
             Self::Partly { .. } | Self::Output(_) => Exit::Partly,
             Self::TimedOut(_) => Exit::TimedOut,
             Self::Interrupted => Exit::Interrupted,
@@ -159,6 +161,7 @@ impl Failure {
             | Self::Call(_)
             | Self::Connection(_)
             | Self::NoMessage
+            | Self::NothingToBrowse(_)
             | Self::NothingThere(_)
             | Self::Partly { .. }
             | Self::TimedOut(_)
@@ -173,7 +176,7 @@ impl Failure {
         match self {
             Self::Call(error) => Some(error.reason()),
             Self::Connection(error) => Some(error.reason()),
-            Self::NoMessage => Some(ReasonCode::NO_MSG_AVAILABLE),
+            Self::NoMessage | Self::NothingToBrowse(_) => Some(ReasonCode::NO_MSG_AVAILABLE),
             Self::Partly {
                 cause: Some(cause), ..
             }
@@ -203,6 +206,7 @@ impl Failure {
             | Self::ScriptNotRun(cause) => cause.call(),
             Self::Usage(_)
             | Self::NoMessage
+            | Self::NothingToBrowse(_)
             | Self::NothingThere(_)
             | Self::Partly { cause: None, .. }
             | Self::TimedOut(_)
@@ -220,7 +224,7 @@ impl Failure {
             Self::Usage(text) | Self::System(text) | Self::NothingThere(text) => text.clone(),
             Self::Call(error) => error.with_causes(),
             Self::Connection(error) => error.to_string(),
-            Self::NoMessage => ReasonCode::NO_MSG_AVAILABLE
+            Self::NoMessage | Self::NothingToBrowse(_) => ReasonCode::NO_MSG_AVAILABLE
                 .meaning()
                 .unwrap_or("no message")
                 .to_owned(),
@@ -242,6 +246,11 @@ impl Failure {
 
     /// What to do, where that is known.
     fn hint(&self) -> Option<String> {
+        if let Self::NothingToBrowse(queue) = self {
+            return Some(format!(
+                "delayed and held messages are not listed; `ferrymq dlq browse {queue}` shows them with their cause and due time"
+            ));
+        }
         let error = self.call();
         if matches!(error, Some(ClientError::NoAuthorities)) {
             return Some("give --ca, --cert and --key, or source app.env or admin.env from `ferrymq init`; `ferrymq context add` saves them".to_owned());

@@ -56,6 +56,11 @@ fn a_delayed_message_shows_its_cause_and_can_be_made_due() {
     node.mqsc("ALTER REDELIVERY('>') MAXFAIL(2) INITDELAY(3600000) MAXDELAY(3600000)");
     let id = node.fail("Q", "x");
     let node = node.restart();
+    for command in ["browse Q", "browse Q -o json"] {
+        let (_, error) = node.exits(command, 4);
+        assert_has(&error, "2033");
+        assert_has(&error, "`ferrymq dlq browse Q`");
+    }
     assert_has(&node.run("dlq browse Q"), "row-locked\tdelayed\t1\t2");
     assert_has(&node.run(&format!("dlq show {id}")), "Next delivery: ");
     node.run(&format!("dlq retry Q --id {id}"));

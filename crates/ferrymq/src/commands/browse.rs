@@ -77,7 +77,7 @@ pub(crate) async fn run(invocation: &mut Invocation, args: BrowseArgs) -> Result
         output.table(ROW_HEADING, &rows)?;
     }
     if number == 0 {
-        Err(Failure::NoMessage)
+        Err(Failure::NothingToBrowse(args.queue))
     } else {
         Ok(())
     }
