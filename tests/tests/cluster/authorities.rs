@@ -74,7 +74,7 @@ async fn two_applications_may_do_what_records_allow_each() {
 
     let first = set(&nodes, "OBJTYPE(QMGR)", APP, "AUTHADD(CONNECT)").await;
     assert!(
-        first.contains("FMQ8034W: Authority records decide from now on"),
+        first.contains("FMQ8034W: Authority records are now enforced"),
         "{first}"
     );
     assert_eq!(put_get_browse(&nodes, "app").await, [2035, 2035, 2035]);
