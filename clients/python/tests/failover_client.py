@@ -14,7 +14,8 @@ with ferrymq.connect("QM1", connect_timeout=60, in_doubt_timeout=120) as connect
         asked = select.select([sys.stdin], [], [], 0)[0]
         connection.put("PYTHON", str(number))
         message = connection.get("PYTHON", timeout=120)
-        assert message and message.text == str(number), (number, message)
+        assert message, number
+        assert message.text == str(number), (number, message)
         if asked:
             if not sys.stdin.readline():
                 break

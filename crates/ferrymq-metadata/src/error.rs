@@ -68,7 +68,7 @@ pub enum InitializeError {
     /// A peer is part of a cluster and knows this node with another data directory: it was emptied or replaced (invariant R4).
     #[error(
         "node {peer} is part of this cluster and knows node {node} with another data directory: restore that directory, or rejoin under \
-         an id that was never used: delete the `metadata` directory that this start created, remove node.id from the configuration, run \
+         an id that was never used: delete the `metadata` directory that this start created, run \
          `ferrymq cluster token --replace {node}` at another node and `ferrymq cluster join` here (\"A disk is lost\" in docs/cluster.md)"
     )]
     DirectoryLost {

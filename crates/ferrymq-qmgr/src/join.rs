@@ -10,12 +10,13 @@ use ferrymq_transport::Target;
 use crate::channels::with_causes;
 use crate::config::{NodeConfig, TlsConfig};
 use crate::network::{CONNECT_TIMEOUT, subject_pattern};
+use crate::queue_manager::has_files;
 use crate::run::{RunError, metadata_directory};
 
 /// How a machine joins.
 #[derive(Debug, Clone, Default)]
 pub struct JoinOptions {
-    /// `host:port` where the other nodes reach its peer listener. Default: `listen.peer`.
+    /// `host:port` where the other nodes reach its peer listener. Default: its entry in `cluster.peers`, or `listen.peer`.
     pub address: Option<String>,
     /// Whether it only follows and never votes.
     pub stays_learner: bool,
@@ -30,12 +31,15 @@ fn prepared(
     let Some(section) = &config.tls else {
         return wrong("[tls] is missing: cluster nodes require mutual TLS".into());
     };
-    if let Some(id) = config.node.id {
+    let listed = config.own_peer_entry();
+    if let Some(id) = config.node.id
+        && listed.is_none()
+    {
         return wrong(format!(
             "node.id is {id}: remove it, because the cluster assigns node ids"
         ));
     }
-    let address = match address {
+    let address = match address.or_else(|| listed.map(|peer| peer.peer.clone())) {
         Some(address) => address,
         None if config.listen.peer.ip().is_unspecified() || config.listen.peer.port() == 0 => {
             return wrong(format!(
@@ -56,6 +60,12 @@ fn prepared(
         }
         Err(error) => wrong(format!("{error}")),
     }
+}
+
+/// Whether the node has neither started nor joined a cluster with this data directory.
+#[must_use]
+pub fn is_new_node(config: &NodeConfig) -> bool {
+    !has_files(&metadata_directory(config))
 }
 
 /// Makes the first node of a new cluster, as the configuration says. The cluster is made when the node is started, and others join it then.

@@ -48,7 +48,7 @@ pub use backup::{
 };
 pub use clock::Clock;
 pub use ferrymq_metadata::{JOIN_TOKEN_BYTES_MAX, Joined};
-pub use join::{JoinOptions, init, join};
+pub use join::{JoinOptions, init, is_new_node, join};
 pub use queue_manager::StartError;
 pub use reload::request_reload;
 pub use run::{Ready, RunError, check, check_with_warnings, run, run_with_web};

@@ -296,7 +296,13 @@ fn joined(config: &mut NodeConfig) -> Result<Option<Joined>, RunError> {
             joined.cluster, joined.node
         ))
     };
-    if config.node.id.is_some_and(|id| id != joined.node) {
+    let is_own_replacement = config.own_peer_entry().is_some_and(|peer| {
+        joined
+            .members
+            .iter()
+            .any(|member| member.id == joined.node && member.name == peer.name)
+    });
+    if config.node.id.is_some_and(|id| id != joined.node) && !is_own_replacement {
         return Err(told("remove node.id, or set it to that id"));
     }
     if config.cluster.name != joined.cluster {

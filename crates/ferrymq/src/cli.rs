@@ -320,6 +320,9 @@ pub(crate) struct ServeArgs {
     /// Check the configuration, its files and its ports, then exit
     #[arg(long)]
     pub(crate) check: bool,
+    /// If this file exists and the data directory is empty, first join the cluster with the token in it
+    #[arg(long, value_name = "FILE", conflicts_with = "check")]
+    pub(crate) join_token_file: Option<PathBuf>,
 }
 
 #[derive(Debug, Args)]

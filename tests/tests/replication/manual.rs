@@ -105,6 +105,10 @@ fn the_procedures_keep_a_message_from_conversion_to_forced_recovery() {
         eventually "ferrymq mqsc -e 'ALTER QMGR DESCR(ELECTED)'"
         cd c/node3
         {rebuild}
+        # As a pod does, it restarts with the same arguments and the used token.
+        kill -9 $!; wait $! || true
+        ferrymq serve --config ferrymq.toml --join-token-file node3.token >again.out &
+        eventually 'grep listens again.out'
         kill -9 $!
         eventually "ferrymq mqsc -e 'ALTER QMGR DESCR(AGAIN)'"
         ferrymq replica replace node3 --with node2 2>&1 | grep 'nothing was changed'

@@ -116,9 +116,6 @@ fn rejoin(cluster: &mut Cluster, number: usize, survivor: &str) -> Result<(), St
     let node = format!("node{number}");
     let [config, token] =
         ["ferrymq.toml", "token"].map(|file| cluster.path(&node).join(file).display().to_string());
-    let text = fs::read_to_string(&config).map_err(|e| format!("{config}: {e}"))?;
-    fs::write(&config, text.replacen(&format!("id = {number}\n"), "", 1))
-        .map_err(|e| format!("{config}: {e}"))?;
     cluster.show(&[
         "--context",
         survivor,

@@ -123,7 +123,7 @@ struct ClusterFile {
 pub struct NodeSection {
     /// The node's name.
     pub name: String,
-    /// Its id in `cluster.peers`. Default 1. Omit it on a node that joins with a token.
+    /// Its id in `cluster.peers`. Default 1. A node that joins with a token gets a new id; omit the key if it is not in that list.
     pub id: Option<u64>,
     /// The directory for all persistent data. Default `/var/lib/ferrymq`.
     #[serde(default = "data_dir")]
@@ -315,6 +315,12 @@ impl NodeConfig {
     #[must_use]
     pub fn node_id(&self) -> u64 {
         self.node.id.unwrap_or(1)
+    }
+
+    /// The entry of `cluster.peers` with this `node.id` and `node.name`. Such a node keeps its configuration when it joins again.
+    pub(crate) fn own_peer_entry(&self) -> Option<&super::PeerConfig> {
+        let mut peers = self.cluster.peers.iter();
+        peers.find(|peer| Some(peer.id) == self.node.id && peer.name == self.node.name)
     }
 
     fn validate(&self) -> Result<(), String> {

@@ -40,7 +40,7 @@ pub(crate) enum ClusterCommand {
         /// Token file, or - for stdin. The token is secret, so it cannot be an argument
         #[arg(long, value_name = "FILE", default_value = "-")]
         token_file: PathBuf,
-        /// Peer address to advertise to other nodes [default: listen.peer]
+        /// Peer address to advertise to other nodes [default: its entry in cluster.peers, or listen.peer]
         #[arg(long, value_name = "HOST:PORT")]
         address: Option<String>,
         /// Join as a non-voting member

@@ -227,7 +227,7 @@ fn stage_secret_file(path: &Path) -> Result<NamedTempFile, Failure> {
     staged.map_err(|error| Failure::Usage(format!("cannot create {}: {error}", path.display())))
 }
 
-async fn read_token(path: &Path) -> Result<String, Failure> {
+pub(super) async fn read_token(path: &Path) -> Result<String, Failure> {
     let wrong = |what: &str| {
         Failure::Usage(format!(
             "cannot read the token from {}: {what}",

@@ -5,7 +5,7 @@ pub(super) mod console;
 use std::path::PathBuf;
 
 use ferrymq_qmgr::config::{ConfigError, NodeConfig};
-use ferrymq_qmgr::{Ready, RunError, logging};
+use ferrymq_qmgr::{JoinOptions, Ready, RunError, logging};
 use serde::Serialize;
 use tokio_util::sync::CancellationToken;
 
@@ -72,6 +72,12 @@ pub(crate) async fn run(invocation: &mut Invocation, args: ServeArgs) -> Result<
                 warnings,
             })
         };
+    }
+    if let Some(file) = args.join_token_file.as_deref().filter(|file| file.exists())
+        && ferrymq_qmgr::is_new_node(&config)
+    {
+        let token = super::cluster::read_token(file).await?;
+        Box::pin(ferrymq_qmgr::join(&config, &token, JoinOptions::default())).await?;
     }
     logging::init(&config.log, &config.node.name);
     let node = config.node.clone();

@@ -55,6 +55,7 @@ spec:
         - name: ferrymq
           image: {{ required "set image to the image built from deploy/docker" .Values.image | quote }}
           command: [ferrymq, serve, --config, "/etc/ferrymq/config/$(POD_NAME).toml"]
+          args: [--join-token-file, "/etc/ferrymq/join/$(POD_NAME)"]
           env:
             - name: POD_NAME
               valueFrom:
@@ -88,7 +89,11 @@ spec:
             - {name: config, mountPath: /etc/ferrymq/config, readOnly: true}
             - {name: mqsc, mountPath: /etc/ferrymq/mqsc, readOnly: true}
             - {name: tls, mountPath: /etc/ferrymq/tls, readOnly: true}
+            - {name: join, mountPath: /etc/ferrymq/join, readOnly: true}
       volumes:
+        # Exists only while a lost volume is replaced.
+        - name: join
+          secret: {secretName: {{ .Release.Name }}-join, optional: true, defaultMode: 0440}
         - name: tmp
           emptyDir: {}
         - name: config
