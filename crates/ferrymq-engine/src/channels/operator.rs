@@ -1,7 +1,8 @@
 //! What operators do to channels that cannot help themselves: RESET and RESOLVE.
 
 use ferrymq_types::{
-    BatchInDoubt, Change, ChannelName, Position, QueueManagerId, ReasonCode, Sequence, UnitOfWorkId,
+    BatchInDoubt, Change, ChannelName, Position, QueueManagerId, ReasonCode, Sequence,
+    UnitOfWorkId, mqrccf,
 };
 
 use super::Channels;
@@ -10,12 +11,6 @@ use super::sender::Sender;
 use crate::api::{Answer, Failure, Reply, Resolution, SenderClaim, Step};
 use crate::catalog::Catalog;
 use crate::journal::Journal;
-
-/// `MQRCCF_CHL_STATUS_NOT_FOUND`.
-const STATUS_NOT_FOUND: ReasonCode = ReasonCode::new(3065);
-
-/// `MQRCCF_CHANNEL_IN_USE`.
-const IN_USE: ReasonCode = ReasonCode::new(4031);
 
 impl Channels {
     /// Source: IBM MQ, "RESET CHANNEL".
@@ -92,7 +87,7 @@ impl Channels {
             return if number == 1 {
                 Ok((Position::ZERO, Reply::Done))
             } else {
-                Err(Failure::of(STATUS_NOT_FOUND, channel))
+                Err(Failure::of(mqrccf::CHL_STATUS_NOT_FOUND, channel))
             };
         }
         let position = journal.write(step, changes);
@@ -145,7 +140,7 @@ impl Channels {
             };
         };
         if sender.open.is_some() {
-            return Err(Failure::of(IN_USE, channel));
+            return Err(Failure::of(mqrccf::CHANNEL_IN_USE, channel));
         }
         let row = &mut sender.row;
         if row.in_doubt.is_empty() {

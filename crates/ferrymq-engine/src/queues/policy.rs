@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use ferrymq_objects::{ExpiryAction, Redelivery, Usage, redelivery_of};
+use ferrymq_objects::{ExpiryAction, Redelivery, Usage};
 use ferrymq_types::{
     MessageDescriptor, MessageRow, ObjectId, QueueManagerName, QueueName, Sequence, Timestamp,
     TransmissionHeader,
@@ -89,10 +89,7 @@ impl Queues {
         to: Option<&Place>,
     ) -> Option<Redelivery> {
         match to {
-            Some((name, _)) => {
-                let policies = catalog.qmgr().redelivery.values();
-                redelivery_of(name.as_str(), Usage::Normal, policies)
-            }
+            Some((name, _)) => catalog.qmgr().redelivery_for(name.as_str(), Usage::Normal),
             None => self.by_id.get(&queue)?.redelivery.as_deref().cloned(),
         }
     }
@@ -173,8 +170,10 @@ impl Queues {
             Some(q) => q.redelivery.as_ref()?.dead_letter_expiry,
             // The queue is gone; what was said of it holds for what it left.
             None => {
-                let policies = catalog.qmgr().redelivery.values();
-                redelivery_of(name.as_str(), Usage::Normal, policies)?.dead_letter_expiry
+                catalog
+                    .qmgr()
+                    .redelivery_for(name.as_str(), Usage::Normal)?
+                    .dead_letter_expiry
             }
         }
     }

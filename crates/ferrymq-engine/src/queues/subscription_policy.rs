@@ -1,6 +1,6 @@
 //! Redelivery policies for managed subscriptions, whose generated queue names mean nothing to an operator.
 
-use ferrymq_objects::{QueueManager, redelivery_of};
+use ferrymq_objects::QueueManager;
 use ferrymq_types::QueueName;
 
 use super::queue::QueueState;
@@ -77,7 +77,7 @@ impl QueueState {
         let source = names
             .filter(|_| !is_named())
             .map_or(own, |names| &names.matched);
-        let mut policy = redelivery_of(source, qmgr.usage_of(definition), qmgr.redelivery.values());
+        let mut policy = qmgr.redelivery_for(source, qmgr.usage_of(definition));
         if let (Some(policy), Some(names)) = (&mut policy, names) {
             for name in policy
                 .dead_letter_queue

@@ -33,7 +33,7 @@ pub(crate) use names::{
     DURABLE_QUEUES, NON_DURABLE_QUEUES, PUBLICATIONS, PublishedTo, TOPIC_PROPERTY, is_managed,
     resolve_topic, topic_of_alias,
 };
-pub(crate) use retained::{PERSISTENCE_PROPERTY, RETAINED_QUEUE};
+pub(crate) use retained::PERSISTENCE_PROPERTY;
 pub(crate) use subscription::{Origin, Subscription};
 
 /// Most subscriptions that applications have. Beyond: 9004.
@@ -41,9 +41,6 @@ pub(crate) const SUBSCRIPTIONS_MAX: usize = 100_000;
 
 /// Most subscriptions that one publication reaches. Beyond: 9004, and nobody gets it.
 pub(crate) const PUBLICATION_REACH_MAX: usize = 10_000;
-
-/// Most topics with a retained publication, which is `MAXDEPTH` of their queue as it is made. Beyond: 2479.
-pub(crate) const RETAINED_MAX: u32 = 100_000;
 
 /// What the engine knows of topics.
 #[derive(Debug)]

@@ -5,6 +5,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
+use ferrymq_objects::RETAINED_QUEUE;
 use ferrymq_types::{ObjectId, Properties, PropertyValue, ReasonCode, Sequence, TopicString};
 
 use super::Topics;
@@ -12,9 +13,6 @@ use super::names::TOPIC_PROPERTY;
 use crate::api::{Failure, State};
 use crate::entry::Entry;
 use crate::queues::Queues;
-
-/// Where retained publications are. It is made with the first one.
-pub(crate) const RETAINED_QUEUE: &str = "SYSTEM.RETAINED.PUB.QUEUE";
 
 /// Whether a retained publication was published as a persistent message.
 pub(crate) const PERSISTENCE_PROPERTY: &str = "mqps.Persistent";

@@ -5,12 +5,12 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use ferrymq_objects::{
-    DefinitionType, LocalQueue, PublicationCorrelation, PublicationPriority, Queue,
+    DefinitionType, LocalQueue, PublicationCorrelation, PublicationPriority, Queue, RETAINED_QUEUE,
 };
 use ferrymq_types::{
-    BodyId, DeadLetterHeader, MESSAGE_LENGTH_MAX, Message, MessageDescriptor, MessageId, ObjectId,
-    Persistence, Properties, Property, PropertyValue, QueueName, ReasonCode, ReportOptions,
-    RequestedReport, Timestamp, TopicString, UnitOfWorkId,
+    BodyId, DeadLetterHeader, Message, MessageDescriptor, MessageId, ObjectId, Persistence,
+    Properties, Property, PropertyValue, QueueName, ReasonCode, ReportOptions, RequestedReport,
+    Timestamp, TopicString, UnitOfWorkId,
 };
 
 use super::PublishHandler;
@@ -24,9 +24,7 @@ use crate::handlers::routing::{Checked, Report, routing_handler};
 use crate::journal::Note;
 use crate::queues::Queues;
 use crate::routes::Wish;
-use crate::topics::{
-    PERSISTENCE_PROPERTY, RETAINED_MAX, RETAINED_QUEUE, Subscription, TOPIC_PROPERTY,
-};
+use crate::topics::{PERSISTENCE_PROPERTY, Subscription, TOPIC_PROPERTY};
 
 /// `USERDATA` of the subscription: `MQSubUserData`.
 const USER_DATA_PROPERTY: &str = "mqps.Sud";
@@ -416,10 +414,8 @@ impl PublishHandler<'_> {
             }
             None => {}
         }
-        let mut definition = LocalQueue::with_defaults(name);
+        let mut definition = LocalQueue::for_retained_publications();
         definition.definition_type = DefinitionType::PermanentDynamic;
-        definition.max_depth = RETAINED_MAX;
-        definition.max_message_length = MESSAGE_LENGTH_MAX;
         definition.base.altered = step.now;
         definition.created = step.now;
         let (definition, change) = provisioning_handler!(self).add_dynamic(definition, step.now)?;

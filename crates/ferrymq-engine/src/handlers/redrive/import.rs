@@ -1,6 +1,6 @@
 //! Import of exported messages, with their ids, context and failure history.
 
-use ferrymq_objects::{LocalQueue, Usage, redelivery_of};
+use ferrymq_objects::{LocalQueue, Usage};
 use ferrymq_types::{AccountReason, Message, Persistence, Position, QueueName, ReasonCode};
 
 use super::RedriveHandler;
@@ -109,11 +109,10 @@ impl RedriveHandler<'_> {
                 .qmgr()
                 .fails_to(name)
                 .ok_or(ReasonCode::UNKNOWN_OBJECT_NAME)?;
-            let policy = redelivery_of(
-                source.as_str(),
-                Usage::Normal,
-                self.catalog.qmgr().redelivery.values(),
-            );
+            let policy = self
+                .catalog
+                .qmgr()
+                .redelivery_for(source.as_str(), Usage::Normal);
             if policy.is_some_and(|policy| policy.expiry_queue == name.as_str()) {
                 Usage::Expiry
             } else {
