@@ -9,15 +9,9 @@ use crate::services::discovery;
 
 /// `CERTLABL` of the channel, or else of its queue manager.
 fn label<'a>(objects: &'a QueueManager, channel: Option<&'a ChannelBase>) -> Option<&'a str> {
-    let mut owners = channel
-        .map(|channel| &channel.kept)
-        .into_iter()
-        .chain([&objects.attributes.kept]);
-    owners.find_map(|kept| {
-        kept.get("CERTLABL")?
-            .as_str()
-            .filter(|label| !label.is_empty())
-    })
+    channel
+        .and_then(ChannelBase::certificate_label)
+        .or_else(|| objects.attributes.certificate_label())
 }
 
 /// IBM MQ's default label, `ibmwebspheremq` and the queue manager's name, is in every exported configuration. It stands for

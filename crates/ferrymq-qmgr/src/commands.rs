@@ -24,7 +24,7 @@ use ferrymq_objects::{
     Action, Applied, Author, Command, CommandError, DeleteKind, KeptKind, KeptName, LocalQueue,
     ObjectKind, OperatorMessage, QueueManager,
 };
-use ferrymq_types::{ChannelName, ObjectId, QueueManagerName, QueueName, ReasonCode};
+use ferrymq_types::{ChannelName, ObjectId, QueueManagerName, QueueName, ReasonCode, mqrccf};
 use tracing::info;
 
 use crate::authorities::Asker;
@@ -419,7 +419,7 @@ impl Executor<'_> {
                 let active =
                     ChannelName::new(name).is_ok_and(|name| self.local.channels.is_active(&name));
                 if active {
-                    return Answer::failed(ReasonCode::new(4031), name);
+                    return Answer::failed(mqrccf::CHANNEL_IN_USE, name);
                 }
                 match self.is_in_doubt(name).await {
                     Ok(false) => {}

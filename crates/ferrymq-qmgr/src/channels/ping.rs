@@ -7,7 +7,7 @@ use ferrymq_channel::{Address, Close, CloseReason, SenderConfig};
 use ferrymq_objects::{QueueManager, SenderChannel};
 use ferrymq_proto::channel_v1 as pb;
 use ferrymq_proto::channel_v1::channel_client::ChannelClient;
-use ferrymq_types::ReasonCode;
+use ferrymq_types::{ReasonCode, mqrccf};
 
 use crate::channels::Dialer;
 use crate::channels::locator::{Destination, Locator};
@@ -16,11 +16,6 @@ use crate::channels::wire;
 
 /// Most bytes of test data that are sent back.
 pub(crate) const PING_BYTES_MAX: usize = 32_768;
-
-/// `MQRCCF_HOST_NOT_AVAILABLE`.
-const HOST_NOT_AVAILABLE: ReasonCode = ReasonCode::new(4010);
-/// `MQRCCF_PING_ERROR`.
-const PING_ERROR: ReasonCode = ReasonCode::new(4030);
 
 /// Why a ping failed, as an operator is told.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -36,7 +31,7 @@ impl PingFailure {
     fn unreachable(text: String) -> Self {
         Self {
             id: "AMQ9202E",
-            reason: HOST_NOT_AVAILABLE,
+            reason: mqrccf::HOST_NOT_AVAILABLE,
             text: format!("the partner is unreachable at all its addresses: {text}"),
         }
     }
@@ -44,7 +39,7 @@ impl PingFailure {
     fn error(id: &'static str, text: impl Into<String>) -> Self {
         Self {
             id,
-            reason: PING_ERROR,
+            reason: mqrccf::PING_ERROR,
             text: text.into(),
         }
     }
@@ -169,7 +164,7 @@ mod tests {
         assert_eq!(answer(data(b"0123456789abcdef")), Ok(()));
         assert_eq!(
             answer(data(b"0123456789abcdeF")).unwrap_err().reason,
-            PING_ERROR
+            mqrccf::PING_ERROR
         );
         assert_eq!(answer(None).unwrap_err().id, "AMQ9207E");
         let close = Close::new(CloseReason::ChannelUnknown, "channel not found");

@@ -5,7 +5,7 @@ use std::time::Duration;
 use ferrymq_metadata::{Member, MembershipError, TokenTerms};
 use ferrymq_proto::admin_v1 as pb;
 use ferrymq_proto::status::CallError;
-use ferrymq_types::ReasonCode;
+use ferrymq_types::mqrccf;
 use tonic::{Request, Response, Status};
 use tracing::info;
 
@@ -13,16 +13,13 @@ use crate::network::subject_pattern;
 use crate::node::Node;
 use crate::services::admin::{AdminService, hosted};
 
-/// `MQRCCF_COMMAND_FAILED`.
-const COMMAND_FAILED: ReasonCode = ReasonCode::new(3008);
-
 /// The service for administrators.
 #[derive(Debug, Clone)]
 pub(crate) struct ClusterService(pub(crate) AdminService);
 
 pub(super) fn refused(text: impl ToString) -> Status {
     let text = text.to_string();
-    let error = CallError::new(COMMAND_FAILED, None, None);
+    let error = CallError::new(mqrccf::COMMAND_FAILED, None, None);
     CallError { text, ..error }.to_status()
 }
 

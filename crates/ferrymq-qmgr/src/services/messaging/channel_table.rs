@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use ferrymq_channel::{Address, parse_connection_name};
-use ferrymq_objects::{AttributeValue, KeptKind, KeptObject};
+use ferrymq_objects::ClientConnection;
 use ferrymq_types::QueueManagerName;
 use serde_json::{Value, json};
 
@@ -18,27 +18,31 @@ const PORT_DEFAULT: u16 = 1414;
 pub(super) fn json(node: &Node) -> String {
     let definitions = node.metadata().definitions();
     let mut entries = BTreeMap::new();
-    for channel in definitions
+    for object in definitions
         .queue_managers
         .values()
         .flat_map(|qmgr| qmgr.kept.values())
     {
-        let name = channel.name.as_str();
-        if channel.name.kind() != KeptKind::ClientConnection || name.starts_with(TEMPLATE_PREFIX) {
-            continue;
-        }
-        // Without an address it is of no use to a client, and would make the whole table invalid.
-        let Some(connections) = text(channel, "CONNAME") else {
+        let name = object.name.as_str();
+        let Some(channel) = object.client_connection() else {
             continue;
         };
-        let target = text(channel, "QMNAME").and_then(|name| QueueManagerName::new(name).ok());
+        // Without an address it is of no use to a client, and would make the whole table invalid.
+        if name.starts_with(TEMPLATE_PREFIX) || channel.connection_name.is_empty() {
+            continue;
+        }
+        let target = QueueManagerName::new(channel.queue_manager).ok();
         let replicas = target
             .map(|name| replica_addresses(node, &name))
             .unwrap_or_default();
-        let mut entry = entry(channel, &with_replicas(connections, &replicas));
+        let mut entry = entry(
+            name,
+            &channel,
+            &with_replicas(channel.connection_name, &replicas),
+        );
         let key = (name, entry.to_string());
-        if let Some(description) = text(channel, "DESCR") {
-            entry["general"]["description"] = description.into();
+        if !channel.description.is_empty() {
+            entry["general"]["description"] = channel.description.into();
         }
         entries.entry(key).or_insert(entry);
     }
@@ -57,40 +61,33 @@ fn with_replicas(connections: &str, replicas: &[Address]) -> String {
     all
 }
 
-/// `None` if the attribute is blank or has its default.
-fn text<'a>(channel: &'a KeptObject, keyword: &str) -> Option<&'a str> {
-    let value = channel.kept.get(keyword)?.as_str()?.trim();
-    (!value.is_empty()).then_some(value)
-}
-
-fn entry(channel: &KeptObject, connections: &str) -> Value {
-    let number = |keyword| channel.kept.get(keyword).and_then(AttributeValue::as_u64);
-    let reconnect = match text(channel, "DEFRECON").unwrap_or("NO") {
+fn entry(name: &str, channel: &ClientConnection<'_>, connections: &str) -> Value {
+    let reconnect = match channel.default_reconnect {
         "QMGR" => "queueManager".to_owned(),
         word => word.to_ascii_lowercase(),
     };
     let mut entry = json!({
-        "name": channel.name.as_str(),
+        "name": name,
         "type": "clientConnection",
         "clientConnection": {
             "connection": connections.split(',').map(connection).collect::<Vec<_>>(),
-            "queueManager": text(channel, "QMNAME").unwrap_or_default(),
+            "queueManager": channel.queue_manager,
         },
         "connectionManagement": {
-            "affinity": text(channel, "AFFINITY").unwrap_or("PREFERRED").to_ascii_lowercase(),
-            "clientWeight": number("CLNTWGHT").unwrap_or(0),
+            "affinity": channel.affinity.to_ascii_lowercase(),
+            "clientWeight": channel.weight,
             "defaultReconnect": reconnect,
         },
     });
-    if let Some(length) = number("MAXMSGL") {
+    if let Some(length) = channel.max_message_length {
         entry["general"]["maximumMessageLength"] = length.into();
     }
-    for (keyword, key) in [
-        ("SSLCIPH", "cipherSpecification"),
-        ("SSLPEER", "certificatePeerName"),
-        ("CERTLABL", "certificateLabel"),
+    for (value, key) in [
+        (channel.ssl_cipher, "cipherSpecification"),
+        (channel.ssl_peer_name, "certificatePeerName"),
+        (channel.certificate_label, "certificateLabel"),
     ] {
-        if let Some(value) = text(channel, keyword) {
+        if !value.is_empty() {
             entry["transmissionSecurity"][key] = value.into();
         }
     }
