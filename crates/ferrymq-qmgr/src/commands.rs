@@ -22,7 +22,7 @@ use ferrymq_metadata::{Committed, ProposeError};
 use ferrymq_mqsc::{Answer, Statement, listener_port, without_secrets};
 use ferrymq_objects::{
     Action, Applied, Author, Command, CommandError, DeleteKind, KeptKind, KeptName, LocalQueue,
-    ObjectKind, OperatorMessage, QueueManager,
+    ObjectKind, OperatorMessage, QueueManager, RETAINED_QUEUE,
 };
 use ferrymq_types::{ChannelName, ObjectId, QueueManagerName, QueueName, ReasonCode, mqrccf};
 use tracing::info;
@@ -541,6 +541,14 @@ impl Executor<'_> {
     /// the same; `ALTER QLOCAL` changes it here. `None` where the definitions are to be changed.
     async fn change_dynamic(&self, action: &Action) -> Option<Answer> {
         let (kind, name, altered) = match action {
+            // Every IBM MQ dump defines this queue, and a publication may already have created it.
+            Action::Define {
+                kind,
+                name,
+                attributes,
+                like: None,
+                ..
+            } if name == RETAINED_QUEUE => (*kind, name, Some(attributes)),
             Action::Define { kind, name, .. } => (*kind, name, None),
             Action::Alter {
                 kind,

@@ -158,6 +158,21 @@ fn a_dump_with_all_default_objects_applies() {
 }
 
 #[test]
+fn a_dump_applies_after_the_first_retained_publication() {
+    let home = Home::new();
+    let dev = start(&home);
+    dev.check(&["pub", "news", "today", "--retain"], 0);
+    let queue = "QLOCAL(SYSTEM.RETAINED.PUB.QUEUE)";
+    for (reader, depth) in READERS.into_iter().zip(7..) {
+        let depth = format!("MAXDEPTH({depth})");
+        let dump = file(&home, "dump", format!("DEFINE {queue} {depth} REPLACE\n"));
+        dev.check(&[reader, &[&dump]].concat(), 0);
+        shows(&dev, &format!("DISPLAY {queue} MAXDEPTH"), &depth);
+    }
+    assert_eq!(dev.check(&["sub", "news", "--count", "1"], 0).0, "today");
+}
+
+#[test]
 fn commands_written_for_ibm_mq_are_accepted() {
     let home = Home::new();
     let dev = start(&home);
