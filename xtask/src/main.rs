@@ -1,6 +1,7 @@
 //! What a developer runs: `cargo xtask <command>`. Depends on next to nothing, so that it is there in seconds.
 
 mod bench;
+mod chaos;
 mod demo;
 mod dist;
 mod fuzz;
@@ -48,7 +49,8 @@ const COMMANDS: &[(&str, &str)] = &[
     ),
     (
         "chaos",
-        "test three nodes under network faults: [--minutes N] [--seed S]",
+        "test three nodes under faults: [--minutes N] [--seed S] [--binary PATH, with crash points] \
+         [--replicated [--messages N] [--cases TEXT,...]]",
     ),
     (
         "fuzz",
@@ -88,6 +90,9 @@ struct Options {
     first: Option<u64>,
     minutes: Option<u64>,
     seed: Option<u64>,
+    replicated: bool,
+    messages: Option<u64>,
+    cases: Option<String>,
     runs: Option<u64>,
     shorter: Option<u64>,
     deep: Option<u64>,
@@ -121,17 +126,30 @@ fn parse(command: &str, arguments: &[String]) -> Result<Options, String> {
             ("sim", "--first") => options.first = Some(number()?),
             ("chaos", "--minutes") => options.minutes = Some(number()?.max(1)),
             ("chaos", "--seed") => options.seed = Some(number()?),
+            ("chaos", "--replicated") => options.replicated = true,
+            ("chaos", "--messages") => options.messages = Some(number()?),
+            ("chaos", "--cases") => {
+                options.cases = Some(
+                    arguments
+                        .next()
+                        .ok_or("--cases needs parts of case names")?
+                        .clone(),
+                );
+            }
             ("fuzz", "--minutes") => options.minutes = Some(number()?.max(1)),
             ("bench", "--runs") => options.runs = Some(number()?.max(1)),
             ("bench", "--shorter") => options.shorter = Some(number()?.max(1)),
             ("bench", "--deep") => options.deep = Some(number()?.max(100)),
-            ("bench", "--binary") => {
+            ("bench" | "chaos", "--binary") => {
                 options.binary = Some(binary_path(argument, arguments.next())?)
             }
             ("upgrade", "--from") => options.from = Some(binary_path(argument, arguments.next())?),
             ("upgrade", "--to") => options.to = Some(binary_path(argument, arguments.next())?),
             _ => return Err(format!("{command} has no option {argument}")),
         }
+    }
+    if !options.replicated && (options.messages.is_some() || options.cases.is_some()) {
+        return Err("--messages and --cases need --replicated".to_owned());
     }
     Ok(options)
 }
@@ -174,11 +192,7 @@ fn execute(command: &str, options: &Options) -> Result<ExitCode, Outcome> {
         "tidy" => tidy::check(&workspace)?,
         "fix" => suites::fix(&workspace)?,
         "sim" => suites::simulate(&workspace, options.seeds, options.first, options.release)?,
-        "chaos" => suites::chaos(
-            &workspace,
-            options.minutes.unwrap_or(1),
-            options.seed.unwrap_or(1),
-        )?,
+        "chaos" => chaos::run(&workspace, options)?,
         "bench" => {
             let binary = match &options.binary {
                 Some(binary) => binary.clone(),
@@ -250,6 +264,9 @@ mod tests {
         );
         assert!(parse("sim", &words("--seeds many")).is_err());
         assert!(parse("sim", &words("--seeds")).is_err());
+        let chaos = parse("chaos", &words("--messages 7 --replicated")).unwrap();
+        assert_eq!((chaos.replicated, chaos.messages), (true, Some(7)));
+        assert!(parse("chaos", &words("--messages 7")).is_err());
     }
 
     #[test]

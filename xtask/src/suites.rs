@@ -53,7 +53,7 @@ fn built_as(workspace: &Workspace, profile: &str) -> Result<PathBuf, Outcome> {
 /// Builds `ferrymq` with crash points and keeps it beside the target directory's profiles.
 ///
 /// The feature touches our own crates only, so RocksDB and the other dependencies are not built again.
-fn build_crash_points(workspace: &Workspace) -> Result<PathBuf, Outcome> {
+pub(crate) fn build_crash_points(workspace: &Workspace) -> Result<PathBuf, Outcome> {
     let mut command = workspace.cargo(BUILD_BINARY);
     workspace.step(command.args(["--features", "ferrymq/crash-points"]))?;
     let kept = workspace.target.join("ferrymq-crash-points");
@@ -116,20 +116,6 @@ pub(crate) fn simulate(
     if let Some(first) = first {
         command.env("FERRYMQ_SIM_FIRST", first.to_string());
     }
-    workspace.step(command.args(["--", "--nocapture"]))
-}
-
-/// Three real nodes in a network that fails, for so many minutes.
-pub(crate) fn chaos(workspace: &Workspace, minutes: u64, seed: u64) -> Result<(), Outcome> {
-    let crash_points = build_crash_points(workspace)?;
-    let binary = build_binary(workspace)?;
-    let mut command = workspace.cargo(&["test", "--workspace", "--test", "chaos"]);
-    command.env("FERRYMQ_BIN", &binary);
-    command.env("FERRYMQ_CRASH_POINTS_BIN", &crash_points);
-    command.env("FERRYMQ_PYTHON", Python::prepare(workspace)?.interpreter());
-    let seconds = minutes.saturating_mul(60);
-    command.env("FERRYMQ_CHAOS_SECONDS", seconds.to_string());
-    command.env("FERRYMQ_SEED", seed.to_string());
     workspace.step(command.args(["--", "--nocapture"]))
 }
 

@@ -18,6 +18,7 @@ const UNSAFE_FILES: &[&str] = &[
     "crates/ferrymq/src/allocator.rs",
     // An allocator that counts.
     "crates/ferrymq-engine/examples/engine_cost.rs",
+    "tests/src/chaos/namespace.rs",
     "tests/src/power.rs",
 ];
 
