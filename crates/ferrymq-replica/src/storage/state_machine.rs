@@ -4,11 +4,11 @@ use std::io;
 use std::sync::Arc;
 
 use futures::{Stream, TryStreamExt as _};
-use openraft::OptionalSend;
 use openraft::storage::{EntryResponder, RaftSnapshotBuilder, RaftStateMachine};
 use openraft::type_config::alias::SnapshotOf;
+use openraft::{EntryPayload, OptionalSend};
 
-use ferrymq_store::StoreError;
+use ferrymq_store::{StoreError, crash_point};
 
 use super::maintenance::{AfterCheckpoint, Request};
 use super::shared::{Shared, Store};
@@ -84,6 +84,13 @@ fn apply(shared: &Shared, store: &mut Store, entry: &Entry) -> Result<Reply, Sto
         .inspect_err(|error| drop(shared.fail(error)))?;
     if let Reply::Applied(state) = &reply {
         lock(&shared.state).clone_from(state);
+    }
+    if let EntryPayload::Membership(members) = &entry.payload {
+        if members.get_joint_config().len() > 1 {
+            crash_point("replica.joint_membership");
+        } else if members.learner_ids().next().is_some() {
+            crash_point("replica.learner_added");
+        }
     }
     Ok(reply)
 }
