@@ -14,7 +14,7 @@ use ferrymq_mqsc::{Answer, Statement, fill_inserts, parse, read_script_with};
 use ferrymq_objects::{Command, KeptKind, ObjectKind};
 use ferrymq_types::QueueManagerName;
 use tokio::time::timeout;
-use tracing::{info, warn};
+use tracing::{error, info, warn};
 
 use crate::commands;
 use crate::node::{LocalQueueManager, Node};
@@ -54,16 +54,12 @@ pub(crate) struct FailedCommand {
     pub(crate) answer: Vec<String>,
 }
 
-/// What became of all scripts at this start, by queue manager.
-pub(crate) type Reports = BTreeMap<QueueManagerName, Vec<ScriptReport>>;
-
-/// Runs the scripts of the configuration on each queue manager of this node.
+/// Runs the scripts of the configuration on each single copy of this node.
 ///
 /// # Errors
 /// [`RunError::Config`]: a script cannot be read and the queue manager is new, or a command failed and the configuration is strict.
-pub(crate) async fn run(node: &Arc<Node>) -> Result<Reports, RunError> {
+pub(crate) async fn run(node: &Arc<Node>) -> Result<(), RunError> {
     let section = &node.config().autoconfig;
-    let mut reports = Reports::new();
     let has_scripts = !section.mqsc.is_empty() || !section.first_start.is_empty();
     if has_scripts && node.all_local().iter().any(commands::is_new) {
         // In a new cluster they say so within seconds. If one is down, what only this release has is refused, and the rest is done.
@@ -71,48 +67,72 @@ pub(crate) async fn run(node: &Arc<Node>) -> Result<Reports, RunError> {
         let newest = applied.wait_for(|a| a.definitions.command_version >= Command::VERSION);
         drop(timeout(UPGRADE_WAIT, newest).await);
     }
-    for local in node.all_local() {
-        let is_new = commands::is_new(&local);
-        Box::pin(first_start::run(node, &local)).await?;
-        if section.mqsc.is_empty() {
-            continue;
-        }
-        let name = local.handle.name();
-        let mut scripts = Vec::new();
-        for path in &section.mqsc {
-            match scripts_of(path, name) {
-                Ok(found) => scripts.extend(found.into_iter().map(|path| (path, None))),
-                Err(error) => scripts.push((path.clone(), Some(error))),
-            }
-        }
-        let mut done = Vec::new();
-        for (path, error) in scripts {
-            let text = error.map_or_else(|| read(&path), Err);
-            let report = match text {
-                Ok(text) => run_script(node, &local, path, &text).await,
-                Err(error) => ScriptReport {
-                    path,
-                    unreadable: Some(error.to_string()),
-                    ..ScriptReport::default()
-                },
-            };
-            tell(name, &report);
-            let wrong = match (&report.unreadable, report.failures.first()) {
-                (Some(why), _) if is_new || section.strict => Some(why.clone()),
-                (None, Some(first)) if section.strict => {
-                    Some(format!("line {}: {}", first.line, first.answer.join(" ")))
-                }
-                _ => None,
-            };
-            if let Some(why) = wrong {
-                let path = report.path.display();
-                return Err(RunError::Config(format!("autoconfig.mqsc: {path}: {why}")));
-            }
-            done.push(report);
-        }
-        reports.insert(name.clone(), done);
+    for local in node
+        .all_local()
+        .iter()
+        .filter(|local| !local.handle.is_replicated())
+    {
+        run_on(node, local).await?;
     }
-    Ok(reports)
+    Ok(())
+}
+
+/// Runs the scripts on a replicated queue manager of `node.qmgrs` that is active here for the first time since the node started.
+/// It serves already, so a failure is only logged.
+pub(crate) async fn run_after_takeover(node: Arc<Node>, name: QueueManagerName) {
+    let Some(local) = node.local(&name).filter(|_| node.is_configured(&name)) else {
+        return;
+    };
+    if let Some(Err(cause)) = local
+        .handle
+        .ended()
+        .run_until_cancelled(Box::pin(run_on(&node, &local)))
+        .await
+        && !node.is_stopping()
+    {
+        error!(id = "FMQ9860E", qmgr = %name, "autoconfig failed after a takeover: {cause}");
+    }
+}
+
+async fn run_on(node: &Arc<Node>, local: &LocalQueueManager) -> Result<(), RunError> {
+    let section = &node.config().autoconfig;
+    let is_new = commands::is_new(local);
+    Box::pin(first_start::run(node, local)).await?;
+    let name = local.handle.name();
+    let mut scripts = Vec::new();
+    for path in &section.mqsc {
+        match scripts_of(path, name) {
+            Ok(found) => scripts.extend(found.into_iter().map(|path| (path, None))),
+            Err(error) => scripts.push((path.clone(), Some(error))),
+        }
+    }
+    let mut done = Vec::new();
+    for (path, error) in scripts {
+        let text = error.map_or_else(|| read(&path), Err);
+        let report = match text {
+            Ok(text) => run_script(node, local, path, &text).await,
+            Err(error) => ScriptReport {
+                path,
+                unreadable: Some(error.to_string()),
+                ..ScriptReport::default()
+            },
+        };
+        tell(name, &report);
+        let wrong = match (&report.unreadable, report.failures.first()) {
+            (Some(why), _) if is_new || section.strict => Some(why.clone()),
+            (None, Some(first)) if section.strict => {
+                Some(format!("line {}: {}", first.line, first.answer.join(" ")))
+            }
+            _ => None,
+        };
+        if let Some(why) = wrong {
+            let path = report.path.display();
+            return Err(RunError::Config(format!("autoconfig.mqsc: {path}: {why}")));
+        }
+        done.push(report);
+    }
+    node.configured(name, done);
+    Ok(())
 }
 
 fn tell(name: &QueueManagerName, report: &ScriptReport) {

@@ -22,7 +22,7 @@ use ferrymq_metadata::{Committed, ProposeError};
 use ferrymq_mqsc::{Answer, Statement, listener_port, without_secrets};
 use ferrymq_objects::{
     Action, Applied, Author, Command, CommandError, DeleteKind, KeptKind, KeptName, LocalQueue,
-    ObjectKind, OperatorMessage, QueueManager, RETAINED_QUEUE,
+    ObjectKind, OperatorMessage, QueueManager, REPLICAS, RETAINED_QUEUE,
 };
 use ferrymq_types::{ChannelName, ObjectId, QueueManagerName, QueueName, ReasonCode, mqrccf};
 use tracing::info;
@@ -31,6 +31,7 @@ use crate::authorities::Asker;
 use crate::channels::{ChannelCommandError, Partner};
 use crate::ids;
 use crate::node::{LocalQueueManager, Node};
+use crate::replication::placement;
 use crate::run::RunError;
 use crate::security::shorten;
 
@@ -134,7 +135,10 @@ pub(crate) async fn alter(
     let command = Command::new(queue_manager.clone(), now, request, None, action);
     let committed = node.metadata().propose(&command).await;
     let committed = committed.map_err(|error| error.reason())?;
-    if node.wait_served(committed.index).await {
+    if node.wait_served(committed.index).await
+        && let Some(local) = node.local(queue_manager)
+        && local.handle.confirm().await
+    {
         Ok(())
     } else {
         Err(ReasonCode::IN_DOUBT)
@@ -168,6 +172,10 @@ impl Executor<'_> {
             && let Err(failure) = rights::check(asker, &self.local.handle, &statement)
         {
             return Answer::failed(failure.reason, self.name().as_str());
+        }
+        // A former active replica must neither display nor change definitions.
+        if !self.local.handle.confirm().await {
+            return Answer::failed(ReasonCode::Q_MGR_NOT_AVAILABLE, self.name().as_str());
         }
         if let Err(answer) = statement.check_values() {
             return *answer;
@@ -348,6 +356,11 @@ impl Executor<'_> {
         let Some(action) = action else {
             return Answer::failed(ReasonCode::UNEXPECTED_ERROR, self.name().as_str());
         };
+        if let Some(nodes) = action.replicas()
+            && let Err(why) = placement::check_nodes(self.node, self.name(), nodes).await
+        {
+            return Answer::invalid_value(REPLICAS, &why);
+        }
         if let Some(answer) = self.change_dynamic(&action).await {
             return answer;
         }
@@ -376,10 +389,17 @@ impl Executor<'_> {
         let command = self.command(action)?;
         let committed = self.node.metadata().propose(&command).await;
         let committed = committed.map_err(|error| not_proposed(&error))?;
-        if !self.node.wait_served(committed.index).await {
+        if !self.is_served(committed.index).await {
             return Err(self.not_served());
         }
         Ok(committed)
+    }
+
+    /// Waits until the queue manager has the command at `index`, and will have it after a failover too.
+    async fn is_served(&self, index: u64) -> bool {
+        // A replica that is handing over is given no more definitions.
+        let is_listed = || self.node.local(self.name()).is_some();
+        self.node.wait_served(index).await && is_listed() && self.local.handle.confirm().await
     }
 
     fn command(&self, action: Action) -> Result<Command, Box<Answer>> {

@@ -1,12 +1,14 @@
-//! The one writer of a queue manager: a thread that owns its engine and its store.
+//! The one writer of a queue manager: a thread that owns its engine.
 //!
-//! It gathers what has arrived, steps the engine, appends the write sets as one record, and releases each answer when the
-//! position that it depends on is durable (rule U7). When nothing else waits the sync is done in place; under load a second
-//! thread syncs while the engine gathers the next batch.
+//! It gathers what has arrived, steps the engine, commits the write sets as one batch, and releases each answer when the
+//! position that it depends on is durable (rule U7).
 
+mod commit;
 mod condition;
 mod disk_space;
 mod engine_clock;
+mod group_commit;
+mod local_commit;
 mod reads;
 mod reserve;
 mod storage;
@@ -20,24 +22,26 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use ferrymq_engine::{Effect, Engine, Event, Failure, Input, Reply, RequestId};
-use ferrymq_journal::{Journal, JournalSync, OsDisk};
+use ferrymq_journal::{Journal, OsDisk};
 use ferrymq_objects::QueueManager;
-use ferrymq_store::{LogSync as _, QueueManagerStore, StoreError};
+use ferrymq_store::{QueueManagerStore, ReplyGate};
 use ferrymq_store_rocksdb::RocksRows;
 use ferrymq_types::{Position, QueueManagerName, ReasonCode, WriteSet};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{Instant, Sleep, sleep_until};
-use tracing::{debug, error};
+use tracing::{debug, error, warn};
 
 use crate::answers::Answers;
-use crate::channels::with_causes;
-use crate::flusher::Flusher;
 use crate::handle::{AnswerTo, Asking, CopyStore, Job, QueueManagerHandle, ReadMessage, stopping};
 use crate::queue_manager::{SPILL_WINDOW, saved_messages};
+use crate::replication::Note;
 use crate::spill::{self, Order, Spill};
 
+use commit::{Commit, Progress};
 pub(crate) use condition::Condition;
 pub(crate) use engine_clock::EngineClock;
+pub(crate) use group_commit::GroupCommit;
+use local_commit::LocalCommit;
 use reads::{MessageReader, Read};
 use storage::Storage;
 
@@ -46,9 +50,6 @@ const BATCH_INPUTS_MAX: usize = 1024;
 
 /// The longest that one put is slowed, in milliseconds: just before puts are refused.
 const PUT_DELAY_MAX_MS: f64 = 50.0;
-
-/// How long nothing comes before the guard is written (rule U12); under load the journal writes it by itself.
-const GUARD_IDLE: Duration = Duration::from_millis(500);
 
 /// How often an idle queue manager looks at its disk.
 const REVIEW_INTERVAL: Duration = Duration::from_millis(250);
@@ -71,10 +72,26 @@ pub(crate) struct Parts {
     pub(crate) effects: Vec<Effect>,
     pub(crate) clock: EngineClock,
     pub(crate) events: Events,
-    /// Copies the store.
-    pub(crate) copy: CopyStore,
+    /// What a successor must know, should the queue manager be or become replicated.
+    pub(crate) note: Note,
     /// Where non-persistent messages are that do not fit in memory.
     pub(crate) spill: Arc<Spill>,
+}
+
+/// Where the engine's write sets go.
+#[derive(Debug)]
+pub(crate) enum Backing {
+    Single(Box<Store>, CopyStore),
+    Group(Box<GroupCommit>),
+}
+
+/// Turns a running single copy into a replicated queue manager. Requests wait from `closed` until `group` arrives.
+#[derive(Debug)]
+pub(crate) struct Conversion {
+    /// Everything is durable, and the store is closed.
+    pub(crate) closed: oneshot::Sender<()>,
+    /// The group that was founded on the store's directory.
+    pub(crate) group: oneshot::Receiver<Box<GroupCommit>>,
 }
 
 /// Starts the thread. The second value resolves when it has ended, with the reason if it was not asked to.
@@ -83,13 +100,13 @@ pub(crate) struct Parts {
 /// The operating system gives no thread.
 pub(crate) fn start(
     parts: Parts,
-    store: Store,
+    backing: Backing,
     runtime: tokio::runtime::Handle,
 ) -> std::io::Result<(QueueManagerHandle, oneshot::Receiver<Result<(), String>>)> {
     let (jobs, jobs_receiver) = mpsc::unbounded_channel();
     let (objects, objects_receiver) = watch::channel(parts.objects.clone());
     let (ended, end) = oneshot::channel();
-    let reader = MessageReader::new(&store, parts.spill.clone(), parts.clock.shifts().clone());
+    let reader = MessageReader::new(parts.spill.clone(), parts.clock.shifts().clone());
     let for_dumps = reader.clone();
     let read = move |queue, sequence| {
         for_dumps
@@ -102,9 +119,11 @@ pub(crate) fn start(
         objects_receiver,
         parts.clock.node_clock(),
         ReadMessage(Arc::new(read)),
-        parts.copy.clone(),
+        match &backing {
+            Backing::Single(_, copy) => Some(copy),
+            Backing::Group(_) => None,
+        },
     );
-    let syncer = store.syncer();
     let orders = spill::start(
         parts.spill.clone(),
         parts.name.to_string(),
@@ -114,41 +133,31 @@ pub(crate) fn start(
         runtime,
         jobs: jobs.downgrade(),
     };
-    let thread = EngineThread {
-        storage: Storage::new(
-            parts.name.clone(),
-            store,
-            &parts.directory,
-            background.clone(),
-        ),
+    let mut thread = EngineThread {
         parts,
         background,
         reader,
         objects,
         answers: HashMap::new(),
-        held: VecDeque::new(),
+        gate: ReplyGate::new(Position::ZERO),
         to_wake: Vec::new(),
         effects: Vec::new(),
         write_sets: Vec::new(),
-        reads: Vec::new(),
+        reads: VecDeque::new(),
         orders,
         put_delays: (0, 0),
-        durable: syncer.durable(),
-        flusher: None,
-        syncer,
-        flushing: None,
         puts_allowed: true,
-        guard_behind: false,
         review_at: Instant::now(),
-        released_at: Instant::now(),
         timer: None,
         put_delay_ms: handle.put_delay_ms(),
+        epoch: handle.epoch_cell(),
         jobs: jobs_receiver,
     };
+    let commit = thread.attach(backing);
     let let_go = handle.ended();
     let name = format!("qm-{}", handle.name());
     std::thread::Builder::new().name(name).spawn(move || {
-        let result = thread.run();
+        let result = thread.run(commit);
         // Not before the store has gone with the thread's state: who waits may end the process.
         let_go.cancel();
         // A failure means that nobody waits for the end.
@@ -186,42 +195,34 @@ async fn fired(timer: &mut Option<Pin<Box<Sleep>>>) {
 enum Held {
     Answer(AnswerTo, Result<Reply, Failure>),
     Event(Event),
+    /// See [`QueueManagerHandle::confirm`].
+    Confirmation(oneshot::Sender<()>),
 }
 
 struct EngineThread {
     parts: Parts,
-    storage: Storage,
     background: Background,
     reader: MessageReader,
     objects: watch::Sender<Arc<QueueManager>>,
     answers: HashMap<RequestId, AnswerTo>,
-    /// What waits for a position, in order of positions.
-    held: VecDeque<(Position, Held)>,
+    gate: ReplyGate<Held>,
     /// Sessions that have answers and do not know it.
     to_wake: Vec<Arc<Answers>>,
     /// Kept for its room.
     effects: Vec<Effect>,
     write_sets: Vec<WriteSet>,
-    /// What is to be read once the write sets are appended.
-    reads: Vec<Read>,
+    /// What is to be read, each once readers see that position.
+    reads: VecDeque<(Position, Read)>,
     /// To the thread that writes non-persistent messages aside.
     orders: std::sync::mpsc::Sender<Order>,
     /// Milliseconds that a put is slowed: by the journal, and by what is being written aside.
     put_delays: (u64, u64),
-    durable: Position,
-    syncer: JournalSync<OsDisk>,
-    flusher: Option<Flusher>,
-    /// Since when the flusher syncs.
-    flushing: Option<Instant>,
     puts_allowed: bool,
-    /// The guard does not name what is durable yet (rule U12).
-    guard_behind: bool,
     review_at: Instant,
-    /// When something became durable last.
-    released_at: Instant,
     timer: Option<Pin<Box<Sleep>>>,
     /// Milliseconds that a put waits before it is taken.
     put_delay_ms: Arc<AtomicU64>,
+    epoch: Arc<AtomicU64>,
     jobs: mpsc::UnboundedReceiver<Job>,
 }
 
@@ -232,17 +233,55 @@ enum Woken {
     Review,
     /// Nothing came for a while, and the guard says less than is durable.
     Idle,
-    Synced(Result<Position, StoreError>),
+    Progress(Result<Progress, String>),
     Closed,
 }
 
 impl EngineThread {
-    fn run(mut self) -> Result<(), String> {
+    fn attach(&mut self, backing: Backing) -> Commit {
+        let mut commit = match backing {
+            Backing::Single(store, copy) => {
+                self.reader.attach(store.reader(), None);
+                let name = self.parts.name.clone();
+                let storage = Storage::new(
+                    name.clone(),
+                    *store,
+                    &self.parts.directory,
+                    self.background.clone(),
+                );
+                Commit::Local(Box::new(LocalCommit::new(name, storage, copy)))
+            }
+            Backing::Group(group) => {
+                self.reader.attach(
+                    group.store().reader(),
+                    Some((group.replica().clone(), group.store().clone())),
+                );
+                self.epoch.store(group.epoch().get(), Ordering::Release);
+                self.gate.fence();
+                Commit::Group(group)
+            }
+        };
+        self.gate.committed(commit.readable());
+        self.leave_note(&mut commit);
+        commit
+    }
+
+    /// Has the group commit what a successor must know.
+    fn leave_note(&mut self, commit: &mut Commit) {
+        if let Commit::Group(group) = commit {
+            self.parts.note.clock_steps = Some(self.parts.clock.shifts().text());
+            group.set_note(self.parts.note.to_bytes());
+        }
+    }
+
+    fn run(mut self, commit: Commit) -> Result<(), String> {
         let mut effects = std::mem::take(&mut self.parts.effects);
         self.perform(&mut effects);
         let mut batch = VecDeque::new();
-        let result = self.serve(&mut batch);
-        if let Err(cause) = &result {
+        let result = self.serve(commit, &mut batch);
+        self.reader.detach();
+        // A replica that loses the lead has not failed; its task reports that.
+        if let (Err(cause), 0) = (&result, self.epoch.load(Ordering::Acquire)) {
             error!(id = "FMQ9010S", qmgr = %self.parts.name, "the queue manager is stopping: {cause}");
         }
         // What waits is in doubt: recovery at the next start decides.
@@ -251,7 +290,7 @@ impl EngineThread {
             reason: ReasonCode::IN_DOUBT,
             object: None,
         };
-        for (_, held) in std::mem::take(&mut self.held) {
+        for held in self.gate.abandon() {
             if let Held::Answer(answer, _) = held {
                 self.answer(answer, Err(in_doubt()));
             }
@@ -260,7 +299,8 @@ impl EngineThread {
             self.answer(answer, Err(in_doubt()));
         }
         // The engine never saw these.
-        while let Some(woken) = batch.pop_front().or_else(|| self.poll()) {
+        batch.extend(std::iter::from_fn(|| self.jobs.try_recv().ok()).map(Woken::Job));
+        for woken in batch {
             if let Woken::Job(Job::Ask { requests, .. }) = woken {
                 for asking in requests {
                     self.answer(asking.answer, Err(stopping()));
@@ -271,29 +311,28 @@ impl EngineThread {
         result
     }
 
-    fn serve(&mut self, batch: &mut VecDeque<Woken>) -> Result<(), String> {
+    fn serve(&mut self, mut commit: Commit, batch: &mut VecDeque<Woken>) -> Result<(), String> {
         loop {
-            self.flush()?;
-            batch.push_back(self.wait());
+            self.flush(&mut commit)?;
+            batch.push_back(self.wait(&mut commit));
+            // A stop waits for progress itself, so none may be gathered behind it.
             while batch.len() < BATCH_INPUTS_MAX
-                && let Some(next) = self.poll()
+                && !matches!(batch.back(), Some(Woken::Job(Job::Stop) | Woken::Closed))
+                && let Some(next) = self.poll(&mut commit)
             {
                 batch.push_back(next);
             }
             while let Some(woken) = batch.pop_front() {
                 match woken {
-                    Woken::Job(Job::Stop) | Woken::Closed => return self.stop(),
-                    Woken::Job(job) => self.job(job)?,
+                    Woken::Job(Job::Stop) | Woken::Closed => return self.stop(&mut commit),
+                    Woken::Job(Job::Convert(conversion)) => {
+                        commit = self.convert(commit, conversion)?
+                    }
+                    Woken::Job(job) => self.job(job, &mut commit)?,
                     Woken::Tick => self.step(Input::Ticked),
                     Woken::Review => {}
-                    Woken::Idle => {
-                        self.guard_behind = false;
-                        self.syncer.sync_guard().map_err(|e| with_causes(&e))?;
-                    }
-                    Woken::Synced(result) => {
-                        self.flushing = None;
-                        self.release(result.map_err(|e| with_causes(&e))?);
-                    }
+                    Woken::Idle => commit.if_local(LocalCommit::sync_guard)?,
+                    Woken::Progress(progress) => self.release(progress?),
                 }
             }
         }
@@ -303,12 +342,12 @@ impl EngineThread {
     ///
     /// There is one timer, which is set only where it would fire too late: where it fires too early there is one look more, and
     /// setting it for every wait would cost more than most of what is waited for.
-    fn wait(&mut self) -> Woken {
+    fn wait(&mut self, commit: &mut Commit) -> Woken {
         loop {
-            if let Some(woken) = self.poll() {
+            if let Some(woken) = self.poll(commit) {
                 return woken;
             }
-            let (tick, idle) = self.due();
+            let (tick, idle) = (self.tick_due(), commit.guard_due());
             // Behind them: what is due at once is due now.
             let now = Instant::now();
             if tick.is_some_and(|at| at <= now) {
@@ -324,7 +363,7 @@ impl EngineThread {
                 .into_iter()
                 .chain(idle)
                 .fold(self.review_at, Instant::min);
-            let (jobs, flusher, timer) = (&mut self.jobs, &mut self.flusher, &mut self.timer);
+            let (jobs, timer) = (&mut self.jobs, &mut self.timer);
             let woken = self.background.runtime.block_on(async {
                 match timer.as_mut() {
                     Some(timer) if timer.deadline() <= due => {}
@@ -333,7 +372,7 @@ impl EngineThread {
                 }
                 tokio::select! {
                     biased;
-                    result = Flusher::done(flusher) => Some(Woken::Synced(result)),
+                    progress = commit.next() => Some(Woken::Progress(progress)),
                     job = jobs.recv() => Some(job.map_or(Woken::Closed, Woken::Job)),
                     () = fired(timer) => None,
                 }
@@ -345,30 +384,19 @@ impl EngineThread {
         }
     }
 
-    /// When the engine wants to be woken, and when the guard is to be written.
-    fn due(&mut self) -> (Option<Instant>, Option<Instant>) {
-        let tick = self
-            .parts
-            .engine
-            .next_tick()
-            .map(|at| crate::clock::timer(self.parts.clock.now(), at));
-        let idle = self.guard_behind.then(|| self.released_at + GUARD_IDLE);
-        (tick, idle)
+    /// When the engine wants to be woken.
+    fn tick_due(&mut self) -> Option<Instant> {
+        let at = self.parts.engine.next_tick()?;
+        Some(crate::clock::timer(self.parts.clock.now(), at))
     }
 
     /// What has arrived already.
-    fn poll(&mut self) -> Option<Woken> {
-        if let Some(result) = self
-            .flusher
-            .as_mut()
-            .and_then(|f| f.results.try_recv().ok())
-        {
-            return Some(Woken::Synced(result));
-        }
-        self.jobs.try_recv().ok().map(Woken::Job)
+    fn poll(&mut self, commit: &mut Commit) -> Option<Woken> {
+        let progress = commit.poll().map(Woken::Progress);
+        progress.or_else(|| self.jobs.try_recv().ok().map(Woken::Job))
     }
 
-    fn job(&mut self, job: Job) -> Result<(), String> {
+    fn job(&mut self, job: Job, commit: &mut Commit) -> Result<(), String> {
         match job {
             Job::Ask {
                 connection,
@@ -405,21 +433,35 @@ impl EngineThread {
                         reason: ReasonCode::NO_MSG_AVAILABLE,
                         object: None,
                     };
-                    self.answer(answer, Err(none));
+                    self.hold(Position::ZERO, Held::Answer(answer, Err(none)));
                 }
             }
-            Job::Definitions { objects, answer } => {
-                self.step(Input::DefinitionsChanged(objects.clone()));
-                self.objects.send_replace(objects);
+            Job::Definitions {
+                objects,
+                index,
+                answer,
+            } => {
+                // The engine may have started with newer ones.
+                if index >= self.parts.note.definitions {
+                    self.parts.note.definitions = index;
+                    self.leave_note(commit);
+                    self.step(Input::DefinitionsChanged(objects.clone()));
+                    self.objects.send_replace(objects);
+                }
                 if answer.send(()).is_err() {
                     debug!("the caller stopped waiting for the definition update");
                 }
             }
-            Job::UpkeepDone => self.storage.upkeep_done().map_err(|e| with_causes(&e))?,
-            Job::Copied => self.storage.copied().map_err(|e| with_causes(&e))?,
-            Job::ClockStepped => self.parts.clock.follow(&mut self.parts.engine),
+            Job::Confirm(answer) => self.hold(Position::ZERO, Held::Confirmation(answer)),
+            Job::UpkeepDone => commit.if_local(LocalCommit::upkeep_done)?,
+            Job::Copied => commit.if_local(LocalCommit::copied)?,
+            Job::ClockStepped => {
+                if self.parts.clock.follow(&mut self.parts.engine) {
+                    self.leave_note(commit);
+                }
+            }
             Job::Drain => self.parts.engine.refuse_new_messages(),
-            Job::Stop => {}
+            Job::Stop | Job::Convert(_) => {}
         }
         Ok(())
     }
@@ -453,14 +495,14 @@ impl EngineThread {
                     fetch,
                     queue,
                     sequence,
-                } => self.reads.push(Read::Message(fetch, queue, sequence)),
+                } => self.read_later(Read::Message(fetch, queue, sequence)),
                 Effect::ReadRows {
                     fetch,
                     queue,
                     sequences,
-                } => self.reads.push(Read::Rows(fetch, queue, sequences)),
+                } => self.read_later(Read::Rows(fetch, queue, sequences)),
                 Effect::ReadAhead { queue, sequences } => {
-                    self.reads.push(Read::Ahead(queue, sequences))
+                    self.read_later(Read::Ahead(queue, sequences))
                 }
                 // A failure means that its thread has ended, as it does after this one.
                 Effect::Spill { messages } => drop(self.orders.send(Order::Write(messages))),
@@ -469,12 +511,14 @@ impl EngineThread {
         }
     }
 
-    /// Reads what the engine asked for, behind the write sets that may have made it.
-    fn read(&mut self) {
-        if !self.write_sets.is_empty() {
-            return;
-        }
-        for read in self.reads.drain(..) {
+    /// A read must see the write sets before it, or a sound message would count as missing.
+    fn read_later(&mut self, read: Read) {
+        self.reads.push_back((self.parts.engine.position(), read));
+    }
+
+    fn read(&mut self, readable: Position) {
+        let due = self.reads.partition_point(|(after, _)| *after <= readable);
+        for (_, read) in self.reads.drain(..due) {
             let reader = self.reader.clone();
             self.background
                 .spawn(move || Job::Input(reader.perform(read)));
@@ -482,15 +526,9 @@ impl EngineThread {
     }
 
     fn hold(&mut self, after: Position, held: Held) {
-        if after <= self.durable {
+        if let Some(held) = self.gate.hold(after, held) {
             self.leave(held);
-            return;
         }
-        // Nearly always the last: only what shows something older comes before others.
-        let at = self
-            .held
-            .partition_point(|(position, _)| *position <= after);
-        self.held.insert(at, (after, held));
     }
 
     fn leave(&mut self, held: Held) {
@@ -498,6 +536,7 @@ impl EngineThread {
             Held::Answer(answer, reply) => self.answer(answer, reply),
             // A failure means that nobody waits for it any more.
             Held::Event(event) => drop(self.parts.events.send(event)),
+            Held::Confirmation(answer) => answer.send(()).unwrap_or(()),
         }
     }
 
@@ -520,79 +559,53 @@ impl EngineThread {
         }
     }
 
-    fn release(&mut self, durable: Position) {
-        if durable > self.durable {
-            self.guard_behind = true;
-            self.released_at = Instant::now();
+    fn release(&mut self, progress: Progress) {
+        match progress {
+            Progress::Durable(position) => self.gate.committed(position),
+            Progress::Proved(ticket) => self.gate.proved(ticket),
         }
-        self.durable = self.durable.max(durable);
-        while self
-            .held
-            .front()
-            .is_some_and(|(position, _)| *position <= self.durable)
-        {
-            if let Some((_, held)) = self.held.pop_front() {
-                self.leave(held);
-            }
+        while let Some(held) = self.gate.release() {
+            self.leave(held);
         }
         self.wake_sessions();
     }
 
-    /// Appends what the batch changed and makes it durable, here or beside.
-    fn flush(&mut self) -> Result<(), String> {
+    /// Submits what the batch changed and makes it durable, here or beside.
+    fn flush(&mut self, commit: &mut Commit) -> Result<(), String> {
         // What waits for nothing does not wait for the sync of others.
         self.wake_sessions();
-        self.append().map_err(|e| with_causes(&e))?;
+        self.submit(commit)?;
         self.check_spill();
-        self.read();
-        if self.flushing.is_some() || self.storage.store().position() <= self.durable {
-            return Ok(());
-        }
-        if self.jobs.is_empty() {
-            ferrymq_store::crash_point("engine.before_sync");
-            let durable = self.syncer.sync().map_err(|e| with_causes(&e))?;
+        self.read(commit.readable());
+        if let Commit::Local(local) = commit
+            && let Some(progress) = local.sync(self.jobs.is_empty())?
+        {
             ferrymq_store::crash_point("engine.before_reply");
-            self.release(durable);
+            self.release(progress);
             ferrymq_store::crash_point("engine.after_reply");
-            return Ok(());
         }
-        let flusher = match &mut self.flusher {
-            Some(flusher) => flusher,
-            none => none.insert(
-                Flusher::start(self.syncer.clone(), &self.parts.name)
-                    .map_err(|e| with_causes(&e))?,
-            ),
-        };
-        flusher.begin()?;
-        self.flushing = Some(Instant::now());
         Ok(())
     }
 
-    /// Appends the write sets, and tells the engine and the readiness checks how much room is left.
-    fn append(&mut self) -> Result<(), StoreError> {
+    /// Submits the write sets, and tells the engine and the readiness checks how much room is left.
+    fn submit(&mut self, commit: &mut Commit) -> Result<(), String> {
         self.parts.condition.note_removals(&self.write_sets);
-        self.storage.append(&mut self.write_sets)?;
-        let above = self
-            .storage
-            .review(self.parts.engine.unit_of_work_bytes())?;
-        self.put_delays.0 = delay_ms(above);
+        commit.submit(&mut self.write_sets, &mut self.gate)?;
+        let room = commit.room(self.parts.engine.unit_of_work_bytes())?;
+        self.put_delays.0 = delay_ms(room.slowdown);
         self.slow_puts();
-        let puts_allowed = self.storage.takes_puts();
+        let puts_allowed = room.takes_puts;
         let changed = std::mem::replace(&mut self.puts_allowed, puts_allowed) != puts_allowed;
         let now = Instant::now();
         if changed || self.review_at <= now {
             self.review_at = now + REVIEW_INTERVAL;
-            let is_damaged = self.storage.store().rows().is_damaged();
-            let progress = self.flushing.unwrap_or(now).into_std();
-            self.parts
-                .condition
-                .update(self.storage.problem(), is_damaged, progress);
+            commit.report(&self.parts.condition);
             self.parts.clock.shifts().save();
         }
         if changed {
             self.step(Input::SpaceChanged { puts_allowed });
             self.wake_sessions();
-            self.storage.append(&mut self.write_sets)?;
+            commit.submit(&mut self.write_sets, &mut self.gate)?;
         }
         Ok(())
     }
@@ -617,20 +630,47 @@ impl EngineThread {
         }
     }
 
-    /// A stop in good order: everything that was answered or will be is durable first.
-    fn stop(&mut self) -> Result<(), String> {
-        self.step(Input::Stopping);
-        if !self.write_sets.is_empty() {
-            self.storage
-                .append_now(&self.write_sets)
-                .map_err(|e| with_causes(&e))?;
-            self.write_sets.clear();
+    /// Makes all write sets durable and releases all answers, without taking new input.
+    fn settle(&mut self, commit: &mut Commit) -> Result<(), String> {
+        match commit {
+            Commit::Local(local) => {
+                let progress = local.finish(&mut self.write_sets)?;
+                self.release(progress);
+                local.sync_guard()
+            }
+            Commit::Group(group) => loop {
+                group.submit(&mut self.write_sets, &mut self.gate)?;
+                if group.is_idle() && self.gate.is_empty() {
+                    return Ok(());
+                }
+                self.release(self.background.runtime.block_on(group.next())?);
+            },
         }
-        let durable = self.syncer.sync().map_err(|e| with_causes(&e))?;
-        self.release(durable);
-        self.syncer.sync_guard().map_err(|e| with_causes(&e))?;
-        let read = |queue, sequence| self.reader.message(queue, sequence);
-        saved_messages::save(&self.parts.directory, &self.parts.engine, &read);
+    }
+
+    /// Swaps the store under the engine, so sessions, open units of work and non-persistent messages stay.
+    fn convert(&mut self, mut commit: Commit, conversion: Conversion) -> Result<Commit, String> {
+        self.settle(&mut commit)?;
+        self.reader.suspend();
+        drop(commit);
+        let closed = conversion.closed.send(()).ok();
+        let group = closed.and_then(|()| conversion.group.blocking_recv().ok());
+        let group = group.filter(|group| group.committed() == self.parts.engine.position());
+        Ok(self.attach(Backing::Group(
+            group.ok_or("its conversion to replicas was interrupted")?,
+        )))
+    }
+
+    /// A stop in good order: everything that was answered or will be is durable first.
+    fn stop(&mut self, commit: &mut Commit) -> Result<(), String> {
+        self.step(Input::Stopping);
+        self.settle(commit)?;
+        if let Commit::Local(_) = commit {
+            let read = |queue, sequence| self.reader.message(queue, sequence);
+            saved_messages::save(&self.parts.directory, &self.parts.engine, &read);
+        } else if let messages @ 1.. = self.parts.engine.kept_over_restart().count() {
+            warn!(id = "FMQ9858W", qmgr = %self.parts.name, messages, "non-persistent messages of NPMCLASS(HIGH) queues are discarded: only persistent messages are replicated");
+        }
         Ok(())
     }
 }

@@ -1,8 +1,8 @@
 //! The handle of a running queue manager: how listeners, channels and commands talk to its engine.
 
 use std::path::Path;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use ferrymq_engine::{ChannelHealth, ConnectionId, Failure, Input, Reply, Request, RequestId};
@@ -18,6 +18,7 @@ use tokio_util::sync::CancellationToken;
 use crate::answers::{Answers, CallTag};
 use crate::authorities::Authorities;
 use crate::clock::Clock;
+use crate::engine_thread::Conversion;
 use crate::instances::Instances;
 use crate::sessions::Sessions;
 
@@ -39,8 +40,14 @@ pub(crate) enum Job {
     /// The definitions changed; the answer says that the engine has them.
     Definitions {
         objects: Arc<QueueManager>,
+        /// Their index in the metadata log.
+        index: u64,
         answer: oneshot::Sender<()>,
     },
+    /// See [`QueueManagerHandle::confirm`].
+    Confirm(oneshot::Sender<()>),
+    /// The queue manager becomes replicated.
+    Convert(Conversion),
     /// A checkpoint, or maintenance of the row store, has ended.
     UpkeepDone,
     /// The node's clock has followed a step of the wall clock.
@@ -82,7 +89,8 @@ struct Shared {
     objects: watch::Receiver<Arc<QueueManager>>,
     clock: Clock,
     reader: ReadMessage,
-    copy: CopyStore,
+    /// Of a single copy, while its store is open.
+    copy: Option<Weak<CopyFn>>,
     /// Milliseconds that a put waits before it is sent: back pressure of a journal that fills up (rule U19).
     put_delay_ms: Arc<AtomicU64>,
     epoch: Arc<AtomicU64>,
@@ -136,7 +144,7 @@ impl QueueManagerHandle {
         objects: watch::Receiver<Arc<QueueManager>>,
         clock: Clock,
         reader: ReadMessage,
-        copy: CopyStore,
+        copy: Option<&CopyStore>,
     ) -> Self {
         Self {
             shared: Arc::new(Shared {
@@ -148,7 +156,7 @@ impl QueueManagerHandle {
                 objects,
                 clock,
                 reader,
-                copy,
+                copy: copy.map(|copy| Arc::downgrade(&copy.0)),
                 put_delay_ms: Arc::default(),
                 epoch: Arc::default(),
                 instances: Arc::default(),
@@ -200,6 +208,29 @@ impl QueueManagerHandle {
         self.shared.epoch.load(Ordering::Acquire)
     }
 
+    /// Where its thread publishes the epoch.
+    pub(crate) fn epoch_cell(&self) -> Arc<AtomicU64> {
+        self.shared.epoch.clone()
+    }
+
+    pub(crate) fn is_replicated(&self) -> bool {
+        self.epoch() > 0
+    }
+
+    /// Whether this is still the active replica, and no successor can start with older definitions. True of a single copy.
+    pub(crate) async fn confirm(&self) -> bool {
+        if !self.is_replicated() {
+            return true;
+        }
+        let (answer, confirmed) = oneshot::channel();
+        self.shared.jobs.send(Job::Confirm(answer)).is_ok() && confirmed.await.is_ok()
+    }
+
+    pub(crate) fn convert(&self, conversion: Conversion) {
+        // If it has stopped, the channels of the conversion close.
+        drop(self.shared.jobs.send(Job::Convert(conversion)));
+    }
+
     /// For its thread to cancel when it has let go of its store.
     pub(crate) fn ended(&self) -> CancellationToken {
         self.shared.ended.clone()
@@ -240,7 +271,11 @@ impl QueueManagerHandle {
         directory: &Path,
         pace: &mut dyn FnMut(usize),
     ) -> Result<Position, StoreError> {
-        let copied = (self.shared.copy.0)(directory, pace);
+        let copy = self.shared.copy.as_ref().and_then(Weak::upgrade);
+        let copy = copy.ok_or_else(|| StoreError::Failed {
+            cause: format!("the store of {} is closed", self.name()),
+        })?;
+        let copied = copy(directory, pace);
         // A failure means that it has stopped meanwhile.
         drop(self.shared.jobs.send(Job::Copied));
         copied
@@ -257,11 +292,19 @@ impl QueueManagerHandle {
     }
 
     /// Gives the engine new definitions and waits until it has them.
-    pub(crate) async fn set_objects(&self, objects: Arc<QueueManager>) -> Result<(), Failure> {
+    pub(crate) async fn set_objects(
+        &self,
+        objects: Arc<QueueManager>,
+        index: u64,
+    ) -> Result<(), Failure> {
         let (answer, done) = oneshot::channel();
         self.shared
             .jobs
-            .send(Job::Definitions { objects, answer })
+            .send(Job::Definitions {
+                objects,
+                index,
+                answer,
+            })
             .map_err(|_| stopping())?;
         done.await.map_err(|_| stopping())
     }

@@ -5,6 +5,7 @@
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
+use std::sync::{Mutex, PoisonError};
 
 use ferrymq_store::{Finding, StoreError};
 
@@ -63,12 +64,28 @@ impl KnownStores {
     ///
     /// # Errors
     /// What the disk says.
-    pub(crate) fn add(&mut self, directory: &Path) -> Result<(), StoreError> {
-        if !self.names.insert(name(directory)) {
+    pub(crate) fn add(data_dir: &Path, directory: &Path) -> Result<(), StoreError> {
+        Self::update(data_dir, |names| names.insert(name(directory)))
+    }
+
+    /// Removes a directory, durably, if it is known.
+    pub(crate) fn forget(data_dir: &Path, directory: &Path) -> Result<(), StoreError> {
+        Self::update(data_dir, |names| names.remove(&name(directory)))
+    }
+
+    fn update(
+        data_dir: &Path,
+        change: impl FnOnce(&mut BTreeSet<String>) -> bool,
+    ) -> Result<(), StoreError> {
+        // Replicas open side by side.
+        static WRITING: Mutex<()> = Mutex::new(());
+        let _writing = WRITING.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = Self::read(data_dir)?;
+        if !change(&mut known.names) {
             return Ok(());
         }
-        let lines: Vec<&str> = self.names.iter().map(String::as_str).collect();
-        small_file::write(&self.file, &format!("{}\n", lines.join("\n")))
+        let lines: Vec<&str> = known.names.iter().map(String::as_str).collect();
+        small_file::write(&known.file, &format!("{}\n", lines.join("\n")))
     }
 }
 
@@ -87,8 +104,8 @@ mod tests {
         let qm1 = data_dir.path().join("qmgrs/QM1");
         let known = || KnownStores::read(data_dir.path()).unwrap();
         assert!(known().missing(&qm1).is_none(), "a new one");
-        known().add(&qm1).unwrap();
-        known().add(&data_dir.path().join("qmgrs/QM2")).unwrap();
+        KnownStores::add(data_dir.path(), &qm1).unwrap();
+        KnownStores::add(data_dir.path(), &data_dir.path().join("qmgrs/QM2")).unwrap();
         let missing = known().missing(&qm1).unwrap();
         assert!(missing.what.contains(NAME) && missing.refuses_open);
         std::fs::create_dir_all(qm1.join("journal")).unwrap();

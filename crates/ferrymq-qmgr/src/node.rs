@@ -4,18 +4,19 @@ pub(crate) mod data_directory;
 pub(crate) mod descriptors;
 pub(crate) mod health;
 mod monitor;
-mod supervisor;
+pub(crate) mod supervisor;
 
 use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, OnceLock, RwLock};
+use std::sync::{Arc, PoisonError, RwLock};
 use std::time::Duration;
 
 use ferrymq_authority::PeerPattern;
 use ferrymq_metadata::{AppliedDefinitions, Metadata, ProposeError, ReadError};
 use ferrymq_objects::{Action, Command, CommandError, QueueManager};
 use ferrymq_proto::status::CallError;
+use ferrymq_replica::Replicas;
 use ferrymq_tls::TlsReloader;
 use ferrymq_types::{QueueManagerId, QueueManagerName, ReasonCode};
 use tokio::sync::watch;
@@ -23,7 +24,7 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use tracing::{error, info, warn};
 
-use crate::autoconfig::{Reports, ScriptReport};
+use crate::autoconfig::ScriptReport;
 use crate::channels::ChannelInitiator;
 use crate::clock::Clock;
 use crate::config::NodeConfig;
@@ -32,7 +33,7 @@ use crate::engine_thread::Condition;
 use crate::handle::QueueManagerHandle;
 use crate::ids;
 use crate::metadata_store::CopyDefinitions;
-use crate::replication::Registry;
+use crate::replication::{Registry, placement};
 use crate::run::RunError;
 use crate::security::Security;
 
@@ -78,8 +79,9 @@ pub(crate) struct Node {
     listener_limits: ListenerLimits,
     observations: Observations,
     replication: Registry,
+    replicas: Replicas,
     /// What became of the scripts that are run at the start.
-    autoconfig: OnceLock<Reports>,
+    autoconfig: RwLock<BTreeMap<QueueManagerName, Vec<ScriptReport>>>,
 }
 
 impl fmt::Debug for Node {
@@ -104,6 +106,7 @@ impl Node {
             was_removed: crate::run::metadata_directory(&config)
                 .join(monitor::REMOVED)
                 .exists(),
+            replicas: Replicas::of_cluster(&metadata),
             config,
             clock,
             metadata,
@@ -123,20 +126,26 @@ impl Node {
             listener_limits: ListenerLimits::default(),
             observations: Observations::default(),
             replication: Registry::default(),
-            autoconfig: OnceLock::new(),
+            autoconfig: RwLock::default(),
         })
     }
 
     /// The scripts that are run at the start were run.
-    pub(crate) fn configured(&self, reports: Reports) {
-        // It starts once: there is none before.
-        self.autoconfig.get_or_init(|| reports);
+    pub(crate) fn configured(&self, name: &QueueManagerName, reports: Vec<ScriptReport>) {
+        let mut all = self
+            .autoconfig
+            .write()
+            .unwrap_or_else(PoisonError::into_inner);
+        all.insert(name.clone(), reports);
     }
 
     /// What became of the scripts that were run on a queue manager at the start.
-    pub(crate) fn autoconfig(&self, name: &QueueManagerName) -> &[ScriptReport] {
-        let reports = self.autoconfig.get().and_then(|all| all.get(name));
-        reports.map_or(&[], Vec::as_slice)
+    pub(crate) fn autoconfig(&self, name: &QueueManagerName) -> Vec<ScriptReport> {
+        let all = self
+            .autoconfig
+            .read()
+            .unwrap_or_else(PoisonError::into_inner);
+        all.get(name).cloned().unwrap_or_default()
     }
 
     pub(crate) fn config(&self) -> &NodeConfig {
@@ -219,6 +228,15 @@ impl Node {
         &self.observations
     }
 
+    pub(crate) fn is_stopping(&self) -> bool {
+        self.shutdown.is_cancelled()
+    }
+
+    /// The Raft groups of this node's replicas.
+    pub(crate) fn replicas(&self) -> &Replicas {
+        &self.replicas
+    }
+
     pub(crate) fn replication(&self) -> &Registry {
         &self.replication
     }
@@ -230,19 +248,13 @@ impl Node {
 
     /// The queue managers that run here.
     pub(crate) fn all_local(&self) -> Vec<LocalQueueManager> {
-        let local = self
-            .local
-            .read()
-            .unwrap_or_else(std::sync::PoisonError::into_inner);
+        let local = self.local.read().unwrap_or_else(PoisonError::into_inner);
         local.values().cloned().collect()
     }
 
     /// A queue manager that runs here.
     pub(crate) fn local(&self, name: &QueueManagerName) -> Option<LocalQueueManager> {
-        let local = self
-            .local
-            .read()
-            .unwrap_or_else(std::sync::PoisonError::into_inner);
+        let local = self.local.read().unwrap_or_else(PoisonError::into_inner);
         local.get(name).cloned()
     }
 
@@ -302,24 +314,48 @@ impl Node {
         let names = self.config.queue_managers().map_err(RunError::Config)?;
         let mut started = Vec::new();
         for name in names {
-            if !self.is_removed() {
+            if !self.is_removed() && !self.is_created_elsewhere(&name) {
                 self.host(&name).await?;
             }
-            let result = supervisor::start(self, &name).await;
-            started.push((name, result));
+            if !self.is_replicated(&name) && !self.is_created_elsewhere(&name) {
+                let result = supervisor::start(self, &name, None).await;
+                started.push((name, result));
+            }
         }
-        if started.iter().all(|(_, result)| result.is_err()) {
+        let definitions = self.metadata.definitions();
+        let mut all = definitions.queue_managers.values();
+        let has_replicas = all.any(|q| q.attributes.replicas().contains(&self.config.node.name));
+        if !has_replicas && !started.is_empty() && started.iter().all(|(_, result)| result.is_err())
+        {
             return started
                 .into_iter()
                 .try_for_each(|(_, result)| result.map(drop));
         }
-        for (name, result) in started {
-            self.tasks
-                .spawn(supervisor::supervise(self.clone(), name, result));
-        }
+        let singles = started.into_iter().map(|(name, result)| {
+            (
+                name.clone(),
+                self.tasks
+                    .spawn(supervisor::supervise(self.clone(), name, result)),
+            )
+        });
+        self.tasks
+            .spawn(placement::follow(self.clone(), singles.collect()));
         self.tasks.spawn(monitor::run(self.clone()));
         self.follow_definitions();
         Ok(())
+    }
+
+    /// Whether `replication.nodes` leaves a queue manager to another node until it is replicated.
+    fn is_created_elsewhere(&self, name: &QueueManagerName) -> bool {
+        let first = self.config.replication.nodes.first();
+        let host = self
+            .metadata
+            .definitions()
+            .queue_managers
+            .get(name)
+            .map(|q| q.node);
+        first.is_some_and(|first| *first != self.config.node.name)
+            && host != Some(self.config.node_id())
     }
 
     /// Makes this node the host of a queue manager in the definitions.
@@ -333,7 +369,7 @@ impl Node {
             self.create(name).await?;
         }
         let objects = self.wait_for_queue_manager(name, |_| true).await?;
-        if objects.node != self.config.node_id() {
+        if objects.node != self.config.node_id() && !objects.attributes.is_replicated() {
             self.take_over(name, objects.node).await?;
         }
         Ok(())
@@ -358,6 +394,10 @@ impl Node {
             }
             info!(id = "FMQ9040I", qmgr = %name, "the queue manager is waiting for the cluster: {error}");
             self.pause().await?;
+        }
+        // The other replicas have its messages, whatever is in this node's directory.
+        if self.is_replicated(name) {
+            return Ok(());
         }
         if self.metadata.nodes().iter().any(|node| node.id == from) {
             return Err(RunError::Config(format!(
@@ -384,7 +424,7 @@ impl Node {
         Ok(())
     }
 
-    async fn pause(&self) -> Result<(), RunError> {
+    pub(crate) async fn pause(&self) -> Result<(), RunError> {
         tokio::select! {
             () = self.shutdown.cancelled() => Err(RunError::Cancelled),
             () = tokio::time::sleep(Duration::from_millis(200)) => Ok(()),
@@ -476,7 +516,15 @@ impl Node {
                 continue;
             }
             let objects = own.knowing(clusters);
-            if let Err(failure) = local.handle.set_objects(objects.clone()).await {
+            if let Err(failure) = local
+                .handle
+                .set_objects(objects.clone(), applied.index)
+                .await
+            {
+                // The next active replica starts with them.
+                if local.handle.is_replicated() {
+                    continue;
+                }
                 error!(
                     id = "FMQ9041E", qmgr = %local.handle.name(),
                     "new definitions did not reach the queue manager: {}", failure.reason
@@ -536,6 +584,7 @@ impl Node {
     /// Stops channels, then queue managers, then Raft, each in good order.
     pub(crate) async fn stop(&self) {
         self.shutdown.cancel();
+        self.replication.stopped().await;
         let _no_restart = self.restarting.lock().await;
         self.tasks.close();
         self.stop_channels().await;
@@ -549,7 +598,7 @@ impl Node {
         self.metadata.shutdown().await;
     }
 
-    async fn wait_channels(&self, locals: &[LocalQueueManager]) {
+    pub(crate) async fn wait_channels(&self, locals: &[LocalQueueManager]) {
         while locals.iter().any(|local| local.channels.any_active()) {
             tokio::time::sleep(Duration::from_millis(20)).await;
         }

@@ -10,26 +10,31 @@ use std::sync::Arc;
 
 use ferrymq_engine::{EngineBuilder, Limits};
 use ferrymq_journal::{Journal, JournalOptions, OsDisk};
+use ferrymq_metadata::AppliedDefinitions;
 use ferrymq_objects::QueueManager;
+use ferrymq_replica::ReplicaOptions;
 use ferrymq_store::{
     Finding, QueueManagerStore, RecordLog as _, RecoveredRow, StoreError, StoreOptions,
 };
 use ferrymq_store_rocksdb::{RocksOptions, RocksRows};
-use ferrymq_types::{Epoch, ObjectId, Position, QueueManagerName, QueueName};
+use ferrymq_types::{Epoch, Position, QueueManagerName, QueueName};
 use tokio::sync::{mpsc, oneshot};
 use tracing::info;
 
 use crate::channels::with_causes;
 use crate::clock::Clock;
 use crate::config::{NodeConfig, StorageConfig};
-use crate::engine_thread::{self, Condition, EngineClock, Events, Parts, Store};
+use crate::engine_thread::{
+    self, Backing, Condition, EngineClock, Events, GroupCommit, Parts, Store,
+};
 use crate::handle::{CopyStore, QueueManagerHandle};
 use crate::known_stores::KnownStores;
 use crate::node::{data_directory, descriptors};
+use crate::replication::Note;
 use crate::spill::Spill;
 
 pub(crate) use expiry_shifts::ExpiryShifts;
-use identity::Identity;
+pub(crate) use identity::Identity;
 
 /// Why a queue manager does not start.
 #[derive(Debug, thiserror::Error)]
@@ -143,96 +148,170 @@ pub(crate) struct Started {
     pub(crate) closed: Vec<QueueName>,
 }
 
-/// Rebuilds and starts a queue manager.
+/// What an elected replica starts from.
+#[derive(Debug)]
+pub(crate) struct Takeover {
+    pub(crate) group: Box<GroupCommit>,
+    /// Of the previous active replica.
+    pub(crate) note: Note,
+}
+
+/// An engine that is being rebuilt from stored rows.
+struct Recovery {
+    builder: EngineBuilder,
+    identity: Identity,
+    shifts: Arc<ExpiryShifts>,
+    messages: u64,
+    closed: Vec<QueueName>,
+}
+
+impl Recovery {
+    fn visit(&mut self, mut row: RecoveredRow) -> Result<(), StoreError> {
+        self.identity.check(&row)?;
+        if let RecoveredRow::Message { sequence, row, .. } = &mut row {
+            self.messages = self.messages.saturating_add(1);
+            self.shifts.apply(*sequence, row);
+        }
+        if let RecoveredRow::Queue { row, .. } = &row
+            && row.closed
+        {
+            self.closed.push(row.name.clone());
+        }
+        feed(&mut self.builder, row);
+        Ok(())
+    }
+
+    /// Opens the store of a single copy.
+    fn open(
+        &mut self,
+        name: &QueueManagerName,
+        config: &NodeConfig,
+    ) -> Result<(Backing, Epoch, Position), StartError> {
+        let (data_dir, storage) = (&config.node.data_dir, &config.storage);
+        let path = directory(data_dir, name);
+        let store_error = |source| StartError::Store {
+            name: name.clone(),
+            source,
+        };
+        if let Some(finding) = KnownStores::read(data_dir)
+            .map_err(store_error)?
+            .missing(&path)
+        {
+            let refusal = StoreError::corrupt(finding.file, None, finding.what);
+            return Err(store_error(refusal));
+        }
+        let is_new = !has_store(&path);
+        if is_new {
+            data_directory::check_may_create(config, &path).map_err(store_error)?;
+        }
+        ferrymq_journal::create_directory(&path).map_err(|source| StartError::Directory {
+            path: path.clone(),
+            source,
+        })?;
+        let journal = open_journal(
+            &path.join("journal"),
+            &path.join("rows"),
+            journal_options(storage),
+        )
+        .map_err(store_error)?;
+        self.builder.limits(limits(config, journal.usage().limit));
+        let (store, opened) = QueueManagerStore::open(
+            journal,
+            |recovered| RocksRows::open(&path.join("rows"), recovered, rocks_options(config)),
+            store_options(storage),
+            &mut |row| self.visit(row),
+        )
+        .map_err(store_error)?;
+        KnownStores::add(data_dir, &path).map_err(store_error)?;
+        if is_new {
+            info!(id = "FMQ9504I", qmgr = %name, directory = %path.display(), "created a new, empty message store");
+        }
+        if let Some(cut) = &opened.cut {
+            info!(id = "FMQ9030I", qmgr = %name, "discarded a journal tail that was never acknowledged: {cut}");
+        }
+        let copy = copy_store(&store, path);
+        Ok((
+            Backing::Single(Box::new(store), copy),
+            opened.epoch,
+            opened.position,
+        ))
+    }
+
+    /// Reads the store of a replica that has taken over.
+    fn read(
+        &mut self,
+        group: Box<GroupCommit>,
+        config: &NodeConfig,
+    ) -> Result<(Backing, Epoch, Position), StoreError> {
+        let (store, epoch) = (group.store(), group.epoch());
+        self.builder.limits(limits(config, store.pressure(0).limit));
+        let position = store
+            .reader()
+            .dump(&mut |row| self.visit(row))
+            .inspect_err(|error| {
+                if matches!(error, StoreError::Corrupt { .. }) {
+                    store.report_damage(error.to_string());
+                }
+            })?;
+        if position != group.committed() {
+            let cause = "another replica has taken over".to_owned();
+            return Err(StoreError::Failed { cause });
+        }
+        Ok((Backing::Group(group), epoch, position))
+    }
+}
+
+/// Rebuilds and starts a queue manager: a single copy, or a replica that takes over. `objects` are its part of `applied`.
 pub(crate) fn start(
     objects: Arc<QueueManager>,
-    next_object_id: ObjectId,
+    applied: &AppliedDefinitions,
+    takeover: Option<Takeover>,
     config: &NodeConfig,
     clock: Clock,
     events: Events,
     runtime: tokio::runtime::Handle,
 ) -> Result<Started, StartError> {
     let name = objects.attributes.name.clone();
-    let (data_dir, storage) = (&config.node.data_dir, &config.storage);
-    let path = directory(data_dir, &name);
+    let path = directory(&config.node.data_dir, &name);
     let store_error = |source| StartError::Store {
         name: name.clone(),
         source,
     };
-    let mut known = KnownStores::read(data_dir).map_err(store_error)?;
-    if let Some(finding) = known.missing(&path) {
-        let refusal = StoreError::corrupt(finding.file, None, finding.what);
-        return Err(store_error(refusal));
-    }
-    let is_new = !has_store(&path);
-    if is_new {
-        data_directory::check_may_create(config, &path).map_err(store_error)?;
-    }
-    let mut identity = Identity::read(&path, &objects, next_object_id).map_err(store_error)?;
-    let shifts = Arc::new(ExpiryShifts::read(&path).map_err(store_error)?);
-    let clock = EngineClock::new(clock, shifts.clone());
-    ferrymq_journal::create_directory(&path).map_err(|source| StartError::Directory {
-        path: path.clone(),
-        source,
-    })?;
-    let journal = open_journal(
-        &path.join("journal"),
-        &path.join("rows"),
-        journal_options(storage),
-    )
-    .map_err(store_error)?;
-    let spill = Spill::open(&path.join("spill"), storage.spill.0).map_err(store_error)?;
-    let mut builder = EngineBuilder::new(objects.clone(), Epoch::ZERO, Position::ZERO, clock.now());
-    builder.limits(limits(config, journal.usage().limit));
-    let rocks = RocksOptions {
-        open_files_max: descriptors::row_store_files(config),
-        ..RocksOptions::DEFAULTS
+    let (group, previous) = takeover.map(|t| (t.group, t.note)).unzip();
+    let previous = previous.unwrap_or_default();
+    let note = Note {
+        definitions: applied.index,
+        first_message_number: previous.next_message_number(first_message_number()),
+        clock_steps: None,
     };
-    let mut messages: u64 = 0;
-    let mut closed = Vec::new();
-    let (store, opened) = QueueManagerStore::open(
-        journal,
-        |recovered| RocksRows::open(&path.join("rows"), recovered, rocks),
-        store_options(storage),
-        &mut |mut row| {
-            identity.check(&row)?;
-            if let RecoveredRow::Message { sequence, row, .. } = &mut row {
-                messages = messages.saturating_add(1);
-                shifts.apply(*sequence, row);
-            }
-            if let RecoveredRow::Queue { row, .. } = &row
-                && row.closed
-            {
-                closed.push(row.name.clone());
-            }
-            feed(&mut builder, row);
-            Ok(())
-        },
-    )
-    .map_err(store_error)?;
-    known.add(&path).map_err(store_error)?;
-    identity.record().map_err(store_error)?;
-    shifts.prune();
-    let saved = saved_messages::restore(&path, opened.position, &mut builder, &spill)
-        .map_err(store_error)?;
-    if is_new {
-        info!(id = "FMQ9504I", qmgr = %name, directory = %path.display(), "created a new, empty message store");
-    }
-    if let Some(cut) = &opened.cut {
-        info!(id = "FMQ9030I", qmgr = %name, "discarded a journal tail that was never acknowledged: {cut}");
-    }
-    builder.resume(opened.epoch, opened.position);
-    builder.message_ids_from(first_message_number());
+    let shifts = Arc::new(ExpiryShifts::read(&path, previous.clock_steps).map_err(store_error)?);
+    let clock = EngineClock::new(clock, shifts.clone());
+    let mut recovery = Recovery {
+        builder: EngineBuilder::new(objects.clone(), Epoch::ZERO, Position::ZERO, clock.now()),
+        identity: Identity::read(&path, &objects, applied.definitions.next_object_id)
+            .map_err(store_error)?,
+        shifts,
+        messages: 0,
+        closed: Vec::new(),
+    };
+    let (backing, epoch, position) = match group {
+        Some(group) => recovery.read(group, config).map_err(store_error)?,
+        None => recovery.open(&name, config)?,
+    };
+    recovery.identity.record().map_err(store_error)?;
+    recovery.shifts.prune();
+    let mut builder = recovery.builder;
+    let spill = Spill::open(&path.join("spill"), config.storage.spill.0).map_err(store_error)?;
+    let saved =
+        saved_messages::restore(&path, position, &mut builder, &spill).map_err(store_error)?;
+    builder.resume(epoch, position);
+    builder.message_ids_from(note.first_message_number);
     let mut effects = Vec::new();
     let mut engine = builder.finish(&mut effects);
     for (queue, sequence, message) in saved {
         engine.restore_data(queue, sequence, message);
     }
-    info!(
-        id = "AMQ8003I", qmgr = %name, messages, position = %opened.position, epoch = %opened.epoch,
-        "queue manager started"
-    );
-    let copy = copy_store(&store, path.clone());
+    info!(id = "AMQ8003I", qmgr = %name, messages = recovery.messages, %position, %epoch, "queue manager started");
     let condition = Arc::<Condition>::default();
     let parts = Parts {
         name: name.clone(),
@@ -243,16 +322,16 @@ pub(crate) fn start(
         effects,
         clock,
         events,
-        copy,
+        note,
         spill: Arc::new(spill),
     };
-    let (handle, end) = engine_thread::start(parts, store, runtime)
+    let (handle, end) = engine_thread::start(parts, backing, runtime)
         .map_err(|source| StartError::Thread { name, source })?;
     Ok(Started {
         handle,
         condition,
         end,
-        closed,
+        closed: recovery.closed,
     })
 }
 
@@ -290,13 +369,23 @@ fn copy_store(store: &Store, source: PathBuf) -> CopyStore {
             .map_err(|e| StoreError::io("create", directory.display(), e))?;
         rows.rows().copy(&directory.join("rows"))?;
         let position = copy.write(&directory.join("journal"), pace)?;
-        for name in [identity::FILE, expiry_shifts::FILE] {
-            if let Some(text) = small_file::read(&source.join(name))? {
-                small_file::write(&directory.join(name), &text)?;
-            }
-        }
+        copy_small_files(&source, directory, None)?;
         Ok(position)
     }))
+}
+
+/// Copies the files beside a store. `clock_steps` of a group's note take the place of their file.
+pub(crate) fn copy_small_files(
+    source: &Path,
+    target: &Path,
+    clock_steps: Option<String>,
+) -> Result<(), StoreError> {
+    for (name, noted) in [(identity::FILE, None), (expiry_shifts::FILE, clock_steps)] {
+        if let Some(text) = noted.or(small_file::read(&source.join(name))?) {
+            small_file::write(&target.join(name), &text)?;
+        }
+    }
+    Ok(())
 }
 
 fn feed(builder: &mut EngineBuilder, row: RecoveredRow) {
@@ -318,6 +407,21 @@ fn feed(builder: &mut EngineBuilder, row: RecoveredRow) {
         RecoveredRow::Account(entry) => builder.account(*entry),
         RecoveredRow::Job(row) => builder.job(*row),
         RecoveredRow::Subscription(row) => builder.subscription(*row),
+    }
+}
+
+pub(crate) fn replica_options(config: &NodeConfig) -> ReplicaOptions {
+    ReplicaOptions::new(
+        journal_options(&config.storage),
+        rocks_options(config),
+        store_options(&config.storage),
+    )
+}
+
+fn rocks_options(config: &NodeConfig) -> RocksOptions {
+    RocksOptions {
+        open_files_max: descriptors::row_store_files(config),
+        ..RocksOptions::DEFAULTS
     }
 }
 

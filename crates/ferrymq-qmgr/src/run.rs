@@ -25,6 +25,7 @@ use crate::metadata_store::CopyDefinitions;
 use crate::network::Network;
 use crate::node::{Node, data_directory, descriptors, health};
 use crate::queue_manager::StartError;
+use crate::replication::placement;
 use crate::security::{self, Security};
 use crate::services::admin::auth::AuthService;
 use crate::services::admin::{AdminService, Callers};
@@ -414,7 +415,8 @@ async fn serve(
         commands::run_once(node, script).await?;
     }
     if !node.is_removed() {
-        node.configured(autoconfig::run(node).await?);
+        autoconfig::run(node).await?;
+        placement::replicate_configured(node).await?;
     }
     let (mut reporter, routes) = mq_routes(node).await?;
     let web = match web {
@@ -431,7 +433,8 @@ async fn serve(
     node.set_serving(false);
     // Who asked for it hears of the end (2161); the others go on for the grace period of the listener.
     node.quiesce();
-    node.stop_channels().await;
+    // Active replicas hand over while the listeners still redirect their clients.
+    tokio::join!(node.stop_channels(), node.replication().stopped());
     tokio::join!(
         stop_listener(Some(mq)),
         stop_listener(bindings),
@@ -459,6 +462,7 @@ fn peer_routes(node: &Arc<Node>) -> Routes {
     let dlq = DlqService(admin.clone()).into_server();
     security::accept_forwarded(node, messaging_routes(node))
         .add_service(node.metadata().service())
+        .add_service(node.replicas().service())
         .add_service(MonitorService::server(&admin))
         .add_service(ReplicationService::server(&admin))
         .add_service(admin_v1::auth_server::AuthServer::new(AuthService(

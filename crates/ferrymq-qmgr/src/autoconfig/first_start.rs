@@ -52,7 +52,7 @@ pub(super) async fn run(node: &Arc<Node>, local: &LocalQueueManager) -> Result<(
     let file = format!("first-start.{}.json", name.as_str().replace('/', "&"));
     let file = ProgressFile(node.config().node.data_dir.join(file));
     let deferred = match file.load()? {
-        None if !commands::is_new(local) => return Ok(()),
+        None if local.handle.is_replicated() || !commands::is_new(local) => return Ok(()),
         Some(Progress::Deferred(steps)) => steps,
         earlier @ (None | Some(Progress::Started)) => {
             let steps = steps(node, local)?;

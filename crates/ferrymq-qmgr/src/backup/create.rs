@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use ferrymq_store::StoreError;
+use ferrymq_types::{Position, QueueManagerName};
 use tracing::info;
 
 use super::{BackupError, BackupStore, Manifest, manifest, pace};
@@ -36,12 +37,22 @@ fn write(node: &Arc<Node>, directory: &Path) -> Result<Manifest, BackupError> {
             "the path must be absolute, because the node writes the backup on its own machine",
         ));
     }
-    let locals = node.all_local();
-    if locals.len() < node.config().node.qmgrs.len() {
+    let mut locals = node.all_local();
+    locals.retain(|local| !node.is_replicated(local.handle.name()));
+    let mut singles = node.config().queue_managers().unwrap_or_default();
+    singles.retain(|name| !node.is_replicated(name));
+    let replicas = node
+        .replicated()
+        .into_iter()
+        .map(|name| Some((node.replication().copier(&name)?, name)));
+    let Some(replicas) = replicas
+        .collect::<Option<Vec<_>>>()
+        .filter(|_| locals.len() >= singles.len())
+    else {
         return Err(refused(
             "a queue manager of the node is down, so the backup would be incomplete; see /readyz",
         ));
-    }
+    };
     match std::fs::create_dir(directory) {
         Ok(()) => {}
         Err(e) if e.kind() == std::io::ErrorKind::AlreadyExists => {
@@ -52,10 +63,10 @@ fn write(node: &Arc<Node>, directory: &Path) -> Result<Manifest, BackupError> {
     crate::data_permissions::restrict(directory);
     let begun_ms = node.clock().now().as_millis();
     let mut stores = Vec::new();
-    for local in locals {
-        let name = local.handle.name();
+    let mut copy = |name: &QueueManagerName,
+                    write: &dyn Fn(&Path) -> Result<Position, StoreError>| {
         let to = queue_manager::directory(directory, name);
-        let position = local.handle.copy_store(&to, &mut pace)?;
+        let position = write(&to)?;
         info!(id = "FMQ9061I", qmgr = %name, position = %position, "copied for a backup");
         let inside = to.strip_prefix(directory).unwrap_or(&to);
         stores.push(BackupStore {
@@ -63,6 +74,20 @@ fn write(node: &Arc<Node>, directory: &Path) -> Result<Manifest, BackupError> {
             directory: inside.display().to_string(),
             position: position.get(),
         });
+        Ok::<_, StoreError>(())
+    };
+    for local in locals {
+        copy(local.handle.name(), &|to| {
+            local.handle.copy_store(to, &mut pace)
+        })?;
+        if node.is_replicated(local.handle.name()) {
+            return Err(refused(
+                "a queue manager was converted to replicas meanwhile; delete the directory and try again",
+            ));
+        }
+    }
+    for (copier, name) in replicas {
+        copy(&name, &|to| (copier.0)(to, &mut pace))?;
     }
     node.copy_definitions()
         .copy(&directory.join("metadata"), &mut pace)?;

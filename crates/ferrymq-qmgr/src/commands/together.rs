@@ -71,7 +71,9 @@ impl<'a> Definition<'a> {
             return None;
         }
         statement.check_values().ok()?;
-        let action = statement.action()?;
+        let action = statement
+            .action()
+            .filter(|action| action.replicas().is_none())?;
         let subscription = ObjectKind::Kept(KeptKind::Subscription);
         // Subscriptions of applications may have its name.
         if kind_and_name(&action).is_some_and(|(kind, _)| kind == subscription) {
@@ -121,7 +123,7 @@ impl Executor<'_> {
         let proposed = self.node.metadata().propose_all(&commands).await;
         let indexes = proposed.iter().flatten().map(|committed| committed.index);
         let is_served = match indexes.max() {
-            Some(last) => self.node.wait_served(last).await,
+            Some(last) => self.is_served(last).await,
             None => true,
         };
         let now = self.objects().attributes.authority_checks;

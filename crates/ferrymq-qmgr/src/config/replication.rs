@@ -1,8 +1,8 @@
 //! Settings of replicated queue managers.
 
 use std::collections::BTreeSet;
-use std::time::Duration;
 
+use ferrymq_replica::{ELECTION_TIMEOUT, ELECTION_TIMEOUT_RANGE};
 use serde::Deserialize;
 
 use super::Interval;
@@ -22,7 +22,7 @@ impl Default for ReplicationSection {
     fn default() -> Self {
         Self {
             nodes: Vec::new(),
-            election_timeout: Interval(Duration::from_millis(400)),
+            election_timeout: Interval(ELECTION_TIMEOUT),
         }
     }
 }
@@ -38,8 +38,11 @@ impl ReplicationSection {
                 "replication.nodes must include this node, {own_name:?}"
             ));
         }
-        if !(100..=60_000).contains(&self.election_timeout.0.as_millis()) {
-            return Err("replication.election_timeout must be between 100ms and 60s".into());
+        if !ELECTION_TIMEOUT_RANGE.contains(&self.election_timeout.0) {
+            let (least, most) = ELECTION_TIMEOUT_RANGE.into_inner();
+            return Err(format!(
+                "replication.election_timeout must be between {least:?} and {most:?}"
+            ));
         }
         Ok(())
     }

@@ -43,17 +43,18 @@ impl EngineClock {
         self.clock.now_with(self.offset)
     }
 
-    /// Takes the steps of the node's clock since the last call.
-    pub(super) fn follow(&mut self, engine: &mut Engine) {
+    /// Takes the steps of the node's clock since the last call. Returns whether there were any.
+    pub(super) fn follow(&mut self, engine: &mut Engine) -> bool {
         let step = Clock::offset() - self.offset;
         if step == 0 {
-            return;
+            return false;
         }
         self.offset += step;
         self.last_step = Some((step, Instant::now()));
         if let Some(highest) = engine.clock_stepped(self.now(), step) {
             self.shifts.add(highest, step);
         }
+        true
     }
 
     /// Keeps a message that a forward step overtook on its way here from arriving expired.

@@ -1,20 +1,20 @@
 //! Reads of stored messages, beside the engine's thread.
 
-use std::sync::Arc;
+use std::sync::{Arc, PoisonError, RwLock};
 use std::time::Duration;
 
 use bytes::Bytes;
 use ferrymq_engine::{FetchId, Fetched, Input};
 use ferrymq_journal::{JournalRead, OsDisk};
+use ferrymq_replica::{Replica, ReplicaStore};
 use ferrymq_store::{Reader, StoreError};
 use ferrymq_store_rocksdb::RocksRows;
 use ferrymq_types::{Message, MessageRow, ObjectId, Sequence};
 
-use super::Store;
 use crate::queue_manager::ExpiryShifts;
 use crate::spill::Spill;
 
-/// Pause before a read that found no file descriptor is tried again.
+/// Pause before a read that found no file descriptor, or the store suspended, is tried again.
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
 
 /// A read that the engine asked for.
@@ -25,20 +25,74 @@ pub(super) enum Read {
     Ahead(ObjectId, Vec<Sequence>),
 }
 
+type StoreReader = Reader<JournalRead<OsDisk>, RocksRows>;
+
+#[derive(Debug)]
+enum Source {
+    /// With the replica that damage is reported to.
+    Open(StoreReader, Option<(Replica, ReplicaStore)>),
+    /// The store is being converted.
+    Suspended,
+    /// The engine has ended. A replica's store lives on, but may no longer be read in that engine's name.
+    Closed,
+}
+
 /// Reads from the store and from spill files.
 #[derive(Debug, Clone)]
 pub(super) struct MessageReader {
-    store: Reader<JournalRead<OsDisk>, RocksRows>,
+    source: Arc<RwLock<Source>>,
     spill: Arc<Spill>,
     shifts: Arc<ExpiryShifts>,
 }
 
 impl MessageReader {
-    pub(super) fn new(store: &Store, spill: Arc<Spill>, shifts: Arc<ExpiryShifts>) -> Self {
+    pub(super) fn new(spill: Arc<Spill>, shifts: Arc<ExpiryShifts>) -> Self {
         Self {
-            store: store.reader(),
+            source: Arc::new(RwLock::new(Source::Suspended)),
             spill,
             shifts,
+        }
+    }
+
+    pub(super) fn attach(&self, store: StoreReader, replica: Option<(Replica, ReplicaStore)>) {
+        self.set(Source::Open(store, replica));
+    }
+
+    pub(super) fn suspend(&self) {
+        self.set(Source::Suspended);
+    }
+
+    pub(super) fn detach(&self) {
+        self.set(Source::Closed);
+    }
+
+    /// Waits for the reads that are under way.
+    fn set(&self, source: Source) {
+        *self.source.write().unwrap_or_else(PoisonError::into_inner) = source;
+    }
+
+    /// A lack of descriptors is no damage: the read waits until it is over, or the store is closed.
+    fn patiently<T>(
+        &self,
+        read: impl Fn(&StoreReader) -> Result<T, StoreError>,
+    ) -> Result<T, StoreError> {
+        loop {
+            match &*self.source.read().unwrap_or_else(PoisonError::into_inner) {
+                Source::Open(store, replica) => match (read(store), replica) {
+                    (Err(error), _) if error.is_no_space() => {}
+                    (Err(error @ StoreError::Corrupt { .. }), Some((_, replica))) => {
+                        replica.report_damage(error.to_string());
+                        return Err(error);
+                    }
+                    (result, _) => return result,
+                },
+                Source::Suspended => {}
+                Source::Closed => {
+                    let cause = "the queue manager has ended on this node".to_owned();
+                    return Err(StoreError::Failed { cause });
+                }
+            }
+            std::thread::sleep(RETRY_PAUSE);
         }
     }
 
@@ -59,7 +113,13 @@ impl MessageReader {
         queue: ObjectId,
         sequence: Sequence,
     ) -> Result<Option<(MessageRow, Bytes)>, StoreError> {
-        let mut found = match patiently(|| self.store.fetch(queue, sequence))? {
+        let stored = match self.patiently(|store| store.fetch(queue, sequence)) {
+            Err(damage @ StoreError::Corrupt { .. }) => {
+                Some(self.with_body_of_peer(queue, sequence).ok_or(damage)?)
+            }
+            result => result?,
+        };
+        let mut found = match stored {
             Some(message) => Some(message),
             None => self.spill.read(sequence)?,
         };
@@ -69,8 +129,29 @@ impl MessageReader {
         Ok(found)
     }
 
+    /// Bodies never change, so another replica's serves until this one is rebuilt.
+    fn with_body_of_peer(
+        &self,
+        queue: ObjectId,
+        sequence: Sequence,
+    ) -> Option<(MessageRow, Bytes)> {
+        let (row, replica) = match &*self.source.read().ok()? {
+            Source::Open(store, Some((replica, _))) => {
+                (store.fetch_row(queue, sequence).ok()??, replica.clone())
+            }
+            Source::Open(_, None) | Source::Suspended | Source::Closed => return None,
+        };
+        let body = tokio::runtime::Handle::try_current()
+            .ok()?
+            .block_on(replica.fetch_body(row.body))?;
+        Some((row, body))
+    }
+
     fn row(&self, queue: ObjectId, sequence: Sequence) -> Option<Box<MessageRow>> {
-        let mut row = match patiently(|| self.store.fetch_row(queue, sequence)).ok()? {
+        let mut row = match self
+            .patiently(|store| store.fetch_row(queue, sequence))
+            .ok()?
+        {
             Some(row) => row,
             None => self.spill.read(sequence).ok()??.0,
         };
@@ -110,16 +191,6 @@ impl MessageReader {
                     messages: messages.collect(),
                 }
             }
-        }
-    }
-}
-
-/// A lack of descriptors is no damage: the read waits until it is over, or the store is closed.
-fn patiently<T>(read: impl Fn() -> Result<T, StoreError>) -> Result<T, StoreError> {
-    loop {
-        match read() {
-            Err(error) if error.is_no_space() => std::thread::sleep(RETRY_PAUSE),
-            result => return result,
         }
     }
 }

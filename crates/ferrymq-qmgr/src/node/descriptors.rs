@@ -25,9 +25,16 @@ static LIMIT: LazyLock<u64> = LazyLock::new(|| {
     setrlimit(Resource::RLIMIT_NOFILE, wanted, hard).map_or(soft, |()| wanted)
 });
 
+/// The stores to plan for. Replicas need no entry in `node.qmgrs`, so the directories count too.
+fn stores(config: &NodeConfig) -> u64 {
+    let existing = std::fs::read_dir(config.node.data_dir.join("qmgrs")).map_or(0, Iterator::count);
+    let configured = config.node.qmgrs.len() * config.replication.nodes.len().max(1);
+    existing.max(configured).max(1) as u64
+}
+
 /// Table files that one queue manager keeps open.
 pub(crate) fn row_store_files(config: &NodeConfig) -> u16 {
-    let share = *LIMIT / 8 / config.node.qmgrs.len().max(1) as u64;
+    let share = *LIMIT / 8 / stores(config);
     u16::try_from(share)
         .unwrap_or(u16::MAX)
         .clamp(32, RocksOptions::DEFAULTS.open_files_max)
@@ -41,7 +48,7 @@ impl Budget {
     pub(crate) fn of(config: &NodeConfig) -> Self {
         let segments = config.storage.journal.0 / config.storage.segment.0.max(1);
         let store = FOR_A_STORE + segments + u64::from(row_store_files(config));
-        Self(LIMIT.saturating_sub(FOR_THE_NODE + store * config.node.qmgrs.len() as u64))
+        Self(LIMIT.saturating_sub(FOR_THE_NODE + store * stores(config)))
     }
 
     /// The share of the listener of a configuration key. One eighth is left for outgoing connections and spill files.

@@ -1,7 +1,9 @@
 //! The health of a node, as readiness, metrics and the gRPC health service report it.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
+use ferrymq_types::QueueManagerName;
 use tonic_health::ServingStatus;
 use tonic_health::server::HealthReporter;
 
@@ -65,6 +67,10 @@ pub(crate) fn checks(node: &Node) -> Vec<HealthCheck> {
         advisory("log", logging::problem()),
         advisory("clock", node.observations.clock_step()),
     ];
+    // Not vital: a node that is unready loses its place in a load balancer, also for its other queue managers.
+    if !node.replicated().is_empty() {
+        checks.push(advisory("replication", joined(node.replication.problems())));
+    }
     checks.extend(
         node.connections
             .tls_watcher()
@@ -75,19 +81,27 @@ pub(crate) fn checks(node: &Node) -> Vec<HealthCheck> {
 
 /// Keeps the gRPC health service current until the node is to end. Then every name becomes `NOT_SERVING`, and watchers' streams end.
 pub(crate) async fn report_until_shutdown(node: &Node, reporter: &mut HealthReporter) {
+    let service = |name: QueueManagerName, status| (format!("qmgr/{name}"), (Some(name), status));
     let qmgrs = node.config.queue_managers().unwrap_or_default();
-    let of_qmgrs = qmgrs
-        .iter()
-        .map(|name| (format!("qmgr/{name}"), Some(name)));
-    let general = ["", "ferrymq.v1.Messaging"].map(|service| (service.to_owned(), None));
-    let mut services: Vec<_> = of_qmgrs
-        .chain(general)
-        .map(|(service, qmgr)| (service, qmgr, ServingStatus::Serving))
-        .collect();
+    let general = ["", "ferrymq.v1.Messaging"]
+        .map(|service| (service.to_owned(), (None, ServingStatus::Serving)));
+    let mut services = BTreeMap::from(general);
+    services.extend(
+        qmgrs
+            .into_iter()
+            .map(|name| service(name, ServingStatus::Serving)),
+    );
     while !node.shutdown.is_cancelled() {
-        for (service, qmgr, reported) in &mut services {
-            let runs = qmgr.map_or_else(
-                || !node.all_local().is_empty(),
+        for (name, state) in node
+            .replicated()
+            .into_iter()
+            .map(|name| service(name, ServingStatus::Unknown))
+        {
+            services.entry(name).or_insert(state);
+        }
+        for (service, (qmgr, reported)) in &mut services {
+            let runs = qmgr.as_ref().map_or_else(
+                || !node.all_local().is_empty() || !node.replicated().is_empty(),
                 |name| node.local(name).is_some(),
             );
             let status = if runs && !node.is_removed() {
@@ -101,7 +115,7 @@ pub(crate) async fn report_until_shutdown(node: &Node, reporter: &mut HealthRepo
         }
         drop(tokio::time::timeout(REPORT_INTERVAL, node.cancelled()).await);
     }
-    for (service, ..) in &services {
+    for service in services.keys() {
         reporter
             .set_service_status(service, ServingStatus::NotServing)
             .await;

@@ -5,27 +5,32 @@ use std::sync::{Arc, PoisonError};
 use std::time::{Duration, Instant};
 
 use ferrymq_engine::Request;
-use ferrymq_types::{QueueManagerName, QueueName};
+use ferrymq_objects::{Action, Attributes, ObjectKind};
+use ferrymq_types::{QueueManagerName, QueueName, ReasonCode};
 use tokio::sync::oneshot;
 use tracing::{error, info, warn};
 
 use super::{LocalQueueManager, Node};
 use crate::channels::{ChannelInitiator, Dialer};
 use crate::handle::QueueManagerHandle;
-use crate::queue_manager::{self, Started};
+use crate::queue_manager::{self, Started, Takeover};
 use crate::run::RunError;
-use crate::{events, statistics};
+use crate::{commands, events, statistics};
 
 /// The pause before a restart doubles from the first to the second.
 const RESTART_PAUSES: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(30));
 
 /// Resolves when the thread of a queue manager has ended.
-pub(super) type End = oneshot::Receiver<Result<(), String>>;
+pub(crate) type End = oneshot::Receiver<Result<(), String>>;
 
-/// Opens the store of a queue manager and lets it serve.
-pub(super) async fn start(node: &Arc<Node>, name: &QueueManagerName) -> Result<End, RunError> {
-    let definitions = node.metadata.definitions();
-    let objects = definitions.known_by(name);
+/// Recovers a single copy, or a replica that takes over, and lets it serve.
+pub(crate) async fn start(
+    node: &Arc<Node>,
+    name: &QueueManagerName,
+    takeover: Option<Takeover>,
+) -> Result<End, RunError> {
+    let applied = node.metadata.watch().borrow().clone();
+    let objects = applied.definitions.known_by(name);
     let objects = objects
         .ok_or_else(|| RunError::Metadata(format!("queue manager {name} is not defined")))?;
     let (events, received) = queue_manager::events();
@@ -33,22 +38,17 @@ pub(super) async fn start(node: &Arc<Node>, name: &QueueManagerName) -> Result<E
     let runtime = tokio::runtime::Handle::current();
     // Opening reads the whole journal: not on a thread of the runtime.
     let started = tokio::task::spawn_blocking(move || {
-        queue_manager::start(
-            objects,
-            definitions.next_object_id,
-            &config,
-            clock,
-            events,
-            runtime,
-        )
+        queue_manager::start(objects, &applied, takeover, &config, clock, events, runtime)
     });
     let Started {
         handle,
         condition,
         end,
-        closed,
+        mut closed,
     } = started.await.map_err(|e| RunError::metadata(&e))??;
-    reopen_queues(&handle, closed).await;
+    if !handle.is_replicated() {
+        reopen_queues(&handle, std::mem::take(&mut closed)).await;
+    }
     let (triggers, triggered) = tokio::sync::mpsc::unbounded_channel();
     node.tasks
         .spawn(events::run(name.clone(), received, triggers));
@@ -69,6 +69,11 @@ pub(super) async fn start(node: &Arc<Node>, name: &QueueManagerName) -> Result<E
         channels.stop_receiving();
         handle.drain();
     }
+    node.tasks.spawn(fence_and_reopen_queues(
+        node.clone(),
+        handle.clone(),
+        closed,
+    ));
     local.insert(
         name.clone(),
         LocalQueueManager {
@@ -100,23 +105,69 @@ async fn reopen_queues(handle: &QueueManagerHandle, closed: Vec<QueueName>) {
     }
 }
 
-/// Keeps a queue manager running until the node ends.
+/// The previous active replica's `DELETE` may still be on its way. An empty `ALTER` makes it fail (9014); until that is committed,
+/// the queue stays closed.
+async fn fence_and_reopen_queues(
+    node: Arc<Node>,
+    handle: QueueManagerHandle,
+    closed: Vec<QueueName>,
+) {
+    for queue in closed {
+        let fence = Action::Alter {
+            kind: ObjectKind::LocalQueue,
+            name: queue.to_string(),
+            attributes: Attributes::default(),
+        };
+        while let Err(ReasonCode::NO_QUORUM | ReasonCode::IN_DOUBT | ReasonCode::STOPPING) =
+            commands::alter(&node, handle.name(), fence.clone()).await
+        {
+            if node.pause().await.is_err() || handle.ended().is_cancelled() {
+                return;
+            }
+        }
+        // If the deletion won, the engine must hear of it first.
+        if node.wait_served(node.applied()).await && handle.objects().queues.contains_key(&queue) {
+            reopen_queues(&handle, vec![queue]).await;
+        }
+    }
+}
+
+/// From now on callers do not find the queue manager here.
+pub(crate) fn withdraw(node: &Node, name: &QueueManagerName) -> Option<LocalQueueManager> {
+    let local = node
+        .local
+        .write()
+        .unwrap_or_else(PoisonError::into_inner)
+        .remove(name);
+    node.failed.send_modify(|_| {});
+    local
+}
+
+/// Keeps a single copy running until the node ends or the queue manager gets `REPLICAS`. Then it returns the engine, if that runs.
 pub(super) async fn supervise(
     node: Arc<Node>,
     name: QueueManagerName,
     mut started: Result<End, RunError>,
-) {
+) -> Option<End> {
     let (shortest, longest) = RESTART_PAUSES;
     let mut pause = shortest;
     loop {
         let since = Instant::now();
         let cause = match started {
-            Ok(end) => match end.await {
-                Ok(Ok(())) => return,
-                Ok(Err(cause)) => cause,
-                // The process aborts after a panic, unless it was built to unwind.
-                Err(_) => "its thread panicked".to_owned(),
-            },
+            Ok(mut end) => {
+                let replicated =
+                    node.wait_for_queue_manager(&name, |q| q.attributes.is_replicated());
+                let ended = tokio::select! {
+                    ended = &mut end => ended,
+                    Ok(_) = replicated => return Some(end),
+                };
+                match ended {
+                    Ok(Ok(())) => return None,
+                    Ok(Err(cause)) => cause,
+                    // The process aborts after a panic, unless it was built to unwind.
+                    Err(_) => "its thread panicked".to_owned(),
+                }
+            }
             Err(error) => error.to_string(),
         };
         if since.elapsed() > longest {
@@ -125,24 +176,23 @@ pub(super) async fn supervise(
         error!(id = "FMQ9505E", qmgr = %name, retry_s = pause.as_secs(), "the queue manager is down and will be restarted: {cause}");
         node.failed
             .send_modify(|failed| drop(failed.insert(name.clone(), cause)));
-        let local = node
-            .local
-            .write()
-            .unwrap_or_else(PoisonError::into_inner)
-            .remove(&name);
-        if let Some(local) = local {
+        if let Some(local) = withdraw(&node, &name) {
             local.handle.ended().cancel();
             local.channels.quiesce();
             local.channels.break_off();
         }
         tokio::select! {
-            () = node.cancelled() => return,
+            () = node.cancelled() => return None,
             () = tokio::time::sleep(pause) => pause = (pause * 2).min(longest),
         }
         let _one_at_a_time = node.restarting.lock().await;
         if node.shutdown.is_cancelled() {
-            return;
+            return None;
         }
-        started = start(&node, &name).await;
+        if node.is_replicated(&name) {
+            node.failed.send_modify(|failed| drop(failed.remove(&name)));
+            return None;
+        }
+        started = start(&node, &name, None).await;
     }
 }

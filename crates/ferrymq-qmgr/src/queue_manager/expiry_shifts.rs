@@ -12,6 +12,9 @@ use crate::clock::shifted;
 
 pub(super) const FILE: &str = "clock-steps";
 
+/// Keeps the steps within the size of a group's note.
+const STEPS_MAX: usize = 512;
+
 #[derive(Debug)]
 struct Step {
     up_to: u64,
@@ -33,7 +36,8 @@ pub(crate) struct ExpiryShifts {
 }
 
 impl ExpiryShifts {
-    pub(super) fn read(directory: &Path) -> Result<Self, StoreError> {
+    /// The steps of a group's note, if there is one, take the place of the file.
+    pub(super) fn read(directory: &Path, noted: Option<String>) -> Result<Self, StoreError> {
         let file = directory.join(FILE);
         let step = |line: &str| {
             let (up_to, millis) = line.split_once(' ')?;
@@ -43,7 +47,10 @@ impl ExpiryShifts {
                 applied_to: None,
             })
         };
-        let text = small_file::read(&file)?.unwrap_or_default();
+        let text = match noted {
+            Some(text) => text,
+            None => small_file::read(&file)?.unwrap_or_default(),
+        };
         let Some(steps) = text.lines().map(step).collect::<Option<Vec<Step>>>() else {
             let what = "a line is not two numbers; without the file, messages put before a clock step may expire early";
             return Err(StoreError::corrupt(file.display(), None, what));
@@ -96,6 +103,11 @@ impl ExpiryShifts {
             millis,
             applied_to: None,
         });
+        while state.steps.len() > STEPS_MAX {
+            // Some messages then live longer; none expires early.
+            let oldest = state.steps.remove(0);
+            state.steps[0].millis = state.steps[0].millis.saturating_add(oldest.millis.max(0));
+        }
         state.is_saved = false;
         drop(state);
         self.save();
@@ -105,12 +117,22 @@ impl ExpiryShifts {
     pub(crate) fn save(&self) {
         let mut state = self.state();
         if !state.is_saved {
-            let lines: Vec<String> = state
-                .steps
-                .iter()
-                .map(|s| format!("{} {}", s.up_to, s.millis))
-                .collect();
-            state.is_saved = small_file::write(&self.file, &lines.join("\n")).is_ok();
+            state.is_saved = small_file::write(&self.file, &state.text()).is_ok();
         }
+    }
+
+    /// The content of the file.
+    pub(crate) fn text(&self) -> String {
+        self.state().text()
+    }
+}
+
+impl State {
+    fn text(&self) -> String {
+        let lines = self
+            .steps
+            .iter()
+            .map(|s| format!("{} {}", s.up_to, s.millis));
+        lines.collect::<Vec<_>>().join("\n")
     }
 }

@@ -17,7 +17,7 @@ const REMEDY: &str =
     "restore the matching `metadata` directory, or see \"Lost definitions\" in docs/backup.md";
 
 #[derive(Debug)]
-pub(super) struct Identity {
+pub(crate) struct Identity {
     directory: PathBuf,
     /// The id, if the file has yet to be written.
     unwritten: Option<String>,
@@ -29,7 +29,7 @@ pub(super) struct Identity {
 
 impl Identity {
     /// Compares the ids of the queue manager.
-    pub(super) fn read(
+    pub(crate) fn read(
         directory: &Path,
         objects: &QueueManager,
         next_object_id: ObjectId,
@@ -83,7 +83,7 @@ impl Identity {
     }
 
     /// Records the id in a store that has passed the checks. On a full disk that is left to a later start.
-    pub(super) fn record(self) -> Result<(), StoreError> {
+    pub(crate) fn record(self) -> Result<(), StoreError> {
         let Some(id) = self.unwritten else {
             return Ok(());
         };

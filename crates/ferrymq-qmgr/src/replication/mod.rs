@@ -1,23 +1,59 @@
 //! Replicated queue managers on this node. One task per replica owns its store, and runs the engine while the replica leads.
 
+mod directory;
+mod note;
+pub(crate) mod placement;
 mod registry;
+mod replica_task;
+mod roles;
 mod status;
 
+use std::time::Duration;
+
 use ferrymq_proto::status::CallError;
+use ferrymq_types::mqrccf::COMMAND_FAILED;
 use ferrymq_types::{QueueManagerName, ReasonCode};
 use tokio::sync::oneshot;
 
 use crate::node::Node;
 
+pub(crate) use note::Note;
 use registry::Order;
 pub(crate) use registry::Registry;
-pub(crate) use status::{ReplicaRole, ReplicaStatus, ReplicationStatus};
+pub(crate) use status::{ReplicaRole, ReplicationStatus};
 
-/// `MQRC_STANDBY_Q_MGR`.
-const STANDBY: ReasonCode = ReasonCode::new(2543);
+/// How often a state is looked at that sends no notification.
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
-/// `MQRCCF_COMMAND_FAILED`.
-const COMMAND_FAILED: ReasonCode = ReasonCode::new(3008);
+/// The node that leads a majority of the replicas, as the nodes answer now.
+async fn leader(node: &Node, name: &QueueManagerName) -> Option<u64> {
+    let nodes = placement::wanted(node, name);
+    let status = node.replicas().status_of(name.as_str(), &nodes).await?;
+    status.active.filter(|_| status.quorum)
+}
+
+async fn has_quorum_elsewhere(node: &Node, name: &QueueManagerName) -> bool {
+    leader(node, name)
+        .await
+        .is_some_and(|id| id != node.config().node_id())
+}
+
+/// Refuses a forced recovery while the group has a majority, or finds one within the time of an election.
+async fn check_recovery(node: &Node, name: &QueueManagerName) -> Result<(), String> {
+    let deadline = tokio::time::Instant::now() + node.config().replication.election_timeout.0 * 6;
+    loop {
+        if let Some(id) = leader(node, name).await {
+            let active = status::node_name(node, id);
+            return Err(format!(
+                "{name} has a majority of its replicas and is active on node {active}; it needs no forced recovery"
+            ));
+        }
+        if tokio::time::Instant::now() >= deadline {
+            return Ok(());
+        }
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
+}
 
 fn call_error(reason: ReasonCode, name: &QueueManagerName, text: String) -> CallError {
     CallError {
@@ -62,7 +98,7 @@ impl Node {
                 );
                 return Some(CallError {
                     object: status.active_address,
-                    ..call_error(STANDBY, name, text)
+                    ..call_error(ReasonCode::STANDBY_Q_MGR, name, text)
                 });
             }
             Some(_) => format!("{name} is changing its active replica; try again"),

@@ -102,6 +102,10 @@ impl Registry {
         self.entries().get(name)?.copy.clone()
     }
 
+    pub(super) fn is_open(&self, name: &QueueManagerName) -> bool {
+        self.copier(name).is_some()
+    }
+
     pub(super) fn set_copier(&self, name: &QueueManagerName, copy: Option<CopyStore>) {
         self.with(name, |entry| entry.copy = copy);
     }

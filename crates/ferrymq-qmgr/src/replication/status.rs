@@ -1,5 +1,9 @@
 //! The state of a replicated queue manager, as operators and clients are told it.
 
+use ferrymq_replica::{GroupStatus, Role};
+
+use crate::node::Node;
+
 /// One node's view of the replicas of a queue manager.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct ReplicationStatus {
@@ -34,4 +38,41 @@ pub(crate) enum ReplicaRole {
     Replica,
     /// It is catching up and has no vote yet.
     Learner,
+}
+
+/// The name of a node; its number if it has left the cluster.
+pub(super) fn node_name(node: &Node, id: u64) -> String {
+    let member = node.metadata().nodes().into_iter().find(|m| m.id == id);
+    member.map_or_else(|| format!("#{id}"), |member| member.name)
+}
+
+impl ReplicationStatus {
+    pub(super) fn of(node: &Node, group: &GroupStatus) -> Self {
+        let active = group
+            .members
+            .iter()
+            .find(|m| Some(m.node) == group.active && !m.client_address.is_empty());
+        let replicas = group.members.iter().map(|member| ReplicaStatus {
+            node: node_name(node, member.node),
+            address: member.client_address.clone(),
+            role: match member.role {
+                Role::Active => ReplicaRole::Active,
+                Role::Replica => ReplicaRole::Replica,
+                Role::Learner => ReplicaRole::Learner,
+            },
+            connected: member.connected,
+            in_sync: member.in_sync,
+            lag_entries: member.lag_entries,
+            lag_bytes: member.lag_bytes,
+            problem: member.problem.clone(),
+        });
+        Self {
+            active: group.active.map(|id| node_name(node, id)),
+            active_address: active.map(|member| member.client_address.clone()),
+            quorum: group.quorum,
+            epoch: group.epoch,
+            settled: group.settled,
+            replicas: replicas.collect(),
+        }
+    }
 }

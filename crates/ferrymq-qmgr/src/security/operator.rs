@@ -8,7 +8,6 @@ use ferrymq_engine::{ObjectName, REMOVED_QUEUE};
 use ferrymq_objects::{Authority, ConnectionAuthentication, CredentialCheck, QueueManager};
 use ferrymq_proto::status::CallError;
 use ferrymq_transport::PeerInfo;
-use ferrymq_types::QueueManagerName;
 use tonic::Request;
 
 use super::admission::{Check, Denial, check_address};
@@ -182,10 +181,7 @@ fn check_local(node: &Node) -> Result<(), Denial> {
 
 /// The definitions of the operation's queue manager. Fills in its name if the caller left it out.
 fn resolve(node: &Node, operation: &mut Operation) -> Option<Arc<QueueManager>> {
-    let name = match operation.queue_manager.as_str() {
-        "" => node.queue_manager("").ok()?.name().clone(),
-        name => QueueManagerName::new(name).ok()?,
-    };
+    let name = node.resolve_name(&operation.queue_manager)?;
     operation.queue_manager = name.to_string();
     node.security().objects(&name)
 }

@@ -116,6 +116,14 @@ impl AdminService {
         running.await.map_err(|e| Status::internal(e.to_string()))
     }
 
+    /// As [`Self::place`], and fills in an empty name, which another node would take for its own queue manager.
+    pub(crate) fn route(&self, name: &mut String) -> Result<Place, Status> {
+        if let Some(resolved) = self.node.resolve_name(name) {
+            *name = resolved.to_string();
+        }
+        self.place(name)
+    }
+
     /// Where a queue manager is.
     pub(crate) fn place(&self, name: &str) -> Result<Place, Status> {
         if let Ok(handle) = self.node.queue_manager(name)
@@ -125,6 +133,9 @@ impl AdminService {
         }
         let unknown = || CallError::new(ReasonCode::Q_MGR_NAME_ERROR, None, None).to_status();
         let name = QueueManagerName::new(name).map_err(|_| unknown())?;
+        if self.node.is_replicated(&name) {
+            return self.active_replica(&name);
+        }
         let definitions = self.node.metadata().definitions();
         let host = definitions
             .queue_managers
@@ -139,6 +150,27 @@ impl AdminService {
             CallError::new(ReasonCode::Q_MGR_NOT_AVAILABLE, None, name).to_status()
         })?;
         Ok(Place::There(Box::new(member)))
+    }
+
+    /// A call is forwarded only once: during a failover, two nodes may each take the other for the active one.
+    fn active_replica(&self, name: &QueueManagerName) -> Result<Place, Status> {
+        let status = self.node.replication_status(name).unwrap_or_default();
+        let may_forward = status.quorum && self.callers == Callers::Administrators;
+        let active = status
+            .active
+            .filter(|active| may_forward && *active != self.node.config().node.name);
+        let mut members = self.node.metadata().nodes().into_iter();
+        if let Some(member) = members.find(|m| Some(&m.name) == active.as_ref()) {
+            return Ok(Place::There(Box::new(member)));
+        }
+        let reason = ReasonCode::Q_MGR_NOT_AVAILABLE;
+        let error = self
+            .node
+            .not_active(name)
+            .filter(|error| error.reason == reason);
+        Err(error
+            .unwrap_or_else(|| CallError::new(reason, None, Some(name.to_string())))
+            .to_status())
     }
 
     /// A client to the same service of another node.
@@ -227,8 +259,8 @@ impl pb::admin_server::Admin for AdminService {
         request: Request<pb::ExportDefinitionsRequest>,
     ) -> Result<Response<Self::ExportDefinitionsStream>, Status> {
         self.admit(&request)?;
-        let request = request.into_inner();
-        match self.place(&request.queue_manager)? {
+        let mut request = request.into_inner();
+        match self.route(&mut request.queue_manager)? {
             Place::Here(local) => {
                 // Before the definitions are read: they are at least as new.
                 let seen = self.node.served();
@@ -258,14 +290,14 @@ impl pb::admin_server::Admin for AdminService {
         request: Request<pb::GetAutoconfigRequest>,
     ) -> Result<Response<pb::GetAutoconfigResponse>, Status> {
         self.admit(&request)?;
-        let request = request.into_inner();
-        let local = match self.place(&request.queue_manager)? {
+        let mut request = request.into_inner();
+        let local = match self.route(&mut request.queue_manager)? {
             Place::Here(local) => local,
             Place::There(member) => {
                 return self.other(&member).await?.get_autoconfig(request).await;
             }
         };
-        let scripts = self.node.autoconfig(local.handle.name()).iter().cloned();
+        let scripts = self.node.autoconfig(local.handle.name()).into_iter();
         let scripts = scripts.map(|script| pb::ConfiguredScript {
             path: script.path.display().to_string(),
             commands: script.commands,
@@ -329,8 +361,8 @@ impl pb::admin_server::Admin for AdminService {
         request: Request<pb::DumpRequest>,
     ) -> Result<Response<Self::DumpStream>, Status> {
         let who = self.admit(&request)?;
-        let request = request.into_inner();
-        match self.place(&request.queue_manager)? {
+        let mut request = request.into_inner();
+        match self.route(&mut request.queue_manager)? {
             Place::Here(local) => {
                 let state = DumpState {
                     connection: local.handle.connect(),
@@ -359,8 +391,8 @@ impl pb::admin_server::Admin for AdminService {
         request: Request<pb::ListAccountRequest>,
     ) -> Result<Response<Self::ListAccountStream>, Status> {
         self.admit(&request)?;
-        let request = request.into_inner();
-        match self.place(&request.queue_manager)? {
+        let mut request = request.into_inner();
+        match self.route(&mut request.queue_manager)? {
             Place::Here(local) => {
                 let state = LogReader::new(local.handle.connect(), request);
                 Ok(Response::new(Box::pin(futures::stream::try_unfold(

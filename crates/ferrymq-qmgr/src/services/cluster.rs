@@ -11,6 +11,7 @@ use tracing::info;
 
 use crate::network::subject_pattern;
 use crate::node::Node;
+use crate::replication::placement;
 use crate::services::admin::{AdminService, hosted};
 
 /// The service for administrators.
@@ -85,6 +86,7 @@ impl pb::cluster_server::Cluster for ClusterService {
     ) -> Result<Response<pb::RemoveMemberResponse>, Status> {
         let who = self.0.admit(&request)?;
         let member = find_member(&self.0.node, &request.into_inner().member)?;
+        placement::check_leave(&self.0.node, &member.name).map_err(refused)?;
         let metadata = self.0.node.metadata();
         let removed = metadata.remove(member.id).await;
         removed.map_err(|error| failed(&error))?;

@@ -57,8 +57,8 @@ type MoveStream = Pin<Box<dyn Stream<Item = Result<pb::MoveMessagesResponse, Sta
 macro_rules! here {
     ($service:expr, $request:expr, $call:ident, $answer:expr) => {{
         let who = $service.0.admit(&$request)?;
-        let request = $request.into_inner();
-        match $service.0.place(&request.queue_manager)? {
+        let mut request = $request.into_inner();
+        match $service.0.route(&mut request.queue_manager)? {
             Place::Here(local) => (who, request, local),
             Place::There(member) => {
                 let mut dlq = $service.0.dlq_of(&member).await?;

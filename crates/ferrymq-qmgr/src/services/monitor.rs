@@ -45,8 +45,8 @@ impl Monitor for MonitorService {
         request: Request<pb::GetStatusRequest>,
     ) -> Result<Response<pb::GetStatusResponse>, Status> {
         self.0.admit(&request)?;
-        let request = request.into_inner();
-        let local = match self.0.place(&request.queue_manager)? {
+        let mut request = request.into_inner();
+        let local = match self.0.route(&mut request.queue_manager)? {
             Place::Here(local) => local,
             Place::There(member) => return self.of_node(&member).await?.get_status(request).await,
         };
@@ -67,8 +67,8 @@ impl Monitor for MonitorService {
         request: Request<pb::ListSchedulesRequest>,
     ) -> Result<Response<pb::ListSchedulesResponse>, Status> {
         self.0.admit(&request)?;
-        let request = request.into_inner();
-        let objects = match self.0.place(&request.queue_manager)? {
+        let mut request = request.into_inner();
+        let objects = match self.0.route(&mut request.queue_manager)? {
             Place::Here(local) => local.handle.objects(),
             Place::There(member) => {
                 return self.of_node(&member).await?.list_schedules(request).await;

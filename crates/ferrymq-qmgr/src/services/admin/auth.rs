@@ -143,8 +143,8 @@ impl pb::auth_server::Auth for AuthService {
         request: Request<pb::ExplainAccessRequest>,
     ) -> Result<Response<pb::ExplainAccessResponse>, Status> {
         let who = self.0.admit(&request)?;
-        let request = request.into_inner();
-        match self.0.place(&request.queue_manager)? {
+        let mut request = request.into_inner();
+        match self.0.route(&mut request.queue_manager)? {
             Place::Here(local) => security::explain(&self.0.node, &local.handle, &request)
                 .map(Response::new)
                 .map_err(|error| error.to_status()),

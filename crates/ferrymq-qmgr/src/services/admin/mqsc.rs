@@ -104,13 +104,13 @@ impl AdminService {
     async fn dispatch_one(
         &self,
         runner: &Runner,
-        request: pb::RunMqscRequest,
+        mut request: pb::RunMqscRequest,
     ) -> Result<pb::RunMqscResponse, Status> {
         let (who, asker) = (
             runner.actor.name(),
             runner.client.as_ref().map(|client| &client.asker),
         );
-        match self.place(&request.queue_manager)? {
+        match self.route(&mut request.queue_manager)? {
             Place::Here(local) => {
                 let answer = commands::run(
                     &self.node,
@@ -134,13 +134,13 @@ impl AdminService {
     async fn dispatch_several(
         &self,
         runner: &Runner,
-        request: pb::RunMqscCommandsRequest,
+        mut request: pb::RunMqscCommandsRequest,
     ) -> Result<Vec<pb::RunMqscResponse>, Status> {
         let (who, asker) = (
             runner.actor.name(),
             runner.client.as_ref().map(|client| &client.asker),
         );
-        match self.place(&request.queue_manager)? {
+        match self.route(&mut request.queue_manager)? {
             Place::Here(local) => {
                 let answers =
                     commands::run_all(&self.node, &local, &request.commands, who, asker, None);

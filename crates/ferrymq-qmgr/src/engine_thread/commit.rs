@@ -1,0 +1,100 @@
+//! How write sets become durable: on the local disk, or on a majority of replicas.
+
+use ferrymq_store::ReplyGate;
+use ferrymq_types::{Position, WriteSet};
+use tokio::time::Instant;
+
+use super::group_commit::GroupCommit;
+use super::local_commit::LocalCommit;
+use super::{Condition, Held};
+
+/// A result of the work that runs beside the engine's thread.
+pub(super) enum Progress {
+    Durable(Position),
+    /// The leadership proofs up to this ticket have succeeded.
+    Proved(u64),
+}
+
+/// How much room there is for puts.
+pub(super) struct Room {
+    /// Puts are not slowed up to 0, and the most at 1.
+    pub(super) slowdown: f64,
+    pub(super) takes_puts: bool,
+}
+
+/// Any error ends the engine.
+pub(super) enum Commit {
+    Local(Box<LocalCommit>),
+    Group(Box<GroupCommit>),
+}
+
+impl Commit {
+    /// Removes the write sets that can be taken now.
+    pub(super) fn submit(
+        &mut self,
+        sets: &mut Vec<WriteSet>,
+        gate: &mut ReplyGate<Held>,
+    ) -> Result<(), String> {
+        match self {
+            Self::Local(local) => local.append(sets),
+            Self::Group(group) => group.submit(sets, gate),
+        }
+    }
+
+    /// `uncommitted` is the bytes of open units of work.
+    pub(super) fn room(&mut self, uncommitted: u64) -> Result<Room, String> {
+        match self {
+            Self::Local(local) => local.room(uncommitted),
+            Self::Group(group) => Ok(group.room(uncommitted)),
+        }
+    }
+
+    /// The last write set that readers of the store see.
+    pub(super) fn readable(&self) -> Position {
+        match self {
+            Self::Local(local) => local.appended(),
+            Self::Group(group) => group.committed(),
+        }
+    }
+
+    pub(super) fn report(&self, condition: &Condition) {
+        match self {
+            Self::Local(local) => local.report(condition),
+            Self::Group(group) => group.report(condition),
+        }
+    }
+
+    /// When the guard of an idle journal is to be written.
+    pub(super) fn guard_due(&self) -> Option<Instant> {
+        match self {
+            Self::Local(local) => local.guard_due(),
+            Self::Group(_) => None,
+        }
+    }
+
+    /// Does upkeep of a single copy. A replica's store looks after itself.
+    pub(super) fn if_local(
+        &mut self,
+        work: fn(&mut LocalCommit) -> Result<(), String>,
+    ) -> Result<(), String> {
+        match self {
+            Self::Local(local) => work(local),
+            Self::Group(_) => Ok(()),
+        }
+    }
+
+    pub(super) fn poll(&mut self) -> Option<Result<Progress, String>> {
+        match self {
+            Self::Local(local) => local.poll(),
+            Self::Group(group) => group.poll(),
+        }
+    }
+
+    /// Cancel-safe.
+    pub(super) async fn next(&mut self) -> Result<Progress, String> {
+        match self {
+            Self::Local(local) => local.next().await,
+            Self::Group(group) => group.next().await,
+        }
+    }
+}

@@ -1,0 +1,185 @@
+//! The commit of a replicated queue manager: write sets go through the group's log, for one epoch.
+
+use std::fmt;
+use std::time::Instant;
+
+use bytes::Bytes;
+use ferrymq_replica::{Event, Leadership, Proposer, Replica, ReplicaStore};
+use ferrymq_store::ReplyGate;
+use ferrymq_types::{Change, Epoch, Position, WriteSet};
+use tokio::sync::mpsc;
+
+use super::commit::{Progress, Room};
+use super::{Condition, Held};
+use crate::channels::with_causes;
+
+/// With this many batches uncommitted, the next one gathers: that is the group commit.
+const BATCHES_IN_FLIGHT_MAX: usize = 2;
+
+/// A batch ends at this size, unless one write set is larger: no replica can checkpoint in the middle of a batch.
+const BATCH_BYTES: u64 = 1024 * 1024;
+
+/// With this much waiting to be submitted, puts are slowed the most.
+const WAITING_BYTES_MAX: u64 = 64 * 1024 * 1024;
+
+/// Roughly the size of a write set in the log.
+fn log_bytes(set: &WriteSet) -> u64 {
+    let sizes = set.changes.iter().map(|change| match change {
+        Change::SetBody { body, .. } => body.len() as u64,
+        _ => 128,
+    });
+    sizes.sum()
+}
+
+pub(crate) struct GroupCommit {
+    proposer: Proposer,
+    events: mpsc::UnboundedReceiver<Event>,
+    replica: Replica,
+    store: ReplicaStore,
+    epoch: Epoch,
+    committed: Position,
+    /// The note for the next batch.
+    note: Option<Bytes>,
+    batches_in_flight: usize,
+    notes_in_flight: usize,
+    /// Of the write sets that are not submitted yet.
+    waiting_bytes: u64,
+}
+
+impl fmt::Debug for GroupCommit {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("GroupCommit")
+            .field("epoch", &self.epoch)
+            .finish_non_exhaustive()
+    }
+}
+
+impl GroupCommit {
+    pub(crate) fn new(leadership: Leadership, replica: Replica, store: ReplicaStore) -> Self {
+        let (sender, events) = mpsc::unbounded_channel();
+        Self {
+            epoch: leadership.epoch(),
+            committed: leadership.position(),
+            // A failure means that the engine has stopped.
+            proposer: leadership.into_proposer(move |event| drop(sender.send(event))),
+            events,
+            replica,
+            store,
+            waiting_bytes: 0,
+            note: None,
+            batches_in_flight: 0,
+            notes_in_flight: 0,
+        }
+    }
+
+    pub(crate) fn epoch(&self) -> Epoch {
+        self.epoch
+    }
+
+    pub(crate) fn committed(&self) -> Position {
+        self.committed
+    }
+
+    pub(super) fn replica(&self) -> &Replica {
+        &self.replica
+    }
+
+    pub(crate) fn store(&self) -> &ReplicaStore {
+        &self.store
+    }
+
+    /// No reply that is made from now on leaves before this note is committed.
+    pub(super) fn set_note(&mut self, note: Bytes) {
+        self.note = Some(note);
+    }
+
+    pub(super) fn is_idle(&self) -> bool {
+        self.batches_in_flight == 0
+    }
+
+    /// Proposes a batch or, for replies that no batch will confirm, begins a leadership proof.
+    pub(super) fn submit(
+        &mut self,
+        sets: &mut Vec<WriteSet>,
+        gate: &mut ReplyGate<Held>,
+    ) -> Result<(), String> {
+        while (!sets.is_empty() || self.note.is_some())
+            && self.batches_in_flight < BATCHES_IN_FLIGHT_MAX
+        {
+            let mut bytes = 0;
+            let fitting = sets.iter().take_while(|set| {
+                let is_first = bytes == 0;
+                bytes += log_bytes(set);
+                is_first || bytes <= BATCH_BYTES
+            });
+            let count = fitting.count();
+            let batch = sets.drain(..count);
+            self.batches_in_flight += 1;
+            self.notes_in_flight += usize::from(self.note.is_some());
+            self.proposer
+                .submit(batch.as_slice(), self.note.take())
+                .map_err(|e| with_causes(&e))?;
+            if let Some(last) = batch.as_slice().last() {
+                gate.submitted(last.position);
+            }
+        }
+        self.waiting_bytes = sets.iter().map(log_bytes).sum();
+        // A proof could overtake a note.
+        if sets.is_empty() && self.note.is_none() && self.notes_in_flight == 0 && gate.wants_proof()
+        {
+            gate.proving(self.proposer.prove());
+        }
+        Ok(())
+    }
+
+    pub(super) fn poll(&mut self) -> Option<Result<Progress, String>> {
+        let event = self.events.try_recv().ok()?;
+        Some(self.progress(event))
+    }
+
+    pub(super) async fn next(&mut self) -> Result<Progress, String> {
+        let event = self.events.recv().await.ok_or("its replica has stopped")?;
+        self.progress(event)
+    }
+
+    fn progress(&mut self, event: Event) -> Result<Progress, String> {
+        match event {
+            Event::Committed { position, note } => {
+                self.committed = position;
+                self.batches_in_flight -= 1;
+                self.notes_in_flight -= usize::from(note.is_some());
+                Ok(Progress::Durable(position))
+            }
+            Event::Proved(ticket) => Ok(Progress::Proved(ticket)),
+            Event::Deposed(cause) => Err(cause),
+        }
+    }
+
+    pub(super) fn room(&self, uncommitted: u64) -> Room {
+        let pressure = self.store.pressure(uncommitted + self.waiting_bytes);
+        let is_congested = self.proposer.is_congested() || self.waiting_bytes >= WAITING_BYTES_MAX;
+        Room {
+            slowdown: if is_congested {
+                1.0
+            } else {
+                pressure.slowdown()
+            },
+            takes_puts: !pressure.is_full() && self.space_problem().is_none(),
+        }
+    }
+
+    fn space_problem(&self) -> Option<String> {
+        self.store
+            .health()
+            .problem
+            .or_else(|| self.replica.space_problem())
+    }
+
+    pub(super) fn report(&self, condition: &Condition) {
+        condition.update(
+            self.space_problem(),
+            self.store.health().damage.is_some(),
+            Instant::now(),
+        );
+    }
+}

@@ -1,0 +1,139 @@
+//! The commit of a single copy. When nothing else waits, the sync is done in place; under load a second thread syncs while the
+//! engine gathers the next batch.
+
+use std::time::Duration;
+
+use ferrymq_journal::{JournalSync, OsDisk};
+use ferrymq_store::{LogSync as _, StoreError};
+use ferrymq_types::{Position, QueueManagerName, WriteSet};
+use tokio::time::Instant;
+
+use super::Condition;
+use super::commit::{Progress, Room};
+use super::storage::Storage;
+use crate::channels::with_causes;
+use crate::flusher::Flusher;
+use crate::handle::CopyStore;
+
+/// How long nothing comes before the guard is written (rule U12); under load the journal writes it by itself.
+const GUARD_IDLE: Duration = Duration::from_millis(500);
+
+pub(super) struct LocalCommit {
+    name: QueueManagerName,
+    storage: Storage,
+    syncer: JournalSync<OsDisk>,
+    flusher: Option<Flusher>,
+    /// Since when the flusher syncs.
+    flushing: Option<Instant>,
+    durable: Position,
+    /// Set while the guard does not name what is durable (rule U12).
+    guard_due: Option<Instant>,
+    /// Handles refer to it weakly, so that they do not keep the store's files open.
+    _copy: CopyStore,
+}
+
+impl LocalCommit {
+    pub(super) fn new(name: QueueManagerName, storage: Storage, copy: CopyStore) -> Self {
+        let syncer = storage.store().syncer();
+        Self {
+            name,
+            storage,
+            durable: syncer.durable(),
+            syncer,
+            flusher: None,
+            flushing: None,
+            guard_due: None,
+            _copy: copy,
+        }
+    }
+
+    pub(super) fn append(&mut self, sets: &mut Vec<WriteSet>) -> Result<(), String> {
+        self.storage.append(sets).map_err(|e| with_causes(&e))
+    }
+
+    pub(super) fn appended(&self) -> Position {
+        self.storage.store().position()
+    }
+
+    /// Makes what was appended durable. Returns the position if that was done in place.
+    pub(super) fn sync(&mut self, in_place: bool) -> Result<Option<Progress>, String> {
+        if self.flushing.is_some() || self.appended() <= self.durable {
+            return Ok(None);
+        }
+        if in_place {
+            ferrymq_store::crash_point("engine.before_sync");
+            return self.synced(self.syncer.sync()).map(Some);
+        }
+        let flusher = match &mut self.flusher {
+            Some(flusher) => flusher,
+            none => none.insert(
+                Flusher::start(self.syncer.clone(), &self.name).map_err(|e| with_causes(&e))?,
+            ),
+        };
+        flusher.begin()?;
+        self.flushing = Some(Instant::now());
+        Ok(None)
+    }
+
+    /// The last append and sync, which cannot wait for room.
+    pub(super) fn finish(&mut self, sets: &mut Vec<WriteSet>) -> Result<Progress, String> {
+        if !sets.is_empty() {
+            self.storage.append_now(sets).map_err(|e| with_causes(&e))?;
+            sets.clear();
+        }
+        self.synced(self.syncer.sync())
+    }
+
+    fn synced(&mut self, result: Result<Position, StoreError>) -> Result<Progress, String> {
+        self.flushing = None;
+        let durable = result.map_err(|e| with_causes(&e))?;
+        if durable > self.durable {
+            self.durable = durable;
+            self.guard_due = Some(Instant::now() + GUARD_IDLE);
+        }
+        Ok(Progress::Durable(durable))
+    }
+
+    pub(super) fn poll(&mut self) -> Option<Result<Progress, String>> {
+        let result = self.flusher.as_mut()?.results.try_recv().ok()?;
+        Some(self.synced(result))
+    }
+
+    pub(super) async fn next(&mut self) -> Result<Progress, String> {
+        let result = Flusher::done(&mut self.flusher).await;
+        self.synced(result)
+    }
+
+    pub(super) fn guard_due(&self) -> Option<Instant> {
+        self.guard_due
+    }
+
+    pub(super) fn sync_guard(&mut self) -> Result<(), String> {
+        self.guard_due = None;
+        self.syncer.sync_guard().map_err(|e| with_causes(&e))
+    }
+
+    pub(super) fn upkeep_done(&mut self) -> Result<(), String> {
+        self.storage.upkeep_done().map_err(|e| with_causes(&e))
+    }
+
+    pub(super) fn copied(&mut self) -> Result<(), String> {
+        self.storage.copied().map_err(|e| with_causes(&e))
+    }
+
+    pub(super) fn room(&mut self, uncommitted: u64) -> Result<Room, String> {
+        Ok(Room {
+            slowdown: self
+                .storage
+                .review(uncommitted)
+                .map_err(|e| with_causes(&e))?,
+            takes_puts: self.storage.takes_puts(),
+        })
+    }
+
+    pub(super) fn report(&self, condition: &Condition) {
+        let is_damaged = self.storage.store().rows().is_damaged();
+        let progress = self.flushing.unwrap_or_else(Instant::now).into_std();
+        condition.update(self.storage.problem(), is_damaged, progress);
+    }
+}

@@ -1,0 +1,115 @@
+//! The directory of a replica. All of this blocks on the disk.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use ferrymq_replica::{ReplicaStore, StoreKind};
+use ferrymq_store::StoreError;
+use ferrymq_types::{Epoch, QueueManagerName};
+
+use super::Note;
+use crate::handle::CopyStore;
+use crate::known_stores::KnownStores;
+use crate::node::Node;
+use crate::queue_manager::{self, Identity};
+
+/// In the data directory: stores that were replaced, kept for the operator.
+const SET_ASIDE: &str = "set-aside";
+
+#[derive(Debug, Clone)]
+pub(super) struct ReplicaDirectory {
+    node: Arc<Node>,
+    name: QueueManagerName,
+    path: PathBuf,
+}
+
+impl ReplicaDirectory {
+    pub(super) fn new(node: Arc<Node>, name: QueueManagerName) -> Self {
+        let path = queue_manager::directory(&node.config().node.data_dir, &name);
+        Self { node, name, path }
+    }
+
+    /// Calls one of the other methods on a thread that may block.
+    pub(super) async fn run<T: Send + 'static>(
+        &self,
+        work: fn(&Self) -> Result<T, StoreError>,
+    ) -> Result<T, StoreError> {
+        let this = self.clone();
+        let done = tokio::task::spawn_blocking(move || work(&this)).await;
+        done.map_err(|error| StoreError::Failed {
+            cause: error.to_string(),
+        })?
+    }
+
+    fn data_dir(&self) -> &Path {
+        &self.node.config().node.data_dir
+    }
+
+    pub(super) fn inspect(&self) -> Result<StoreKind, StoreError> {
+        match queue_manager::journal_missing(&self.path.join("journal"), &self.path.join("rows")) {
+            Some(finding) => Err(StoreError::corrupt(finding.file, None, finding.what)),
+            None => ferrymq_replica::inspect(&self.path),
+        }
+    }
+
+    /// Opens the store, creates an empty one, or converts a single copy.
+    pub(super) fn open(&self) -> Result<ReplicaStore, StoreError> {
+        create(&self.path)?;
+        let definitions = self.node.metadata().definitions();
+        if let Some(objects) = definitions.queue_managers.get(&self.name) {
+            Identity::read(&self.path, objects, definitions.next_object_id)?.record()?;
+        }
+        // A replica that goes missing is rebuilt from its peers.
+        KnownStores::forget(self.data_dir(), &self.path)?;
+        ReplicaStore::open(
+            &self.path,
+            self.name.clone(),
+            queue_manager::replica_options(self.node.config()),
+        )
+    }
+
+    /// Moves the directory away in one step, and returns where it is now.
+    pub(super) fn set_aside(&self) -> Result<PathBuf, StoreError> {
+        let parent = self.data_dir().join(SET_ASIDE);
+        create(&parent)?;
+        let mut name = self.path.file_name().unwrap_or_default().to_owned();
+        name.push(format!(".{}", self.node.clock().now().as_millis()));
+        let target = parent.join(name);
+        KnownStores::forget(self.data_dir(), &self.path)?;
+        let moved = std::fs::rename(&self.path, &target).and_then(|()| {
+            std::fs::File::open(&parent)?.sync_all()?;
+            std::fs::File::open(self.path.with_file_name("."))?.sync_all()
+        });
+        moved.map_err(|e| StoreError::io("move aside", self.path.display(), e))?;
+        Ok(target)
+    }
+
+    /// Moves it first, so that a crash leaves no partial store.
+    pub(super) fn delete(&self) -> Result<(), StoreError> {
+        let moved = self.set_aside()?;
+        std::fs::remove_dir_all(&moved).map_err(|e| StoreError::io("remove", moved.display(), e))
+    }
+
+    /// The backup of a replica is a single copy: it has no vote that could come back from the past.
+    pub(super) fn copier(&self, store: ReplicaStore) -> CopyStore {
+        let (name, source) = (self.name.clone(), self.path.clone());
+        CopyStore(Arc::new(move |directory, pace| {
+            let state = store.state();
+            if state.epoch == Epoch::ZERO {
+                let cause =
+                    format!("the replica of {name} has no messages yet; wait until it is in sync");
+                return Err(StoreError::Failed { cause });
+            }
+            let note =
+                Note::from_bytes(&state.note).map_err(|cause| StoreError::Failed { cause })?;
+            let position = store.copy(directory, pace)?;
+            queue_manager::copy_small_files(&source, directory, note.clock_steps)?;
+            Ok(position)
+        }))
+    }
+}
+
+fn create(directory: &Path) -> Result<(), StoreError> {
+    ferrymq_journal::create_directory(directory)
+        .map_err(|e| StoreError::io("create", directory.display(), e))
+}

@@ -1,0 +1,229 @@
+//! The life of one replica: it founds or joins its group, and is reopened, rebuilt or deleted when it ends.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use ferrymq_replica::{Ended, ReplicaConfig, ReplicaStore, Start, StoreKind, Survey};
+use ferrymq_store::StoreError;
+use ferrymq_types::QueueManagerName;
+use tokio::sync::{mpsc, oneshot};
+use tokio::task::JoinHandle;
+use tracing::{error, info, warn};
+
+use super::directory::ReplicaDirectory;
+use super::placement::wanted;
+use super::registry::Order;
+use super::roles::{Duties, Exit, Roles};
+use super::{POLL_INTERVAL, check_recovery, has_quorum_elsewhere};
+use crate::channels::with_causes;
+use crate::engine_thread::Conversion;
+use crate::node::{Node, supervisor};
+
+/// The pause after a failure doubles up to this.
+const RETRY_PAUSE_MAX: Duration = Duration::from_secs(4);
+
+/// Why a replica does not run.
+enum Setback {
+    /// Its store is of no use, and is replaced as soon as the others can do without it.
+    Unusable(String),
+    /// The same store is tried again.
+    Failed(String),
+    /// It needs an answer from other nodes.
+    Waiting(String),
+}
+
+impl From<StoreError> for Setback {
+    fn from(error: StoreError) -> Self {
+        match error {
+            StoreError::Corrupt { .. } => Self::Unusable(with_causes(&error)),
+            _ => Self::Failed(with_causes(&error)),
+        }
+    }
+}
+
+pub(super) struct ReplicaTask {
+    node: Arc<Node>,
+    name: QueueManagerName,
+    directory: ReplicaDirectory,
+    duties: Duties,
+}
+
+impl ReplicaTask {
+    pub(super) fn new(
+        node: Arc<Node>,
+        name: QueueManagerName,
+        orders: mpsc::Receiver<Order>,
+    ) -> Self {
+        Self {
+            directory: ReplicaDirectory::new(node.clone(), name.clone()),
+            duties: Duties::new(orders),
+            node,
+            name,
+        }
+    }
+
+    /// Runs until the node ends, or neither has nor should have this replica. `single` is the supervisor of the single copy.
+    pub(super) async fn run(mut self, single: Option<JoinHandle<Option<supervisor::End>>>) {
+        if let Some(single) = single {
+            self.duties.engine = single.await.ok().flatten();
+        }
+        let mut pause = POLL_INTERVAL;
+        while !self.node.is_stopping() {
+            let since = Instant::now();
+            let result = match self.plan().await {
+                Ok(Some(start)) => self.open_and_serve(start).await,
+                Ok(None) => break,
+                Err(setback) => Err(setback),
+            };
+            if since.elapsed() > RETRY_PAUSE_MAX {
+                pause = POLL_INTERVAL;
+            }
+            if let Err(setback) = result {
+                self.handle(setback).await;
+                self.wait(pause).await;
+                pause = (pause * 2).min(RETRY_PAUSE_MAX);
+            }
+        }
+        self.node.replication().set_problem(&self.name, None);
+    }
+
+    /// How the replica starts; `None` if there is to be none.
+    async fn plan(&self) -> Result<Option<Start>, Setback> {
+        let (name, own) = (&self.name, self.node.config().node_id());
+        let wanted = wanted(&self.node, name);
+        let kind = match self.duties.engine {
+            Some(_) => StoreKind::Single,
+            None => self.directory.run(ReplicaDirectory::inspect).await?,
+        };
+        if self.duties.recovery.is_some() {
+            return Ok(Some(Start::Force));
+        }
+        match kind {
+            StoreKind::Empty => return Ok(wanted.contains(&own).then_some(Start::Join)),
+            StoreKind::Replica => return Ok(Some(Start::Join)),
+            StoreKind::Single => {}
+        }
+        // A single copy may be a restored backup, which must not become a second group.
+        let definitions = self.node.metadata().definitions();
+        let is_home = definitions
+            .queue_managers
+            .get(name)
+            .is_some_and(|q| q.node == own);
+        match self.node.replicas().survey(name.as_str(), &wanted).await {
+            Survey::NoGroup if is_home && wanted.contains(&own) => Ok(Some(Start::Found)),
+            Survey::NoGroup => Err(Setback::Failed("this node has a restored copy, and no replica has any data; continue from it with `ferrymq replica recover`".into())),
+            Survey::Exists => Err(Setback::Unusable("its store is a single copy, such as a restored backup, but the queue manager has replicas".into())),
+            Survey::Unknown(why) => Err(Setback::Waiting(format!("the conversion to replicas waits for all nodes ({why}); if this is a restored backup, use `ferrymq replica recover`"))),
+        }
+    }
+
+    async fn open_and_serve(&mut self, start: Start) -> Result<(), Setback> {
+        if let Some(local) = self.node.local(&self.name) {
+            let ((closed, is_closed), (resume, group)) = (oneshot::channel(), oneshot::channel());
+            local.handle.convert(Conversion { closed, group });
+            is_closed
+                .await
+                .map_err(|_| Setback::Failed("the single copy has stopped".into()))?;
+            self.duties.conversion = Some(resume);
+        }
+        let store = self.directory.run(ReplicaDirectory::open).await?;
+        let exit = self.serve(&store, start).await;
+        drop(tokio::task::spawn_blocking(move || store.close()).await);
+        match exit? {
+            Exit::Requested | Exit::Ended(Ended::Shutdown) => Ok(()),
+            Exit::Damaged(why) | Exit::Ended(Ended::Outdated(why)) => Err(Setback::Unusable(why)),
+            Exit::Ended(Ended::Failed(why)) => Err(Setback::Failed(why)),
+            Exit::Ended(Ended::Removed) => {
+                self.directory.run(ReplicaDirectory::delete).await?;
+                info!(id = "FMQ9854I", qmgr = %self.name, "deleted this node's replica, which is no longer in the group");
+                Ok(())
+            }
+        }
+    }
+
+    async fn serve(&mut self, store: &ReplicaStore, start: Start) -> Result<Exit, Setback> {
+        let (node, name) = (&self.node, &self.name);
+        let definitions = node.metadata().definitions();
+        let id = definitions
+            .queue_managers
+            .get(name)
+            .map(|q| q.attributes.id.to_string());
+        let mut config = ReplicaConfig::new(name.to_string(), id.unwrap_or_default());
+        config.election_timeout = node.config().replication.election_timeout.0;
+        config.wanted = wanted(node, name);
+        config.client_address = node.client_address();
+        let replica = node.replicas().start(config, store.clone(), start).await;
+        let replica = replica.map_err(|error| Setback::Failed(with_causes(&error)))?;
+        let registry = node.replication();
+        registry.set_problem(name, None);
+        registry.set_copier(name, Some(self.directory.copier(store.clone())));
+        let roles = Roles {
+            node,
+            name,
+            store,
+            replica: &replica,
+        };
+        let exit = roles.run(&mut self.duties).await;
+        registry.set_copier(name, None);
+        replica.shutdown().await;
+        Ok(exit)
+    }
+
+    async fn handle(&mut self, setback: Setback) {
+        let (node, qmgr) = (&self.node, &self.name);
+        let why = match setback {
+            // A single copy goes on serving meanwhile.
+            Setback::Waiting(why) => {
+                if node.replication().set_problem(qmgr, Some(&why)) {
+                    info!(id = "FMQ9859I", %qmgr, "{why}");
+                }
+                return;
+            }
+            Setback::Failed(ref why) | Setback::Unusable(ref why) => why.clone(),
+        };
+        self.duties.stop_engine(node, qmgr).await;
+        if let Some(done) = self.duties.recovery.take() {
+            drop(done.send(Err(why.clone())));
+        }
+        let problem = match setback {
+            Setback::Unusable(_) if has_quorum_elsewhere(node, qmgr).await => {
+                match self.directory.run(ReplicaDirectory::set_aside).await {
+                    Ok(kept) => {
+                        warn!(id = "FMQ9853W", %qmgr, kept = %kept.display(), "rebuilding this node's replica from its peers; delete the old store once the new one is in sync: {why}");
+                        return;
+                    }
+                    Err(error) => format!(
+                        "{why}; {}; stop the node and empty that directory",
+                        with_causes(&error)
+                    ),
+                }
+            }
+            Setback::Unusable(_) => {
+                format!("{why}; it is rebuilt once the other replicas have a majority")
+            }
+            Setback::Failed(_) | Setback::Waiting(_) => why,
+        };
+        if node.replication().set_problem(qmgr, Some(&problem)) {
+            error!(id = "FMQ9852E", %qmgr, "this node's replica is down: {problem}");
+        }
+    }
+
+    /// Pauses while the replica is down. A forced recovery is possible even then.
+    async fn wait(&mut self, pause: Duration) {
+        let order = tokio::select! {
+            () = self.node.cancelled() => return,
+            () = tokio::time::sleep(pause) => return,
+            Some(order) = self.duties.orders.recv() => order,
+        };
+        match order {
+            Order::Switch { done, .. } => drop(done.send(Err(format!(
+                "the replica of {} on this node is not running; see /readyz",
+                self.name
+            )))),
+            Order::Recover { done } => match check_recovery(&self.node, &self.name).await {
+                Ok(()) => self.duties.recovery = Some(done),
+                Err(why) => drop(done.send(Err(why))),
+            },
+        }
+    }
+}
