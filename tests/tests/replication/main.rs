@@ -2,5 +2,9 @@
 
 mod channels;
 mod clients;
+mod conversion;
+mod failover;
 mod manual;
+mod repair;
 mod site;
+mod support;

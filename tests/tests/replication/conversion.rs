@@ -1,0 +1,104 @@
+//! Planned changes: from one copy to three, handovers, and moving a replica to another node.
+
+use ferrymq_client::wire;
+use ferrymq_tests::cluster::Nodes;
+use ferrymq_tests::traffic::{get_from, put_to};
+
+use crate::support::{Group, eventually, number_of, numbered, reconfigure};
+
+/// With an election timeout so long that only a handover changes the active replica.
+async fn single_copy(count: usize) -> Group {
+    let nodes = Nodes::prepare(count, true).await;
+    for number in 1..=count {
+        reconfigure(
+            &nodes,
+            number,
+            "[sessions]",
+            "[replication]\nelection_timeout = '10s'\n[sessions]",
+        );
+    }
+    Group::start_on(nodes, &Vec::from_iter(1..=count)).await
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn a_running_queue_manager_is_converted_with_its_messages_and_sessions() {
+    let mut group = single_copy(3).await;
+    for (list, expected) in [("n1,n2,n9", "n1, n2, n3"), ("n2", "must include node n1")] {
+        let refusal = group
+            .nodes
+            .mqsc(1, 1, &format!("ALTER QMGR REPLICAS({list})"))
+            .await
+            .unwrap_err();
+        assert!(refusal.contains(expected), "{refusal}");
+    }
+    group.mqsc("DEFINE QLOCAL(FAST) REPLACE").await;
+    group.put_all("Q", 0..20).await;
+    let session = group.client(1).await.session().await.unwrap();
+    let mut fast = put_to("FAST", "message 7");
+    fast.message
+        .as_mut()
+        .unwrap()
+        .descriptor
+        .as_mut()
+        .unwrap()
+        .set_persistence(wire::Persistence::NonPersistent);
+    session.put(fast, None).await.unwrap();
+    let unit = session.begin(None).await.unwrap();
+    assert_eq!(
+        number_of(
+            &session
+                .get(get_from("Q"), Some(unit))
+                .await
+                .unwrap()
+                .unwrap()
+        ),
+        0
+    );
+
+    group.mqsc("ALTER QMGR REPLICAS(n1,n2,n3)").await;
+    let mut next = 20;
+    eventually(async || {
+        session.put(numbered("Q", next), None).await.unwrap();
+        next += 1;
+        let status = group.mqsc("DISPLAY QMSTATUS").await;
+        status.find("QUORUM(3/3)").ok_or(status)
+    })
+    .await;
+    group.in_sync().await;
+    session.commit(unit).await.unwrap();
+    assert_eq!(group.numbers("FAST").await, [7]);
+    let standby = group
+        .client(2)
+        .await
+        .put(numbered("Q", 9999))
+        .await
+        .unwrap_err();
+    assert_eq!(
+        (standby.reason().get(), standby.object()),
+        (2543, Some(group.nodes.connection_name(1).as_str()))
+    );
+
+    drop(session);
+    group.terminate(1);
+    assert!(group.log(1).contains("handed the queue manager over"));
+    assert_eq!(group.numbers("Q").await, Vec::from_iter(1..next));
+    assert!(group.browse("FAST").await.is_empty());
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn a_node_leaves_only_after_its_replica_has_moved() {
+    let group = single_copy(4).await;
+    group.put_all("Q", 0..5).await;
+    group.mqsc("ALTER QMGR REPLICAS(n1,n2,n3)").await;
+    group.in_sync().await;
+    let refusal = group.try_run(4, "cluster leave n1 --yes").unwrap_err();
+    assert!(refusal.contains("holds a replica of QM1"), "{refusal}");
+
+    group.mqsc("ALTER QMGR REPLICAS(n2,n3,n4)").await;
+    group.wait_logged(1, "FMQ9854I").await;
+    assert!(!group.nodes.data(1).join("qmgrs/QM1").exists());
+    group.in_sync().await;
+    group.switch_to(4).await;
+    assert_eq!(group.numbers("Q").await, [0, 1, 2, 3, 4]);
+    eventually(async || group.try_run(4, "cluster leave n1 --yes")).await;
+}

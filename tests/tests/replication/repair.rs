@@ -1,0 +1,96 @@
+//! Replicas that are damaged or lost, backups, and forced recovery.
+
+use std::fs;
+use std::path::PathBuf;
+
+use crate::support::{Group, configure_replica, eventually};
+
+fn store(group: &Group, number: usize) -> PathBuf {
+    group.nodes.data(number).join("qmgrs/QM1")
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn a_damaged_replica_and_a_wiped_node_are_rebuilt_from_their_peers() {
+    let mut group = Group::start().await;
+    group.put_all("Q", 0..5).await;
+    group.kill(2);
+    fs::write(store(&group, 2).join("journal/journal.meta"), "damaged").unwrap();
+    group.restart(2);
+    group.wait_logged(2, "FMQ9853W").await;
+    assert_eq!(
+        fs::read_dir(group.nodes.data(2).join("set-aside"))
+            .unwrap()
+            .count(),
+        1
+    );
+    group.switch_to(2).await;
+    group.in_sync().await;
+
+    // Node 1 created the queue manager, and must not do so again.
+    group.kill(1);
+    group.nodes.lose_disk(1);
+    configure_replica(&group.nodes, 1);
+    group.put_all("Q", 5..10).await;
+    eventually(async || group.try_run(2, "cluster token --replace n1 --out n1.token")).await;
+    eventually(async || group.try_run(2, "cluster join --config n1.toml --token-file n1.token"))
+        .await;
+    group.restart(1);
+    group.switch_to(1).await;
+    group.in_sync().await;
+    assert_eq!(group.numbers("Q").await, Vec::from_iter(0..10));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn a_forced_recovery_continues_from_the_survivor_and_supersedes_the_others() {
+    let mut group = Group::start().await;
+    group.put_all("Q", 0..3).await;
+    group.switch_to(3).await;
+    let refusal = group
+        .try_run(3, "replica recover QM1 --from n3 --yes")
+        .unwrap_err();
+    assert!(refusal.contains("has a majority"), "{refusal}");
+    group.kill(1);
+    group.kill(2);
+
+    // The definitions have no majority either.
+    eventually(async || group.try_run(3, "replica recover QM1 --from n3 --yes")).await;
+    group.put_all("Q", 3..5).await;
+
+    for number in [1, 2] {
+        group.restart(number);
+        group.wait_logged(number, "FMQ9853W").await;
+    }
+    group.switch_to(1).await;
+    assert_eq!(group.numbers("Q").await, [0, 1, 2, 3, 4]);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn a_restored_backup_yields_to_a_living_group_and_revives_a_lost_one() {
+    let mut group = Group::start().await;
+    group.put_all("Q", 0..3).await;
+    group.switch_to(1).await;
+    group.switch_to(2).await;
+    group.run(1, "backup create backup");
+    group.put_all("Q", 3..5).await;
+
+    group.kill(1);
+    fs::remove_dir_all(store(&group, 1)).unwrap();
+    group.run(1, "backup restore backup data1");
+    group.restart(1);
+    group.wait_logged(1, "FMQ9853W").await;
+    group.switch_to(1).await;
+    assert_eq!(group.numbers("Q").await, [0, 1, 2, 3, 4]);
+
+    for number in 1..=3 {
+        group.kill(number);
+        fs::remove_dir_all(store(&group, number)).unwrap();
+    }
+    group.run(2, "backup restore backup data2");
+    for number in 1..=3 {
+        group.restart(number);
+    }
+    group.wait_logged(2, "FMQ9852E").await;
+    eventually(async || group.try_run(2, "replica recover QM1 --from n2 --yes")).await;
+    group.switch_to(3).await;
+    assert_eq!(group.numbers("Q").await, [0, 1, 2]);
+}
