@@ -11,6 +11,7 @@ mod status;
 use std::time::Duration;
 
 use ferrymq_proto::status::CallError;
+use ferrymq_replica::Survey;
 use ferrymq_types::mqrccf::COMMAND_FAILED;
 use ferrymq_types::{QueueManagerName, ReasonCode};
 use tokio::sync::oneshot;
@@ -52,6 +53,17 @@ async fn check_recovery(node: &Node, name: &QueueManagerName) -> Result<(), Stri
             return Ok(());
         }
         tokio::time::sleep(POLL_INTERVAL).await;
+    }
+}
+
+/// An empty replica may begin a new group only if all others are known to be empty too.
+async fn check_empty_recovery(node: &Node, name: &QueueManagerName) -> Result<(), String> {
+    let nodes = placement::wanted(node, name);
+    match node.replicas().survey(name.as_str(), &nodes).await {
+        Survey::NoGroup => Ok(()),
+        Survey::Exists | Survey::Unknown(_) => Err(format!(
+            "the replica of {name} on this node is empty; recover on a node that has its messages, or restore a backup here first"
+        )),
     }
 }
 

@@ -14,12 +14,13 @@ use super::directory::ReplicaDirectory;
 use super::placement::wanted;
 use super::registry::Order;
 use super::roles::{Duties, Exit, Roles};
-use super::{POLL_INTERVAL, check_recovery, has_quorum_elsewhere};
+use super::{check_empty_recovery, check_recovery, has_quorum_elsewhere};
 use crate::channels::with_causes;
 use crate::engine_thread::Conversion;
 use crate::node::{Node, supervisor};
 
-/// The pause after a failure doubles up to this.
+/// After a setback the pause is a quarter of the time that the replica has been down, within these bounds.
+const RETRY_PAUSE_MIN: Duration = Duration::from_millis(100);
 const RETRY_PAUSE_MAX: Duration = Duration::from_secs(4);
 
 /// Why a replica does not run.
@@ -67,7 +68,7 @@ impl ReplicaTask {
         if let Some(single) = single {
             self.duties.engine = single.await.ok().flatten();
         }
-        let mut pause = POLL_INTERVAL;
+        let mut down_since = Instant::now();
         while !self.node.is_stopping() {
             let since = Instant::now();
             let result = match self.plan().await {
@@ -75,13 +76,17 @@ impl ReplicaTask {
                 Ok(None) => break,
                 Err(setback) => Err(setback),
             };
-            if since.elapsed() > RETRY_PAUSE_MAX {
-                pause = POLL_INTERVAL;
+            if since.elapsed() > RETRY_PAUSE_MAX && !matches!(result, Err(Setback::Waiting(_))) {
+                down_since = Instant::now();
             }
             if let Err(setback) = result {
-                self.handle(setback).await;
-                self.wait(pause).await;
-                pause = (pause * 2).min(RETRY_PAUSE_MAX);
+                let down_for = down_since.elapsed();
+                // In every conversion the other nodes need a moment to create their replicas.
+                if !matches!(setback, Setback::Waiting(_)) || down_for > RETRY_PAUSE_MAX {
+                    self.handle(setback).await;
+                }
+                self.wait((down_for / 4).clamp(RETRY_PAUSE_MIN, RETRY_PAUSE_MAX))
+                    .await;
             }
         }
         self.node.replication().set_problem(&self.name, None);
@@ -96,6 +101,11 @@ impl ReplicaTask {
             None => self.directory.run(ReplicaDirectory::inspect).await?,
         };
         if self.duties.recovery.is_some() {
+            if matches!(kind, StoreKind::Empty) {
+                check_empty_recovery(&self.node, name)
+                    .await
+                    .map_err(Setback::Failed)?;
+            }
             return Ok(Some(Start::Force));
         }
         match kind {
@@ -174,6 +184,12 @@ impl ReplicaTask {
         let why = match setback {
             // A single copy goes on serving meanwhile.
             Setback::Waiting(why) => {
+                if node
+                    .local(qmgr)
+                    .is_some_and(|local| local.handle.ended().is_cancelled())
+                {
+                    self.duties.stop_engine(node, qmgr).await;
+                }
                 if node.replication().set_problem(qmgr, Some(&why)) {
                     info!(id = "FMQ9859I", %qmgr, "{why}");
                 }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use ferrymq_replica::{Ended, Leadership, MemberStatus, Replica, ReplicaStore, Role, Survey};
+use ferrymq_replica::{Ended, Leadership, MemberStatus, Replica, ReplicaStore, Role};
 use ferrymq_types::{Epoch, QueueManagerName};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{sleep, timeout};
@@ -12,7 +12,7 @@ use tracing::{error, info, warn};
 use super::placement::wanted;
 use super::registry::Order;
 use super::status::node_name;
-use super::{Note, POLL_INTERVAL, ReplicationStatus, check_recovery};
+use super::{Note, POLL_INTERVAL, ReplicationStatus, check_empty_recovery, check_recovery};
 use crate::autoconfig;
 use crate::channels::with_causes;
 use crate::engine_thread::GroupCommit;
@@ -337,21 +337,10 @@ impl Roles<'_> {
         }
     }
 
-    /// An empty replica must not displace one that has messages.
     async fn check_survivor(&self) -> Result<(), String> {
-        let (node, name) = (self.node, self.name);
-        check_recovery(node, name).await?;
-        if self.store.state().epoch == Epoch::ZERO
-            && !matches!(
-                node.replicas()
-                    .survey(name.as_str(), &wanted(node, name))
-                    .await,
-                Survey::NoGroup
-            )
-        {
-            return Err(format!(
-                "the replica of {name} on this node is empty; recover on a node that has its messages, or restore a backup here first"
-            ));
+        check_recovery(self.node, self.name).await?;
+        if self.store.state().epoch == Epoch::ZERO {
+            check_empty_recovery(self.node, self.name).await?;
         }
         Ok(())
     }
