@@ -1,6 +1,6 @@
 //! Planned changes: from one copy to three, handovers, and moving a replica to another node.
 
-use ferrymq_client::wire;
+use ferrymq_client::{Client, wire};
 use ferrymq_tests::cluster::Nodes;
 use ferrymq_tests::traffic::{get_from, put_to};
 
@@ -24,12 +24,12 @@ async fn single_copy(count: usize) -> Group {
 async fn a_running_queue_manager_is_converted_with_its_messages_and_sessions() {
     let mut group = single_copy(3).await;
     for (list, expected) in [("n1,n2,n9", "n1, n2, n3"), ("n2", "must include node n1")] {
-        let refusal = group
-            .nodes
-            .mqsc(1, 1, &format!("ALTER QMGR REPLICAS({list})"))
-            .await
-            .unwrap_err();
-        assert!(refusal.contains(expected), "{refusal}");
+        let command = format!("ALTER QMGR REPLICAS({list})");
+        eventually(async || {
+            let refusal = group.nodes.mqsc(1, 1, &command).await.unwrap_err();
+            refusal.find(expected).ok_or(refusal)
+        })
+        .await;
     }
     group.mqsc("DEFINE QLOCAL(FAST) REPLACE").await;
     group.put_all("Q", 0..20).await;
@@ -93,6 +93,10 @@ async fn a_node_leaves_only_after_its_replica_has_moved() {
     group.in_sync().await;
     let refusal = group.try_run(4, "cluster leave n1 --yes").unwrap_err();
     assert!(refusal.contains("holds a replica of QM1"), "{refusal}");
+    let refusal = group
+        .try_run(3, "replica recover QM1 --from n3 --yes")
+        .unwrap_err();
+    assert!(refusal.contains("has a majority"), "{refusal}");
 
     group.mqsc("ALTER QMGR REPLICAS(n2,n3,n4)").await;
     group.wait_logged(1, "FMQ9854I").await;
@@ -100,5 +104,15 @@ async fn a_node_leaves_only_after_its_replica_has_moved() {
     group.in_sync().await;
     group.switch_to(4).await;
     assert_eq!(group.numbers("Q").await, [0, 1, 2, 3, 4]);
+    // Without a name, node 1 means QM1, although the node that it forwards to would mean QM4.
+    let shown = eventually(async || {
+        let client = Client::connect(&group.nodes.administrator(1))
+            .await
+            .unwrap();
+        let answer = client.admin().run_mqsc("", "DISPLAY QMGR").await;
+        answer.map_err(|error| error.to_string())
+    })
+    .await;
+    assert!(shown.lines.concat().contains("QMNAME(QM1)"), "{shown:?}");
     eventually(async || group.try_run(4, "cluster leave n1 --yes")).await;
 }

@@ -9,6 +9,31 @@ use ferrymq_types::ReasonCode;
 
 use crate::support::{Group, eventually, is_failover, numbered};
 
+// Starting a group takes longer than a failover, so each test runs two scenarios.
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn messages_and_definitions_survive_failovers() {
+    let mut group = Group::start().await;
+    Box::pin(stored_state_survives_the_death_of_the_active_replica(
+        &mut group,
+    ))
+    .await;
+    Box::pin(the_successor_has_the_last_definitions(&mut group)).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn a_leader_without_a_majority_is_fenced() {
+    let mut group = Group::start().await;
+    Box::pin(a_paused_leader_acknowledges_nothing_and_hands_out_nothing(
+        &mut group,
+    ))
+    .await;
+    Box::pin(without_a_majority_calls_fail_clearly_until_it_is_back(
+        &mut group,
+    ))
+    .await;
+}
+
 async fn back_out_first(group: &Group, queue: &str) {
     let fail = async |client: &Client| {
         let session = client.session().await?;
@@ -43,9 +68,7 @@ async fn resolve(group: &Group, number: u32) -> wire::UnitOfWorkState {
     resolved.expect("resolve").state()
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn stored_state_survives_the_death_of_the_active_replica() {
-    let mut group = Group::start().await;
+async fn stored_state_survives_the_death_of_the_active_replica(group: &mut Group) {
     for queue in ["LATER", "NEWS", "ORDERS"] {
         group.mqsc(&format!("DEFINE QLOCAL({queue}) REPLACE")).await;
     }
@@ -53,7 +76,7 @@ async fn stored_state_survives_the_death_of_the_active_replica() {
         .mqsc("DEFINE REDELIVERY('ORDERS') REPLACE MAXFAIL(1) DLQMODE(INDIVIDUAL)")
         .await;
     group.put_all("Q", 0..10).await;
-    back_out_first(&group, "Q").await;
+    back_out_first(group, "Q").await;
     let delayed = wire::PutRequest {
         delivery_delay_ms: 3_600_000,
         ..numbered("LATER", 0)
@@ -61,7 +84,7 @@ async fn stored_state_survives_the_death_of_the_active_replica() {
     group
         .call(async |client| client.put(delayed.clone()).await)
         .await
-        .unwrap();
+        .expect("the call succeeds");
     group
         .call(async |client| {
             client
@@ -73,26 +96,33 @@ async fn stored_state_survives_the_death_of_the_active_replica() {
                 .await
         })
         .await
-        .unwrap();
+        .expect("the call succeeds");
     group.put_all("ORDERS", 0..1).await;
-    back_out_first(&group, "ORDERS").await;
+    back_out_first(group, "ORDERS").await;
     eventually(async || group.try_run(2, "dlq jobs plan DLQ.ORDERS --why fixed")).await;
-    assert_eq!(resolve(&group, 50).await, wire::UnitOfWorkState::BackedOut);
+    assert_eq!(resolve(group, 50).await, wire::UnitOfWorkState::BackedOut);
     let before = group.browse("Q").await;
-    assert!(before[0].descriptor.as_ref().unwrap().backout_count > 0);
+    assert!(
+        before[0]
+            .descriptor
+            .as_ref()
+            .expect("a descriptor")
+            .backout_count
+            > 0
+    );
     let uncommitted = async |client: &Client| {
         let session = client.session().await?;
         let unit = session.begin(None).await?;
         session.put(put_to("Q", "message 99"), Some(unit)).await?;
         Ok(session)
     };
-    let _session = group.call(uncommitted).await.unwrap();
+    let _session = group.call(uncommitted).await.expect("the call succeeds");
 
     let (old, _) = group.active().await;
     group.kill(old);
 
     assert_eq!(group.browse("Q").await, before);
-    assert_eq!(resolve(&group, 9).await, wire::UnitOfWorkState::Committed);
+    assert_eq!(resolve(group, 9).await, wire::UnitOfWorkState::Committed);
     let late = group
         .call(async |client| client.put(numbered("Q", 50)).await)
         .await;
@@ -107,7 +137,7 @@ async fn stored_state_survives_the_death_of_the_active_replica() {
         .browse("Q")
         .await
         .into_iter()
-        .map(|m| m.descriptor.unwrap().message_id)
+        .map(|m| m.descriptor.expect("a descriptor").message_id)
         .collect();
     assert_eq!(ids.len(), 15);
 
@@ -121,7 +151,7 @@ async fn stored_state_survives_the_death_of_the_active_replica() {
         group
             .call(async |client| client.get(get_from("LATER")).await)
             .await
-            .unwrap(),
+            .expect("the call succeeds"),
         None
     );
     let publication = wire::PutRequest {
@@ -131,7 +161,7 @@ async fn stored_state_survives_the_death_of_the_active_replica() {
     group
         .call(async |client| client.put(publication.clone()).await)
         .await
-        .unwrap();
+        .expect("the call succeeds");
     assert_eq!(group.numbers("NEWS").await, [3]);
 
     let standby = group.others(group.active().await.0)[0];
@@ -145,11 +175,10 @@ async fn stored_state_survives_the_death_of_the_active_replica() {
     })
     .await;
     assert_eq!(group.numbers("ORDERS").await, [0]);
+    group.restart(old);
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn the_successor_has_the_last_definitions() {
-    let mut group = Group::start().await;
+async fn the_successor_has_the_last_definitions(group: &mut Group) {
     group.mqsc("DEFINE QLOCAL(OLD) REPLACE").await;
     group
         .mqsc("SET AUTHREC OBJTYPE(QMGR) PRINCIPAL('app') AUTHADD(CONNECT)")
@@ -181,18 +210,16 @@ async fn the_successor_has_the_last_definitions() {
         ("OLD", ReasonCode::UNKNOWN_OBJECT_NAME),
     ] {
         let refused = group
-            .call(async |client| client.put(numbered(queue, 1)).await)
+            .call(async |client| client.put(numbered(queue, 100)).await)
             .await;
-        assert_eq!(refused.unwrap_err().reason(), reason);
+        assert_eq!(refused.expect_err("the call is refused").reason(), reason);
     }
     assert_eq!(group.numbers("NEW").await, [0]);
     group.mqsc("DEFINE QLOCAL(OLD) REPLACE").await;
     assert!(group.browse("OLD").await.is_empty());
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn a_paused_leader_acknowledges_nothing_and_hands_out_nothing() {
-    let mut group = Group::start().await;
+async fn a_paused_leader_acknowledges_nothing_and_hands_out_nothing(group: &mut Group) {
     group.put_all("Q", 0..1).await;
     let (old, session, unit) = eventually(async || {
         let (old, client) = group.active().await;
@@ -202,6 +229,7 @@ async fn a_paused_leader_acknowledges_nothing_and_hands_out_nothing() {
     })
     .await;
     group.pause(old);
+    group.active().await;
     group.mqsc("CLEAR QLOCAL(Q)").await;
     group.put_all("Q", 1..2).await;
 
@@ -209,18 +237,20 @@ async fn a_paused_leader_acknowledges_nothing_and_hands_out_nothing() {
     let get = session.send_get(get_from("Q"), Some(unit)).await;
     let put = session.send_put(numbered("Q", 2), None).await;
     group.resume(old);
-    let get = async { get?.wait().await }.await.unwrap_err();
-    let put = async { put?.wait().await }.await.unwrap_err();
+    let get = async { get?.wait().await }
+        .await
+        .expect_err("the call is refused");
+    let put = async { put?.wait().await }
+        .await
+        .expect_err("the call is refused");
     assert!(is_failover(&get) && is_failover(&put), "{get}; {put}");
 
     group.switch_to(old).await;
     assert_eq!(group.numbers("Q").await, [1]);
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn without_a_majority_calls_fail_clearly_until_it_is_back() {
-    let mut group = Group::start().await;
-    group.put_all("Q", 0..3).await;
+async fn without_a_majority_calls_fail_clearly_until_it_is_back(group: &mut Group) {
+    group.put_all("Q", 2..3).await;
     let (active, client) = group.active().await;
     let others = group.others(active);
     for number in &others {
@@ -235,10 +265,13 @@ async fn without_a_majority_calls_fail_clearly_until_it_is_back() {
         client.get(unknown),
         group.nodes.mqsc(active, 1, "DISPLAY QLOCAL(Q)")
     );
-    assert!(is_failover(&get.unwrap_err()));
-    display.unwrap_err();
+    assert!(is_failover(&get.expect_err("the call is refused")));
+    display.expect_err("the call is refused");
     eventually(async || {
-        let error = client.put(numbered("Q", 3)).await.unwrap_err();
+        let error = client
+            .put(numbered("Q", 3))
+            .await
+            .expect_err("the call is refused");
         let text = error.to_string();
         let is_clear = error.reason() == ReasonCode::Q_MGR_NOT_AVAILABLE
             && text.contains("no majority of its nodes (n1, n2, n3)");
@@ -248,5 +281,5 @@ async fn without_a_majority_calls_fail_clearly_until_it_is_back() {
 
     group.restart(others[0]);
     group.put_all("Q", 3..5).await;
-    assert_eq!(group.numbers("Q").await, [0, 1, 2, 3, 4]);
+    assert_eq!(group.numbers("Q").await, [1, 2, 3, 4]);
 }

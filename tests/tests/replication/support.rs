@@ -11,6 +11,8 @@ use ferrymq_tests::cluster::{Nodes, PATIENCE};
 use ferrymq_tests::command_line::check;
 use ferrymq_tests::traffic::put_to;
 use nix::sys::signal::Signal;
+use nix::sys::wait::{WaitPidFlag, waitpid};
+use nix::unistd::Pid;
 
 /// What a call may fail with while the active replica changes.
 const FAILOVER_REASONS: [u32; 8] = [2009, 2059, 2161, 2162, 2538, 2543, 9002, 9007];
@@ -95,6 +97,8 @@ impl Group {
 
     pub(crate) fn pause(&mut self, number: usize) {
         self.nodes.signal(number, Signal::SIGSTOP);
+        let pid = Pid::from_raw(self.nodes.process_id(number).cast_signed());
+        waitpid(pid, Some(WaitPidFlag::WUNTRACED)).expect("it stops");
         self.up.retain(|n| *n != number);
     }
 
