@@ -96,7 +96,8 @@ impl DeadLetters {
         queue: ObjectId,
         sequence: Sequence,
     ) {
-        let cause = "retry cycles exhausted; POISONACT(FAULT) stopped the queue";
+        // Causes are hashed and matched by rules, so their text is part of the interface.
+        let cause = "it used up its cycles and stopped the queue";
         let failed = Failed::new(ReasonCode::QUEUE_FAULTED, cause, "");
         // The account says how it came here.
         self.hold_recovered(queues, queue, sequence, failed, true);

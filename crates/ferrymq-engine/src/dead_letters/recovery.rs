@@ -40,7 +40,7 @@ impl DeadLetters {
                 self.last_causes.insert(sequence, failed);
             }
             if queues.is_poisoned(catalog, queue, &entry) {
-                let cause = "the queue manager ended during delivery";
+                let cause = "the queue manager ended while somebody had it";
                 let failed = Failed::new(BACKOUT_THRESHOLD_REACHED, cause, "");
                 self.hold_recovered(queues, queue, sequence, failed, false);
                 continue;
