@@ -14,6 +14,9 @@ use crate::handle::Inner;
 /// How long the leader waits before it asks nodes again that are down or run an older release.
 const ASK_PAUSE: Duration = Duration::from_secs(2);
 
+/// The first pause, which doubles up to [`ASK_PAUSE`]: the nodes of a new cluster start within moments of each other.
+const FIRST_ASK_PAUSE: Duration = Duration::from_millis(50);
+
 /// The newest version of commands that a node understands, by what it says. Releases that say nothing understand the first ones.
 pub(crate) fn understood(said: u32) -> u32 {
     said.max(Command::VERSION_AT_FIRST)
@@ -40,6 +43,7 @@ impl Inner {
     /// While this node leads, it notes in the log which commands all nodes understand, until those are all that it knows itself.
     pub(crate) async fn raise_version(self: Arc<Self>) {
         let mut metrics = self.raft.metrics();
+        let mut pause = FIRST_ASK_PAUSE;
         while self.command_version() < Command::VERSION {
             if metrics.borrow_watched().current_leader != Some(self.config.node) {
                 if metrics.changed().await.is_err() {
@@ -54,7 +58,8 @@ impl Inner {
                 drop(self.propose_here(raised, self.config.propose_timeout).await);
             }
             if self.command_version() == before {
-                sleep(ASK_PAUSE).await;
+                sleep(pause).await;
+                pause = pause.saturating_mul(2).min(ASK_PAUSE);
             } else {
                 let version = self.command_version();
                 tracing::info!(
