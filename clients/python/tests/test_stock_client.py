@@ -70,14 +70,24 @@ def test_the_packaged_stubs_match_the_proto_file(generated, name):
     assert is_current, "regenerate the stubs as clients/python/README.md describes"
 
 
-@pytest.mark.parametrize("deadline", [0.05, 1])
+# Only the node enforces the short deadline. A busy machine can delay a response in transit by more
+# than that, and a client that gives up then loses the message, as documented.
+@pytest.mark.parametrize(
+    "deadline",
+    [{"metadata": [*METADATA, ("grpc-timeout", "50m")]}, {"metadata": METADATA, "timeout": 1}],
+)
 def test_a_get_that_waits_up_to_its_deadline_loses_nothing(stub, qm1, queue, deadline):
+    # The node ends a longer wait itself, before the deadline.
+    endless = pb.GetRequest(queue=queue, wait_ms=PATIENCE * 2000)
+    wait_until(lambda: stub.Get.future(endless, **deadline).exception(PATIENCE) is None)
+    # The server's gRPC library reports its own timeout as CANCELLED.
+    timeouts = (grpc.StatusCode.DEADLINE_EXCEEDED, grpc.StatusCode.CANCELLED)
     sent, got = [str(number) for number in range(100)], []
     producer = background(lambda: [put(stub, queue, text.encode()) for text in sent])
     while not producer.done():
         request = pb.GetRequest(queue=queue, wait_ms=1000)
-        call = stub.Get.future(request, metadata=METADATA, timeout=deadline)
-        if call.code() != grpc.StatusCode.DEADLINE_EXCEEDED and call.result().HasField("message"):
+        call = stub.Get.future(request, **deadline)
+        if call.code() not in timeouts and call.result().HasField("message"):
             got.append(call.result().message.data.decode())
     producer.result()
     wait_until(lambda: sorted(got + qm1.texts(queue)) == sorted(sent))
