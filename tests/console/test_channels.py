@@ -1,5 +1,6 @@
 """The live map, channel control, and a node that is down."""
 
+import os
 import signal
 from itertools import combinations
 
@@ -72,6 +73,7 @@ def test_a_dead_node_is_shown_and_its_in_doubt_batch_is_resolved(
     eventually(target.bodies, ["confirmed"])
     eventually(in_doubt, False)
     cluster.processes["QM3"].send_signal(signal.SIGSTOP)
+    os.waitpid(cluster.processes["QM3"].pid, os.WUNTRACED)
     try:
         source.put("in doubt")
         eventually(in_doubt, True)

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from nodes import PASSWORD, Cluster, Http
+from nodes import PASSWORD, Cluster, Http, eventually
 
 
 def tokens(console: Http) -> dict[str, str]:
@@ -119,4 +119,4 @@ def test_each_role_has_the_same_rights_in_console_and_rest(
             with response:
                 expected = response.ok if action in allowed else response.status_code == 403
                 assert expected, (action, response.url, response.status_code)
-    assert queue.dlq.bodies() == ([] if "retry" in allowed else ["secret"])
+    eventually(queue.dlq.bodies, [] if "retry" in allowed else ["secret"])

@@ -37,6 +37,12 @@ fn port() -> u16 {
     NEXT_PORT.fetch_add(1, Ordering::Relaxed)
 }
 
+/// A loopback address and port that nothing else takes, even while its listener is stopped.
+#[must_use]
+pub fn private_address() -> SocketAddr {
+    SocketAddr::new(address(), port())
+}
+
 /// The executable under test: `FERRYMQ_BIN`, or `ferrymq` beside the test executable.
 ///
 /// # Panics
@@ -106,6 +112,8 @@ impl Nodes {
         let mut nodes = Self::prepare(2, false).await;
         for number in [1, 2] {
             nodes.start(number);
+        }
+        for number in [1, 2] {
             nodes.wait_up(number).await;
         }
         nodes.link(1, 2).await;
@@ -184,8 +192,8 @@ impl Nodes {
         let number = self.nodes.len() + 1;
         let node = Node {
             number,
-            mq: SocketAddr::new(address(), port()),
-            peer: SocketAddr::new(address(), port()),
+            mq: private_address(),
+            peer: private_address(),
             host: None,
             child: None,
         };
@@ -455,10 +463,15 @@ impl Nodes {
     /// Never: the names are good.
     #[must_use]
     pub fn application_as(&self, number: usize, name: &str) -> ConnectOptions {
+        // One deadline for all calls of the client. It is short only where a faulty network can swallow a connection attempt.
+        let timeout = match self.node(number).host {
+            Some(_) => Duration::from_secs(10),
+            None => 4 * PATIENCE,
+        };
         ConnectOptions {
             channel: Some(ChannelName::new("APP.SVRCONN").expect("a name")),
             application: Some("test".into()),
-            timeout: Some(Duration::from_secs(10)),
+            timeout: Some(timeout),
             ..self.options(number, name)
         }
     }
@@ -491,14 +504,40 @@ impl Nodes {
         }
     }
 
-    /// Runs a command that has to succeed on `QM<number>`.
+    /// Runs a command that has to succeed on `QM<number>`. Waits out two refusals that change nothing: an election is in progress,
+    /// or a new cluster has not yet enabled the commands of this release.
     ///
     /// # Panics
     /// If it does not.
     pub async fn define(&self, number: usize, command: &str) -> String {
-        match self.mqsc(number, number, command).await {
-            Ok(report) => report,
-            Err(report) => panic!("{command}: {report}"),
+        let start = Instant::now();
+        loop {
+            let report = match self.mqsc(number, number, command).await {
+                Ok(report) => return report,
+                Err(report) => report,
+            };
+            let is_early = report.contains("FMQRC_NO_QUORUM") || report.contains("FMQ8050E");
+            assert!(
+                is_early && start.elapsed() < PATIENCE,
+                "{command}: {report}"
+            );
+            tokio::time::sleep(Duration::from_millis(50)).await;
+        }
+    }
+
+    /// Waits until the output of node `number` contains `text`, and returns all of it.
+    ///
+    /// # Panics
+    /// If it does not, in time.
+    pub async fn wait_logged(&self, number: usize, text: &str) -> String {
+        let start = Instant::now();
+        loop {
+            let log = std::fs::read_to_string(self.log(number)).expect("read the log");
+            if log.contains(text) {
+                return log;
+            }
+            assert!(start.elapsed() < PATIENCE, "{text} is not in the log");
+            tokio::time::sleep(Duration::from_millis(20)).await;
         }
     }
 

@@ -18,19 +18,6 @@ async fn wait_for(nodes: &Nodes, number: usize, keyword: &str, wanted: &str) {
     nodes.wait_for(number, display, keyword, wanted).await;
 }
 
-/// Waits until a node has written a message with this id to its log.
-async fn wait_logged(nodes: &Nodes, number: usize, id: &str) {
-    let start = Instant::now();
-    loop {
-        let log = std::fs::read_to_string(nodes.log(number)).expect("the log");
-        if log.contains(id) {
-            return;
-        }
-        assert!(start.elapsed() < PATIENCE, "{id} is not in the log");
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    }
-}
-
 async fn send(nodes: &Nodes, text: &str) {
     let client = Client::connect(&nodes.application(1))
         .await
@@ -103,7 +90,7 @@ async fn rule_13_reset_channel_begins_anew_with_the_number_that_is_given() {
     wait_for(&nodes, 1, "STATUS", "STOPPED").await;
     nodes.define(2, "RESET CHANNEL(QM1.TO.QM2) SEQNUM(7)").await;
     nodes.define(1, "START CHANNEL(QM1.TO.QM2)").await;
-    wait_logged(&nodes, 2, "AMQ9526E").await;
+    nodes.wait_logged(2, "AMQ9526E").await;
     wait_for(&nodes, 1, "STATUS", "STOPPED").await;
     nodes
         .define(2, "RESET CHANNEL(QM1.TO.QM2) SEQNUM(501)")
@@ -251,14 +238,14 @@ async fn regression_force_breaks_off_at_once_though_the_partner_reads_nothing() 
     wait_for(&nodes, 1, "STATUS", "STOPPED").await;
     assert!(start.elapsed() < PATIENCE / 2, "{:?}", start.elapsed());
     // What was taken from the transmission queue and never left is lost, and said to be.
-    wait_logged(&nodes, 1, "FMQ9805").await;
+    nodes.wait_logged(1, "FMQ9805").await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn regression_a_node_that_ends_says_which_fast_messages_are_lost_with_its_channels() {
     let mut nodes = held_up().await;
     tokio::task::block_in_place(|| nodes.terminate(1));
-    wait_logged(&nodes, 1, "FMQ9805").await;
+    nodes.wait_logged(1, "FMQ9805").await;
 }
 
 /// A sender that was killed after it asked for the confirmation of a batch: whether the partner has it is not known here.
@@ -274,7 +261,8 @@ async fn in_doubt() -> Option<Nodes> {
     let crash = ("FERRYMQ_CRASH_AT", "channel.before_send:3");
     nodes.start_with(1, &binary, &[crash]);
     nodes.wait_up(1).await;
-    nodes.define(1, "START CHANNEL(QM1.TO.QM2)").await;
+    // The abort may come before the response.
+    drop(nodes.mqsc(1, 1, "START CHANNEL(QM1.TO.QM2)").await);
     let status = tokio::task::block_in_place(|| nodes.wait_ended(1));
     assert!(!status.success(), "the node ends by an abort");
     // The partner is away, so that the channel stays in doubt.
@@ -336,7 +324,7 @@ async fn rule_12_resolve_commit_deletes_the_batch_in_doubt_and_a_wrong_choice_is
     nodes.start(2);
     nodes.wait_up(2).await;
     nodes.define(1, "START CHANNEL(QM1.TO.QM2)").await;
-    wait_logged(&nodes, 1, "AMQ9526E").await;
+    nodes.wait_logged(1, "AMQ9526E").await;
     wait_for(&nodes, 1, "STATUS", "STOPPED").await;
     nodes.define(1, "RESET CHANNEL(QM1.TO.QM2)").await;
     nodes.define(1, "START CHANNEL(QM1.TO.QM2)").await;

@@ -515,7 +515,7 @@ fn a_load_reports_what_was_lost_doubled_or_damaged() {
     let dev = Dev::start(&home);
     dev.check(&["mqsc", "QM1", "-e", "DEFINE QLOCAL(LOAD)"], 0);
     let load = |verb: &str, more: &[&str], code| {
-        let mut words = vec!["bench", verb, "--queue", "LOAD", "--idle", "300ms"];
+        let mut words = vec!["bench", verb, "--queue", "LOAD", "--idle", "2s"];
         words.extend(["-o", "json"]);
         words.extend(if more.contains(&"--messages") {
             &[][..]
@@ -574,7 +574,7 @@ fn a_load_whose_messages_somebody_else_gets_ends_and_says_so() {
             .expect("run ferrymq");
         wait_until_open(&dev, stolen_from);
         let words = ["bench", verb, "--queue", "LOAD", "--messages", "50"];
-        let more = ["--idle", "500ms", "--verify", "-o", "json"];
+        let more = ["--idle", "2s", "--verify", "-o", "json"];
         let report = json(&dev.check(&[&words[..], &more[..]].concat(), 1).0);
         let lost = report["verified"]["lost"].as_u64();
         assert!(lost >= Some(1), "{verb}: {report}");

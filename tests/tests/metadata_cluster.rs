@@ -149,8 +149,8 @@ async fn inv_r7_what_is_new_is_used_once_the_last_node_understands_it() {
 #[tokio::test(flavor = "multi_thread")]
 async fn inv_r3_without_a_majority_changes_are_refused_with_9001_and_reads_go_on() {
     let mut cluster = Cluster::start(3, impatient).await;
-    cluster.node(1).propose(&create()).await.unwrap();
-    let index = cluster.node(1).propose(&define(1)).await.unwrap().index;
+    taken(cluster.node(1), &create()).await;
+    let index = taken(cluster.node(1), &define(1)).await.index;
     let before = cluster.agreed(index).await;
     let leader = cluster.has_leader(1).await;
     let others: Vec<u64> = (1..=3).filter(|id| *id != leader).collect();
@@ -186,7 +186,7 @@ async fn inv_r3_without_a_majority_changes_are_refused_with_9001_and_reads_go_on
 #[tokio::test(flavor = "multi_thread")]
 async fn inv_r5_a_leader_that_was_cut_off_serves_nothing_as_leader_and_follows_when_it_is_back() {
     let cluster = Cluster::start(3, impatient).await;
-    cluster.node(1).propose(&create()).await.unwrap();
+    taken(cluster.node(1), &create()).await;
     let old = cluster.has_leader(1).await;
     let rest: Vec<u64> = (1..=3).filter(|id| *id != old).collect();
     cluster.isolate(old, true);
@@ -268,7 +268,7 @@ async fn inv_r6_a_node_that_lags_behind_the_log_gets_a_snapshot() {
 #[tokio::test(flavor = "multi_thread")]
 async fn inv_r4_an_emptied_data_directory_under_an_old_id_is_refused() {
     let mut cluster = Cluster::start(3, impatient).await;
-    let done = cluster.node(1).propose(&create()).await.unwrap();
+    let done = taken(cluster.node(1), &create()).await;
     cluster.agreed(done.index).await;
     cluster.stop(1).await;
     std::fs::remove_dir_all(cluster.directory(1)).unwrap();
@@ -314,7 +314,7 @@ async fn a_node_of_another_cluster_or_with_anothers_certificate_is_refused() {
         .await;
     assert_eq!(cluster.node(1).bootstrap().await, Ok(true));
     cluster.leader_of(&[1, 2]).await;
-    cluster.node(2).propose(&create()).await.unwrap();
+    taken(cluster.node(2), &create()).await;
     let problem = problem_of_third(&cluster).await;
     assert!(problem.contains("not authorised"), "{problem}");
     assert_eq!(cluster.node(3).status().last_index, None);
@@ -333,7 +333,7 @@ async fn a_node_of_another_cluster_or_with_anothers_certificate_is_refused() {
 
     // As it should be.
     cluster.restart(3).await;
-    let done = cluster.node(1).propose(&define(1)).await.unwrap();
+    let done = taken(cluster.node(1), &define(1)).await;
     assert!(has(&*cluster.agreed(done.index).await, 1));
     cluster.end().await;
 }

@@ -114,7 +114,7 @@ async fn others_than_monitors_read_no_metrics() {
     );
     nodes.start_with(1, &binary(), &[]);
     nodes.wait_up(1).await;
-    let log = fs::read_to_string(nodes.log(1)).expect("a log");
+    let log = nodes.wait_logged(1, "metrics are on ").await;
     let said = log
         .lines()
         .find_map(|line| line.strip_prefix("metrics are on 0.0.0.0:"));

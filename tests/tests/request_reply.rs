@@ -309,7 +309,9 @@ fn a_request_whose_reply_fails_is_backed_out_and_comes_again() {
     let mut replier = Replier::start(&home, &["reply", "DEV.QUEUE.1", "--exec", "exit 3"]);
     replier.wait_for_words("backed out");
     drop(replier);
-    let (shown, _) = dev.check(&["browse", "DEV.QUEUE.1", "-o", "json"], 0);
+    // The request may be locked until the node notices the lost connection.
+    let browse = ["browse", "DEV.QUEUE.1", "--wait=60s", "--limit=1", "-ojson"];
+    let (shown, _) = dev.check(&browse, 0);
     let backouts = json(&shown)["backout_count"].as_u64().expect("a number");
     assert!(backouts >= 2, "{shown}");
     dev.check(&once(&["--text", "at last"]), 0);

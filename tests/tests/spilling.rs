@@ -4,7 +4,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use ferrymq_client::wire::{Persistence, PutRequest};
-use ferrymq_client::{Client, ConnectOptions, Session};
+use ferrymq_client::{Client, Session};
 use ferrymq_tests::cluster::{Nodes, PATIENCE, binary};
 use ferrymq_tests::small_disk::SmallDisk;
 use ferrymq_tests::traffic::{get_from, put_to};
@@ -23,12 +23,7 @@ async fn start(nodes: &mut Nodes) -> Session {
         .define(1, "DEFINE QLOCAL(A) MAXDEPTH(1000000) REPLACE")
         .await;
     nodes.define(1, "DEFINE CHANNEL(APP.SVRCONN) CHLTYPE(SVRCONN) REPLACE SSLCIPH(ANY_TLS12_OR_HIGHER) SSLPEER('OU=Applications,O=FerryMQ')").await;
-    // For all that a test does with it.
-    let options = ConnectOptions {
-        timeout: Some(4 * PATIENCE),
-        ..nodes.application(1)
-    };
-    let client = Client::connect(&options).await;
+    let client = Client::connect(&nodes.application(1)).await;
     client
         .expect("connected")
         .session()
@@ -170,8 +165,7 @@ async fn at_the_limit_of_the_disk_puts_are_refused_with_2071_and_others_go_on() 
     };
     assert_eq!(refusal, ReasonCode::STORAGE_NOT_AVAILABLE);
     assert!(puts > 4_000, "{puts} fitted");
-    let log = std::fs::read_to_string(nodes.log(1)).expect("the log");
-    assert!(log.contains("FMQ9015E"), "{log}");
+    nodes.wait_logged(1, "FMQ9015E").await;
     // Persistent messages are not concerned.
     session
         .put(put_to("A", b"last".to_vec()), None)

@@ -91,12 +91,19 @@ fn newest_segment(nodes: &Nodes) -> PathBuf {
             let entry = entry.ok()?;
             let name = entry.file_name().to_string_lossy().into_owned();
             let modified = entry.metadata().ok()?.modified().ok()?;
-            name.starts_with("segment-")
-                .then(|| (modified, entry.path()))
+            // A spare segment is prepared in the background, possibly after the last put.
+            let has_records = || {
+                std::fs::read(entry.path()).is_ok_and(|bytes| bytes.chunks(4096).any(starts_record))
+            };
+            (name.starts_with("segment-") && has_records()).then(|| (modified, entry.path()))
         })
         .collect();
     segments.sort();
     segments.pop().expect("a segment").1
+}
+
+fn starts_record(block: &[u8]) -> bool {
+    block.get(16..18) == Some(b"FM")
 }
 
 fn find(haystack: &[u8], needle: &[u8]) -> Option<usize> {
@@ -186,9 +193,7 @@ async fn start_to_end(nodes: &mut Nodes, binary: &Path, variable: (&str, &str)) 
 /// Where the last record of a segment begins, and how long the segment is.
 fn last_record(segment: &Path) -> (u64, u64) {
     let bytes = std::fs::read(segment).expect("the segment");
-    let at = bytes
-        .chunks(4096)
-        .rposition(|block| block.get(16..18) == Some(b"FM"));
+    let at = bytes.chunks(4096).rposition(starts_record);
     let at = at.expect("a record") * 4096;
     (at as u64, bytes.len() as u64)
 }
@@ -440,6 +445,8 @@ async fn inv_s5_a_full_disk_refuses_puts_serves_gets_and_recovers_by_itself() {
         acknowledged.push_back(number);
     }
     acknowledged.push_back(next);
+    // In the order of the puts: a slow one was counted after later ones.
+    acknowledged.make_contiguous().sort_unstable();
     // Nothing is lost or repeated, after a crash either.
     nodes.kill(1);
     start(&mut nodes).await;

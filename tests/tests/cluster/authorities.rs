@@ -136,16 +136,10 @@ async fn two_applications_may_do_what_records_allow_each() {
     assert!(log.contains("AMQ8077W") && log.contains(why), "{log}");
     nodes.define(1, "ALTER QMGR AUTHOREV(ENABLED)").await;
     assert_eq!(put_get_browse(&nodes, "other").await, [2035, 2035, 0]);
-    let events = nodes.attribute(
-        1,
-        "DISPLAY QLOCAL(SYSTEM.ADMIN.QMGR.EVENT) CURDEPTH",
-        "CURDEPTH",
-    );
-    assert!(
-        events
-            .await
-            .is_some_and(|depth| depth.parse::<u32>().is_ok_and(|d| d >= 2))
-    );
+    let display = "DISPLAY QLOCAL(SYSTEM.ADMIN.QMGR.EVENT) WHERE(CURDEPTH GE 2)";
+    nodes
+        .wait_for(1, display, "QUEUE", "SYSTEM.ADMIN.QMGR.EVENT")
+        .await;
     let explained = nodes
         .define(
             1,
@@ -287,6 +281,10 @@ async fn a_receiver_puts_with_the_authority_of_its_user_and_of_the_message() {
             assert!(start.elapsed() < PATIENCE, "nothing comes to {queue}");
             tokio::time::sleep(std::time::Duration::from_millis(20)).await;
         }
+        // The depth includes an uncommitted batch, which CLEAR refuses.
+        nodes
+            .wait_for(2, "DISPLAY QLOCAL(QM1) CURDEPTH", "CURDEPTH", "0")
+            .await;
         nodes.define(1, &format!("CLEAR QLOCAL({queue})")).await;
     };
     // The queue manager's own authority, whatever records there are.

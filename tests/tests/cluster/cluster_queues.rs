@@ -30,7 +30,13 @@ async fn cluster() -> Nodes {
     for node in 2..=4 {
         nodes.define(node, "DEFINE QLOCAL(ORDERS) CLUSTER(HARBOUR) DEFBIND(NOTFIXED) DEFPSIST(YES) MAXDEPTH(1000000)").await;
     }
+    catch_up(&nodes).await;
     nodes
+}
+
+/// Waits until QM1 has the definitions made on other nodes: its own change is applied after them.
+async fn catch_up(nodes: &Nodes) {
+    nodes.define(1, "ALTER QMGR DESCR('current')").await;
 }
 
 /// Waits until an attribute on QM`node` is as it should be.
@@ -161,6 +167,12 @@ async fn a_cluster_queue_spreads_by_weight_and_survives_the_loss_of_a_place() {
         .collect();
     assert!((48..=52).contains(&share[2]), "{share:?}");
 
+    // Depths include uncommitted batches. An empty transmission queue means that they are committed.
+    for node in 2..=4 {
+        let queue = format!("DISPLAY QLOCAL(SYSTEM.CLUSTER.TRANSMIT.TO.QM{node}) CURDEPTH");
+        wait_for(&nodes, 1, &queue, "CURDEPTH", |d| d == "0").await;
+    }
+
     // Nothing is lost, nothing is there twice, and what was bound is where it belongs.
     let mut all = Vec::new();
     for node in 2..=4 {
@@ -174,10 +186,6 @@ async fn a_cluster_queue_spreads_by_weight_and_survives_the_loss_of_a_place() {
     }
     let different: BTreeSet<&String> = all.iter().collect();
     assert_eq!((all.len(), different.len()), (510, 510));
-    for node in 2..=4 {
-        let queue = format!("DISPLAY QLOCAL(SYSTEM.CLUSTER.TRANSMIT.TO.QM{node}) CURDEPTH");
-        wait_for(&nodes, 1, &queue, "CURDEPTH", |d| d == "0").await;
-    }
 
     // A machine that is gone for good is taken out of the cluster by another.
     nodes.kill(4);
@@ -200,6 +208,7 @@ async fn a_publication_reaches_subscriptions_at_other_queue_managers_once() {
     nodes.define(3, "DEFINE QLOCAL(NEWS)").await;
     let subscription = "DEFINE SUB(NEWS) TOPICSTR('ferry/#') DEST(NEWS)";
     nodes.define(3, subscription).await;
+    catch_up(&nodes).await;
     let client = Client::connect(&nodes.application(1)).await;
     let client = client.expect("connected");
     let session = client.session().await.expect("a session");
@@ -220,7 +229,11 @@ async fn a_publication_reaches_subscriptions_at_other_queue_managers_once() {
     let reader = Client::connect(&nodes.application(3)).await;
     let reader = reader.expect("connected");
     for body in ["late", "all on time"] {
-        let message = reader.get(get_from("NEWS")).await.expect("got");
+        let get = wire::GetRequest {
+            wait_ms: 60_000,
+            ..get_from("NEWS")
+        };
+        let message = reader.get(get).await.expect("got");
         assert_eq!(message.expect("a message").data, body);
     }
 }

@@ -27,12 +27,11 @@ async fn fault_p2_an_abort_at_a_named_point_loses_and_repeats_nothing() {
     };
     for (node, point) in POINTS {
         println!("{point} on node {node}");
-        let mut nodes = Nodes::prepare(2, false).await;
-        for number in [1, 2] {
-            nodes.start(number);
-            nodes.wait_up(number).await;
-        }
-        nodes.link(1, 2).await;
+        let mut nodes = Nodes::pair().await;
+        // Enough batches to reach every point, even if all messages are put before the channel starts.
+        nodes
+            .define(1, "ALTER CHANNEL(QM1.TO.QM2) CHLTYPE(SDR) BATCHSZ(5)")
+            .await;
         // The definitions are there: from now on the node counts how often it comes to the point.
         nodes.kill(node);
         nodes.start_with(node, &binary, &[("FERRYMQ_CRASH_AT", point)]);

@@ -68,7 +68,11 @@ async fn inv_c1_kills_at_random_moments_lose_and_repeat_nothing() {
         "each acknowledged message once, in order; around the difference: {:?}",
         first.map(|i| &got[i.saturating_sub(3)..(i + 5).min(got.len())])
     );
-    for (queue, node) in [("IN", 2), ("DLQ", 2), ("QM2", 1)] {
+    // The sender deletes its last batch only after the confirmation.
+    nodes
+        .wait_for(1, "DISPLAY QLOCAL(QM2) CURDEPTH", "CURDEPTH", "0")
+        .await;
+    for (queue, node) in [("IN", 2), ("DLQ", 2)] {
         let display = format!("DISPLAY QLOCAL({queue}) CURDEPTH");
         let depth = nodes.attribute(node, &display, "CURDEPTH").await;
         assert_eq!(

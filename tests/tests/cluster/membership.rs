@@ -131,7 +131,13 @@ async fn inv_r6_nodes_join_are_replaced_leave_and_die_and_no_definition_is_lost_
     healthy(&nodes, 1, 4).await;
 
     // The leader dies. It may be the node that is asked for the definitions.
-    let leading = leader(&nodes, 1).expect("somebody leads");
+    let start = Instant::now();
+    let leading = loop {
+        if let Some(leading) = leader(&nodes, 1) {
+            break leading;
+        }
+        assert!(start.elapsed() < PATIENCE, "no leader is elected");
+    };
     nodes.kill(leading);
     let other = if leading == 1 { 2 } else { 1 };
     let start = Instant::now();

@@ -32,7 +32,13 @@ async fn inv_r1_a_definition_survives_the_loss_of_the_leader() {
         .await
         .expect("defined");
     assert!(report.contains("AMQ8006I"), "{report}");
-    let leading = leader(&nodes, 1).await.expect("somebody leads");
+    let start = Instant::now();
+    let leading = loop {
+        if let Some(leading) = leader(&nodes, 1).await {
+            break leading;
+        }
+        assert!(start.elapsed() < PATIENCE, "no leader is elected");
+    };
     nodes.kill(leading);
     let rest: Vec<usize> = (1..=3).filter(|n| *n != leading).collect();
     // The rest elects a leader and takes definitions; the first answer may take an election.

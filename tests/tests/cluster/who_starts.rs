@@ -10,12 +10,7 @@ const TLS: &str = "SSLCIPH(ANY_TLS12_OR_HIGHER)";
 
 /// Two nodes whose channel from QM1 to QM2 has these types; `connects` names the ends that have a `CONNAME`.
 async fn two(from: &str, to: &str, connects: &[usize]) -> Nodes {
-    let mut nodes = Nodes::prepare(2, false).await;
-    for number in [1, 2] {
-        nodes.start(number);
-        nodes.wait_up(number).await;
-    }
-    nodes.link(1, 2).await;
+    let nodes = Nodes::pair().await;
     for (number, partner, of_type, own) in [
         (1, 2, from, "XMITQ(QM2)"),
         (2, 1, to, "MRRTY(3) MRTMR(100)"),
@@ -84,8 +79,9 @@ async fn every_message_arrives_once(nodes: &mut Nodes, starter: usize) {
         .expect("the consumer");
     let expected: Vec<String> = (0..COUNT).map(|n| n.to_string()).collect();
     assert_eq!(got, expected);
-    let depth = nodes.attribute(1, "DISPLAY QLOCAL(QM2) CURDEPTH", "CURDEPTH");
-    assert_eq!(depth.await.as_deref(), Some("0"));
+    nodes
+        .wait_for(1, "DISPLAY QLOCAL(QM2) CURDEPTH", "CURDEPTH", "0")
+        .await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

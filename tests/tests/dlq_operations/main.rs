@@ -132,6 +132,7 @@ fn eventually(mut condition: impl FnMut() -> bool) {
     let started = Instant::now();
     while !condition() {
         assert!(started.elapsed() < PATIENCE, "the condition never held");
+        std::thread::sleep(std::time::Duration::from_millis(20));
     }
 }
 

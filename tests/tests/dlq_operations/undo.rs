@@ -104,6 +104,7 @@ fn a_restored_message_is_not_killed_again_and_removed_ones_raise_no_alert() {
         &node.run(&format!("dlq show {id}")),
         "State: restored, on DLQ.Q",
     );
+    eventually(|| node.run("dlq alerts -o json").contains("urgent"));
     assert_has(&node.exits("dlq alerts --check", 1).0, "urgent");
 }
 

@@ -105,8 +105,12 @@ async fn a_lost_disk_is_replaced_from_a_backup() {
     nodes.start(3);
     assert!(!nodes.wait_ended(3).success());
     assert!(log(&nodes, 3).contains("cluster token --replace 3"));
-    let (health, _) = check(&nodes.run(1, &["cluster", "health"]), 1);
-    assert!(health.contains("2 of 3 voting nodes"), "{health}");
+    // A node that is slow to answer counts as missing too.
+    eventually("only n3 is missing", async || {
+        let (health, _) = check(&nodes.run(1, &["cluster", "health"]), 1);
+        health.contains("2 of 3 voting nodes")
+    })
+    .await;
     for steps in [[join, restore], [restore, join]] {
         nodes.lose_disk(3);
         run(&nodes, 1, "cluster token --replace n3 --out n3.token");

@@ -217,8 +217,13 @@ async fn memory_and_disk_space_return_after_a_drain() {
         words.nth(1).unwrap().parse::<u64>().unwrap() / 1024
     };
     let (client, before) = (node.client().await, mebibytes());
-    put_all(&client, "Q", 0..1500, 100_000).await;
-    assert!(mebibytes() > before + 100);
+    // A checkpoint may release memory before the last put.
+    let mut peak = 0;
+    for first in (0..1500).step_by(50) {
+        put_all(&client, "Q", first..first + 50, 100_000).await;
+        peak = peak.max(mebibytes());
+    }
+    assert!(peak > before + 100, "{before} MiB grew to {peak} MiB");
     eventually("a checkpoint", async || node.table_bytes() > 100_000_000).await;
     // All at once: no later allocation prompts the allocator to return the memory.
     node.mqsc("CLEAR QLOCAL(Q)");

@@ -75,7 +75,7 @@ async fn a_token_lets_in_one_machine_and_no_other_is_let_in() {
 #[tokio::test(flavor = "multi_thread")]
 async fn inv_r4_a_lost_disk_is_replaced_and_the_old_one_cannot_come_back_and_vote() {
     let mut cluster = Cluster::start(3, impatient).await;
-    cluster.node(1).propose(&create()).await.unwrap();
+    taken(cluster.node(1), &create()).await;
     cluster.lead_by(1).await;
     cluster.stop(3).await;
     // The same machine with the same name and certificate, and an empty disk.
@@ -121,7 +121,7 @@ async fn nodes_leave_the_leader_among_them_until_the_last_that_votes() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_without_which_there_would_be_no_majority_stays() {
     let mut cluster = Cluster::start(3, impatient).await;
-    cluster.node(1).propose(&create()).await.unwrap();
+    taken(cluster.node(1), &create()).await;
     cluster.lead_by(1).await;
     cluster.stop(3).await;
     let refused = cluster.node(1).remove(2).await.unwrap_err();
@@ -130,7 +130,7 @@ async fn a_node_without_which_there_would_be_no_majority_stays() {
     };
     assert!(why.contains("do not answer: [3]"), "{why}");
     cluster.node(1).remove(3).await.unwrap();
-    cluster.node(1).propose(&define(1)).await.unwrap();
+    taken(cluster.node(1), &define(1)).await;
     cluster.end().await;
 }
 

@@ -15,6 +15,7 @@ use ferrymq_metadata::{
 use ferrymq_objects::{Action, AttributeValue, Command, Definitions, ObjectKind};
 use ferrymq_store::StoreError;
 use ferrymq_store_rocksdb::{Durability, Kv, KvBatch, RocksOptions};
+use ferrymq_tests::cluster::private_address;
 use ferrymq_tls::authority::{Authority, CertificatePaths, Validity, parse_subject};
 use ferrymq_tls::{ClientVerification, RevocationPolicy, ServerRule, TlsFiles, TlsReloader};
 use ferrymq_transport::{
@@ -98,7 +99,7 @@ impl Site {
         let paths = CertificatePaths::in_directory(self.directory.path(), name);
         if !paths.key.exists() {
             let subject = parse_subject(&format!("CN={name},OU=Nodes,O=FerryMQ")).unwrap();
-            let hosts = ["127.0.0.1".to_owned()];
+            let hosts = [private_address().ip().to_string()];
             let issued = self.authority.issue_server(&subject, &hosts, validity());
             issued.unwrap().write(&paths).unwrap();
         }
@@ -245,7 +246,7 @@ impl Cluster {
     pub(crate) fn cold(count: u64, tune: fn(&mut MetadataConfig)) -> Cold {
         let site = Site::new();
         let listeners: Vec<Listener> = (1..=count)
-            .map(|id| bind(site.tls(&name(id)), "127.0.0.1:0"))
+            .map(|id| bind(site.tls(&name(id)), &private_address().to_string()))
             .collect();
         let members = (1..)
             .zip(&listeners)
@@ -318,7 +319,7 @@ impl Cluster {
         at: u64,
         replaces: Option<u64>,
     ) {
-        let listener = bind(self.site.tls(certificate), "127.0.0.1:0");
+        let listener = bind(self.site.tls(certificate), &private_address().to_string());
         let terms = TokenTerms {
             valid_for: LONG,
             replaces,

@@ -95,7 +95,11 @@ async fn stop_conn_ends_one_session_and_backs_out_its_work() {
     let mut get = get_from("Q");
     get.wait_ms = 60_000;
     assert_eq!(sibling.get(get, None).await.unwrap().unwrap().data, "held");
-    assert_contains(&site.nodes.mqsc(1, 1, &stop).await.unwrap_err(), "AMQ8461E");
+    eventually("the end of the session", async || {
+        let again = site.nodes.mqsc(1, 1, &stop).await;
+        again.is_err_and(|report| report.contains("AMQ8461E"))
+    })
+    .await;
     assert_contains(
         &site.nodes.mqsc(1, 1, "STOP CONN(*)").await.unwrap_err(),
         "connection id",
