@@ -1,56 +1,70 @@
 //! Starts and stops the producers and consumers of a run.
 
+use std::path::Path;
 use std::sync::Arc;
 
 use tokio::task::JoinHandle;
 
 use super::history::Flow;
 use super::python::PythonClient;
-use super::workload::{self, World};
-use super::{HOSTS, flows, join, routed};
+use super::workload::World;
+use super::{HOSTS, join, routed};
 use crate::cluster::Nodes;
 
 pub(super) struct Applications {
     world: Arc<World>,
+    flows: Vec<Flow>,
     producers: Vec<JoinHandle<()>>,
     consumers: Vec<JoinHandle<()>>,
     python: Option<PythonClient>,
 }
 
 impl Applications {
-    pub(super) async fn start(world: &Arc<World>, nodes: &Nodes, seed: u64) -> Self {
-        let ccdt = routed::prepare(nodes).await;
-        let python = PythonClient::start(world, nodes, &ccdt, seed);
-        let queue = if python.is_some() {
+    pub(super) fn new(world: &Arc<World>) -> Self {
+        Self {
+            world: Arc::clone(world),
+            flows: Vec::new(),
+            producers: Vec::new(),
+            consumers: Vec::new(),
+            python: None,
+        }
+    }
+
+    pub(super) fn add_producer(
+        &mut self,
+        flow: Flow,
+        task: impl Future<Output = ()> + Send + 'static,
+    ) {
+        self.flows.push(flow);
+        self.producers.push(tokio::spawn(task));
+    }
+
+    pub(super) fn add_consumer(&mut self, task: impl Future<Output = ()> + Send + 'static) {
+        self.consumers.push(tokio::spawn(task));
+    }
+
+    /// Starts the Rust and Python applications that use the CCDT.
+    pub(super) async fn start_routed(&mut self, nodes: &Nodes, ccdt: &Path, seed: u64) {
+        self.python = PythonClient::start(&self.world, nodes, ccdt, seed);
+        let queue = if self.python.is_some() {
+            self.flows.push(Flow::PYTHON);
             routed::FROM_PYTHON
         } else {
             routed::FROM_RUST
         };
-        let mut consumers = Vec::new();
         for number in 1..=HOSTS {
-            let connection = routed::connect(nodes, &ccdt, &format!("QM{number}")).await;
-            consumers.push(tokio::spawn(routed::consume(
-                Arc::clone(world),
-                connection,
-                queue,
-            )));
-            consumers.push(tokio::spawn(workload::consume(Arc::clone(world), number)));
+            let connection = routed::connect(nodes, ccdt, &format!("QM{number}")).await;
+            self.add_consumer(routed::consume(Arc::clone(&self.world), connection, queue));
         }
-        let connection = routed::connect(nodes, &ccdt, "*ANY").await;
-        let mut producers = vec![tokio::spawn(routed::produce(Arc::clone(world), connection))];
-        producers
-            .extend(flows().map(|flow| tokio::spawn(workload::produce(Arc::clone(world), flow))));
-        Self {
-            world: Arc::clone(world),
-            producers,
-            consumers,
-            python,
-        }
+        let connection = routed::connect(nodes, ccdt, "*ANY").await;
+        self.add_producer(
+            Flow::RUST,
+            routed::produce(Arc::clone(&self.world), connection),
+        );
     }
 
     pub(super) fn flows(&self) -> Vec<Flow> {
-        let python = self.python.as_ref().map(|_| Flow::PYTHON);
-        flows().chain([Flow::RUST]).chain(python).collect()
+        self.flows.clone()
     }
 
     pub(super) async fn stop_producers(&mut self) {

@@ -113,6 +113,17 @@ pub struct History {
     pub complaints: Vec<String>,
 }
 
+impl History {
+    /// The number of acknowledged persistent messages.
+    #[must_use]
+    pub fn acknowledged(&self) -> usize {
+        self.puts
+            .iter()
+            .filter(|put| put.outcome == Outcome::Done && put.name.flow.persistent)
+            .count()
+    }
+}
+
 impl fmt::Display for Flow {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let kind = if self.persistent { 'p' } else { 'n' };

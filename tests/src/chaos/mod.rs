@@ -14,6 +14,7 @@ pub mod packet;
 mod poison;
 mod python;
 pub mod relay;
+pub mod replicated;
 pub mod report;
 mod routed;
 mod scenario;
@@ -24,9 +25,10 @@ use std::io;
 use std::net::Ipv4Addr;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
-use ferrymq_client::Client;
+use ferrymq_client::admin_wire::DumpResponse;
+use ferrymq_client::{Client, ClientError};
 use ferrymq_types::DeadLetterHeader;
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
@@ -61,6 +63,9 @@ const RECOVERY_MAX: Duration = Duration::from_secs(60);
 /// How long queues may take to be drained at the end.
 const DRAIN_MAX: Duration = Duration::from_secs(120);
 
+/// An error is a violation.
+type Verdict<T = ()> = Result<T, Box<dyn std::error::Error>>;
+
 /// A run.
 #[derive(Debug, Clone)]
 pub struct Plan {
@@ -86,6 +91,15 @@ fn address(number: usize) -> Ipv4Addr {
 /// # Panics
 /// If nodes cannot be started at all, or do not come to rest when everything is healed.
 pub fn run(plan: &Plan) -> io::Result<Report> {
+    let plan = plan.clone();
+    in_network(plan.seed, move |hosts, relay| run_in(plan, hosts, relay))
+}
+
+/// Builds the network, and runs `run` on the clients' host.
+fn in_network<F: Future<Output = Report>>(
+    seed: u64,
+    run: impl FnOnce(Vec<Namespace>, Relay) -> F + Send + 'static,
+) -> io::Result<Report> {
     let mut devices = Vec::new();
     let mut hosts = Vec::new();
     for number in 0..=HOSTS {
@@ -93,16 +107,15 @@ pub fn run(plan: &Plan) -> io::Result<Report> {
         devices.push((host.address(), device));
         hosts.push(host);
     }
-    let relay = Relay::start(devices, plan.seed)?;
+    let relay = Relay::start(devices, seed)?;
     let clients = hosts.remove(0);
-    let plan = plan.clone();
     let over = clients.run(move || {
         let runtime = tokio::runtime::Builder::new_multi_thread()
             .worker_threads(2)
             .enable_all()
             .build()
             .expect("a runtime");
-        runtime.block_on(run_in(plan, hosts, relay))
+        runtime.block_on(Box::pin(run(hosts, relay)))
     });
     Ok(over.expect("the run came to its end"))
 }
@@ -126,17 +139,22 @@ fn is_fast(from: usize, to: usize) -> bool {
     to == from % HOSTS + 1
 }
 
-async fn run_in(plan: Plan, hosts: Vec<Namespace>, relay: Relay) -> Report {
-    let mut nodes = Nodes::prepare_on(hosts.into_iter().map(Some).collect(), false).await;
+/// Gives each node a disk of its own, if the system allows it.
+fn make_disks(nodes: &Nodes, mebibytes: u64) -> Vec<PoweredDisk> {
     let disks = (1..=HOSTS).map(|number| {
         let image = nodes.data(number).with_extension("ext4");
-        PoweredDisk::make(image, &nodes.data(number), DISK_MIB)
+        PoweredDisk::make(image, &nodes.data(number), mebibytes)
     });
     let disks: io::Result<Vec<PoweredDisk>> = disks.collect();
-    let disks = disks.unwrap_or_else(|error| {
+    disks.unwrap_or_else(|error| {
         crate::skip::skipped_as("chaos: power loss and full disk faults", error);
         Vec::new()
-    });
+    })
+}
+
+async fn run_in(plan: Plan, hosts: Vec<Namespace>, relay: Relay) -> Report {
+    let mut nodes = Nodes::prepare_on(hosts.into_iter().map(Some).collect(), false).await;
+    let disks = make_disks(&nodes, DISK_MIB);
     for number in 1..=HOSTS {
         // Longer than any well-behaved application of a run holds a unit of work.
         nodes.configure(number, "sessions", "unit_of_work_idle = \"10s\"");
@@ -155,24 +173,17 @@ async fn run_in(plan: Plan, hosts: Vec<Namespace>, relay: Relay) -> Report {
     }
     let options = (1..=HOSTS).map(|n| (n, nodes.application(n))).collect();
     let world = Arc::new(World::new(options, plan.seed));
-    let mut applications = Box::pin(Applications::start(&world, &nodes, plan.seed)).await;
-    let mut chaos = Chaos {
-        random: StdRng::seed_from_u64(plan.seed),
-        flows: applications.flows(),
-        scenarios: Deck::new(Scenario::ALL.len()),
-        equipment: Equipment {
-            crash_points: plan.crash_points.clone(),
-            disks,
-        },
-        process_faults: Deck::new(ProcessFault::KINDS),
-        network_faults: Deck::new(NetworkFault::KINDS),
-        loads: Deck::new(load::KINDS),
-        plan,
-        world,
-        relay,
-        injected: BTreeMap::new(),
-        longest_recovery: Duration::ZERO,
-    };
+    let mut applications = Applications::new(&world);
+    let ccdt = routed::prepare(&nodes).await;
+    Box::pin(applications.start_routed(&nodes, &ccdt, plan.seed)).await;
+    for number in 1..=HOSTS {
+        applications.add_consumer(workload::consume(Arc::clone(&world), number));
+    }
+    for flow in flows() {
+        applications.add_producer(flow, workload::produce(Arc::clone(&world), flow));
+    }
+    let mut chaos = Chaos::new(plan, world, relay, disks);
+    chaos.flows = applications.flows();
     chaos.recover(&mut nodes).await;
     // Every run has each scenario at least once, however short it is.
     for scenario in Scenario::ALL {
@@ -246,6 +257,26 @@ struct Chaos {
 }
 
 impl Chaos {
+    fn new(plan: Plan, world: Arc<World>, relay: Relay, disks: Vec<PoweredDisk>) -> Self {
+        Self {
+            random: StdRng::seed_from_u64(plan.seed),
+            flows: Vec::new(),
+            scenarios: Deck::new(Scenario::ALL.len()),
+            equipment: Equipment {
+                crash_points: plan.crash_points.clone(),
+                disks,
+            },
+            process_faults: Deck::new(ProcessFault::KINDS),
+            network_faults: Deck::new(NetworkFault::KINDS),
+            loads: Deck::new(load::KINDS),
+            plan,
+            world,
+            relay,
+            injected: BTreeMap::new(),
+            longest_recovery: Duration::ZERO,
+        }
+    }
+
     /// One or two faults, healing, and recovery.
     async fn round(&mut self, nodes: &mut Nodes) {
         let random = &mut self.random;
@@ -273,6 +304,16 @@ impl Chaos {
         let process = (which != 1).then(|| self.process_faults.draw(random));
         let process =
             process.and_then(|kind| ProcessFault::choose(kind, random, &self.equipment, pause_max));
+        self.inject(nodes, network, process).await;
+    }
+
+    /// Injects the faults together, heals them, and waits for recovery.
+    async fn inject(
+        &mut self,
+        nodes: &mut Nodes,
+        network: Option<NetworkFault>,
+        process: Option<ProcessFault>,
+    ) {
         let before = self.relay.counts().touched();
         if let Some(fault) = &network {
             eprintln!("{:7.1?} {fault:?}", self.world.now());
@@ -304,6 +345,11 @@ impl Chaos {
 
     /// Waits until messages of every flow arrive again, which takes no longer than [`RECOVERY_MAX`].
     async fn recover(&mut self, nodes: &mut Nodes) {
+        self.recover_on(nodes, &Vec::from_iter(1..=HOSTS)).await;
+    }
+
+    /// As [`Chaos::recover`], with only the nodes in `up`.
+    async fn recover_on(&mut self, nodes: &mut Nodes, up: &[usize]) {
         let healed = self.world.now();
         let mut told = false;
         loop {
@@ -319,7 +365,7 @@ impl Chaos {
                 self.longest_recovery = self.longest_recovery.max(took);
                 return;
             }
-            for number in 1..=HOSTS {
+            for &number in up {
                 if !nodes.runs(number) {
                     let log = std::fs::read_to_string(nodes.log(number)).unwrap_or_default();
                     let last: Vec<_> = log.lines().rev().take(3).collect();
@@ -331,7 +377,7 @@ impl Chaos {
             if !told && self.world.now().saturating_sub(healed) > LATE {
                 told = true;
                 eprintln!("{:7.1?} nothing yet of {late:?}", self.world.now());
-                for number in 1..=HOSTS {
+                for &number in up {
                     let display = "DISPLAY QSTATUS(*) CURDEPTH MSGAGE WHERE(CURDEPTH GT 0)";
                     let status = nodes.run(number, &["mqsc", "-e", display]);
                     let text = String::from_utf8_lossy(&status.stdout);
@@ -353,7 +399,7 @@ impl Chaos {
     /// Waits until nothing is on its way. A message is first on a transmission queue, then on its queue.
     async fn drain(&self, nodes: &Nodes) {
         let start = self.world.now();
-        for (from, to) in flows().filter(|f| f.persistent).map(|f| (f.from, f.to)) {
+        for &Flow { from, to, .. } in self.flows.iter().filter(|f| f.persistent && !f.is_local()) {
             self.wait_empty(nodes, from, &format!("QM{to}"), start)
                 .await;
         }
@@ -384,11 +430,9 @@ impl Chaos {
     async fn dump(&self, nodes: &Nodes) -> Vec<DeadLetter> {
         let mut dead_letters = Vec::new();
         for number in 1..=HOSTS {
-            let client = Client::connect(&nodes.administrator(number)).await;
-            let client = client.expect("connected");
-            let dump = client.admin().dump(&format!("QM{number}")).await;
-            let mut dump = dump.expect("a dump");
-            while let Some(item) = dump.next().await.expect("the whole dump") {
+            // An election may interrupt the dump of a replicated queue manager.
+            let dump = eventually(async || Ok(Box::pin(dump_of(nodes, number)).await?)).await;
+            for item in dump.expect("a dump") {
                 // Events of the queue manager are there, too.
                 if item.queue.starts_with("SYSTEM.") {
                     continue;
@@ -429,6 +473,29 @@ impl Chaos {
             packets: self.relay.counts(),
             seed: self.plan.seed,
             time: self.world.now(),
+        }
+    }
+}
+
+async fn dump_of(nodes: &Nodes, number: usize) -> Result<Vec<DumpResponse>, ClientError> {
+    let client = Client::connect(&nodes.administrator(number)).await?;
+    let mut dump = client.admin().dump(&format!("QM{number}")).await?;
+    let mut items = Vec::new();
+    while let Some(item) = dump.next().await? {
+        items.push(item);
+    }
+    Ok(items)
+}
+
+/// Repeats `attempt` until it succeeds; after [`PATIENCE`], returns its last error.
+async fn eventually<T>(mut attempt: impl AsyncFnMut() -> Verdict<T>) -> Verdict<T> {
+    let start = Instant::now();
+    loop {
+        match Box::pin(attempt()).await {
+            Err(_) if start.elapsed() < PATIENCE => {
+                tokio::time::sleep(Duration::from_millis(100)).await
+            }
+            result => return result,
         }
     }
 }

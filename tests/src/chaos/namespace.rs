@@ -1,11 +1,13 @@
 //! A host of its own for a process: a network namespace with one TUN device.
 
 use std::io;
-use std::net::Ipv4Addr;
+use std::net::{Ipv4Addr, UdpSocket};
+use std::os::fd::AsRawFd as _;
 use std::process::{Child, Command};
 use std::sync::mpsc::{self, Receiver, Sender};
 use std::thread;
 
+use nix::libc;
 use nix::sched::{CloneFlags, unshare};
 use tun_rs::{DeviceBuilder, SyncDevice};
 
@@ -80,9 +82,25 @@ fn ended() -> io::Error {
     io::Error::other("the thread of the namespace has ended")
 }
 
+/// Without it a host cannot reach its own address, as a channel between two queue managers on one node must.
+fn enable_loopback() -> io::Result<()> {
+    let socket = UdpSocket::bind((Ipv4Addr::UNSPECIFIED, 0))?;
+    let mut request = [0_u8; size_of::<libc::ifreq>()];
+    let flags = i16::try_from(libc::IFF_UP).map_err(io::Error::other)?;
+    request[..2].copy_from_slice(b"lo");
+    request[libc::IFNAMSIZ..][..2].copy_from_slice(&flags.to_ne_bytes());
+    #[expect(unsafe_code, reason = "nix has no wrapper for SIOCSIFFLAGS")]
+    // SAFETY: the socket is open, and the kernel copies one `ifreq` from the pointer.
+    let result = unsafe { libc::ioctl(socket.as_raw_fd(), libc::SIOCSIFFLAGS, request.as_ptr()) };
+    nix::errno::Errno::result(result)
+        .map(drop)
+        .map_err(io::Error::from)
+}
+
 fn live(address: Ipv4Addr, ready: &Sender<io::Result<SyncDevice>>, jobs: &Receiver<Job>) {
     let left = unshare(CloneFlags::CLONE_NEWNET).map_err(io::Error::from);
     let made = left.and_then(|()| {
+        enable_loopback()?;
         DeviceBuilder::new()
             .name("ferry0")
             .ipv4(address, PREFIX, None)

@@ -26,6 +26,8 @@ const BACKLOG_MAX: u64 = 256 * 1024;
 pub struct Link {
     /// Nothing passes.
     pub cut: bool,
+    /// The link is cut after this many more bytes.
+    pub cut_after: Option<usize>,
     /// Lost.
     pub loss: f64,
     /// Sent twice.
@@ -48,6 +50,7 @@ impl Link {
     /// A good network.
     pub const CLEAR: Self = Self {
         cut: false,
+        cut_after: None,
         loss: 0.0,
         duplicate: 0.0,
         corrupt: 0.0,
@@ -159,6 +162,15 @@ impl Relay {
         shared.links.insert((from, to), link);
     }
 
+    /// Whether a link is cut.
+    #[must_use]
+    pub fn is_cut(&self, from: Ipv4Addr, to: Ipv4Addr) -> bool {
+        self.shared()
+            .links
+            .get(&(from, to))
+            .is_some_and(|link| link.cut)
+    }
+
     /// Makes every link good.
     pub fn heal(&self) {
         let mut shared = self.shared();
@@ -201,10 +213,15 @@ enum Fate {
 
 impl Shared {
     fn decide(&mut self, from: Ipv4Addr, to: Ipv4Addr, packet: &mut [u8]) -> Fate {
-        let Some(link) = self.links.get(&(from, to)).copied() else {
+        let Some(link) = self.links.get_mut(&(from, to)) else {
             self.counts.passed += 1;
             return Fate::Sent(1, Duration::ZERO);
         };
+        if let Some(left) = link.cut_after {
+            link.cut_after = left.checked_sub(packet.len());
+            link.cut |= link.cut_after.is_none();
+        }
+        let link = *link;
         let chance = |random: &mut StdRng, of: f64| of > 0.0 && random.random_bool(of);
         if link.cut || chance(&mut self.random, link.loss) {
             self.counts.lost += 1;

@@ -75,6 +75,11 @@ impl fmt::Display for Report {
                 puts(Outcome::NotDone)
             )?;
         }
+        writeln!(
+            f,
+            "  acknowledged persistent messages: {}",
+            self.history.acknowledged()
+        )?;
         writeln!(f, "  left on queues: {}", self.history.remaining.len())?;
         for (kind, injected) in &self.injected {
             write!(f, "  {kind}: {}", injected.done)?;

@@ -17,7 +17,7 @@ use tokio::task::JoinSet;
 
 use super::HOSTS;
 use super::history::{Flow, Name, Outcome};
-use super::workload::World;
+use super::workload::{Copies, World};
 use crate::cluster::Nodes;
 use crate::traffic::{get_from, put_to};
 
@@ -31,7 +31,6 @@ const PREFETCH: u32 = 10;
 
 /// Defines the queues and writes the CCDT.
 pub(super) async fn prepare(nodes: &Nodes) -> PathBuf {
-    let mut entries = Vec::new();
     for number in 1..=HOSTS {
         for queue in [FROM_RUST, FROM_PYTHON] {
             nodes
@@ -41,17 +40,34 @@ pub(super) async fn prepare(nodes: &Nodes) -> PathBuf {
                 )
                 .await;
         }
-        let server = nodes.application(number).server;
+    }
+    write_ccdt(nodes, Copies::Single)
+}
+
+pub(super) fn write_ccdt(nodes: &Nodes, copies: Copies) -> PathBuf {
+    let address = |node| {
+        let server = nodes.application(node).server;
         let target = &server.targets()[0];
+        json!({"host": target.host, "port": target.port})
+    };
+    let mut entries = Vec::new();
+    for number in 1..=HOSTS {
+        let (addresses, peer) = match copies {
+            Copies::Single => (vec![address(number)], format!("CN=QM{number},O=FerryMQ")),
+            Copies::Replicated => (
+                (1..=HOSTS).map(address).collect(),
+                "CN=QM*,O=FerryMQ".to_owned(),
+            ),
+        };
         for name in [&format!("QM{number}"), "ANY"] {
             entries.push(json!({
                 "name": "APP.SVRCONN",
                 "type": "clientConnection",
-                "clientConnection": {"queueManager": name, "connection": [{"host": target.host, "port": target.port}]},
+                "clientConnection": {"queueManager": name, "connection": addresses},
                 "connectionManagement": {"clientWeight": 1, "affinity": "none"},
                 "transmissionSecurity": {
                     "cipherSpecification": "ANY_TLS12_OR_HIGHER",
-                    "certificatePeerName": format!("CN=QM{number},O=FerryMQ"),
+                    "certificatePeerName": peer,
                 },
             }));
         }

@@ -1,6 +1,5 @@
 //! Faults with several steps, during which a node has to keep serving.
 
-use std::error::Error;
 use std::fs::OpenOptions;
 use std::io::Write as _;
 use std::os::unix::fs::OpenOptionsExt as _;
@@ -16,7 +15,7 @@ use tokio::time::timeout;
 use super::history::{Flow, Name, Outcome};
 use super::poison::{self, Symptom};
 use super::workload::World;
-use super::{Chaos, HOSTS};
+use super::{Chaos, HOSTS, Verdict};
 use crate::cluster::{Nodes, PATIENCE, binary, wall_clock};
 use crate::traffic::{get_from, put_to};
 
@@ -30,8 +29,6 @@ const DESCRIPTORS: usize = 256;
 
 /// Two hours either way, and a day, which stays within the validity of the certificates.
 const CLOCK_STEPS_S: [i64; 3] = [7200, -7200, 86_400];
-
-type Verdict = Result<(), Box<dyn Error>>;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Scenario {

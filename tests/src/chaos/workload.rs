@@ -6,7 +6,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use ferrymq_client::{Client, ClientError, ConnectOptions, Session, wire};
-use ferrymq_types::UnitOfWorkId;
+use ferrymq_types::{ReasonCode, UnitOfWorkId};
+use futures::future::select_ok;
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
 
@@ -15,6 +16,9 @@ use crate::traffic::{get_from, is_passing};
 
 /// How long a call may take before its connection is given up.
 const CALL: Duration = Duration::from_secs(5);
+
+/// No fault keeps a queue manager down this long.
+const OUTAGE_MAX: Duration = Duration::from_secs(180);
 
 /// Pause before a connection is tried again.
 const AGAIN: Duration = Duration::from_millis(100);
@@ -35,10 +39,20 @@ const LENGTHS_MAX: (usize, usize) = (4_000, 400_000);
 /// Bytes of data that a queue takes, with a transmission header and a name.
 const LONGEST: usize = 4_000_000;
 
+/// Where the queue managers of a run are.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Copies {
+    /// Each is on the node of its number.
+    Single,
+    /// Each is active on any node.
+    Replicated,
+}
+
 /// What all producers and consumers share.
 #[derive(Debug)]
 pub struct World {
     options: BTreeMap<usize, ConnectOptions>,
+    copies: Copies,
     start: Instant,
     seed: u64,
     history: Mutex<History>,
@@ -52,7 +66,7 @@ pub struct World {
 }
 
 /// Why a call did not do what was asked.
-enum Trouble {
+pub(super) enum Trouble {
     /// The connection, or the node, is gone or too slow.
     Passing,
     /// It was refused: that should not be.
@@ -61,7 +75,12 @@ enum Trouble {
 
 impl From<ClientError> for Trouble {
     fn from(error: ClientError) -> Self {
-        if is_passing(&error) {
+        const HANDOVER: [ReasonCode; 3] = [
+            ReasonCode::STANDBY_Q_MGR,
+            ReasonCode::Q_MGR_QUIESCING,
+            ReasonCode::Q_MGR_STOPPING,
+        ];
+        if is_passing(&error) || HANDOVER.contains(&error.reason()) {
             Self::Passing
         } else {
             Self::Refused(format!("{error} ({})", error.reason()))
@@ -72,12 +91,15 @@ impl From<ClientError> for Trouble {
 /// A connection of an application.
 pub(super) struct Connection {
     /// The session ends with its client.
-    client: Client,
+    pub(super) client: Client,
+    pub(super) node: usize,
     pub(super) session: Session,
 }
 
 /// A call that takes too long has failed.
-async fn bounded<T>(call: impl Future<Output = Result<T, ClientError>>) -> Result<T, Trouble> {
+pub(super) async fn bounded<T>(
+    call: impl Future<Output = Result<T, ClientError>>,
+) -> Result<T, Trouble> {
     match tokio::time::timeout(CALL, call).await {
         Ok(result) => result.map_err(Trouble::from),
         Err(_) => Err(Trouble::Passing),
@@ -90,6 +112,7 @@ impl World {
     pub fn new(options: BTreeMap<usize, ConnectOptions>, seed: u64) -> Self {
         Self {
             options,
+            copies: Copies::Single,
             start: Instant::now(),
             seed,
             history: Mutex::default(),
@@ -99,6 +122,18 @@ impl World {
             sessions: AtomicU32::new(0),
             longest: Mutex::default(),
         }
+    }
+
+    /// Makes connections look for the active replica.
+    pub(super) fn replicated(self) -> Self {
+        Self {
+            copies: Copies::Replicated,
+            ..self
+        }
+    }
+
+    pub(super) fn next_session(&self) -> u32 {
+        self.sessions.fetch_add(1, Ordering::Relaxed)
     }
 
     /// What was seen so far.
@@ -120,7 +155,7 @@ impl World {
     }
 
     /// How far the consumer of a flow is behind its producer.
-    fn behind(&self, name: Name) -> u64 {
+    pub(super) fn behind(&self, name: Name) -> u64 {
         let reached = self.reached.lock().unwrap_or_else(PoisonError::into_inner);
         let last = reached.get(&name.flow).map_or(0, |(_, number)| *number);
         name.number.saturating_sub(last)
@@ -174,13 +209,49 @@ impl World {
     }
 
     async fn connect_once(&self, number: usize) -> Result<Connection, Trouble> {
-        let connecting = async {
-            let client = Client::connect(&self.options[&number]).await?;
-            let client = client.with_timeout(None);
-            let session = client.session().await?;
-            Ok(Connection { client, session })
+        bounded(Box::pin(self.open(number))).await
+    }
+
+    pub(super) async fn open(&self, number: usize) -> Result<Connection, ClientError> {
+        let (node, client) = match self.copies {
+            Copies::Single => (number, Client::connect(&self.options[&number]).await?),
+            Copies::Replicated => {
+                let nodes = self.options.keys();
+                select_ok(nodes.map(|node| Box::pin(self.wait_active(number, *node))))
+                    .await?
+                    .0
+            }
         };
-        bounded(Box::pin(connecting)).await
+        let client = client.with_timeout(None);
+        let session = client.session().await?;
+        Ok(Connection {
+            client,
+            node,
+            session,
+        })
+    }
+
+    /// Waits until `node` serves the queue manager.
+    async fn wait_active(
+        &self,
+        number: usize,
+        node: usize,
+    ) -> Result<(usize, Client), ClientError> {
+        let options = ConnectOptions {
+            retry_for: CALL,
+            ..self.options[&node].clone()
+        };
+        let name = format!("QM{number}");
+        loop {
+            let client = Client::connect(&options).await?.with_queue_manager(&name);
+            loop {
+                match client.handshake().await {
+                    Ok(_) => return Ok((node, client)),
+                    Err(ClientError::Refused(_)) => tokio::time::sleep(AGAIN).await,
+                    Err(_) => break,
+                }
+            }
+        }
     }
 
     /// Puts a message until that is answered; it takes effect once.
@@ -205,7 +276,12 @@ impl World {
     }
 
     pub(super) async fn connect(&self, number: usize) -> Connection {
+        let start = Instant::now();
         loop {
+            assert!(
+                start.elapsed() < OUTAGE_MAX,
+                "QM{number} accepts no connection"
+            );
             match self.connect_once(number).await {
                 Ok(connection) => return connection,
                 Err(Trouble::Passing) => {}
@@ -246,7 +322,7 @@ impl World {
         self.record_get(data, outcome, 0, false);
     }
 
-    fn record_get(&self, data: &[u8], outcome: Outcome, session: u32, again: bool) {
+    pub(super) fn record_get(&self, data: &[u8], outcome: Outcome, session: u32, again: bool) {
         let Some(name) = Name::of(data) else {
             let start = String::from_utf8_lossy(&data[..data.len().min(60)]);
             return self.complain(format!("C6: got a message that nobody put: {start}"));
@@ -422,7 +498,7 @@ pub async fn consume(world: Arc<World>, number: usize) {
     let mut random = world.random(&format!("get {number}"));
     while world.is_consuming() {
         let connection = world.connect(number).await;
-        let session = world.sessions.fetch_add(1, Ordering::Relaxed);
+        let session = world.next_session();
         while world.is_consuming() {
             let work = unit_of_gets(&world, &connection, session, number, &mut random);
             if !Box::pin(work).await {
