@@ -4,13 +4,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ferrymq_types::UnitOfWorkId;
-use futures::future::join_all;
+use futures::future::try_join_all;
 use rand::RngExt as _;
 use rand::rngs::StdRng;
 
-use super::HOSTS;
 use super::history::{Flow, Name};
 use super::workload::World;
+use super::{HOSTS, eventually};
 use crate::cluster::Nodes;
 use crate::traffic::get_from;
 
@@ -89,9 +89,13 @@ impl Load {
                 Box::pin(work).await.unwrap_or(false)
             }
             Self::Storm(node) => {
-                let connections = (0..STORM).map(|_| world.try_connect(*node));
-                let connected = join_all(connections).await;
-                connected.into_iter().flatten().count() > STORM / 2
+                // The handshakes share the CPU and finish together, so on a busy machine all would miss the time limit of a call.
+                let connect = || eventually(async || Ok(Box::pin(world.open(*node)).await?));
+                let connected = try_join_all((0..STORM).map(|_| connect())).await;
+                if let Err(error) = &connected {
+                    world.complain(format!("connection storm at node {node}: {error}"));
+                }
+                connected.is_ok()
             }
             Self::Inhibited(node, hold) => {
                 for change in ["DISABLED", "ENABLED"] {
