@@ -57,7 +57,15 @@ impl ReplicaDirectory {
         create(&self.path)?;
         let definitions = self.node.metadata().definitions();
         if let Some(objects) = definitions.queue_managers.get(&self.name) {
-            Identity::read(&self.path, objects, definitions.next_object_id)?.record()?;
+            let identity = match Identity::read(&self.path, objects, definitions.next_object_id) {
+                // Whether the id is damaged or the store is another's, the peers have the right one.
+                Err(error) if !error.is_no_space() => {
+                    let what = "its qmid file is unreadable, or is that of another queue manager";
+                    return Err(StoreError::corrupt(self.path.display(), None, what));
+                }
+                identity => identity?,
+            };
+            identity.record()?;
         }
         // A replica that goes missing is rebuilt from its peers.
         KnownStores::forget(self.data_dir(), &self.path)?;
