@@ -337,7 +337,7 @@ reasons! {
     CHANNEL_SEQUENCE_ERROR = 9005;
     /// A newer connection of the channel has bound.
     CHANNEL_SUPERSEDED = 9006;
-    /// The queue manager stops after a failed write.
+    /// The queue manager stops on this node.
     STOPPING = 9007;
     /// An application rejected the message with a reason.
     MESSAGE_REJECTED = 9008;
