@@ -1,15 +1,15 @@
 //! Channels of every kind stay exactly-once when either end fails over.
 
+use ferrymq_client::Connection;
 use ferrymq_proto::channel_v1::channel_client::ChannelClient;
 use ferrymq_proto::channel_v1::{Bind, CloseReason, RunRequest, run_request, run_response};
 use ferrymq_tests::command_line::{Dev, Home};
 use futures::{StreamExt as _, stream};
 
-use crate::site::{FAULTS, Flow, Site, eventually};
+use crate::site::{Flow, Site, eventually};
 
-#[tokio::test(flavor = "multi_thread")]
-async fn sender_requester_and_cluster_channels_follow_a_failover() {
-    let mut site = Site::start().await;
+/// Starts traffic over a sender in each direction, a requester and a cluster channel. `one` is connected to QM1.
+pub(crate) async fn start_flows(site: &Site, one: &Connection) -> [Flow; 4] {
     let (all, tls) = (
         site.connection_name(),
         "SSLCIPH(ANY_TLS12_OR_HIGHER) SSLPEER('OU=Nodes') REPLACE",
@@ -39,25 +39,13 @@ async fn sender_requester_and_cluster_channels_follow_a_failover() {
             site.run(0, &["mqsc", name, "-e", command]).await;
         }
     }
-    let (one, two) = (site.connect(0, "QM1").await, site.connect(1, "QM2").await);
-    let mut flows = [
-        Flow::start((&one, "ORDERS.QM2"), (&two, "ORDERS")),
-        Flow::start((&two, "ORDERS.QM1"), (&one, "ORDERS")),
-        Flow::start((&one, "PULLED"), (&two, "PULLED")),
-        Flow::start((&two, "SHARED"), (&one, "SHARED")),
-    ];
-    for fault in FAULTS {
-        let node = site.inject(fault).await;
-        for flow in &mut flows {
-            flow.advance().await;
-        }
-        site.heal(node);
-    }
-    // The requester's end.
-    site.run(0, &["replica", "switch", "QM2"]).await;
-    for flow in flows {
-        flow.finish().await;
-    }
+    let two = &site.connect(1, "QM2").await;
+    [
+        Flow::start((one, "ORDERS.QM2"), (two, "ORDERS")),
+        Flow::start((two, "ORDERS.QM1"), (one, "ORDERS")),
+        Flow::start((one, "PULLED"), (two, "PULLED")),
+        Flow::start((two, "SHARED"), (one, "SHARED")),
+    ]
 }
 
 #[tokio::test]

@@ -1,4 +1,4 @@
-//! The Rust client, the Python client and the command line follow the active replica.
+//! The Rust client, the Python client, the command line and channels follow the active replica.
 
 use std::process::{Command, Stdio};
 use std::time::Duration;
@@ -11,7 +11,8 @@ use nix::sys::signal::Signal;
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::process::Child;
 
-use crate::site::{FAULTS, Flow, Site, eventually};
+use crate::channels::start_flows;
+use crate::site::{FAULTS, Site, eventually};
 
 fn start_python(site: &Site, node: usize) -> Option<Child> {
     let Some(python) = std::env::var_os("FERRYMQ_PYTHON") else {
@@ -76,7 +77,7 @@ async fn standby_names_the_active_replica(site: &Site) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn clients_that_know_one_standby_lose_and_repeat_nothing() {
+async fn clients_and_channels_follow_every_kind_of_failover_exactly_once() {
     let mut site = Site::start().await;
     site.run(
         0,
@@ -88,29 +89,30 @@ async fn clients_that_know_one_standby_lose_and_repeat_nothing() {
         ],
     )
     .await;
-    // A message may be backed out in each failover.
-    site.run(
-        0,
-        &["mqsc", "QM1", "-e", "ALTER QLOCAL(ORDERS) BOTHRESH(0)"],
-    )
-    .await;
     standby_names_the_active_replica(&site).await;
     let generated = std::fs::read_to_string(site.path("ccdt.json")).unwrap();
     let entry = &json(&generated)["channel"][0]["clientConnection"];
     assert_eq!(entry["connection"].as_array().unwrap().len(), 3);
 
+    // Both clients are given one address, that of a standby.
     let standby = (site.in_sync().await + 1) % 3;
     let connection = site.connect(standby, "QM1").await;
-    let mut flow = Flow::start((&connection, "ORDERS"), (&connection, "ORDERS"));
+    let mut flows = Box::pin(start_flows(&site, &connection)).await;
     let mut python = start_python(&site, standby);
     advance(python.as_mut()).await;
     for fault in FAULTS {
         let node = site.inject(fault).await;
-        flow.advance().await;
+        for flow in &mut flows {
+            flow.advance().await;
+        }
         advance(python.as_mut()).await;
         site.heal(node);
     }
-    flow.finish().await;
+    // The requester's end.
+    site.run(0, &["replica", "switch", "QM2"]).await;
+    for flow in flows {
+        flow.finish().await;
+    }
     if let Some(mut python) = python {
         assert!(python.wait().await.unwrap().success());
     }

@@ -11,6 +11,7 @@ use ferrymq_client::{
 use ferrymq_tests::cluster::PATIENCE;
 use ferrymq_tests::command_line::{Home, check, json, text};
 use nix::sys::signal::{Signal, kill};
+use nix::sys::wait::{WaitPidFlag, waitpid};
 use nix::unistd::Pid;
 use serde_json::Value;
 use tokio::sync::watch;
@@ -65,6 +66,19 @@ impl Site {
             site.nodes.push(site.spawn(index));
         }
         site.in_sync().await;
+        for (node, name) in ["QM1", "QM2", "QM3"].into_iter().enumerate() {
+            // The last of the first-start definitions.
+            site.run(
+                node,
+                &[
+                    "mqsc",
+                    name,
+                    "-e",
+                    "DISPLAY CHANNEL(APP.ANY.SVRCONN) CHLTYPE(CLNTCONN)",
+                ],
+            )
+            .await;
+        }
         site
     }
 
@@ -159,7 +173,11 @@ impl Site {
 
     pub(crate) fn signal(&mut self, node: usize, signal: Signal) {
         let process = &mut self.nodes[node];
-        kill(Pid::from_raw(process.id().cast_signed()), signal).unwrap();
+        let pid = Pid::from_raw(process.id().cast_signed());
+        kill(pid, signal).unwrap();
+        if signal == Signal::SIGSTOP {
+            waitpid(pid, Some(WaitPidFlag::WUNTRACED)).unwrap();
+        }
         if matches!(signal, Signal::SIGTERM | Signal::SIGKILL) {
             assert_eq!(process.wait().unwrap().success(), signal == Signal::SIGTERM);
         }
@@ -233,7 +251,7 @@ pub(crate) struct Flow {
 
 impl Flow {
     /// Messages that are under way together.
-    const WINDOW: u64 = 3;
+    const WINDOW: u64 = 2;
 
     pub(crate) fn start(
         (from, source): (&Connection, &'static str),
