@@ -95,7 +95,12 @@ class Connector:
                 if is_last and not same and isinstance(self._definitions, Source):
                     self._definitions.report_failure(channel)
         target = name or self._settings.queue_manager or "a queue manager"
-        raise ConnectError(attempts[-1][1].reason, f"cannot connect to {target}", attempts)
+        # A replica that answers says more than one that is down.
+        answered = (error.reason for _, error in attempts if error.reason in _MAY_HAVE_MOVED)
+        reason = attempts[-1][1].reason
+        if reason == Reason.HOST_NOT_AVAILABLE:
+            reason = next(answered, reason)
+        raise ConnectError(reason, f"cannot connect to {target}", attempts)
 
     def _open(
         self,

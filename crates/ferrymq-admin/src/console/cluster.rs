@@ -62,7 +62,7 @@ pub(super) async fn show(visit: Visit) -> Result<Page> {
     .numeric(&["Entries behind"])
     .controls("Actions");
     let sets = visit.client().replica_sets().await?;
-    let replicas: Html = sets.iter().map(|set| replicas::card(&visit, set)).collect();
+    let replicas = replicas::card(&visit, &sets);
     let note = ui::note(
         "Definitions and users are replicated to every node. Messages are stored by the replicas of their queue manager, or by its one node if it has no REPLICAS.",
     );

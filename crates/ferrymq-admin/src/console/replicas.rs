@@ -7,7 +7,33 @@ use super::Visit;
 use super::ui::{self, Html, Table, Tone, cells, format};
 use crate::error::Result;
 
-pub(super) fn card(visit: &Visit, set: &pb::ReplicaSet) -> Html {
+/// Empty if no queue manager is replicated.
+pub(super) fn card(visit: &Visit, sets: &[pb::ReplicaSet]) -> Html {
+    let rows = sets.iter().flat_map(|set| {
+        set.replicas
+            .iter()
+            .map(move |replica| row(visit, set, replica))
+    });
+    let table = Table::new(
+        "Replicas",
+        [
+            "Queue manager",
+            "Quorum",
+            "Node",
+            "Role",
+            "State",
+            "Lag",
+            "Actions",
+        ],
+        rows,
+    )
+    .prose(&["State"])
+    .numeric(&["Lag"])
+    .controls("Actions");
+    ui::card("Replicas", table).only_if(!sets.is_empty())
+}
+
+fn quorum(set: &pb::ReplicaSet) -> Html {
     let (in_sync, total) = (
         set.replicas
             .iter()
@@ -15,29 +41,20 @@ pub(super) fn card(visit: &Visit, set: &pb::ReplicaSet) -> Html {
             .count(),
         set.replicas.len(),
     );
-    let quorum = if set.quorum {
+    if set.quorum {
         let tone = if in_sync == total {
             Tone::Good
         } else {
             Tone::Warn
         };
-        ui::badge(tone, &format!("Quorum: {in_sync} of {total} in sync"))
+        ui::badge(tone, &format!("{in_sync} of {total} in sync"))
     } else {
         ui::badge(Tone::Bad, "No quorum")
-    };
-    let rows = set.replicas.iter().map(|replica| row(visit, set, replica));
-    let table = Table::new(
-        "Replicas",
-        ["Node", "Role", "State", "Lag", "Actions"],
-        rows,
-    )
-    .prose(&["State"])
-    .numeric(&["Lag"])
-    .controls("Actions");
-    ui::card_with(&format!("Replicas of {}", set.queue_manager), quorum, table)
+    }
 }
 
-fn row(visit: &Visit, set: &pb::ReplicaSet, replica: &pb::Replica) -> [Html; 5] {
+fn row(visit: &Visit, set: &pb::ReplicaSet, replica: &pb::Replica) -> [Html; 7] {
+    let is_first = set.replicas.first() == Some(replica);
     let is_active = replica.node == set.active_node;
     let (tone, state) = match (replica.connected, set.quorum, replica.in_sync) {
         (false, ..) => (Tone::Bad, "not connected"),
@@ -50,7 +67,9 @@ fn row(visit: &Visit, set: &pb::ReplicaSet, replica: &pb::Replica) -> [Html; 5] 
         .hidden([("node", replica.node.as_str())])
         .button("Make active", "");
     cells![
-        ui::tag("strong", "", &replica.node),
+        ui::tag("strong", "", &set.queue_manager).only_if(is_first),
+        quorum(set).only_if(is_first),
+        &replica.node,
         ui::badge(
             if is_active { Tone::Info } else { Tone::Neutral },
             &replica.role

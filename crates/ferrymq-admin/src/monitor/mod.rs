@@ -5,7 +5,7 @@ mod events;
 mod history;
 mod sample;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
@@ -136,16 +136,11 @@ impl Monitor {
 
     fn set_members(&self, members: pb::ListMembersResponse) {
         let mut trackers = lock(&self.trackers);
-        // A replicated queue manager without a majority is on no node.
-        let sets = self.replica_sets();
-        let names: BTreeSet<_> = members
+        let names = members
             .members
             .iter()
-            .flat_map(|member| &member.queue_managers)
-            .chain(sets.iter().map(|set| &set.queue_manager))
-            .collect();
+            .flat_map(|member| &member.queue_managers);
         *trackers = names
-            .into_iter()
             .map(|name| {
                 (
                     name.clone(),

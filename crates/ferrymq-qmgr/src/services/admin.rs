@@ -323,7 +323,6 @@ impl pb::admin_server::Admin for AdminService {
     ) -> Result<Response<pb::ListMembersResponse>, Status> {
         self.admit(&request)?;
         let status = self.node.metadata().members().await;
-        let definitions = self.node.metadata().definitions();
         let is_alone = status.members.len() < 2;
         let members = status.members.into_iter().map(|m| {
             let role = match (m.reachable || m.member.id == status.node, m.leader, m.voter) {
@@ -333,7 +332,7 @@ impl pb::admin_server::Admin for AdminService {
                 (true, false, false) => "learner",
             };
             pb::Member {
-                queue_managers: hosted(&definitions, m.member.id),
+                queue_managers: super::replication::running_on(&self.node, &m.member),
                 id: m.member.id,
                 name: m.member.name,
                 peer_address: m.member.address,

@@ -1,16 +1,25 @@
 //! `ferrymq.admin.v1.Replication`: status and control of replicas.
 
+use std::time::Duration;
+
+use ferrymq_metadata::Member;
 use ferrymq_proto::admin_v1 as pb;
+use ferrymq_proto::admin_v1::monitor_client::MonitorClient;
 use ferrymq_proto::admin_v1::replication_client::ReplicationClient;
 use ferrymq_proto::admin_v1::replication_server::{Replication, ReplicationServer};
 use ferrymq_proto::status::CallError;
 use ferrymq_types::{QueueManagerName, ReasonCode};
+use tokio::time::{sleep, timeout};
 use tonic::{Request, Response, Status};
 
-use super::admin::{AdminService, Place, passed_on};
+use super::admin::{AdminService, Callers, Place, passed_on};
 use super::cluster::{find_member, refused};
 use crate::node::Node;
 use crate::replication::ReplicaRole;
+
+/// How long a switch or recovery waits for the queue manager to serve, and how often it looks.
+const START_WAIT: Duration = Duration::from_secs(10);
+const PROBE_INTERVAL: Duration = Duration::from_millis(50);
 
 #[derive(Debug)]
 pub(crate) struct ReplicationService(AdminService);
@@ -30,6 +39,59 @@ impl ReplicationService {
         );
         name.filter(|name| definitions.queue_managers.contains_key(name))
             .ok_or_else(|| unknown.to_status())
+    }
+
+    async fn switch(
+        &self,
+        mut request: pb::SwitchActiveRequest,
+        who: &str,
+    ) -> Result<pb::SwitchActiveResponse, Status> {
+        let node = &self.0.node;
+        let name = match self.0.route(&mut request.queue_manager)? {
+            Place::Here(local) => local.handle.name().clone(),
+            Place::There(member) => {
+                let mut other = ReplicationClient::new(self.0.channel_to(&member).await?);
+                return Ok(other
+                    .switch_active(passed_on(request, who))
+                    .await?
+                    .into_inner());
+            }
+        };
+        self.check_replicated(&name)?;
+        let target = match request.node.as_str() {
+            "" => None,
+            target => Some(find_member(node, target)?.name),
+        };
+        let switched = node.switch_active(&name, target.as_deref()).await;
+        Ok(pb::SwitchActiveResponse {
+            queue_manager: name.to_string(),
+            active_node: switched.map_err(|error| error.to_status())?,
+        })
+    }
+
+    /// A replica leads before its engine has started. Waits for that, so that the caller's next command works.
+    async fn until_serving(&self, name: &str) {
+        let wait = async {
+            while self.probe(name).await.is_err() {
+                sleep(PROBE_INTERVAL).await;
+            }
+        };
+        // The change has been made either way.
+        drop(timeout(START_WAIT, wait).await);
+    }
+
+    async fn probe(&self, name: &str) -> Result<(), Status> {
+        // The service of the peer listener would not look beyond this node.
+        let admin = AdminService::new(self.0.node.clone(), Callers::Administrators);
+        if let Place::There(member) = admin.place(name)? {
+            let mut other = MonitorClient::new(admin.channel_to(&member).await?);
+            other
+                .list_schedules(pb::ListSchedulesRequest {
+                    queue_manager: name.to_owned(),
+                })
+                .await?;
+        }
+        Ok(())
     }
 
     fn check_replicated(&self, name: &QueueManagerName) -> Result<(), Status> {
@@ -72,28 +134,9 @@ impl Replication for ReplicationService {
         request: Request<pb::SwitchActiveRequest>,
     ) -> Result<Response<pb::SwitchActiveResponse>, Status> {
         let who = self.0.admit(&request)?;
-        let (node, mut request) = (&self.0.node, request.into_inner());
-        // Another node would take an empty name for its own queue manager.
-        if let Some(name) = node.resolve_name(&request.queue_manager) {
-            request.queue_manager = name.to_string();
-        }
-        let name = match self.0.place(&request.queue_manager)? {
-            Place::Here(local) => local.handle.name().clone(),
-            Place::There(member) => {
-                let mut other = ReplicationClient::new(self.0.channel_to(&member).await?);
-                return other.switch_active(passed_on(request, &who)).await;
-            }
-        };
-        self.check_replicated(&name)?;
-        let target = match request.node.as_str() {
-            "" => None,
-            target => Some(find_member(node, target)?.name),
-        };
-        let switched = node.switch_active(&name, target.as_deref()).await;
-        Ok(Response::new(pb::SwitchActiveResponse {
-            queue_manager: name.to_string(),
-            active_node: switched.map_err(|error| error.to_status())?,
-        }))
+        let switched = self.switch(request.into_inner(), &who).await?;
+        self.until_serving(&switched.queue_manager).await;
+        Ok(Response::new(switched))
     }
 
     async fn force_recovery(
@@ -105,15 +148,31 @@ impl Replication for ReplicationService {
         let name = self.defined(&request.queue_manager)?;
         self.check_replicated(&name)?;
         let survivor = find_member(node, &request.node)?;
-        if survivor.id != node.config().node_id() {
+        if survivor.id == node.config().node_id() {
+            node.force_recovery(&name)
+                .await
+                .map_err(|error| error.to_status())?;
+        } else {
             let mut other = ReplicationClient::new(self.0.channel_to(&survivor).await?);
-            return other.force_recovery(passed_on(request, &who)).await;
+            other.force_recovery(passed_on(request, &who)).await?;
         }
-        node.force_recovery(&name)
-            .await
-            .map_err(|error| error.to_status())?;
+        self.until_serving(name.as_str()).await;
         Ok(Response::new(pb::ForceRecoveryResponse {}))
     }
+}
+
+/// The queue managers that run on a member. One without an active replica counts for the first node of its `REPLICAS`.
+pub(super) fn running_on(node: &Node, member: &Member) -> Vec<String> {
+    let definitions = node.metadata().definitions();
+    let all = definitions.queue_managers.iter();
+    let running = all.filter(|(name, defined)| {
+        let active = node
+            .replication_status(name)
+            .and_then(|status| status.active);
+        let replica = active.as_ref().or(defined.attributes.replicas().first());
+        replica.map_or(defined.node == member.id, |replica| *replica == member.name)
+    });
+    running.map(|(name, _)| name.to_string()).collect()
 }
 
 /// This node's view, with one entry for each node that has or should have a replica. `None` for a single copy.

@@ -17,6 +17,8 @@ use crate::invocation::{Invocation, Retry};
 /// How long one queue manager may take to answer before it is shown as unavailable.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 
+const NO_NODE: &str = "-";
+
 #[derive(Debug, Serialize)]
 struct Status<'a> {
     qmgr: &'a str,
@@ -79,7 +81,8 @@ pub(crate) async fn run(invocation: &mut Invocation, args: &StatusArgs) -> Resul
         report::print(output, &sets)?;
     }
     output.flush()?;
-    for Status { qmgr, problem, .. } in &statuses {
+    // The report of the replicas has explained those without an active node.
+    for Status { qmgr, problem, .. } in statuses.iter().filter(|status| status.node != NO_NODE) {
         if let Some(problem) = problem {
             output.remark(&format!("{qmgr}: {problem}"));
         }
@@ -132,7 +135,7 @@ impl<'a> Status<'a> {
             } else {
                 "unavailable"
             },
-            node: member.map_or("-", |member| &member.name),
+            node: member.map_or(NO_NODE, |member| &member.name),
             role: member.map_or("-", |member| &member.role),
             replication: replicas.map(report::document),
             connections: value("CONNS").and_then(|count| count.parse().ok()),
