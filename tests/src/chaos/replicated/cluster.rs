@@ -247,6 +247,17 @@ impl Cluster {
             .map(drop)
     }
 
+    /// Writes a whole journal, so that a follower which misses it needs a snapshot.
+    pub(super) async fn overrun_journal(&mut self, qmgr: usize) -> Verdict {
+        const JOURNAL_MIB: usize = 64;
+        const STEP_MIB: usize = 8;
+        for _ in 0..JOURNAL_MIB / STEP_MIB {
+            self.put_filler(qmgr, STEP_MIB).await?;
+            self.clear_filler(qmgr).await?;
+        }
+        Ok(())
+    }
+
     /// Separates a node from its peers. Clients still reach it.
     pub(super) fn cut_off(&self, node: usize) {
         for other in others(node) {

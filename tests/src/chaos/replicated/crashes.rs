@@ -9,9 +9,6 @@ use crate::chaos::{Verdict, eventually};
 
 pub(super) const CONVERT: &str = "ALTER QMGR REPLICAS(n1,n2,n3)";
 
-/// The size of a journal: after so many MiB the leader cannot have the entries that a follower missed.
-const JOURNAL_MIB: usize = 64;
-
 /// In each list, recovery from one crash leads to the next point.
 const FOUNDER: &[&str] = &[
     "replica.before_mark",
@@ -71,10 +68,7 @@ async fn convert(
 pub(super) async fn install(cluster: &mut Cluster, qmgr: usize) -> Verdict<bool> {
     let node = others(cluster.active(qmgr).await.node)[0];
     cluster.nodes.kill(node);
-    for _ in 0..JOURNAL_MIB / 8 {
-        cluster.put_filler(qmgr, 8).await?;
-        cluster.clear_filler(qmgr).await?;
-    }
+    cluster.overrun_journal(qmgr).await?;
     crash_at_each(cluster, node, INSTALL).await?;
     cluster.serve_from(qmgr, node).await?;
     Ok(true)

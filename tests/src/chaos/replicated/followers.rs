@@ -15,16 +15,13 @@ async fn standby_node(cluster: &Cluster, qmgr: usize) -> Verdict<usize> {
     Ok(others(active)[0])
 }
 
-/// More than a whole journal is written while the follower receives 500 kB a second.
+/// A whole journal is written while the follower receives 500 kB a second.
 pub(super) async fn slow(cluster: &mut Cluster, qmgr: usize) -> Verdict<bool> {
     let node = standby_node(cluster, qmgr).await?;
     for peer in others(node) {
         NetworkFault::Slow(peer, node, 500_000).begin(&cluster.chaos.relay);
     }
-    for _ in 0..9 {
-        cluster.put_filler(qmgr, 8).await?;
-        cluster.clear_filler(qmgr).await?;
-    }
+    cluster.overrun_journal(qmgr).await?;
     cluster.recover().await;
     let replica = cluster.replica(qmgr, node).await?;
     cluster.chaos.relay.heal();

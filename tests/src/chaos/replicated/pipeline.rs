@@ -18,7 +18,7 @@ use crate::traffic::{get_from, put_to};
 const BACKOUTS: f64 = 0.05;
 
 /// A producer waits while its consumer is this many batches behind.
-const BATCHES_AHEAD_MAX: u64 = 10;
+const BATCHES_AHEAD_MAX: u64 = 4;
 
 /// Each put outside a transaction needs its own call to resolve it.
 const SINGLE_PUTS_MAX: u64 = 64;
@@ -296,7 +296,7 @@ pub(super) async fn consume(world: Arc<World>, qmgr: usize, pace: Pace) {
                 Ok(outcome) => outcome,
                 Err(_) => resolve(&world, qmgr, &[id], start).await[0],
             };
-            more = (messages.len() as u64 * 3 / 2).min(4 * pace.batch_max);
+            more = (messages.len() as u64 * 3 / 2).min(2 * pace.batch_max);
             for message in messages {
                 let again = message.descriptor.is_some_and(|d| d.backout_count > 0);
                 world.record_get(&message.data, outcome, number, again);
