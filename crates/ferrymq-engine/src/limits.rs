@@ -47,8 +47,11 @@ impl Default for Limits {
     }
 }
 
-/// Messages that are read ahead of gets at once, at most.
+/// Messages that are read ahead of gets at once, until gets outrun the reads.
 pub(crate) const READ_AHEAD_MESSAGES: usize = 256;
+
+/// Messages that are read ahead of gets at once, at most.
+pub(crate) const READ_AHEAD_MESSAGES_MAX: usize = 4096;
 
 /// Bytes that are read ahead of the gets of one queue at once, at most: 4 MiB.
 pub(crate) const READ_AHEAD_BYTES: u64 = 4 * 1024 * 1024;

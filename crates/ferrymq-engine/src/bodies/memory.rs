@@ -158,6 +158,10 @@ impl Memory {
         self.non_persistent_bytes
     }
 
+    pub(super) const fn ahead_bytes(&self) -> u64 {
+        self.ahead_bytes
+    }
+
     /// Those that were read ahead are counted too.
     pub(crate) const fn cache_bytes(&self) -> u64 {
         self.cache_bytes.saturating_add(self.ahead_bytes)

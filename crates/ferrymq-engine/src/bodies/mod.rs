@@ -103,6 +103,11 @@ impl Bodies {
         }
     }
 
+    /// Whether read-ahead uses so little of its memory that a queue may read more at once.
+    pub(crate) fn has_room_to_read_ahead(&self) -> bool {
+        self.memory.ahead_bytes() < self.read_ahead_bytes_max() / 4
+    }
+
     /// Bytes that messages which were read ahead may take: a part of the cache.
     pub(crate) fn read_ahead_bytes_max(&self) -> u64 {
         self.limits.cache_bytes_max / 2

@@ -1,7 +1,7 @@
 //! Reading ahead: while gets take messages of a queue that are not in memory, the next ones are read before they are asked for.
 //!
-//! One read ahead is under way for a queue at a time, and the next is asked for when half of it has been taken. What was read
-//! and not taken is given up when there is no more room for it.
+//! A queue has one read in flight at a time. The next begins when half a batch is left, so reads keep pace with gets. Batches grow
+//! while gets outrun them. Messages that were read and not taken are evicted when memory is short.
 
 use bytes::Bytes;
 use ferrymq_types::{MessageRow, ObjectId, Sequence};
@@ -10,7 +10,7 @@ use super::Queues;
 use crate::api::{Effect, Step};
 use crate::bodies::{Bodies, bytes_of_length};
 use crate::entry::{Key, message_of};
-use crate::limits::{READ_AHEAD_BYTES, READ_AHEAD_MESSAGES};
+use crate::limits::{READ_AHEAD_BYTES, READ_AHEAD_MESSAGES, READ_AHEAD_MESSAGES_MAX};
 
 /// What is being read ahead, or was, and is not taken yet.
 #[derive(Debug, Clone, Copy)]
@@ -18,14 +18,18 @@ pub(crate) struct ReadAhead {
     /// The message behind which it began, and the last one that was asked for.
     first: Key,
     last: Key,
-    asked: usize,
-    taken: usize,
+    /// Messages of the last batch.
+    batch: usize,
+    /// Messages up to `last` that are not taken yet, those of earlier batches included.
+    left: usize,
+    /// A get had to fetch a message while the last batch was being read.
+    was_outrun: bool,
     under_way: bool,
 }
 
 impl Queues {
-    /// A get came upon a message that is not in memory. What is read ahead already goes on, unless the message is in front of
-    /// it: then others came before those, as of a higher priority.
+    /// A get found a message that is not in memory. Read-ahead restarts there if it is outside the last batch, as one of a higher
+    /// priority is.
     pub(crate) fn read_ahead(
         &mut self,
         bodies: &Bodies,
@@ -33,13 +37,19 @@ impl Queues {
         queue: ObjectId,
         from: Key,
     ) {
-        let begins = self.get_mut(queue).is_some_and(|q| match &q.read_ahead {
-            Some(ahead) => !ahead.under_way && from < ahead.first,
-            None => true,
-        });
-        if begins {
-            self.read_behind(bodies, step, queue, from);
+        let Some(q) = self.get_mut(queue) else {
+            return;
+        };
+        match &mut q.read_ahead {
+            Some(ahead) if ahead.under_way => {
+                ahead.was_outrun = true;
+                return;
+            }
+            Some(ahead) if (ahead.first..=ahead.last).contains(&from) => return,
+            Some(ahead) => ahead.left = 0,
+            None => {}
         }
+        self.read_behind(bodies, step, queue, from);
     }
 
     /// A get took a message.
@@ -47,8 +57,8 @@ impl Queues {
         let Some(ahead) = self.get_mut(queue).and_then(|q| q.read_ahead.as_mut()) else {
             return;
         };
-        ahead.taken = ahead.taken.saturating_add(1);
-        if !ahead.under_way && ahead.taken >= ahead.asked / 2 {
+        ahead.left = ahead.left.saturating_sub(1);
+        if !ahead.under_way && ahead.left <= ahead.batch / 2 {
             let from = ahead.last;
             self.read_behind(bodies, step, queue, from);
         }
@@ -61,12 +71,23 @@ impl Queues {
             return;
         };
         let (mut sequences, mut bytes, mut last) = (Vec::new(), 0u64, from);
-        for (key, length) in q.upcoming(from).take(READ_AHEAD_MESSAGES) {
+        let wanted = q
+            .read_ahead
+            .filter(|_| bodies.has_room_to_read_ahead())
+            .map_or(0, |ahead| {
+                ahead
+                    .batch
+                    .saturating_mul(if ahead.was_outrun { 2 } else { 1 })
+            })
+            .clamp(READ_AHEAD_MESSAGES, READ_AHEAD_MESSAGES_MAX);
+        let mut batch = 0usize;
+        for (key, length) in q.upcoming(from).take(wanted) {
             bytes = bytes.saturating_add(bytes_of_length(u64::from(length)));
             if bytes > bytes_max {
                 break;
             }
             last = key;
+            batch = batch.saturating_add(1);
             if bodies.get(key.sequence).is_none() {
                 sequences.push(key.sequence);
             }
@@ -78,8 +99,9 @@ impl Queues {
         q.read_ahead = Some(ReadAhead {
             first: from,
             last,
-            asked: sequences.len(),
-            taken: 0,
+            batch,
+            left: batch.saturating_add(q.read_ahead.map_or(0, |ahead| ahead.left)),
+            was_outrun: false,
             under_way: true,
         });
         step.effects.push(Effect::ReadAhead { queue, sequences });

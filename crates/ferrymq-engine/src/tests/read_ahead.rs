@@ -181,3 +181,28 @@ fn reading_ahead_begins_anew_where_others_came_in_front() {
         "it was read ahead"
     );
 }
+
+/// Reads once ran at twice the rate of gets, filled their memory and evicted the messages that were needed next.
+#[test]
+fn regression_read_ahead_keeps_pace_with_gets() {
+    let mut w = deep(1_000);
+    for n in 0..600 {
+        assert_eq!(w.get_text("A"), n.to_string());
+        let in_memory = w.engine.cache_bytes() / crate::bodies::bytes_of_length(3);
+        assert!(
+            in_memory <= READ_AHEAD_MESSAGES as u64 * 3 / 2 + 1,
+            "{in_memory} after {n} gets"
+        );
+    }
+}
+
+#[test]
+fn batches_grow_when_gets_outrun_them() {
+    let mut w = deep(800);
+    for _ in 0..130 {
+        get_only(&mut w);
+    }
+    w.read_ahead();
+    get_only(&mut w);
+    assert_eq!(w.read_aheads[0].1.len(), 2 * READ_AHEAD_MESSAGES);
+}
