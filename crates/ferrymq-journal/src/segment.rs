@@ -12,6 +12,12 @@ pub const BLOCK_BYTES: u64 = BLOCK as u64;
 /// The same, for slices.
 pub(crate) const BLOCK: usize = 4096;
 
+/// Bytes of one write of zeros. Linux caches the file in folios of this size, and each later sync walks a whole folio.
+const ZEROS_BYTES: usize = 64 * 1024;
+
+/// A new file is synced in steps of this many bytes: a sync of the active segment waits behind what the device was given.
+const SYNC_STEP_BYTES: u64 = 1024 * 1024;
+
 const PREFIX: &str = "segment-";
 const SUFFIX: &str = ".journal";
 
@@ -48,14 +54,7 @@ pub(crate) fn create_file<D: Disk>(
     let error = |operation, source| StoreError::io(operation, disk.path(name), source);
     let write = || -> std::io::Result<D::File> {
         let file = disk.create(&new)?;
-        let zeros = vec![0; 1024 * 1024];
-        let mut offset = 0;
-        while offset < bytes {
-            let left = usize::try_from(bytes - offset).unwrap_or(usize::MAX);
-            let piece = &zeros[..zeros.len().min(left)];
-            file.write_at(piece, offset)?;
-            offset = offset.saturating_add(piece.len() as u64);
-        }
+        write_zeros(&file, bytes)?;
         fill(&file)?;
         file.sync()?;
         Ok(file)
@@ -73,6 +72,18 @@ pub(crate) fn create_file<D: Disk>(
     Ok(file)
 }
 
+fn write_zeros(file: &impl DiskFile, bytes: u64) -> std::io::Result<()> {
+    let zeros = vec![0; ZEROS_BYTES];
+    for offset in (0..bytes).step_by(ZEROS_BYTES) {
+        if offset > 0 && offset.is_multiple_of(SYNC_STEP_BYTES) {
+            file.sync()?;
+        }
+        let left = usize::try_from(bytes - offset).unwrap_or(usize::MAX);
+        file.write_at(&zeros[..ZEROS_BYTES.min(left)], offset)?;
+    }
+    Ok(())
+}
+
 /// All bytes of a file.
 pub(crate) fn read_all<F: DiskFile>(file: &F) -> std::io::Result<Vec<u8>> {
     let length = usize::try_from(file.length()?).map_err(|_| {
@@ -81,4 +92,22 @@ pub(crate) fn read_all<F: DiskFile>(file: &F) -> std::io::Result<Vec<u8>> {
     let mut bytes = vec![0; length];
     file.read_at(&mut bytes, 0)?;
     Ok(bytes)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::sim::SimDisk;
+
+    #[test]
+    fn zeros_are_synced_in_steps() {
+        let disk = SimDisk::new();
+        let file = disk.create("zeros").unwrap();
+        let bytes = 2 * SYNC_STEP_BYTES + BLOCK_BYTES;
+        disk.fail_next_sync();
+        write_zeros(&file, bytes).unwrap_err();
+        assert_eq!(file.length().unwrap(), SYNC_STEP_BYTES);
+        write_zeros(&file, bytes).unwrap();
+        assert_eq!(file.length().unwrap(), bytes);
+    }
 }
