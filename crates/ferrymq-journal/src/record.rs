@@ -1,6 +1,6 @@
 //! The shape of a record (rule U11).
 
-use xxhash_rust::xxh3::Xxh3;
+use xxhash_rust::xxh3::{Xxh3, xxh3_128_with_seed};
 
 use ferrymq_types::{Epoch, Position};
 
@@ -78,15 +78,13 @@ impl Header {
 
     /// The record's bytes, in whole blocks, into `out`; returns its checksum.
     pub(crate) fn write(&self, secret: u64, parts: &[&[u8]], out: &mut Vec<u8>) -> u128 {
-        let covered = self.covered();
-        let mut hash = Xxh3::with_seed(secret);
-        hash.update(&covered);
-        parts.iter().for_each(|p| hash.update(p));
-        let checksum = hash.digest128();
         out.clear();
-        out.extend_from_slice(&checksum.to_le_bytes());
-        out.extend_from_slice(&covered);
+        out.extend_from_slice(&[0; 16]);
+        out.extend_from_slice(&self.covered());
         parts.iter().for_each(|p| out.extend_from_slice(p));
+        // One pass over the gathered bytes: a streaming hash copies the edges of every part.
+        let checksum = xxh3_128_with_seed(&out[16..], secret);
+        out[..16].copy_from_slice(&checksum.to_le_bytes());
         let padded = out.len().next_multiple_of(BLOCK);
         out.resize(padded, 0);
         checksum
@@ -161,5 +159,33 @@ impl Header {
         hash.update(&header.covered());
         hash.update(payload);
         (hash.digest128() == checksum).then_some((checksum, header))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// XXH3 changes its algorithm at several lengths.
+    #[test]
+    fn records_of_every_length_pass_the_streaming_checksum() {
+        let payload: Vec<u8> = (0..=255).cycle().take(2200).collect();
+        let mut record = Vec::new();
+        for length in 0..2200 {
+            let header = Header {
+                kind: Kind::Data,
+                epoch: Epoch::new(1),
+                segment: 1,
+                incarnation: 1,
+                offset: 0,
+                first: Position::new(1),
+                last: Position::new(1),
+                predecessor: 0,
+                durable: Position::ZERO,
+                length,
+            };
+            let checksum = header.write(77, &[&payload[..length as usize]], &mut record);
+            assert_eq!(Header::check(&record, 0, 1, 77), Some((checksum, header)));
+        }
     }
 }
