@@ -122,6 +122,18 @@ pub struct NamedBody {
 /// # Errors
 /// [`FormatError`] if the bytes are not a batch that [`encode_write_sets`] made.
 pub fn decode_write_sets(batch: &[u8]) -> Result<(Vec<WriteSet>, Vec<NamedBody>), FormatError> {
+    decode_write_sets_and_rows(batch, &mut Vec::new())
+}
+
+/// As [`decode_write_sets`], and appends [`EncodedBatch::rows`] to `rows`, so that they need not be encoded again.
+///
+/// # Errors
+/// As [`decode_write_sets`].
+pub fn decode_write_sets_and_rows(
+    batch: &[u8],
+    rows: &mut Vec<Bytes>,
+) -> Result<(Vec<WriteSet>, Vec<NamedBody>), FormatError> {
+    use pb::change::Change::{SetAccount, SetMessage, SetUnitOfWork};
     let batch = pb::WriteSetBatch::decode(batch)?;
     let mut bodies = Vec::new();
     let mut sets = Vec::with_capacity(batch.write_sets.len());
@@ -129,6 +141,11 @@ pub fn decode_write_sets(batch: &[u8]) -> Result<(Vec<WriteSet>, Vec<NamedBody>)
         let mut changes = Vec::with_capacity(set.changes.len());
         for change in set.changes {
             let change = change.change.ok_or(FormatError::Missing("change"))?;
+            if let SetMessage(pb::SetMessage { row, .. }) | SetUnitOfWork(row) | SetAccount(row) =
+                &change
+            {
+                rows.push(row.clone());
+            }
             changes.push(decode_change(change, &mut bodies)?);
         }
         sets.push(WriteSet {

@@ -25,6 +25,17 @@ const FORMAT: u32 = 1;
 const STATE_FAMILY: &str = "state";
 const STATE_KEY: &[u8] = b"state";
 
+/// Fewer keys than this are not worth an iterator.
+const RUN_KEYS_MIN: usize = 32;
+
+/// Rows that an iterator may pass without use, beyond one for each key that it has served.
+const RUN_SKIPS_MAX: usize = 16;
+
+/// Consecutive deleted rows at which an iterator gives up.
+const RUN_DELETIONS_MAX: u64 = 64;
+
+const RUN_READ_BYTES: usize = 64 * 1024;
+
 pub(crate) fn families() -> Vec<&'static str> {
     Table::ALL
         .iter()
@@ -247,30 +258,36 @@ impl RowStore for RocksRows {
         let db = self.database.db()?;
         let family = self.database.family(&db, table.name())?;
         let in_order = keys.is_sorted();
+        let mut values = Vec::with_capacity(keys.len());
+        if in_order && keys.len() >= RUN_KEYS_MIN {
+            values.extend(peek_run(&db, family, table, keys, bytes));
+        }
+        let keys = &keys[values.len()..];
+        if keys.is_empty() {
+            return Ok(values);
+        }
         let raw = keys.iter().map(RowKey::as_bytes);
         let found = db.batched_multi_get_cf(family, raw, in_order);
-        keys.iter()
-            .zip(found)
-            .map(|(key, found)| {
-                let found = match found.map_err(|e| self.database.error("read", &e)) {
-                    // A damaged body can still be deleted.
-                    Err(StoreError::Corrupt { .. }) if table == Table::Bodies && bytes == 0 => {
-                        return Ok(Some(Bytes::new()));
-                    }
-                    found => found?,
-                };
-                let Some(stored) = found else {
-                    return Ok(None);
-                };
-                if bytes == 0 {
+        let others = keys.iter().zip(found).map(|(key, found)| {
+            let found = match found.map_err(|e| self.database.error("read", &e)) {
+                // A damaged body can still be deleted.
+                Err(StoreError::Corrupt { .. }) if table == Table::Bodies && bytes == 0 => {
                     return Ok(Some(Bytes::new()));
                 }
-                let value = codec::decode(table.name(), key.as_bytes(), &stored)
-                    .ok_or_else(|| self.database.damaged(table.name(), key.as_bytes()))?;
-                let beginning = value.get(..bytes).unwrap_or(value);
-                Ok(Some(Bytes::copy_from_slice(beginning)))
-            })
-            .collect()
+                found => found?,
+            };
+            let Some(stored) = found else {
+                return Ok(None);
+            };
+            if bytes == 0 {
+                return Ok(Some(Bytes::new()));
+            }
+            let value = codec::decode(table.name(), key.as_bytes(), &stored)
+                .ok_or_else(|| self.database.damaged(table.name(), key.as_bytes()))?;
+            let beginning = value.get(..bytes).unwrap_or(value);
+            Ok(Some(Bytes::copy_from_slice(beginning)))
+        });
+        values.into_iter().map(Ok).chain(others).collect()
     }
 
     fn view(
@@ -315,6 +332,40 @@ impl RowStore for RocksRows {
     fn reopen(&self) -> Result<(), StoreError> {
         self.database.reopen_as(Mode::ManualCompaction, || Ok(()))
     }
+}
+
+/// Reads sorted keys with one iterator, which is cheaper than lookups where they are adjacent, as a queue's usually are. Ends early
+/// where they are sparse and at any error: lookups take over, and report it.
+fn peek_run(
+    db: &DB,
+    family: &ColumnFamily,
+    table: Table,
+    keys: &[RowKey],
+    bytes: usize,
+) -> impl Iterator<Item = Option<Bytes>> {
+    let mut options = scan_options(keys.first().map_or(&[], RowKey::as_bytes), None);
+    options.set_readahead_size(RUN_READ_BYTES);
+    options.set_max_skippable_internal_keys(RUN_DELETIONS_MAX);
+    let mut rows = db.raw_iterator_cf_opt(family, options);
+    rows.seek_to_first();
+    let mut steps_left = RUN_SKIPS_MAX;
+    keys.iter().map(RowKey::as_bytes).map_while(move |key| {
+        steps_left += 2;
+        while rows.key()? < key {
+            steps_left = steps_left.checked_sub(1)?;
+            rows.next();
+        }
+        if rows.key()? != key {
+            return Some(None);
+        }
+        if bytes == 0 {
+            return Some(Some(Bytes::new()));
+        }
+        let value = codec::decode(table.name(), key, rows.value()?)?;
+        Some(Some(Bytes::copy_from_slice(
+            value.get(..bytes).unwrap_or(value),
+        )))
+    })
 }
 
 struct View<'a> {

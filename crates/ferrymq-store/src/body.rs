@@ -6,7 +6,9 @@ use std::sync::Arc;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use xxhash_rust::xxh3::xxh3_64;
 
-use ferrymq_proto::storage::{EncodedBatch, FormatError, decode_write_sets, encode_write_sets};
+use ferrymq_proto::storage::{
+    EncodedBatch, FormatError, decode_write_sets_and_rows, encode_write_sets,
+};
 use ferrymq_types::{BodyId, Position, WriteSet};
 
 use crate::{LogRead, Place, Record, RowKey, RowStore, StoreError, Table, overlay::BodyPlace};
@@ -139,6 +141,11 @@ impl Places {
 
     /// A part of these bytes, `offset` from their start. `None` if it is not inside.
     pub(crate) fn part(&self, offset: u64, length: u64) -> Option<Self> {
+        if let Self::One(place) = self {
+            return place
+                .part(offset, u32::try_from(length).ok()?)
+                .map(Self::One);
+        }
         let end = offset.checked_add(length)?;
         let (mut start, mut found) = (0_u64, Vec::new());
         for place in self.all() {
@@ -179,14 +186,63 @@ impl Places {
     }
 }
 
+/// Bytes of one log read that serves several bodies, at most.
+const SPAN_BYTES_MAX: u64 = 256 * 1024;
+
+/// Unwanted bytes between two bodies that cost less to read than another system call.
+const GAP_BYTES_MAX: u64 = 8 * 1024;
+
+/// Reads bodies from the log in the given order, adjacent ones with one read. The results share buffers.
+pub(crate) fn read_adjacent<'a>(
+    log: &'a impl LogRead,
+    bodies: &'a [&'a BodyPlace],
+) -> impl Iterator<Item = Result<Option<Bytes>, StoreError>> {
+    // The offset and bytes of the last read, and the index of the first body that it does not cover.
+    let (mut offset, mut bytes, mut next) = (0, None, 0);
+    bodies.iter().enumerate().map(move |(index, body)| {
+        let Places::One(place) = body.places else {
+            return body.places.read(log);
+        };
+        if index >= next {
+            let (span, joined) = span(place, &bodies[index + 1..]);
+            bytes = log.read(&span)?;
+            (offset, next) = (span.offset, index + 1 + joined);
+        }
+        let start = usize::try_from(place.offset - offset).expect("a span is shorter than 4 GiB");
+        Ok(bytes
+            .as_ref()
+            .map(|bytes| bytes.slice(start..start + place.length as usize)))
+    })
+}
+
+/// Extends `span` over the bodies that follow it closely, and counts them.
+fn span(mut span: Place, following: &[&BodyPlace]) -> (Place, usize) {
+    let joined = following.iter().map_while(|body| {
+        let Places::One(next) = body.places else {
+            return None;
+        };
+        let gap = next
+            .offset
+            .checked_sub(span.offset + u64::from(span.length))?;
+        let length = u64::from(span.length) + gap + u64::from(next.length);
+        let is_close = (next.segment, next.incarnation) == (span.segment, span.incarnation)
+            && gap <= GAP_BYTES_MAX
+            && length <= SPAN_BYTES_MAX;
+        span.length = u32::try_from(length).ok().filter(|_| is_close)?;
+        Some(())
+    });
+    let joined = joined.count();
+    (span, joined)
+}
+
 /// Bodies of a record, in order.
 pub(crate) type BodyPlaces = Vec<(BodyId, BodyPlace)>;
 
-/// Takes a record apart: its write sets, and each body with its place. The bytes of bodies are not read.
+/// Takes a record apart: its write sets, each body with its place, and [`EncodedBatch::rows`]. The bytes of bodies are not read.
 pub(crate) fn read_payload(
     record: &Record,
     log: &impl LogRead,
-) -> Result<(Vec<WriteSet>, BodyPlaces), StoreError> {
+) -> Result<(Vec<WriteSet>, BodyPlaces, Vec<Bytes>), StoreError> {
     let place = record.place;
     let what = || {
         format!(
@@ -215,10 +271,12 @@ pub(crate) fn read_payload(
     let mut head = read(0, 4)?;
     let length = head.get_u32_le();
     let batch = read(4, u64::from(length))?;
-    let (sets, bodies) = decode_write_sets(&batch).map_err(|source| StoreError::Format {
-        what: what(),
-        source,
-    })?;
+    let mut rows = Vec::new();
+    let (sets, bodies) =
+        decode_write_sets_and_rows(&batch, &mut rows).map_err(|source| StoreError::Format {
+            what: what(),
+            source,
+        })?;
     let whole = parts.unwrap_or(Places::One(place));
     let start = u64::from(length).saturating_add(4);
     let expected = bodies
@@ -235,7 +293,7 @@ pub(crate) fn read_payload(
         .iter()
         .map(|b| (b.id, u64::from(b.length), b.checksum));
     let places = body_places(named, &whole, start).ok_or_else(short)?;
-    Ok((sets, places))
+    Ok((sets, places, rows))
 }
 
 /// Where the bodies are, given by id, length and checksum, that begin `start` bytes behind the start of `whole`.
@@ -332,7 +390,16 @@ pub(crate) fn read<R: RowStore>(rows: &R, id: BodyId) -> Result<Option<Bytes>, S
     let Some(row) = rows.get(Table::Bodies, &RowKey::body(id, 0))? else {
         return Ok(None);
     };
-    let head = head(rows, id, &row)?;
+    assemble(rows, id, &row).map(Some)
+}
+
+/// The body that begins with `row`.
+pub(crate) fn assemble<R: RowStore>(
+    rows: &R,
+    id: BodyId,
+    row: &Bytes,
+) -> Result<Bytes, StoreError> {
+    let head = head(rows, id, row)?;
     let first = row.slice(HEADER_BYTES..);
     let corrupt = |what: &str| {
         StoreError::corrupt(
@@ -357,7 +424,7 @@ pub(crate) fn read<R: RowStore>(rows: &R, id: BodyId) -> Result<Option<Bytes>, S
     if body.len() != head.length || checksum(&body) != head.checksum {
         return Err(corrupt("does not pass its checksum"));
     }
-    Ok(Some(body))
+    Ok(body)
 }
 
 pub(crate) fn table_file<R: RowStore + ?Sized>(rows: &R, table: Table) -> String {

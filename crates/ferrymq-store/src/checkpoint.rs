@@ -122,10 +122,16 @@ impl<S: LogSync, L: LogRead, R: RowStore> CheckpointJob<S, L, R> {
             pieces.write_part()?;
             pieces.rows.flush()?;
         }
-        for (id, young) in bodies {
-            if let Some(place) = young {
-                pieces.put_body(*id, place, &self.log)?;
-            }
+        let (ids, places): (Vec<BodyId>, Vec<&BodyPlace>) = bodies
+            .iter()
+            .filter_map(|(id, young)| Some((*id, young.as_ref()?)))
+            .unzip();
+        for ((id, place), bytes) in ids
+            .iter()
+            .zip(&places)
+            .zip(body::read_adjacent(&self.log, &places))
+        {
+            pieces.put_body(*id, place, bytes?)?;
         }
         Ok(())
     }
@@ -235,7 +241,7 @@ impl<R: RowStore> Pieces<'_, R> {
         &mut self,
         id: BodyId,
         young: &BodyPlace,
-        log: &impl LogRead,
+        bytes: Option<Bytes>,
     ) -> Result<(), StoreError> {
         let damaged = |what: &str| {
             let place = young.places.first();
@@ -245,10 +251,7 @@ impl<R: RowStore> Pieces<'_, R> {
                 format!("body {id} {what}"),
             )
         };
-        let bytes = young
-            .places
-            .read(log)?
-            .ok_or_else(|| damaged("was recycled before its checkpoint"))?;
+        let bytes = bytes.ok_or_else(|| damaged("was recycled before its checkpoint"))?;
         // A damaged body moves with its original checksum: the get that reaches it reports it (rule U9).
         let rows = body::rows(id, &bytes, young.checksum);
         if !self.below.may_contain(Table::Bodies, &RowKey::body(id, 0)) {

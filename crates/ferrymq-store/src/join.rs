@@ -444,7 +444,9 @@ impl<L: RecordLog, R: RowStore> QueueManagerStore<L, R> {
     /// [`StoreError::Position`] if it does not follow the last write set; [`StoreError::Format`]; what reading met.
     pub fn apply(&mut self, record: &Record) -> Result<(), StoreError> {
         self.check()?;
-        let (sets, bodies) = body::read_payload(record, &self.log.reader())?;
+        let (sets, bodies, rows) = body::read_payload(record, &self.log.reader())?;
+        let mut rows = rows.into_iter();
+        let mut row = |encode: &dyn Fn() -> Vec<u8>| rows.next().unwrap_or_else(|| encode().into());
         let mut bodies = bodies.into_iter();
         let mut layers = self.shared.layers.write().map_err(poisoned)?;
         for set in sets {
@@ -455,8 +457,7 @@ impl<L: RecordLog, R: RowStore> QueueManagerStore<L, R> {
                 });
             }
             let receivers = receivers_of(&set, &layers, &self.shared.rows)?;
-            let changes =
-                row_changes(&set, &receivers, &mut bodies, &mut |encode| encode().into())?;
+            let changes = row_changes(&set, &receivers, &mut bodies, &mut row)?;
             layers.apply(changes, set.position);
         }
         Ok(())

@@ -89,6 +89,91 @@ impl<L: LogRead, R: RowStore> Reader<L, R> {
         })
     }
 
+    /// Reads several messages of a queue with few disk reads. The result has one entry for each sequence number. It is `None` for
+    /// a message that is absent, damaged or was being moved: [`Reader::fetch`] tells these apart.
+    ///
+    /// # Errors
+    /// As [`Reader::fetch`], for any of the messages.
+    pub fn fetch_many(
+        &self,
+        queue: ObjectId,
+        sequences: &[Sequence],
+    ) -> Result<Vec<Option<(MessageRow, Bytes)>>, StoreError> {
+        let rows = self.message_rows(queue, sequences)?;
+        let ids: Vec<BodyId> = rows.iter().flatten().map(|row| row.body).collect();
+        let mut bodies = self.bodies(&ids)?.into_iter();
+        let messages = rows.into_iter().map(|row| {
+            let (row, body) = (row?, bodies.next()??);
+            (body.len() == row.body_length as usize).then_some((row, body))
+        });
+        Ok(messages.collect())
+    }
+
+    fn message_rows(
+        &self,
+        queue: ObjectId,
+        sequences: &[Sequence],
+    ) -> Result<Vec<Option<MessageRow>>, StoreError> {
+        let keys = sequences.iter().map(|s| RowKey::message(queue, *s));
+        let found: Vec<_> = {
+            let layers = self.shared.layers.read().map_err(poisoned)?;
+            keys.clone()
+                .map(|key| layers.row(Table::Messages, &key))
+                .collect()
+        };
+        let mut below = self.rows_below(Table::Messages, keys, &found)?.into_iter();
+        let values = found.into_iter().map(|found| match found {
+            Found::Here(value) => Some(value),
+            Found::Deleted => None,
+            Found::Below => below.next()?,
+        });
+        Ok(values
+            .map(|value| MessageRow::from_stored(&value?).ok())
+            .collect())
+    }
+
+    fn bodies(&self, ids: &[BodyId]) -> Result<Vec<Option<Bytes>>, StoreError> {
+        let found: Vec<_> = {
+            let layers = self.shared.layers.read().map_err(poisoned)?;
+            ids.iter().map(|id| layers.body(*id)).collect()
+        };
+        let keys = ids.iter().map(|id| RowKey::body(*id, 0));
+        let mut below = self.rows_below(Table::Bodies, keys, &found)?.into_iter();
+        let places = found.iter().filter_map(|found| match found {
+            Found::Here(place) => Some(place),
+            Found::Deleted | Found::Below => None,
+        });
+        let places: Vec<&BodyPlace> = places.collect();
+        let mut in_log = body::read_adjacent(&self.log, &places);
+        let bodies = ids.iter().zip(&found).map(|(id, found)| match found {
+            Found::Here(place) => {
+                let bytes = in_log.next()?.ok()??;
+                // Copied, or a small cached body would keep the whole read in memory.
+                (body::checksum(&bytes) == place.checksum).then(|| Bytes::copy_from_slice(&bytes))
+            }
+            Found::Deleted => None,
+            Found::Below => body::assemble(&self.shared.rows, *id, &below.next()??).ok(),
+        });
+        Ok(bodies.collect())
+    }
+
+    /// The row store's values for those of `keys` that are in no overlay.
+    fn rows_below<T>(
+        &self,
+        table: Table,
+        keys: impl Iterator<Item = RowKey>,
+        found: &[Found<T>],
+    ) -> Result<Vec<Option<Bytes>>, StoreError> {
+        let below = keys
+            .zip(found)
+            .filter(|(_, found)| matches!(found, Found::Below));
+        let keys: Vec<RowKey> = below.map(|(key, _)| key).collect();
+        if keys.is_empty() {
+            return Ok(Vec::new());
+        }
+        self.shared.rows.peek(table, &keys, usize::MAX)
+    }
+
     /// The row of a message alone; `None` if it is not there.
     ///
     /// # Errors

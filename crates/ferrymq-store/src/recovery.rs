@@ -271,7 +271,7 @@ pub(crate) fn replay<L: RecordLog>(
 ) -> Result<(), StoreError> {
     let reader = log.reader();
     log.replay(position, &mut |record| {
-        let (sets, bodies) = read_payload(&record, &reader)?;
+        let (sets, bodies, _) = read_payload(&record, &reader)?;
         let mut bodies = bodies.into_iter();
         sets.into_iter().try_for_each(|set| apply(set, &mut bodies))
     })

@@ -107,12 +107,13 @@ impl RowKey {
         Some(key)
     }
 
+    #[inline]
     fn of(parts: &[&[u8]]) -> Self {
         let mut key = Self::EMPTY;
         let mut length = 0;
-        for byte in parts.iter().copied().flatten() {
-            key.bytes[length] = *byte;
-            length += 1;
+        for part in parts {
+            key.bytes[length..][..part.len()].copy_from_slice(part);
+            length += part.len();
         }
         key.length = u8::try_from(length).expect("a key has at most 40 bytes");
         key
@@ -208,8 +209,13 @@ impl PartialOrd for RowKey {
     }
 }
 impl Ord for RowKey {
+    #[inline]
     fn cmp(&self, other: &Self) -> core::cmp::Ordering {
-        self.as_bytes().cmp(other.as_bytes())
+        // Unused bytes are zero, so the first 16 decide nearly every comparison without a call to memcmp.
+        let prefix = |key: &Self| key.bytes.first_chunk().copied().map(u128::from_be_bytes);
+        prefix(self)
+            .cmp(&prefix(other))
+            .then_with(|| self.as_bytes().cmp(other.as_bytes()))
     }
 }
 impl core::hash::Hash for RowKey {

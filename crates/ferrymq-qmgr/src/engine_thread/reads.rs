@@ -182,8 +182,16 @@ impl MessageReader {
                 }
             }
             Read::Ahead(queue, sequences) => {
+                let batch = self.patiently(|store| store.fetch_many(queue, &sequences));
+                let mut batch = batch.unwrap_or_default().into_iter();
                 let messages = sequences.into_iter().filter_map(|sequence| {
-                    let (row, body) = self.stored(queue, sequence).ok()??;
+                    let (row, body) = match batch.next().flatten() {
+                        Some((mut row, body)) => {
+                            self.shifts.apply(sequence, &mut row);
+                            (row, body)
+                        }
+                        None => self.stored(queue, sequence).ok()??,
+                    };
                     Some((sequence, Box::new(row), body))
                 });
                 Input::ReadAhead {

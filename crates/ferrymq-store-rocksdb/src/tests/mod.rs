@@ -341,3 +341,37 @@ fn kv_keeps_values_per_table_over_restarts_and_copies() {
     assert_eq!(kv.get("meta", b"applied").unwrap().unwrap(), b"7");
     assert!(Kv::open_read_only(&directory.path().join("no"), &tables, OPTIONS).is_err());
 }
+
+#[test]
+fn batched_reads_agree_with_lookups_for_dense_sparse_and_deleted_keys() {
+    let (directory, state) = filled();
+    let rows = RocksRows::open(directory.path(), &recovered(&state, 20), OPTIONS).unwrap();
+    let mut changes = RowBatch::default();
+    for n in (1..=400).step_by(3) {
+        changes.put(Table::Messages, key(n), n.to_string().into());
+    }
+    for n in (10..15).chain(100..180) {
+        changes.delete(Table::Messages, key(n));
+    }
+    rows.write(&changes, &state).unwrap();
+    let cases: [Vec<u64>; 6] = [
+        (0..90).collect(),
+        (0..500).collect(),
+        (180..500).collect(),
+        (0..500).step_by(9).collect(),
+        (0..90).map(|n| n / 2).collect(),
+        (0..90).rev().collect(),
+    ];
+    for numbers in cases {
+        let keys: Vec<RowKey> = numbers.into_iter().map(key).collect();
+        for bytes in [0, 2, usize::MAX] {
+            let values = keys
+                .iter()
+                .map(|key| rows.get(Table::Messages, key).unwrap());
+            let expected: Vec<_> = values
+                .map(|value| value.map(|v| v.slice(..bytes.min(v.len()))))
+                .collect();
+            assert_eq!(rows.peek(Table::Messages, &keys, bytes).unwrap(), expected);
+        }
+    }
+}

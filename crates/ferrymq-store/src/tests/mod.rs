@@ -1,4 +1,5 @@
 mod faults;
+mod reads;
 
 use crate::{
     Recovered, StoreError,
