@@ -25,8 +25,8 @@ use tonic::transport::{Channel as GrpcChannel, Endpoint};
 
 use crate::error::{ConnectError, TlsFault};
 use crate::limits::{
-    CLIENT_KEEPALIVE_INTERVAL, CONNECTION_WINDOW_BYTES, HEADER_LIST_BYTES_MAX, KEEPALIVE_TIMEOUT,
-    STREAM_WINDOW_BYTES,
+    CLIENT_KEEPALIVE_INTERVAL, CONNECTION_WINDOW_BYTES, FRAME_BYTES_MAX, HEADER_LIST_BYTES_MAX,
+    KEEPALIVE_TIMEOUT, STREAM_WINDOW_BYTES,
 };
 use crate::peer::{Disconnect, PeerInfo};
 use crate::registry::{ConnectionRegistry, Registration};
@@ -513,6 +513,7 @@ async fn speak_grpc(
         .map_err(io::Error::other)?
         .initial_stream_window_size(STREAM_WINDOW_BYTES)
         .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
+        .max_frame_size(FRAME_BYTES_MAX)
         .http2_max_header_list_size(HEADER_LIST_BYTES_MAX)
         .http2_keep_alive_interval(ping_after)
         .keep_alive_timeout(ping_timeout)

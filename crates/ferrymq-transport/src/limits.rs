@@ -49,6 +49,9 @@ pub const STREAM_WINDOW_BYTES: u32 = 16 * 1024 * 1024;
 /// What a peer may send ahead on one connection, in bytes.
 pub const CONNECTION_WINDOW_BYTES: u32 = 32 * 1024 * 1024;
 
+/// The largest HTTP/2 frame that a peer may send, in bytes. Each frame costs its sender a system call, and the default is 16 KiB.
+pub(crate) const FRAME_BYTES_MAX: u32 = 128 * 1024;
+
 /// A server asks a silent peer for a sign of life this often.
 pub const SERVER_KEEPALIVE_INTERVAL: Duration = Duration::from_secs(30);
 
@@ -123,6 +126,7 @@ pub fn server_builder(limits: &ServerLimits) -> Server {
         .http2_max_header_list_size(limits.header_list_bytes_max)
         .initial_stream_window_size(limits.stream_window_bytes)
         .initial_connection_window_size(limits.connection_window_bytes)
+        .max_frame_size(FRAME_BYTES_MAX)
         .http2_adaptive_window(Some(false))
         .http2_keepalive_interval(Some(limits.keepalive_interval))
         .http2_keepalive_timeout(Some(limits.keepalive_timeout))

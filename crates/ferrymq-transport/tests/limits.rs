@@ -360,3 +360,25 @@ async fn a_dropped_handle_ends_the_listener_and_its_connections() {
     drop(server.handle);
     call(&connection).await.unwrap_err();
 }
+
+#[tokio::test]
+async fn the_server_announces_frames_of_128_kib() {
+    let server = Server::start(ListenerSecurity::PlainLoopback, ServerLimits::default());
+    let mut socket = TcpStream::connect(server.handle.local_addr())
+        .await
+        .unwrap();
+    socket
+        .write_all(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n")
+        .await
+        .unwrap();
+    let mut header = [0; 9];
+    socket.read_exact(&mut header).await.unwrap();
+    let mut settings = vec![0; usize::from(header[2])];
+    socket.read_exact(&mut settings).await.unwrap();
+    // SETTINGS_MAX_FRAME_SIZE is 5 (RFC 9113, section 6.5.2).
+    assert!(
+        settings
+            .chunks(6)
+            .any(|setting| setting == [0, 5, 0, 2, 0, 0])
+    );
+}
