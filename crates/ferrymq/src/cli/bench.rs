@@ -107,6 +107,9 @@ pub(crate) struct FloorArgs {
     /// File size in bytes; writes wrap around at the end
     #[arg(long, value_name = "BYTES", default_value = "64MiB", value_parser = parse::byte_count)]
     pub(crate) length: usize,
+    /// Bytes to keep on a queue that has no consumer; older messages are discarded [default: unlimited]
+    #[arg(long, value_name = "BYTES", value_parser = parse::byte_count)]
+    pub(crate) backlog: Option<usize>,
 }
 
 #[derive(Debug, Clone, Args)]

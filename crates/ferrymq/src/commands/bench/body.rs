@@ -16,6 +16,9 @@ const NUMBER_AT: usize = 8;
 const TIME_AT: usize = 16;
 const SUM_AT: usize = 24;
 
+/// Random bytes repeat only after this many, or the store's compression would make the load cheaper than real messages.
+const FILLER_PERIOD: usize = 64 * 1024;
+
 /// One run of the program: its number is random, its clock means nothing to another run.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Run {
@@ -44,15 +47,18 @@ impl Run {
 pub(super) struct Bodies {
     run: Run,
     next: u64,
-    template: BytesMut,
+    producer: u32,
+    length: usize,
+    filler: Vec<u8>,
+    offset: usize,
 }
 
 impl Bodies {
     pub(super) fn new(run: Run, producer: u32, length: usize) -> Self {
-        let mut template = BytesMut::zeroed(length.max(BODY_LENGTH_MIN));
-        // Bytes that a compressor cannot make nothing of.
+        let length = length.max(BODY_LENGTH_MIN);
+        let mut filler = vec![0; length + FILLER_PERIOD];
         let mut state = u64::from(producer).wrapping_add(0x9e37_79b9_7f4a_7c15);
-        for chunk in template.chunks_mut(8) {
+        for chunk in filler.chunks_mut(8) {
             state ^= state << 13;
             state ^= state >> 7;
             state ^= state << 17;
@@ -60,17 +66,21 @@ impl Bodies {
                 *to = from;
             }
         }
-        write(&mut template, 0, &run.id.to_le_bytes());
-        write(&mut template, PRODUCER_AT, &producer.to_le_bytes());
         Self {
             run,
             next: 0,
-            template,
+            producer,
+            length,
+            filler,
+            offset: 0,
         }
     }
 
     pub(super) fn next(&mut self) -> Bytes {
-        let mut body = self.template.clone();
+        let mut body = BytesMut::from(&self.filler[self.offset..][..self.length]);
+        self.offset = (self.offset + self.length) % FILLER_PERIOD;
+        write(&mut body, 0, &self.run.id.to_le_bytes());
+        write(&mut body, PRODUCER_AT, &self.producer.to_le_bytes());
         write(&mut body, NUMBER_AT, &self.next.to_le_bytes());
         write(&mut body, TIME_AT, &self.run.nanoseconds().to_le_bytes());
         let sum = sum(&body);
@@ -263,6 +273,15 @@ mod tests {
         damaged: 0,
         left: 0,
     };
+
+    #[test]
+    fn consecutive_bodies_have_different_content() {
+        let mut bodies = Bodies::new(run(1), 0, 1024);
+        let contents: std::collections::BTreeSet<_> = (0..64)
+            .map(|_| bodies.next().slice(BODY_LENGTH_MIN..))
+            .collect();
+        assert_eq!(contents.len(), 64);
+    }
 
     #[test]
     fn a_ledger_finds_what_is_lost_doubled_or_damaged() {

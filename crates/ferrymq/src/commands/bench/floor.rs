@@ -49,7 +49,7 @@ pub(crate) async fn run(invocation: &mut Invocation, args: FloorArgs) -> Result<
     };
     let log = Log::create(&args.file, args.length).map_err(|e| system("write the file", &e))?;
     let (arrivals, arrived) = std::sync::mpsc::channel();
-    let mut writer = Writer::new(log);
+    let mut writer = Writer::new(log, args.backlog.unwrap_or(usize::MAX));
     let ended = std::thread::Builder::new()
         .name("floor".to_owned())
         .spawn(move || writer.run(&arrived))
@@ -120,7 +120,7 @@ impl Log {
         let file = options.open(path)?;
         let length = length.next_multiple_of(BLOCK).max(16 * 1024 * 1024);
         // A file that grows costs more for each sync than one that was written before.
-        let zeros = vec![0; 1024 * 1024];
+        let zeros = vec![0; 64 * 1024];
         for at in (0..length).step_by(zeros.len()) {
             file.write_all_at(&zeros, at as u64)?;
         }
@@ -156,6 +156,7 @@ impl Log {
 #[derive(Default)]
 struct Queue {
     messages: VecDeque<v1::Message>,
+    bytes: usize,
     consumers: Vec<Consumer>,
 }
 
@@ -193,10 +194,12 @@ struct Writer {
     visible: Vec<(String, v1::Message)>,
     answers: BTreeMap<u64, (Arc<Peer>, Vec<SessionAnswer>)>,
     numbers: u64,
+    /// A backlog that only grows makes the floor measure page faults.
+    backlog_bytes_max: usize,
 }
 
 impl Writer {
-    fn new(log: Log) -> Self {
+    fn new(log: Log, backlog_bytes_max: usize) -> Self {
         Self {
             log,
             queues: BTreeMap::new(),
@@ -204,6 +207,7 @@ impl Writer {
             visible: Vec::new(),
             answers: BTreeMap::new(),
             numbers: 0,
+            backlog_bytes_max,
         }
     }
 
@@ -222,8 +226,7 @@ impl Writer {
                 self.queues
                     .entry(queue)
                     .or_default()
-                    .messages
-                    .push_back(message);
+                    .push(message, self.backlog_bytes_max);
             }
             self.queues.values_mut().for_each(Queue::deliver);
         }
@@ -389,6 +392,17 @@ impl Writer {
 }
 
 impl Queue {
+    fn push(&mut self, message: v1::Message, backlog_bytes_max: usize) {
+        self.bytes += message.data.len();
+        self.messages.push_back(message);
+        while self.bytes > backlog_bytes_max
+            && self.consumers.is_empty()
+            && let Some(oldest) = self.messages.pop_front()
+        {
+            self.bytes -= oldest.data.len();
+        }
+    }
+
     fn deliver(&mut self) {
         self.consumers.retain(|c| !c.peer.frames.is_closed());
         for consumer in &mut self.consumers {
@@ -402,6 +416,7 @@ impl Queue {
                     consumer.credit -= 1;
                     consumer.delivered += 1;
                     bytes += message.data.len();
+                    self.bytes -= message.data.len();
                     if is_persistent(&message) {
                         consumer.persistent.push_back(consumer.delivered);
                     }
@@ -525,7 +540,7 @@ mod tests {
 
     fn writer() -> Writer {
         let file = tempfile::NamedTempFile::new().unwrap();
-        Writer::new(Log::create(file.path(), 0).unwrap())
+        Writer::new(Log::create(file.path(), 0).unwrap(), 2)
     }
 
     fn put(persistence: v1::Persistence) -> Call {
@@ -555,10 +570,24 @@ mod tests {
         writer.answers.clear();
         for (queue, message) in std::mem::take(&mut writer.visible) {
             let queue = writer.queues.entry(queue).or_default();
-            queue.messages.push_back(message);
+            queue.push(message, writer.backlog_bytes_max);
         }
         writer.queues.values_mut().for_each(Queue::deliver);
         synced
+    }
+
+    #[test]
+    fn messages_beyond_the_backlog_are_written_and_discarded() {
+        let mut writer = writer();
+        let peer = Arc::new(Peer {
+            number: 1,
+            frames: mpsc::unbounded_channel().0,
+        });
+        for id in 1..=5 {
+            writer.call(&peer, id, put(v1::Persistence::Persistent));
+        }
+        assert_eq!(turn(&mut writer), 5);
+        assert_eq!(writer.queues["A"].messages.len(), 2);
     }
 
     #[test]
