@@ -5,10 +5,12 @@
 mod authority;
 mod channel;
 mod limits;
+mod replicas;
+mod replication;
 mod server;
 
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Instant;
 
 use serde_json::{Value, json};
@@ -24,6 +26,42 @@ pub(crate) struct Plan {
     pub(crate) shorter: u64,
     /// Messages of the deep queue.
     pub(crate) deep: u64,
+    /// Failovers at depth 100,000.
+    pub(crate) failovers: u64,
+    /// Names from [`PARTS`]; all parts run if it is empty.
+    pub(crate) parts: Vec<String>,
+    /// The binary that `workloads` compares with instead of the floor.
+    pub(crate) baseline: Option<PathBuf>,
+}
+
+/// Takes the binary and an empty directory, prints its results and returns them.
+type Measure = fn(&Path, &Path, &Plan) -> Result<Value, String>;
+
+/// The parts of the benchmark, by their names in `--only` and `bench.json`.
+const PARTS: &[(&str, Measure)] = &[
+    ("limits", |_, directory, plan| {
+        limits::measure(directory, plan.runs)
+    }),
+    ("workloads", workloads),
+    ("deep", deep),
+    ("tls", with_tls),
+    ("channel", channel::measure),
+    ("authority", authority::measure),
+    ("replicated", replication::throughput),
+    ("failover", replication::failover),
+    ("follower", replication::follower),
+];
+
+/// Parses the value of `--only`.
+pub(crate) fn parts(list: &str) -> Result<Vec<String>, String> {
+    let known: Vec<&str> = PARTS.iter().map(|(name, _)| *name).collect();
+    match list.split(',').find(|name| !known.contains(name)) {
+        Some(name) => Err(format!(
+            "--only: unknown part {name:?}; choose from {}",
+            known.join(",")
+        )),
+        None => Ok(list.split(',').map(str::to_owned).collect()),
+    }
 }
 
 /// A line of the table.
@@ -74,24 +112,25 @@ const fn latency(
     }
 }
 
+/// The pipelined puts write more than the 256 MiB between two checkpoints: a shorter run would not pay for any.
 const WORKLOADS: &[Workload] = &[
     rate("W1 put, window 1", 0.95, 2_000, &["put", "--window", "1"]),
     rate(
         "W1 put, window 64",
         0.70,
-        50_000,
+        300_000,
         &["put", "--window", "64"],
     ),
     rate(
         "W1 put, window 1024",
         0.65,
-        100_000,
+        600_000,
         &["put", "--window", "1024"],
     ),
     rate(
         "W2 8 put, 8 queues",
-        0.60,
-        15_000,
+        0.65,
+        75_000,
         &["put", "--clients", "8", "--queues", "8"],
     ),
     rate("W3 put and get", 0.60, 50_000, &["putget", "--verify"]),
@@ -103,8 +142,8 @@ const WORKLOADS: &[Workload] = &[
     ),
     rate(
         "W4 8 put, 8 get, 8 queues",
-        0.60,
-        15_000,
+        0.65,
+        40_000,
         &["putget", "--clients", "8", "--queues", "8"],
     ),
     latency("W6 request and reply, 1", 1.25, 1_000, &["roundtrip"]),
@@ -117,13 +156,13 @@ const WORKLOADS: &[Workload] = &[
     rate(
         "W7 put 64 KiB",
         0.80,
-        2_000,
+        8_000,
         &["put", "--size", "64KiB", "--window", "16"],
     ),
     rate(
         "W7 put 1 MiB",
         0.80,
-        150,
+        500,
         &["put", "--size", "1MiB", "--window", "4"],
     ),
     rate("W8 units of 1", 0.85, 20_000, &["put", "--syncpoint", "1"]),
@@ -136,7 +175,7 @@ const WORKLOADS: &[Workload] = &[
     rate(
         "W8 units of 100",
         0.85,
-        100_000,
+        300_000,
         &["put", "--syncpoint", "100", "--window", "200"],
     ),
 ];
@@ -179,54 +218,75 @@ fn removal(prefix: &str) -> String {
 
 /// Measures and prints. The table goes to stdout, and as JSON to `bench.json` in the target directory.
 pub(crate) fn run(binary: &Path, target: &Path, plan: &Plan) -> Result<(), String> {
-    let directory = target.join(format!("bench-{}", std::process::id()));
-    fs::create_dir_all(&directory).map_err(|e| format!("{}: {e}", directory.display()))?;
-    let result = measure(binary, target, &directory, plan);
-    // What is left is in a directory of its own, to be removed by hand.
-    drop(fs::remove_dir_all(&directory));
-    result
-}
-
-fn measure(binary: &Path, target: &Path, directory: &Path, plan: &Plan) -> Result<(), String> {
-    let home = directory.join("home");
-    let path = |name: &str| directory.join(name).to_string_lossy().into_owned();
-    let (config, file) = (server::plain(directory)?, path("floor"));
-    let limits = limits::measure(directory, plan.runs)?;
-    let ours_arguments = ["serve", "--config", &config];
-    let mut ours = Server::start(binary, &home, &ours_arguments, None)?;
-    ours.mqsc("PING QMGR\n")?;
-    let empty = ours.resident();
-    let floor = Server::start(binary, &home, &["bench", "floor", "--file", &file], None)?;
-    println!(
-        "{:<28} {:>9} {:>9} {:>6} {:>7}   {:>15} {:>15}   us of CPU a message: server, client (floor's)",
-        "", "ours", "floor", "ratio", "wanted", "p50/p99 us", "floor"
-    );
-    let mut lines = Vec::new();
-    for workload in WORKLOADS {
-        lines.push(Line::measure(workload, "", &ours, &floor, plan)?);
+    let is_selected =
+        |name: &str| plan.parts.is_empty() || plan.parts.iter().any(|part| part == name);
+    if plan.baseline.is_some() && !is_selected("workloads") {
+        return Err("--baseline needs the part `workloads` in --only".to_owned());
     }
-    drop(floor);
-    let shallow = lines.iter().find(|line| line.name == SHALLOW);
-    let shallow = shallow.ok_or("there is no shallow queue to compare with")?;
-    let shallow = median(&shallow.ours, |s| s.rate);
-    let deep = deep(&mut ours, &ours_arguments, &home, plan, empty, shallow)?;
-    drop(ours);
-    let tls = with_tls(binary, directory, plan, &lines)?;
-    let channel = channel::measure(binary, directory, plan)?;
-    let authority = authority::measure(binary, directory, plan)?;
-    let lines: Vec<Value> = lines.iter().map(Line::document).collect();
-    let document = json!({
-        "limits": limits, "workloads": lines, "deep": deep, "tls": tls, "channel": channel,
-        "authority": authority,
-    });
+    let directory = target.join(format!("bench-{}", std::process::id()));
+    let mut document = json!({});
+    for (name, measure) in PARTS.iter().filter(|(name, _)| is_selected(name)) {
+        fs::create_dir_all(&directory).map_err(|e| format!("{}: {e}", directory.display()))?;
+        let result = measure(binary, &directory, plan);
+        // What is left is in a directory of its own, to be removed by hand.
+        drop(fs::remove_dir_all(&directory));
+        document[name] = result.map_err(|error| format!("{name}: {error}"))?;
+    }
     let file = target.join("bench.json");
     fs::write(&file, format!("{document:#}\n")).map_err(|e| format!("{}: {e}", file.display()))?;
     println!("machine-readable results: {}", file.display());
     Ok(())
 }
 
-/// What draining a deep queue is compared with.
-const SHALLOW: &str = "W3 put and get";
+fn print_header(ours: &str, reference: &str) {
+    println!(
+        "{:<28} {ours:>9} {reference:>9} {:>6} {:>7}   {:>15} {reference:>15}   us of CPU a message: server, client ({reference})",
+        "", "ratio", "wanted", "p50/p99 us"
+    );
+}
+
+/// Every workload against the floor, or against the baseline binary.
+fn workloads(binary: &Path, directory: &Path, plan: &Plan) -> Result<Value, String> {
+    let ours = Server::plain(binary, directory)?;
+    let (name, reference) = match &plan.baseline {
+        Some(baseline) => (
+            "baseline",
+            Server::plain(baseline, &directory.join("baseline"))?.with_client(binary),
+        ),
+        None => ("floor", Server::floor(binary, directory, None)?),
+    };
+    warm_up(&[&ours, &reference], plan)?;
+    print_header("ours", name);
+    let lines = WORKLOADS
+        .iter()
+        .map(|workload| Line::measure(workload, "", &ours, &reference, plan));
+    lines.map(|line| Ok(line?.document())).collect()
+}
+
+/// Grows the journals to their working size.
+fn warm_up(servers: &[&Server], plan: &Plan) -> Result<(), String> {
+    for server in servers {
+        sample(
+            server,
+            8_000 / plan.shorter,
+            &["putget", "--size", "64KiB", "--window", "16"],
+        )?;
+    }
+    Ok(())
+}
+
+/// One run on empty queues. Returns once the server's background work cannot slow the next run.
+fn sample(server: &Server, messages: u64, arguments: &[&str]) -> Result<Sample, String> {
+    if server.is_floor() {
+        // Only `put` leaves messages behind, so it has queues of its own.
+        return server.bench(&format!("LOAD.{}", arguments[0]), messages, arguments);
+    }
+    server.mqsc(&queues("LOAD"))?;
+    let sample = server.bench("LOAD", messages, arguments)?;
+    server.mqsc(&removal("LOAD"))?;
+    server.wait_until_idle();
+    Ok(sample)
+}
 
 /// Workloads that are measured with mutual TLS too, by the beginnings of their names.
 const WITH_TLS: [&str; 3] = ["W2 ", "W3 put", "W4 "];
@@ -235,31 +295,28 @@ const WITH_TLS: [&str; 3] = ["W2 ", "W3 put", "W4 "];
 const TLS_WANTED: f64 = 1.3;
 
 /// The same with mutual TLS on both servers, and what it costs.
-fn with_tls(
-    binary: &Path,
-    directory: &Path,
-    plan: &Plan,
-    plain: &[Line],
-) -> Result<Vec<Value>, String> {
-    let home = directory.join("home");
+fn with_tls(binary: &Path, directory: &Path, plan: &Plan) -> Result<Value, String> {
     let tls = Tls::prepare(binary, directory)?;
-    let config = tls.config();
-    let ours = Server::start(binary, &home, &["serve", "--config", &config], Some(&tls))?;
+    let ours = Server::start(
+        binary,
+        directory,
+        &["serve", "--config", &tls.config()],
+        Some(&tls),
+    )?;
     ours.mqsc(&server::channel())?;
-    let file = directory.join("floor-tls").to_string_lossy().into_owned();
-    let certificate = tls.certificate("QM1");
-    let mut arguments: Vec<&str> = certificate.iter().map(String::as_str).collect();
-    arguments.extend(["bench", "floor", "--file", &file]);
-    let floor = Server::start(binary, &home, &arguments, Some(&tls))?;
+    let floor = Server::floor(binary, directory, Some(&tls))?;
+    let directory = directory.join("plain");
+    let plain_ours = Server::plain(binary, &directory)?;
+    let plain_floor = Server::floor(binary, &directory, None)?;
+    warm_up(&[&ours, &plain_ours], plan)?;
+    print_header("ours", "floor");
     let mut documents = Vec::new();
     for workload in WORKLOADS {
         if !WITH_TLS.iter().any(|name| workload.name.starts_with(name)) {
             continue;
         }
         let line = Line::measure(workload, " TLS", &ours, &floor, plan)?;
-        let Some(plain) = plain.iter().find(|plain| plain.name == workload.name) else {
-            continue;
-        };
+        let plain = Line::measure(workload, "", &plain_ours, &plain_floor, plan)?;
         let of = |f: fn(&Sample) -> f64| median(&line.ours, f) / median(&plain.ours, f);
         let (server, client) = (of(|s| s.server_us), of(|s| s.client_us));
         let floor = median(&line.floor, |s| s.server_us) / median(&plain.floor, |s| s.server_us);
@@ -271,15 +328,17 @@ fn with_tls(
         document["cpu_to_plain"] = json!({ "server": server, "client": client, "floor": floor });
         documents.push(document);
     }
-    Ok(documents)
+    Ok(documents.into())
 }
 
 /// What a workload came to, on both servers.
 struct Line {
     name: &'static str,
     compared: Compared,
-    wanted: f64,
+    /// Targets are relative to the floor only.
+    wanted: Option<f64>,
     ours: Vec<Sample>,
+    /// Of the floor, or of the server that takes its place.
     floor: Vec<Sample>,
 }
 
@@ -296,20 +355,15 @@ impl Line {
         let mut line = Self {
             name: workload.name,
             compared: workload.compared,
-            wanted: workload.wanted,
+            wanted: floor.is_floor().then_some(workload.wanted),
             ours: Vec::new(),
             floor: Vec::new(),
         };
         // In turn, so that what the machine does meanwhile meets both.
-        for n in 0..plan.runs {
-            let queue = format!("BENCH{n}");
-            ours.mqsc(&queues(&queue))?;
-            line.ours
-                .push(ours.bench(&queue, messages, workload.arguments)?);
-            ours.mqsc(&removal(&queue))?;
-            let queue = format!("{}.{n}", workload.name.replace([' ', ',', '-'], "."));
+        for _ in 0..plan.runs {
+            line.ours.push(sample(ours, messages, workload.arguments)?);
             line.floor
-                .push(floor.bench(&queue, messages, workload.arguments)?);
+                .push(sample(floor, messages, workload.arguments)?);
         }
         line.print(remark);
         Ok(line)
@@ -330,9 +384,10 @@ impl Line {
     }
 
     fn wanted(&self) -> String {
-        match self.compared {
-            Compared::Rate => format!(">={:.2}", self.wanted),
-            Compared::Latency => format!("<={:.2}", self.wanted),
+        match (self.compared, self.wanted) {
+            (Compared::Rate, Some(wanted)) => format!(">={wanted:.2}"),
+            (Compared::Latency, Some(wanted)) => format!("<={wanted:.2}"),
+            (_, None) => String::new(),
         }
     }
 
@@ -371,15 +426,10 @@ impl Line {
     }
 }
 
-/// A deep queue: filled, the queue manager started again, drained as the shallow one of W3 is.
-fn deep(
-    ours: &mut Server,
-    arguments: &[&str],
-    home: &Path,
-    plan: &Plan,
-    empty: f64,
-    shallow: f64,
-) -> Result<Value, String> {
+/// Fills a queue, restarts the queue manager and drains it. Compares with draining a queue that fits in the cache.
+fn deep(binary: &Path, directory: &Path, plan: &Plan) -> Result<Value, String> {
+    let mut ours = Server::plain(binary, directory)?;
+    let empty = ours.resident();
     ours.mqsc(&queues("DEEP"))?;
     let tenth = plan.deep / 10;
     let rest = plan.deep.saturating_sub(tenth.saturating_mul(2));
@@ -391,9 +441,8 @@ fn deep(
     let each = (ours.resident() - empty) / plan.deep as f64;
     // The journal has to be read.
     ours.kill();
-    let binary = ours.binary().to_owned();
     let before = Instant::now();
-    *ours = Server::start(&binary, home, arguments, None)?;
+    ours = Server::plain(binary, directory)?;
     let got = loop {
         let got = ours.command(&["get", "DEEP"]).output();
         if got.map_err(|e| e.to_string())?.status.success() {
@@ -404,16 +453,22 @@ fn deep(
         }
     };
     let resident = ours.resident();
-    // Window and checks are those of W3.
-    let drain: &[&str] = &["get", "--verify"];
+    let drain: &[&str] = &["get", "--verify", "--window", "1000"];
     let drained = ours.bench("DEEP", plan.deep.saturating_sub(1), drain)?;
+    let shallow_depth = tenth.min(100_000);
+    let shallow = (0..plan.runs).map(|_| {
+        ours.bench("DEEP", shallow_depth, put)?;
+        ours.wait_until_idle();
+        ours.bench("DEEP", shallow_depth, drain)
+    });
+    let shallow = median(&shallow.collect::<Result<Vec<_>, _>>()?, |s| s.rate);
     let (put_ratio, drain_ratio) = (last.rate / first.rate, drained.rate / shallow);
     println!(
         "W5 put {} messages: last tenth at {put_ratio:.2} of the speed of the first (wanted >=0.90); server {:.1}, client {:.1} us of CPU a message",
         plan.deep, middle.server_us, middle.client_us
     );
     println!(
-        "W5 drain: {:.0}/s, {drain_ratio:.2} of W3 (wanted >=0.80); server {:.1}, client {:.1} us of CPU a message",
+        "W5 drain: {:.0}/s, {drain_ratio:.2} of the rate at depth {shallow_depth} (wanted >=0.80); server {:.1}, client {:.1} us of CPU a message",
         drained.rate, drained.server_us, drained.client_us
     );
     println!(
@@ -438,6 +493,18 @@ mod tests {
     use super::*;
 
     #[test]
+    fn an_unknown_part_is_refused_with_the_choices() {
+        assert_eq!(parts("deep,failover").unwrap(), ["deep", "failover"]);
+        for list in ["", "deep,", "deep,fast"] {
+            assert!(
+                parts(list)
+                    .unwrap_err()
+                    .contains("choose from limits,workloads,")
+            );
+        }
+    }
+
+    #[test]
     fn the_middle_of_five_is_shown() {
         assert!((middle(vec![5.0, 1.0, 9.0, 2.0, 3.0]) - 3.0).abs() < f64::EPSILON);
     }
@@ -445,6 +512,6 @@ mod tests {
     #[test]
     fn what_is_compared_by_name_is_in_the_table() {
         let is_there = |name: &str| WORKLOADS.iter().any(|w| w.name.starts_with(name));
-        assert!(WITH_TLS.iter().all(|name| is_there(name)) && is_there(SHALLOW));
+        assert!(WITH_TLS.iter().all(|name| is_there(name)));
     }
 }

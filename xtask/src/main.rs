@@ -58,7 +58,7 @@ const COMMANDS: &[(&str, &str)] = &[
     ),
     (
         "bench",
-        "measure throughput against the network and disk baseline: [--runs N] [--shorter N] [--deep N, such as 5000000] [--binary PATH]",
+        "measure throughput and failover: [--only PART,...] [--runs N] [--shorter N] [--deep N, such as 5000000] [--failovers N] [--binary PATH] [--baseline PATH]",
     ),
     (
         "upgrade",
@@ -96,6 +96,9 @@ struct Options {
     runs: Option<u64>,
     shorter: Option<u64>,
     deep: Option<u64>,
+    failovers: Option<u64>,
+    parts: Vec<String>,
+    baseline: Option<PathBuf>,
     from: Option<PathBuf>,
     to: Option<PathBuf>,
     binary: Option<PathBuf>,
@@ -140,6 +143,13 @@ fn parse(command: &str, arguments: &[String]) -> Result<Options, String> {
             ("bench", "--runs") => options.runs = Some(number()?.max(1)),
             ("bench", "--shorter") => options.shorter = Some(number()?.max(1)),
             ("bench", "--deep") => options.deep = Some(number()?.max(100)),
+            ("bench", "--failovers") => options.failovers = Some(number()?.max(1)),
+            ("bench", "--only") => options
+                .parts
+                .extend(bench::parts(arguments.next().map_or("", String::as_str))?),
+            ("bench", "--baseline") => {
+                options.baseline = Some(binary_path(argument, arguments.next())?)
+            }
             ("bench" | "chaos", "--binary") => {
                 options.binary = Some(binary_path(argument, arguments.next())?)
             }
@@ -202,6 +212,9 @@ fn execute(command: &str, options: &Options) -> Result<ExitCode, Outcome> {
                 runs: options.runs.unwrap_or(5),
                 shorter: options.shorter.unwrap_or(1),
                 deep: options.deep.unwrap_or(1_000_000),
+                failovers: options.failovers.unwrap_or(50),
+                parts: options.parts.clone(),
+                baseline: options.baseline.clone(),
             };
             bench::run(&binary, &workspace.target, &plan)?;
         }

@@ -30,6 +30,7 @@ pub(super) struct Server {
     child: Child,
     /// Options by which the command line reaches it.
     reach: Vec<String>,
+    is_floor: bool,
 }
 
 impl Drop for Server {
@@ -69,6 +70,7 @@ impl Server {
                 |tls| tls.reach(address),
             ),
             child,
+            is_floor: false,
         };
         if address.contains(':') {
             Ok(server)
@@ -76,6 +78,54 @@ impl Server {
             Err(format!(
                 "{arguments:?} printed {first:?} instead of an address"
             ))
+        }
+    }
+
+    /// Starts a node without TLS in `directory`, and waits until it answers.
+    pub(super) fn plain(binary: &Path, directory: &Path) -> Result<Self, String> {
+        fs::create_dir_all(directory).map_err(|e| format!("{}: {e}", directory.display()))?;
+        let server = Self::start(
+            binary,
+            directory,
+            &["serve", "--config", &plain(directory)?],
+            None,
+        )?;
+        server.mqsc("PING QMGR\n")?;
+        Ok(server)
+    }
+
+    pub(super) fn floor(
+        binary: &Path,
+        directory: &Path,
+        tls: Option<&Tls>,
+    ) -> Result<Self, String> {
+        let file = directory.join("floor").to_string_lossy().into_owned();
+        let certificate = tls.map(|tls| tls.certificate("QM1"));
+        let mut arguments: Vec<&str> = certificate.iter().flatten().map(String::as_str).collect();
+        arguments.extend(["bench", "floor", "--file", &file, "--backlog", "16MiB"]);
+        let mut server = Self::start(binary, directory, &arguments, tls)?;
+        server.is_floor = true;
+        Ok(server)
+    }
+
+    pub(super) fn is_floor(&self) -> bool {
+        self.is_floor
+    }
+
+    /// Runs commands and loads with another binary than the server's.
+    pub(super) fn with_client(mut self, binary: &Path) -> Self {
+        binary.clone_into(&mut self.binary);
+        self
+    }
+
+    /// Waits, for five seconds at most, until it uses next to no CPU.
+    pub(super) fn wait_until_idle(&self) {
+        for _ in 0..50 {
+            let before = self.cpu();
+            std::thread::sleep(Duration::from_millis(100));
+            if self.cpu() - before < 1.5 / TICKS {
+                return;
+            }
         }
     }
 
@@ -112,8 +162,8 @@ impl Server {
         command
     }
 
-    pub(super) fn binary(&self) -> &Path {
-        &self.binary
+    pub(super) fn pid(&self) -> u32 {
+        self.child.id()
     }
 
     /// Ends it as a power cut would.
@@ -187,6 +237,10 @@ pub(super) struct Tls {
     directory: PathBuf,
 }
 
+/// The sections that make a node use the certificates beside its configuration.
+pub(super) const TLS_CONFIG: &str = "[tls]\ncert = \"QM1.crt\"\nkey = \"QM1.key\"\nca = \"ca.crt\"\n\
+                                     [auth]\nadmin_peers = [\"CN=admin,O=FerryMQ\"]\n";
+
 /// The beginning of the configuration of a node, up to where it listens; everything else is as it comes.
 fn node(data: &str) -> String {
     format!(
@@ -196,7 +250,7 @@ fn node(data: &str) -> String {
 }
 
 /// Writes the configuration of a node that listens without TLS, and returns where it is.
-pub(super) fn plain(directory: &Path) -> Result<String, String> {
+fn plain(directory: &Path) -> Result<String, String> {
     let path = |name: &str| directory.join(name).to_string_lossy().into_owned();
     let config = path("plain.toml");
     fs::write(&config, node(&path("data"))).map_err(|e| format!("{config}: {e}"))?;
@@ -241,15 +295,14 @@ impl Tls {
             }
         }
         let config = format!(
-            "{}peer = \"127.0.0.1:0\"\n[tls]\ncert = \"QM1.crt\"\nkey = \"QM1.key\"\nca = \"ca.crt\"\n\
-             [auth]\nadmin_peers = [\"CN=admin,O=FerryMQ\"]\n",
+            "{}peer = \"127.0.0.1:0\"\n{TLS_CONFIG}",
             node(&text("tls-data"))
         );
         fs::write(tls.config(), config).map_err(|e| format!("{}: {e}", tls.config()))?;
         Ok(tls)
     }
 
-    fn path(&self, name: &str) -> String {
+    pub(super) fn path(&self, name: &str) -> String {
         self.directory.join(name).to_string_lossy().into_owned()
     }
 
@@ -270,7 +323,7 @@ impl Tls {
         ]
     }
 
-    fn reach(&self, address: &str) -> Vec<String> {
+    pub(super) fn reach(&self, address: &str) -> Vec<String> {
         let mut options = vec!["--url".to_owned(), format!("https://{address}")];
         options.extend(self.certificate("admin"));
         // What the floor does not look at.
