@@ -45,6 +45,9 @@ const CONNECT_PATIENCE: Duration = Duration::from_secs(10);
 /// enforces itself for heartbeats.
 const APPEND_PATIENCE: Duration = Duration::from_secs(10);
 
+/// openraft backs off only while it produces a request, so it would retry a failed connection in a busy loop.
+pub(crate) const APPEND_RETRY_DELAY: Duration = Duration::from_millis(50);
+
 /// Makes connections to nodes.
 #[derive(Debug, Clone)]
 pub(crate) struct Network {
@@ -305,9 +308,16 @@ impl NetStreamAppend<TypeConfig> for Connection {
                 counted.fetch_add(1, Ordering::Relaxed);
                 append_to_proto(&request)
             });
-            let mut client = this.client(patience).await?;
-            let call = client.stream_append(requests);
-            let answers = this.answer(RPCTypes::AppendEntries, patience, call).await?;
+            let opened = async {
+                let mut client = this.client(patience).await?;
+                let call = client.stream_append(requests);
+                this.answer(RPCTypes::AppendEntries, patience, call).await
+            };
+            let opened = opened.await;
+            if opened.is_err() {
+                tokio::time::sleep(APPEND_RETRY_DELAY).await;
+            }
+            let answers = opened?;
             let answers = stream::unfold(Some((answers, 0_u64)), move |state| {
                 let sent = Arc::clone(&sent);
                 async move {

@@ -1,10 +1,16 @@
+use std::sync::Arc;
+use std::time::Instant;
+
 use ferrymq_proto::raft_v1 as wire;
+use openraft::network::{NetStreamAppend as _, RPCOption, RaftNetworkFactory as _};
 use openraft::raft::AppendEntriesRequest;
 
-use super::{blank, define, entry, log_id};
-use crate::network::append_to_proto;
+use super::{LONG, NoNetwork, blank, config, define, entry, log_id};
+use crate::identity::Identity;
+use crate::network::{APPEND_RETRY_DELAY, Network, append_to_proto};
+use crate::peers::Peers;
 use crate::service::append_from_proto;
-use crate::types::{Entry, LogId, TypeConfig, vote_from_proto};
+use crate::types::{Entry, LogId, PeerNode, TypeConfig, vote_from_proto};
 use ferrymq_proto::storage_v1 as pb;
 
 fn request(previous: Option<LogId>, entries: Vec<Entry>) -> AppendEntriesRequest<TypeConfig> {
@@ -53,4 +59,16 @@ fn entries_that_raft_would_stumble_over_are_refused() {
         assert!(append_from_proto(sent.clone()).is_err(), "{sent:?}");
     }
     assert!(append_from_proto(wire::StreamAppendRequest::default()).is_err());
+}
+
+#[tokio::test]
+async fn an_unreachable_node_is_not_retried_in_a_busy_loop() {
+    let directory = tempfile::tempdir().unwrap();
+    let identity = Identity::open(&config(directory.path()), true).unwrap();
+    let mut network = Network::new(Arc::new(Peers::new(identity, Arc::new(NoNetwork))));
+    let mut connection = network.new_client(2, &PeerNode::default()).await;
+    let start = Instant::now();
+    let opened = connection.stream_append(futures::stream::empty(), RPCOption::new(LONG));
+    assert!(opened.await.is_err());
+    assert!(start.elapsed() >= APPEND_RETRY_DELAY);
 }
