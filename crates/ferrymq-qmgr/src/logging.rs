@@ -28,8 +28,10 @@ pub fn init(config: &LogConfig, node: &str) -> bool {
     });
     let level = config.level.as_deref().unwrap_or("info");
     // Libraries speak only when something is wrong with them.
+    // openraft reports a membership change that an election interrupts as an error, but its callers handle that.
+    let default = format!("warn,ferrymq={level},openraft::raft::api::management=off");
     let filter = EnvFilter::try_from_default_env()
-        .unwrap_or_else(|_| EnvFilter::new(format!("warn,ferrymq={level}")))
+        .unwrap_or_else(|_| EnvFilter::new(default))
         .add_directive(tracing_subscriber::filter::LevelFilter::ERROR.into());
     tracing_subscriber::fmt()
         .with_writer(|| buffer::LogWriter)
