@@ -284,6 +284,15 @@ impl Replica {
     pub(super) fn description(&self) -> pb::DescribeResponse {
         let local = self.local();
         let health = local.store.health();
+        let mut status = self.status();
+        // A follower's status is the leader's, but only it knows the state of its own store.
+        if let Some(own) = status
+            .members
+            .iter_mut()
+            .find(|member| member.node == local.node)
+        {
+            own.problem = health.damage.clone().or_else(|| health.problem.clone());
+        }
         pb::DescribeResponse {
             qmgr_id: local.config.qmgr_id.clone(),
             replica: self.id(),
@@ -291,7 +300,7 @@ impl Replica {
             term: self.metrics().current_term,
             electable: self.is_electable() && health.damage.is_none(),
             client_address: local.config.client_address.clone(),
-            status: Some(self.status().into_proto()),
+            status: Some(status.into_proto()),
             reverted: local.contacts.reverted(),
             space_problem: health.problem,
         }

@@ -216,7 +216,9 @@ impl Incoming {
         if length != chunk.offset || length + chunk.data.len() as u64 > offered.length {
             return Err(misplaced());
         }
-        file.write_all(&chunk.data)
+        file.write_all(&chunk.data)?;
+        ferrymq_store::crash_point("replica.snapshot_chunk_received");
+        Ok(())
     }
 
     pub(super) fn check_complete(&self, transfer: u64) -> io::Result<()> {

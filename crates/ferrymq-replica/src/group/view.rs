@@ -96,7 +96,15 @@ impl<'a> View<'a> {
     }
 
     pub(super) fn is_catching_up(&self, replica: u64) -> bool {
-        self.follows(replica) && !self.is_in_sync(replica)
+        // Not by heartbeats: a replica does not acknowledge them while it installs a snapshot.
+        let runs = self
+            .polled
+            .values()
+            .flatten()
+            .any(|other| other.replica == replica);
+        runs && self.members().get_node(&replica).is_some()
+            && self.leads()
+            && !self.is_in_sync(replica)
     }
 
     fn targets(&self) -> Targets {
@@ -224,7 +232,9 @@ impl<'a> View<'a> {
         let (connected, problem, client_address) = match self.polled.get(&node) {
             Some(Ok(other)) => (
                 true,
-                other.space_problem.clone(),
+                GroupStatus::of(other)
+                    .member(node)
+                    .and_then(|own| own.problem.clone()),
                 other.client_address.clone(),
             ),
             Some(Err(problem)) => (false, Some(problem.clone()), String::new()),

@@ -143,6 +143,27 @@ async fn the_leader_is_replaced_by_another_node() {
 }
 
 #[tokio::test]
+async fn every_replica_learns_of_damage_on_a_follower() {
+    let cluster = Cluster::of_three().await;
+    let damaged = next_node(cluster.lead().await.node);
+    cluster
+        .replica(damaged)
+        .local()
+        .store
+        .report_damage("a flipped bit".to_owned());
+    for node in 1..=3 {
+        cluster
+            .wait_status(node, |status| {
+                status
+                    .member(damaged)
+                    .and_then(|member| member.problem.as_deref())
+                    == Some("a flipped bit")
+            })
+            .await;
+    }
+}
+
+#[tokio::test]
 async fn an_older_copy_of_a_store_is_detected() {
     let mut cluster = Cluster::of_three().await;
     in_time(async {
