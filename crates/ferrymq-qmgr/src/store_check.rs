@@ -4,8 +4,9 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use ferrymq_journal::{Examination, Journal, JournalOptions};
+use ferrymq_replica::{StoreKind, StoredReplica};
 use ferrymq_store::memory::MemoryDisk;
-use ferrymq_store::{Finding, QueueManagerStore, RecordLog as _, RecoveredRow, StoreError, Table};
+use ferrymq_store::{Finding, QueueManagerStore, RecordLog, RecoveredRow, StoreError, Table};
 use ferrymq_store_rocksdb::{RocksOptions, RocksRows};
 use ferrymq_types::ObjectId;
 
@@ -219,8 +220,10 @@ fn report_of(directory: &Path, name: &str, examined: Examination) -> StoreReport
 
 fn queue_manager(directory: &Path) -> Result<StoreReport, StoreError> {
     let name = directory.file_name().unwrap_or_default().to_string_lossy();
-    let rows = directory.join("rows");
-    let examined = examine(&directory.join("journal"), &rows)?;
+    let (journal, rows) = (directory.join("journal"), directory.join("rows"));
+    let mut examined = examine(&journal, &rows)?;
+    let replica = replica(directory, &mut examined)?;
+    let rows = replica.as_ref().map_or(rows, |r| r.rows().to_owned());
     let recovered = examined.recovered.clone();
     let mut report = report_of(directory, &name, examined);
     // Looked at even where the journal is damaged: both are to be known.
@@ -229,15 +232,39 @@ fn queue_manager(directory: &Path) -> Result<StoreReport, StoreError> {
         report.findings.extend(more);
     }
     if recovered.is_some() && !report.refuses_open() {
-        let read = queues(&directory.join("journal"), &rows);
+        let read = match &replica {
+            Some(replica) => queues(replica.log(), &rows),
+            None => Journal::open_directory(&journal, JournalOptions::default())
+                .and_then(|log| queues(&log, &rows)),
+        };
         report.queues = found(read, directory, &mut report.findings)?.unwrap_or_default();
     }
     Ok(report)
 }
 
+/// Reads the log of a replica, if the store is one. Its positions replace those of the journal, which count Raft records.
+fn replica(
+    directory: &Path,
+    examined: &mut Examination,
+) -> Result<Option<StoredReplica>, StoreError> {
+    if examined.recovered.is_none() || ferrymq_replica::inspect(directory)? != StoreKind::Replica {
+        return Ok(None);
+    }
+    let replica = if examined.findings.iter().any(|f| f.refuses_open) {
+        None
+    } else {
+        found(
+            StoredReplica::open(directory),
+            directory,
+            &mut examined.findings,
+        )?
+    };
+    examined.recovered = replica.as_ref().map(|r| r.log().recovered().clone());
+    Ok(replica)
+}
+
 /// The queues of a store that is sound, by name.
-fn queues(journal: &Path, rows: &Path) -> Result<Vec<StoredQueue>, StoreError> {
-    let log = Journal::open_directory(journal, JournalOptions::default())?;
+fn queues(log: &impl RecordLog, rows: &Path) -> Result<Vec<StoredQueue>, StoreError> {
     let mut queues = BTreeMap::new();
     let mut visit = |row| {
         count(&mut queues, row);
@@ -248,11 +275,11 @@ fn queues(journal: &Path, rows: &Path) -> Result<Vec<StoredQueue>, StoreError> {
         opened => opened?,
     };
     match rows {
-        Some(rows) => QueueManagerStore::read(&log, &rows, &mut visit)?,
+        Some(rows) => QueueManagerStore::read(log, &rows, &mut visit)?,
         // There was no checkpoint yet: everything is in the journal.
         None => {
             let none = MemoryDisk::new().open_rows(log.recovered())?;
-            QueueManagerStore::read(&log, &none, &mut visit)?;
+            QueueManagerStore::read(log, &none, &mut visit)?;
         }
     }
     let mut queues: Vec<StoredQueue> = queues.into_values().collect();
