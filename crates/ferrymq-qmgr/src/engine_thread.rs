@@ -5,14 +5,10 @@
 
 mod commit;
 mod condition;
-mod disk_space;
 mod engine_clock;
 mod group_commit;
 mod local_commit;
 mod reads;
-mod reserve;
-mod storage;
-mod upkeep;
 
 use std::collections::{HashMap, VecDeque};
 use std::path::PathBuf;
@@ -25,7 +21,7 @@ use ferrymq_engine::{Effect, Engine, Event, Failure, Input, Reply, RequestId};
 use ferrymq_journal::{Journal, OsDisk};
 use ferrymq_objects::QueueManager;
 use ferrymq_store::{QueueManagerStore, ReplyGate};
-use ferrymq_store_rocksdb::RocksRows;
+use ferrymq_store_rocksdb::{ManagedStore, RocksRows, UpkeepTask};
 use ferrymq_types::{Position, QueueManagerName, ReasonCode, WriteSet};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{Instant, Sleep, sleep_until};
@@ -43,7 +39,6 @@ pub(crate) use engine_clock::EngineClock;
 pub(crate) use group_commit::GroupCommit;
 use local_commit::LocalCommit;
 use reads::{MessageReader, Read};
-use storage::Storage;
 
 /// Inputs that one batch gathers at most, so that the first answer of a batch does not wait for ever.
 const BATCH_INPUTS_MAX: usize = 1024;
@@ -243,12 +238,14 @@ impl EngineThread {
             Backing::Single(store, copy) => {
                 self.reader.attach(store.reader(), None);
                 let name = self.parts.name.clone();
-                let storage = Storage::new(
-                    name.clone(),
-                    *store,
-                    &self.parts.directory,
-                    self.background.clone(),
-                );
+                let background = self.background.clone();
+                let spawn = move |task: UpkeepTask| {
+                    background.spawn(move || {
+                        task();
+                        Job::UpkeepDone
+                    });
+                };
+                let storage = ManagedStore::new(name.clone(), *store, &self.parts.directory, spawn);
                 Commit::Local(Box::new(LocalCommit::new(name, storage, copy)))
             }
             Backing::Group(group) => {

@@ -3,14 +3,14 @@
 
 use std::time::Duration;
 
-use ferrymq_journal::{JournalSync, OsDisk};
+use ferrymq_journal::{Journal, JournalSync, OsDisk};
 use ferrymq_store::{LogSync as _, StoreError};
+use ferrymq_store_rocksdb::ManagedStore;
 use ferrymq_types::{Position, QueueManagerName, WriteSet};
 use tokio::time::Instant;
 
 use super::Condition;
 use super::commit::{Progress, Room};
-use super::storage::Storage;
 use crate::channels::with_causes;
 use crate::flusher::Flusher;
 use crate::handle::CopyStore;
@@ -20,7 +20,7 @@ const GUARD_IDLE: Duration = Duration::from_millis(500);
 
 pub(super) struct LocalCommit {
     name: QueueManagerName,
-    storage: Storage,
+    storage: ManagedStore<Journal>,
     syncer: JournalSync<OsDisk>,
     flusher: Option<Flusher>,
     /// Since when the flusher syncs.
@@ -33,7 +33,11 @@ pub(super) struct LocalCommit {
 }
 
 impl LocalCommit {
-    pub(super) fn new(name: QueueManagerName, storage: Storage, copy: CopyStore) -> Self {
+    pub(super) fn new(
+        name: QueueManagerName,
+        storage: ManagedStore<Journal>,
+        copy: CopyStore,
+    ) -> Self {
         let syncer = storage.store().syncer();
         Self {
             name,
