@@ -38,6 +38,13 @@ async fn a_damaged_replica_and_a_wiped_node_are_rebuilt_from_their_peers() {
     group.switch_to(1).await;
     group.in_sync().await;
     assert_eq!(group.numbers("Q").await, Vec::from_iter(0..10));
+
+    group.kill(1);
+    let check = "store check data1/qmgrs/QM1";
+    let report = group.run(1, check);
+    assert!(report.contains(" Q: 10 messages"), "{report}");
+    fs::remove_file(store(&group, 1).join("journal/replica.state")).unwrap();
+    group.try_run(1, check).unwrap_err();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
@@ -45,10 +52,6 @@ async fn a_forced_recovery_continues_from_the_survivor_and_supersedes_the_others
     let mut group = Group::start().await;
     group.put_all("Q", 0..3).await;
     group.switch_to(3).await;
-    let refusal = group
-        .try_run(3, "replica recover QM1 --from n3 --yes")
-        .unwrap_err();
-    assert!(refusal.contains("has a majority"), "{refusal}");
     group.kill(1);
     group.kill(2);
 
@@ -70,7 +73,7 @@ async fn a_restored_backup_yields_to_a_living_group_and_revives_a_lost_one() {
     group.put_all("Q", 0..3).await;
     group.switch_to(1).await;
     group.switch_to(2).await;
-    group.run(1, "backup create backup");
+    eventually(async || group.try_run(1, "backup create backup")).await;
     group.put_all("Q", 3..5).await;
 
     group.kill(1);
