@@ -8,7 +8,7 @@ use super::Shown;
 use super::cluster::Cluster;
 
 /// Messages before the kill, and again after it.
-const HALF: usize = 500;
+const HALF: usize = 200;
 
 pub(super) fn show(cluster: &mut Cluster) -> Shown {
     let victim = replicate(cluster)?;
@@ -61,6 +61,7 @@ pub(super) fn show(cluster: &mut Cluster) -> Shown {
         "QM1",
         "get",
         "LEDGER",
+        "--timeout=5m",
         "--count",
         "all",
     ];
