@@ -106,7 +106,7 @@ impl Node {
         let text = match status.active.filter(|_| status.quorum) {
             Some(active) if active != self.config().node.name => {
                 let text = format!(
-                    "{name} is active on node {active}; connect there, or give the client the addresses of all replicas"
+                    "{name} is active on node {active}; connect there, or give the client the addresses of all replicas and an SSLPEER that matches them all"
                 );
                 return Some(CallError {
                     object: status.active_address,
