@@ -41,9 +41,17 @@ impl Replicas {
             addresses: clients.join(","),
             nodes: Vec::new(),
         };
-        for node in 0..NODES.len() {
-            replicas.nodes.push(replicas.start_node(node)?);
-        }
+        // A new node reports its address only once the others are up.
+        replicas.nodes = std::thread::scope(|scope| {
+            let replicas = &replicas;
+            let starts: Vec<_> = (0..NODES.len())
+                .map(|node| scope.spawn(move || replicas.start_node(node)))
+                .collect();
+            starts
+                .into_iter()
+                .map(|start| start.join().map_err(|_| "a benchmark thread panicked")?)
+                .collect::<Result<_, String>>()
+        })?;
         replicas.node(replicas.wait_in_sync()?).mqsc(&channel())?;
         Ok(replicas)
     }
