@@ -22,9 +22,9 @@ pub(crate) fn repository(path: &str) -> PathBuf {
 #[track_caller]
 pub(crate) fn run(home: &Home, script: &str) -> String {
     let home = home.directory.path();
-    let scratch = tempfile::tempdir().unwrap();
+    let scratch = tempfile::tempdir().expect("a temporary directory");
     let [link, out, err] = ["ferrymq", "out", "err"].map(|name| scratch.path().join(name));
-    std::os::unix::fs::symlink(binary(), link).unwrap();
+    std::os::unix::fs::symlink(binary(), link).expect("link the binary");
     let mut child = Command::new("timeout")
         .args(["180", "bash", "-c", &format!("{PRELUDE}{script}")])
         .current_dir(home)
@@ -36,15 +36,15 @@ pub(crate) fn run(home: &Home, script: &str) -> String {
             format!("{}:/usr/bin:/bin", scratch.path().display()),
         )
         .stdin(Stdio::null())
-        .stdout(File::create(&out).unwrap())
-        .stderr(File::create(&err).unwrap())
+        .stdout(File::create(&out).expect("create"))
+        .stderr(File::create(&err).expect("create"))
         .process_group(0)
         .spawn()
-        .unwrap();
-    let status = child.wait().unwrap();
+        .expect("start bash");
+    let status = child.wait().expect("wait for bash");
     let killed = killpg(Pid::from_raw(child.id().cast_signed()), Signal::SIGKILL);
     assert!(matches!(killed, Ok(()) | Err(nix::Error::ESRCH)));
-    let [out, err] = [out, err].map(|file| fs::read_to_string(file).unwrap());
+    let [out, err] = [out, err].map(|file| fs::read_to_string(file).expect("read the output"));
     let tail = &err[err.floor_char_boundary(err.len().saturating_sub(3000))..];
     assert!(status.success(), "{status}\n{out}\n{tail}");
     out

@@ -36,7 +36,7 @@ fn start_python(site: &Site, node: usize) -> Option<Child> {
         tokio::process::Command::from(command)
             .kill_on_drop(true)
             .spawn()
-            .unwrap(),
+            .expect("start Python"),
     )
 }
 
@@ -45,11 +45,11 @@ async fn advance(python: Option<&mut Child>) {
     python
         .stdin
         .as_mut()
-        .unwrap()
+        .expect("stdin is piped")
         .write_all(b"\n")
         .await
-        .unwrap();
-    let mut lines = BufReader::new(python.stdout.as_mut().unwrap()).lines();
+        .expect("write to Python");
+    let mut lines = BufReader::new(python.stdout.as_mut().expect("stdout is piped")).lines();
     let line = tokio::time::timeout(PATIENCE, lines.next_line()).await;
     assert!(
         matches!(line, Ok(Ok(Some(_)))),

@@ -15,16 +15,20 @@ fn repeated(line: &str) -> String {
 
 /// The page's shell blocks. A new one fails both tests until one of them runs it.
 fn blocks() -> [String; 9] {
-    let page = std::fs::read_to_string(shell::repository("docs/high-availability.md")).unwrap();
+    let page = std::fs::read_to_string(shell::repository("docs/high-availability.md"))
+        .expect("read the page");
     let blocks = page.split("```sh\n").skip(1).map(|rest| {
         rest.split_once("```")
-            .unwrap()
+            .expect("the end of the block")
             .0
             .lines()
             .map(repeated)
             .collect::<String>()
     });
-    blocks.collect::<Vec<_>>().try_into().unwrap()
+    blocks
+        .collect::<Vec<_>>()
+        .try_into()
+        .expect("the expected number of blocks")
 }
 
 #[test]

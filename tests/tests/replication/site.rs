@@ -56,13 +56,22 @@ impl Site {
             .command(&["init", "--replicas=3", "--port=0", "-ojson"])
             .arg(site.path(""))
             .output();
-        let layout = json(&check(&init.unwrap(), 0).0);
-        for (index, node) in layout["nodes"].as_array().unwrap().iter().enumerate() {
-            let config = node["config"].as_str().unwrap();
+        let layout = json(&check(&init.expect("run init"), 0).0);
+        for (index, node) in layout["nodes"]
+            .as_array()
+            .expect("a list of nodes")
+            .iter()
+            .enumerate()
+        {
+            let config = node["config"].as_str().expect("a path");
             let storage = "\n[storage]\nsegment = \"8MiB\"\njournal = \"64MiB\"\n";
-            fs::write(config, fs::read_to_string(config).unwrap() + storage).unwrap();
+            fs::write(
+                config,
+                fs::read_to_string(config).expect("edit the configuration") + storage,
+            )
+            .expect("edit the configuration");
             site.addresses
-                .push(node["address"].as_str().unwrap().to_owned());
+                .push(node["address"].as_str().expect("an address").to_owned());
             site.nodes.push(site.spawn(index));
         }
         site.in_sync().await;
@@ -100,14 +109,14 @@ impl Site {
             .create(true)
             .append(true)
             .open(self.path(&format!("{node}.log")))
-            .unwrap();
+            .expect("open the log");
         let mut serve = self.home.command(&["serve", "--config"]);
         serve.arg(self.path(&format!("node{}/ferrymq.toml", node + 1)));
         serve
-            .stdout(log.try_clone().unwrap())
+            .stdout(log.try_clone().expect("share the log"))
             .stderr(log)
             .spawn()
-            .unwrap()
+            .expect("start the node")
     }
 
     /// Gives a program the certificate of `admin` or `app`.
@@ -127,7 +136,7 @@ impl Site {
         let output = tokio::process::Command::from(command)
             .output()
             .await
-            .unwrap();
+            .expect("run ferrymq");
         if output.status.success() {
             return Ok(text(&output.stdout));
         }
@@ -174,12 +183,15 @@ impl Site {
     pub(crate) fn signal(&mut self, node: usize, signal: Signal) {
         let process = &mut self.nodes[node];
         let pid = Pid::from_raw(process.id().cast_signed());
-        kill(pid, signal).unwrap();
+        kill(pid, signal).expect("signal the node");
         if signal == Signal::SIGSTOP {
-            waitpid(pid, Some(WaitPidFlag::WUNTRACED)).unwrap();
+            waitpid(pid, Some(WaitPidFlag::WUNTRACED)).expect("the node pauses");
         }
         if matches!(signal, Signal::SIGTERM | Signal::SIGKILL) {
-            assert_eq!(process.wait().unwrap().success(), signal == Signal::SIGTERM);
+            assert_eq!(
+                process.wait().expect("the node exits").success(),
+                signal == Signal::SIGTERM
+            );
         }
     }
 
@@ -199,7 +211,7 @@ impl Site {
 
     /// Resumes or restarts a node.
     pub(crate) fn heal(&mut self, node: usize) {
-        match self.nodes[node].try_wait().unwrap() {
+        match self.nodes[node].try_wait().expect("poll the node") {
             Some(_) => self.nodes[node] = self.spawn(node),
             None => self.signal(node, Signal::SIGCONT),
         }
@@ -207,9 +219,10 @@ impl Site {
 
     /// The options of an application that knows the address of one node only.
     pub(crate) fn options(&self, node: usize, queue_manager: &str) -> ConnectionOptions {
-        let mut options = ConnectionOptions::new(Route::Url(self.url(node).parse().unwrap()));
-        options.queue_manager = queue_manager.parse().unwrap();
-        options.channel = Some("APP.SVRCONN".parse().unwrap());
+        let mut options =
+            ConnectionOptions::new(Route::Url(self.url(node).parse().expect("a URL")));
+        options.queue_manager = queue_manager.parse().expect("a name");
+        options.channel = Some("APP.SVRCONN".parse().expect("a name"));
         options.in_doubt_timeout = Some(PATIENCE);
         options.tls = Some(ClientFiles {
             certificate_and_key: Some((self.path("certs/app.crt"), self.path("certs/app.key"))),
@@ -266,12 +279,12 @@ impl Flow {
                 for number in numbers.clone() {
                     from.put(Put::queue(source).text(number.to_string()).persistent())
                         .await
-                        .unwrap();
+                        .expect("put");
                 }
                 for number in numbers {
                     let got = Box::pin(to.get(Get::queue(target).wait(PATIENCE)))
                         .await
-                        .unwrap();
+                        .expect("get");
                     assert_eq!(got.expect(source).data, number.to_string(), "{source}");
                 }
                 count.send_replace(first + Self::WINDOW);
@@ -279,7 +292,7 @@ impl Flow {
             assert!(
                 Box::pin(to.get(Get::queue(target)))
                     .await
-                    .unwrap()
+                    .expect("get")
                     .is_none(),
                 "{source}"
             );
@@ -306,6 +319,6 @@ impl Flow {
     pub(crate) async fn finish(mut self) {
         self.advance().await;
         drop(self.arrived);
-        self.task.await.unwrap();
+        self.task.await.expect("the traffic succeeds");
     }
 }

@@ -300,7 +300,7 @@ fn write_sets_come_back_as_they_were_and_name_their_bodies() {
     let sets = one_of_each();
     let encoded = encode_write_sets(&sets, sum);
     let mut rows = Vec::new();
-    crate::storage::decode_write_sets_and_rows(&encoded.batch, &mut rows).unwrap();
+    decode_write_sets_and_rows(&encoded.batch, &mut rows).unwrap();
     assert_eq!(rows, encoded.rows);
     let (mut decoded, bodies) = decode_write_sets(&encoded.batch).unwrap();
     let named: Vec<NamedBody> = encoded
