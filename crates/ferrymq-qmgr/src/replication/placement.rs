@@ -113,7 +113,7 @@ pub(crate) async fn replicate_configured(node: &Node) -> Result<(), RunError> {
         let mut reported = String::new();
         while let Err(why) = replicate(node, name, nodes).await {
             if why != reported {
-                info!(id = "FMQ9859I", qmgr = %name, "waiting for the replicas of replication.nodes: {why}");
+                info!(id = "FMQ9861I", qmgr = %name, "waiting for the replicas of replication.nodes: {why}");
                 reported = why;
             }
             node.pause().await?;
