@@ -99,7 +99,7 @@ pub(crate) async fn run(invocation: &mut Invocation, args: &StatusArgs) -> Resul
         ));
     }
     if !cluster.quorum {
-        output.remark("no quorum: running queue managers continue, but definitions cannot change until a majority of the nodes is up");
+        output.remark("no quorum: single-copy queue managers continue, but definitions cannot change until a majority of the nodes is up");
     }
     Ok(())
 }
