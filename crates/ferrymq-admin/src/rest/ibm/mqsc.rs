@@ -19,8 +19,8 @@ use crate::rest::{Caller, parse_json};
 const COMMAND_FAILED: u32 = 3008;
 
 /// Attributes that IBM MQ does not have. Strict clients reject unknown attributes, so these are sent only on request.
-const EXTENSIONS: [&str; 8] = [
-    "authrec", "batchwnd", "dead", "delayed", "dlqsvc", "faulted", "held", "unattend",
+const EXTENSIONS: [&str; 9] = [
+    "authrec", "batchwnd", "dead", "delayed", "dlqsvc", "faulted", "held", "replicas", "unattend",
 ];
 
 #[derive(Deserialize)]
