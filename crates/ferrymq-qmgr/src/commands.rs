@@ -130,15 +130,25 @@ pub(crate) async fn alter(
     queue_manager: &QueueManagerName,
     action: Action,
 ) -> Result<(), ReasonCode> {
+    alter_anywhere(node, queue_manager, action).await?;
+    match node.local(queue_manager) {
+        Some(local) if local.handle.confirm().await => Ok(()),
+        _ => Err(ReasonCode::IN_DOUBT),
+    }
+}
+
+/// Alters an object of any queue manager, running or not. Done when the queue managers of this node have the change.
+async fn alter_anywhere(
+    node: &Node,
+    queue_manager: &QueueManagerName,
+    action: Action,
+) -> Result<(), ReasonCode> {
     let request = ids::random().map_err(|failure| failure.reason)?;
     let now = node.clock().now();
     let command = Command::new(queue_manager.clone(), now, request, None, action);
     let committed = node.metadata().propose(&command).await;
     let committed = committed.map_err(|error| error.reason())?;
-    if node.wait_served(committed.index).await
-        && let Some(local) = node.local(queue_manager)
-        && local.handle.confirm().await
-    {
+    if node.wait_served(committed.index).await {
         Ok(())
     } else {
         Err(ReasonCode::IN_DOUBT)

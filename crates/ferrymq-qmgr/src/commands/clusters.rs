@@ -5,7 +5,7 @@ use ferrymq_mqsc::{Answer, ClusterNames, MemberName};
 use ferrymq_objects::{Action, AttributeValue, Channel, OperatorMessage};
 use ferrymq_types::{ChannelName, ClusterName, ReasonCode};
 
-use super::{Executor, alter};
+use super::{Executor, alter_anywhere};
 use crate::channels::Partner;
 
 impl Executor<'_> {
@@ -95,7 +95,7 @@ impl Executor<'_> {
             }
         };
         for action in actions {
-            if let Err(reason) = alter(self.node, name, action).await {
+            if let Err(reason) = alter_anywhere(self.node, name, action).await {
                 return Answer::failed(reason, name.as_str());
             }
         }
