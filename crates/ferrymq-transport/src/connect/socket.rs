@@ -48,6 +48,21 @@ impl ClientIo {
             .map_or(Ok(()), |(disconnect, _)| disconnect.check(cx))
     }
 
+    /// A TLS 1.3 server refuses a client certificate after the client's handshake has ended, so the first writes can meet its reset.
+    /// They count as `written`, so that the connection ends on the read, which finds the alert with the cause.
+    fn note_write<T>(&self, polled: Poll<io::Result<T>>, written: T) -> Poll<io::Result<T>> {
+        use io::ErrorKind::{BrokenPipe, ConnectionReset};
+        match polled {
+            Poll::Ready(Err(error))
+                if self.first_byte.is_some()
+                    && matches!(error.kind(), BrokenPipe | ConnectionReset) =>
+            {
+                Poll::Ready(Ok(written))
+            }
+            other => self.note(other),
+        }
+    }
+
     fn note<T>(&self, polled: Poll<io::Result<T>>) -> Poll<io::Result<T>> {
         polled.map_err(|error| {
             let copy = io::Error::new(error.kind(), error.to_string());
@@ -87,13 +102,13 @@ impl AsyncWrite for ClientIo {
     ) -> Poll<io::Result<usize>> {
         self.check_open(cx)?;
         let polled = Pin::new(&mut self.stream).poll_write(cx, buf);
-        self.note(polled)
+        self.note_write(polled, buf.len())
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         self.check_open(cx)?;
         let polled = Pin::new(&mut self.stream).poll_flush(cx);
-        self.note(polled)
+        self.note_write(polled, ())
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
@@ -107,7 +122,7 @@ impl AsyncWrite for ClientIo {
     ) -> Poll<io::Result<usize>> {
         self.check_open(cx)?;
         let polled = Pin::new(&mut self.stream).poll_write_vectored(cx, bufs);
-        self.note(polled)
+        self.note_write(polled, bufs.iter().map(|buf| buf.len()).sum())
     }
 
     fn is_write_vectored(&self) -> bool {
