@@ -129,3 +129,24 @@ impl AsyncWrite for ClientIo {
         self.stream.is_write_vectored()
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_refusal_is_read_before_a_broken_pipe_is_reported() {
+        let (client, mut server) = tokio::io::duplex(64);
+        server.write_all(b"alert").await.unwrap();
+        drop(server);
+        let (mut client, _) = ClientIo::new(Box::new(client), None, Failure::default());
+        client.write_all(b"preface").await.unwrap();
+        let mut refusal = String::new();
+        client.read_to_string(&mut refusal).await.unwrap();
+        assert_eq!(refusal, "alert");
+        let error = client.write_all(b"more").await.unwrap_err();
+        assert_eq!(error.kind(), io::ErrorKind::BrokenPipe);
+    }
+}
