@@ -182,7 +182,7 @@ fn messages_are_moved_to_an_empty_queue_or_added_to_others() {
     );
     let out = moved("MOVE QLOCAL(A) TOQLOCAL(B) TYPE(ADD)", 10);
     assert!(
-        out.contains("FMQ8053E: 1 messages were moved. 1 could not be moved"),
+        out.contains("FMQ8053E: 1 message was moved. 1 could not be moved"),
         "{out}"
     );
     let out = moved("MOVE QLOCAL(A) TOQLOCAL(NONE)", 10);
@@ -273,7 +273,7 @@ fn scripts_are_run_at_the_start_and_tell_what_became_of_them() {
 
     let node = Served::start(&home, &config);
     let (said, _) = check(&home.run(&["config", "autoconfig", "--url", &node.url]), 10);
-    assert!(said.contains("10.mqsc: 1 commands, 0 failed\n"), "{said}");
+    assert!(said.contains("10.mqsc: 1 command, 0 failed\n"), "{said}");
     assert!(said.contains("20.mqsc: 3 commands, 1 failed\n"), "{said}");
     assert!(
         said.contains("     4  DEFINE QLOCAL(A) REPLACE: "),

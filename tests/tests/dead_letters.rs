@@ -578,7 +578,7 @@ fn regression_an_empty_filter_value_moves_and_removes_nothing() {
         2,
     );
     assert!(
-        refused.contains("1 messages match, but --expect is 2"),
+        refused.contains("1 message matches, but --expect is 2"),
         "{refused}"
     );
     dev.check(

@@ -121,7 +121,12 @@ fn stored(nodes: &Nodes) -> Vec<(String, bool, u64, u64)> {
             let name = queue["queue"].as_str().expect("a name").to_owned();
             let number = |key: &str| queue[key].as_u64().expect("a number");
             let (messages, bytes) = (number("messages"), number("bytes"));
-            let line = format!("queue {name}: {messages} messages, {bytes} bytes");
+            let ending = |count| if count == 1 { "" } else { "s" };
+            let line = format!(
+                "queue {name}: {messages} message{}, {bytes} byte{}",
+                ending(messages),
+                ending(bytes)
+            );
             assert!(text.contains(&line), "{text}");
             (name, queue["dynamic"] == true, messages, bytes)
         })

@@ -216,9 +216,16 @@ impl Answer {
     /// `MOVE QLOCAL`: how many messages went, how many somebody has in hand, and how many the other queue does not take, with the first reason.
     #[must_use]
     pub fn queue_moved(moved: u64, held: u64, refused: Option<(u64, ReasonCode)>) -> Self {
-        let mut text = format!("{moved} messages were moved.");
+        let subject = |count| {
+            if count == 1 {
+                "message was"
+            } else {
+                "messages were"
+            }
+        };
+        let mut text = format!("{moved} {} moved.", subject(moved));
         if held > 0 {
-            text.push_str(&format!(" {held} locked messages were not moved."));
+            text.push_str(&format!(" {held} locked {} not moved.", subject(held)));
         }
         let Some((count, reason)) = refused else {
             return Self::done("FMQ8052I", &text);

@@ -1,6 +1,7 @@
 //! Where answers and remarks go: stdout has the answer and nothing else.
 
 use std::borrow::Cow;
+use std::fmt::Display;
 use std::io::{self, BufWriter, IsTerminal as _, Stdout, Write as _};
 
 use serde::Serialize;
@@ -200,9 +201,27 @@ fn table_lines(heading: &[&str], rows: &[Vec<String>], terminal: bool) -> Vec<St
     [&heading].into_iter().chain(&rows).map(line).collect()
 }
 
+/// A count with its noun: `1 message`, `2 messages`, `0 entries`.
+pub(crate) fn plural(count: impl Display, noun: &str) -> String {
+    match (count.to_string(), noun.strip_suffix("ry")) {
+        (count, _) if count == "1" => format!("1 {noun}"),
+        (count, Some(stem)) => format!("{count} {stem}ries"),
+        (count, None) => format!("{count} {noun}s"),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_a_count_of_one_is_singular() {
+        assert_eq!(
+            [0, 1, 11].map(|count| plural(count, "entry")),
+            ["0 entries", "1 entry", "11 entries"]
+        );
+        assert_eq!(plural(2, "message"), "2 messages");
+    }
 
     #[test]
     fn a_table_has_columns_on_a_terminal_and_tabs_elsewhere() {

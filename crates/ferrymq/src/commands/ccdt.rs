@@ -16,7 +16,7 @@ use crate::commands::TIMEOUT_DEFAULT;
 use crate::context::effective;
 use crate::failure::Failure;
 use crate::invocation::{Invocation, Retry};
-use crate::output::Output;
+use crate::output::{Output, plural};
 
 /// Addresses that `test` connects to at once.
 const PROBES_MAX: usize = 32;
@@ -113,10 +113,7 @@ fn replace(path: &Path, text: &str) -> io::Result<()> {
 }
 
 fn entries(table: &Ccdt) -> String {
-    match table.entries().len() {
-        1 => "1 entry".to_owned(),
-        count => format!("{count} entries"),
-    }
+    plural(table.entries().len(), "entry")
 }
 
 fn warn(table: &Ccdt, output: &Output) {

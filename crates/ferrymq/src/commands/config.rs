@@ -17,6 +17,7 @@ use crate::cli::{ConfigCommand, PlanArgs};
 use crate::commands::TIMEOUT_DEFAULT;
 use crate::failure::Failure;
 use crate::invocation::{Connected, Invocation, Retry};
+use crate::output::plural;
 use crate::text_input::read_text;
 use runner::Runner;
 
@@ -109,8 +110,9 @@ async fn autoconfig(invocation: &mut Invocation) -> Result<(), Failure> {
             match script.unreadable {
                 Some(why) => output.line(&format!("{path}: cannot be read: {why}"))?,
                 None => output.line(&format!(
-                    "{path}: {} commands, {} failed",
-                    script.commands, script.failed
+                    "{path}: {}, {} failed",
+                    plural(script.commands, "command"),
+                    script.failed
                 ))?,
             }
             for failed in &script.failures {
@@ -311,7 +313,10 @@ async fn planned(
         return Ok((connected, proposal.changes, version));
     }
     let (count, path) = (proposal.wrong.len(), args.file.display());
-    let text = format!("{count} commands of {path} cannot be applied; nothing was changed");
+    let text = format!(
+        "{} of {path} cannot be applied; nothing was changed",
+        plural(count, "command")
+    );
     Err(Failure::Usage(text))
 }
 
@@ -389,7 +394,7 @@ async fn apply(
         return Ok(());
     }
     let made = changes.len().saturating_sub(refused);
-    let done = format!("{made} of {} changes applied", changes.len());
+    let done = format!("{made} of {} applied", plural(changes.len(), "change"));
     Err(Failure::Partly { done, cause: None })
 }
 
@@ -402,7 +407,10 @@ fn confirm(invocation: &Invocation, removed: usize) -> Result<(), Failure> {
     if !std::io::stdin().is_terminal() {
         return Err(refused());
     }
-    let question = format!("Remove {removed} definitions? Type their number: ");
+    let question = format!(
+        "Remove {}? Type the number: ",
+        plural(removed, "definition")
+    );
     invocation.output.ask(&question);
     let mut line = String::new();
     std::io::stdin()

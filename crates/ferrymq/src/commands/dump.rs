@@ -4,6 +4,7 @@ use crate::commands::TIMEOUT_DEFAULT;
 use crate::failure::Failure;
 use crate::invocation::{Invocation, Retry};
 use crate::message::{Decoding, MessageDocument, Place};
+use crate::output::plural;
 
 pub(crate) async fn run(invocation: &mut Invocation) -> Result<(), Failure> {
     let connected = invocation.connect(Retry::Yes, TIMEOUT_DEFAULT).await?;
@@ -25,7 +26,7 @@ pub(crate) async fn run(invocation: &mut Invocation) -> Result<(), Failure> {
         let document = MessageDocument::new(place, &descriptor, &message.data, Decoding::Exact);
         invocation.output.record(&document)?;
         written = written.saturating_add(1);
-        invocation.done = Some(format!("{written} messages written"));
+        invocation.done = Some(format!("{} written", plural(written, "message")));
     }
     Ok(())
 }

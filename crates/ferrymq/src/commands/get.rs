@@ -14,6 +14,7 @@ use crate::cli::GetArgs;
 use crate::failure::Failure;
 use crate::invocation::Invocation;
 use crate::message::{Decoding, MessageDocument, Place, message_id, message_id_of};
+use crate::output::plural;
 use crate::parse::Count;
 
 /// Messages of one unit of work: many share one sync, and few come again if it fails.
@@ -102,10 +103,7 @@ pub(super) async fn get_all(
 }
 
 fn messages_got(count: u64) -> String {
-    match count {
-        1 => "1 message got".to_owned(),
-        n => format!("{n} messages got"),
-    }
+    format!("{} got", plural(count, "message"))
 }
 
 struct Getter<'a> {

@@ -13,6 +13,7 @@ use crate::cli::{ReplyArgs, ReplyWith};
 use crate::failure::Failure;
 use crate::invocation::Invocation;
 use crate::message::message_id;
+use crate::output::plural;
 
 /// How long to wait after a request that had to be backed out: it comes again at once, until the queue's BOTHRESH takes it away.
 const PAUSE_AFTER_BACKOUT: Duration = Duration::from_secs(1);
@@ -35,10 +36,7 @@ impl Tally {
     fn words(&self) -> String {
         format!(
             "{} answered, {} backed out",
-            match self.replied {
-                1 => "1 request".to_owned(),
-                n => format!("{n} requests"),
-            },
+            plural(self.replied, "request"),
             self.backed_out
         )
     }

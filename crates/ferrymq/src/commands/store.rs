@@ -7,6 +7,7 @@ use serde::Serialize;
 
 use crate::failure::Failure;
 use crate::invocation::Invocation;
+use crate::output::plural;
 
 #[derive(Debug, Serialize)]
 struct StoreDocument<'a> {
@@ -146,8 +147,9 @@ pub(crate) fn lines(report: &StoreReport) -> Vec<String> {
         };
         let closed = if queue.closed { ", being deleted" } else { "" };
         lines.push(format!(
-            "  {kind} {name}{closed}: {} messages, {} bytes",
-            queue.messages, queue.bytes
+            "  {kind} {name}{closed}: {}, {}",
+            plural(queue.messages, "message"),
+            plural(queue.bytes, "byte")
         ));
     }
     if let Some(cut) = &report.torn_tail {

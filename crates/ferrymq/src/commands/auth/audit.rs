@@ -8,6 +8,7 @@ use crate::cli::auth::AuditArgs;
 use crate::commands::TIMEOUT_DEFAULT;
 use crate::failure::Failure;
 use crate::invocation::{Connected, Invocation, Retry, now};
+use crate::output::plural;
 
 const HEADING: &[&str] = &[
     "SEQ", "TIME", "USER", "ADDRESS", "VIA", "ACTION", "RESULT", "QMGR", "OBJECT", "DETAIL",
@@ -70,8 +71,9 @@ async fn verify(invocation: &mut Invocation, connected: &Connected) -> Result<()
         }))?;
     } else if problem.is_none() {
         output.line(&format!(
-            "The audit log of node {} is intact: {} entries.",
-            log.node, log.entries
+            "The audit log of node {} is intact: {}.",
+            log.node,
+            plural(log.entries, "entry")
         ))?;
         if log.entries > 0 {
             output.line(&format!(

@@ -22,6 +22,7 @@ use crate::cli::HandlerArgs;
 use crate::commands::TIMEOUT_DEFAULT;
 use crate::failure::Failure;
 use crate::invocation::{Connected, Invocation, Retry};
+use crate::output::plural;
 
 /// How often it looks whether messages have come.
 const LOOK_INTERVAL: Duration = Duration::from_secs(1);
@@ -63,8 +64,8 @@ pub(super) async fn run(invocation: &mut Invocation, args: &HandlerArgs) -> Resu
                 continue;
             }
             invocation.output.remark(&format!(
-                "dry run: {} messages would be handled",
-                handler.handled
+                "dry run: {} would be handled",
+                plural(handler.handled, "message")
             ));
             return Ok(());
         }
@@ -80,7 +81,7 @@ pub(super) async fn run(invocation: &mut Invocation, args: &HandlerArgs) -> Resu
             Wait::Always => Duration::MAX,
         };
         if !handler.wait(&seen, patience).await? {
-            let said = format!("{} messages were handled", handler.handled);
+            let said = format!("{} handled", plural(handler.handled, "message"));
             invocation.output.remark(&said);
             return Ok(());
         }
@@ -306,7 +307,7 @@ impl Handler {
             pass.try_again_at(due);
         }
         self.handled = self.handled.saturating_add(u64::from(refused.is_none()));
-        invocation.done = Some(format!("{} messages handled", self.handled));
+        invocation.done = Some(format!("{} handled", plural(self.handled, "message")));
         let document = HandledDocument {
             message_id: dead.identity.id.to_string(),
             origin_queue: &dead.queue,

@@ -16,6 +16,7 @@ use super::relocate::explain_refusal;
 use crate::commands::TIMEOUT_DEFAULT;
 use crate::failure::Failure;
 use crate::invocation::{Connected, Invocation, Retry};
+use crate::output::plural;
 
 /// The whole file is checked in memory before the first message is imported.
 const FILE_LENGTH_MAX: u64 = 1024 * 1024 * 1024;
@@ -81,7 +82,7 @@ pub(super) async fn run(
             };
             let answer = connected.client.dlq().import_messages(request).await?;
             imported += answer.imported;
-            let done = format!("{imported} messages imported");
+            let done = format!("{} imported", plural(imported, "message"));
             if answer.reason != 0 {
                 let cause = Failure::System(explain_refusal(answer.reason, queue.as_str()));
                 return Err(if imported == 0 {
@@ -98,7 +99,8 @@ pub(super) async fn run(
     }
     if invocation.output.is_text() {
         invocation.output.line(&format!(
-            "Imported {imported} messages ({skipped} were already on the queue)."
+            "Imported {} ({skipped} already on the queue).",
+            plural(imported, "message")
         ))
     } else {
         invocation

@@ -6,13 +6,14 @@ use ferrymq_client::{ClientError, wire};
 use ferrymq_types::{MessageId, QueueName, ReasonCode};
 use serde::Serialize;
 
-use super::relocate::no_match;
+use super::relocate::{match_count, no_match};
 use super::{origin, reason, time};
 use crate::cli::MessageFilter;
 use crate::commands::TIMEOUT_DEFAULT;
 use crate::failure::Failure;
 use crate::invocation::{Connected, Invocation, Retry, now};
 use crate::message::{Decoding, MessageDocument, Place};
+use crate::output::plural;
 use crate::progress::Progress;
 
 const HEADING: &[&str] = &[
@@ -208,17 +209,21 @@ pub(super) async fn browse(
             output.table(HEADING, &std::mem::take(&mut rows))?;
         }
         written = written.saturating_add(1);
-        invocation.done = Some(format!("{written} messages written"));
+        invocation.done = Some(format!("{} written", plural(written, "message")));
     }
     if !rows.is_empty() {
         invocation.output.table(HEADING, &rows)?;
     }
     drop(progress);
     invocation.output.remark(&format!(
-        "{written} messages match ({examined} examined, {skipped} locked)"
+        "{} ({examined} examined, {skipped} locked)",
+        match_count(written)
     ));
     if export && skipped > 0 {
-        let done = format!("{written} messages exported; {skipped} are locked or damaged");
+        let done = format!(
+            "{} exported; {skipped} locked or damaged",
+            plural(written, "message")
+        );
         return Err(Failure::Partly { done, cause: None });
     }
     if written == 0 {

@@ -17,6 +17,7 @@ use crate::cli::{ExpiryChoice, MessageFilter, MoveOptions};
 use crate::commands::TIMEOUT_DEFAULT;
 use crate::failure::Failure;
 use crate::invocation::{Connected, Invocation, Retry, now};
+use crate::output::plural;
 use crate::parse;
 use crate::progress::Progress;
 
@@ -156,8 +157,10 @@ pub(super) async fn relocate_from(
         let preview = would_be_moved(invocation, &connected.client, &request).await?;
         let meant = preview.matched;
         if let Some(expected) = options.expect.filter(|expected| *expected != meant) {
-            let text =
-                format!("{meant} messages match, but --expect is {expected}. Nothing was {verb}d.");
+            let text = format!(
+                "{}, but --expect is {expected}. Nothing was {verb}d.",
+                match_count(meant)
+            );
             return Err(Failure::Usage(text));
         }
         if asks {
@@ -175,8 +178,8 @@ pub(super) async fn relocate_from(
             Ok(Some(answer)) => {
                 show(&mut progress, &answer, options.first);
                 last = answer;
-                invocation.done =
-                    (!options.dry_run).then(|| format!("{} messages {verb}d", last.moved));
+                invocation.done = (!options.dry_run)
+                    .then(|| format!("{} {verb}d", plural(last.moved, "message")));
             }
             Ok(None) if last.done => break None,
             Ok(None) => break Some(ClientError::UnexpectedAnswer),
@@ -216,6 +219,13 @@ async fn warn_of_bulk_retry(
         invocation.output.remark(&format!("warning: retrying more than {BULK_RETRY_MIN} messages at once; `ferrymq dlq jobs plan QUEUE --canary 1,5,25` stops if they fail again"));
     }
     Ok(())
+}
+
+pub(super) fn match_count(count: u64) -> String {
+    match count {
+        1 => "1 message matches".to_owned(),
+        _ => format!("{count} messages match"),
+    }
 }
 
 /// 2033, in words that suit a filter.
@@ -264,8 +274,11 @@ pub(super) fn summary(last: &MoveMessagesResponse, verb: &str, dry_run: bool) ->
         several => format!(" to {} queues", several.len()),
     };
     format!(
-        "{action} {} of {} matching messages{to} ({} examined, {} locked).",
-        last.moved, last.matched, last.examined, last.skipped
+        "{action} {} of {}{to} ({} examined, {} locked).",
+        last.moved,
+        plural(last.matched, "matching message"),
+        last.examined,
+        last.skipped
     )
 }
 
@@ -344,7 +357,7 @@ fn finish(
         }
         // The page that was under way may have been moved as well.
         return Err(Failure::Partly {
-            done: format!("at least {} messages {done}", last.moved),
+            done: format!("at least {} {done}", plural(last.moved, "message")),
             cause: Some(Box::new(cause)),
         });
     }
@@ -371,7 +384,11 @@ fn finish(
         return Err(no_match(connected));
     }
     if failed > 0 {
-        let done = format!("{} of {} messages {done}", last.moved, last.matched);
+        let done = format!(
+            "{} of {} {done}",
+            last.moved,
+            plural(last.matched, "message")
+        );
         return Err(Failure::Partly { done, cause: None });
     }
     Ok(())
@@ -386,7 +403,10 @@ fn not_confirmed() -> Failure {
 
 /// Whether the user means it: types the name of the queue.
 fn confirm(invocation: &Invocation, queue: &str, meant: u64) -> Result<(), Failure> {
-    let question = format!("Remove {meant} messages from {queue}? Type the queue name: ");
+    let question = format!(
+        "Remove {} from {queue}? Type the queue name: ",
+        plural(meant, "message")
+    );
     invocation.output.ask(&question);
     let mut line = String::new();
     std::io::stdin()

@@ -16,6 +16,7 @@ use super::Source;
 use crate::commands::TIMEOUT_DEFAULT;
 use crate::failure::Failure;
 use crate::invocation::Invocation;
+use crate::output::plural;
 
 /// Puts that are sent together.
 const BATCH: usize = 128;
@@ -277,10 +278,10 @@ impl Producer<'_> {
     }
 
     fn summary(&self) -> String {
-        let noun = if self.put == 1 { "message" } else { "messages" };
+        let messages = plural(self.put, "message");
         match self.unconfirmed {
-            0 => format!("{} {noun} put", self.put),
-            unconfirmed => format!("{} {noun} put and {unconfirmed} in doubt", self.put),
+            0 => format!("{messages} put"),
+            unconfirmed => format!("{messages} put and {unconfirmed} in doubt"),
         }
     }
 }
