@@ -90,6 +90,11 @@ async fn clients_and_channels_follow_every_kind_of_failover_exactly_once() {
     )
     .await;
     standby_names_the_active_replica(&site).await;
+    let members = json(&site.run(0, &["cluster", "members", "-ojson"]).await);
+    assert_eq!(
+        members["members"][1]["replicas"],
+        json(r#"["QM1", "QM2", "QM3"]"#)
+    );
     let generated = std::fs::read_to_string(site.path("ccdt.json")).unwrap();
     let entry = &json(&generated)["channel"][0]["clientConnection"];
     assert_eq!(entry["connection"].as_array().unwrap().len(), 3);

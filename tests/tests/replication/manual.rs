@@ -109,12 +109,15 @@ fn the_procedures_keep_a_message_from_conversion_to_forced_recovery() {
         {status}
         eventually "ferrymq mqsc -e 'DISPLAY QMSTATUS' | grep 'QUORUM(3/3)'"
         {switch}
+        eventually "ferrymq cluster members | grep -P 'node3\t.*QM3\tQM1$'"
+        ferrymq cluster members | grep -P 'node4\t.*\tQM4\t$'
         ferrymq put ORDERS.QM1 'over the channel' -m QM2
         (. c/app.env; MQCCDTURL=ccdt.json ferrymq get ORDERS --wait 60s)
         eventually "ferrymq status | grep -P 'QM1\trunning\tnode'"
 
         kill -9 ${{pid[3]}}; wait ${{pid[3]}} || rm -r c/node3/data
         eventually "ferrymq cluster health | grep 'QM1 on node3 is not in sync'"
+        eventually "ferrymq cluster health 2>&1 | grep 'the cluster has 2 problems'"
         eventually "ferrymq mqsc -e 'ALTER QMGR DESCR(ELECTED)'"
         cd c/node3
         {rebuild}

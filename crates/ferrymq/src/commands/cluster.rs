@@ -17,6 +17,7 @@ use crate::commands::replica::report;
 use crate::failure::Failure;
 use crate::input;
 use crate::invocation::{Invocation, Retry};
+use crate::output::plural;
 
 /// Log entries that a node may lack before `health` says that it lags.
 const LAG_MAX: u64 = 1000;
@@ -43,10 +44,11 @@ struct MemberDocument<'a> {
     applied_index: u64,
     problem: Option<&'a str>,
     qmgrs: &'a [String],
+    replicas: Vec<&'a str>,
 }
 
 impl<'a> MembersDocument<'a> {
-    fn new(members: &'a ListMembersResponse) -> Self {
+    fn new(members: &'a ListMembersResponse, sets: &'a [ReplicaSet]) -> Self {
         let member = |m: &'a Member| MemberDocument {
             id: m.id,
             name: &m.name,
@@ -57,6 +59,7 @@ impl<'a> MembersDocument<'a> {
             applied_index: m.applied_index,
             problem: Some(m.problem.as_str()).filter(|p| !p.is_empty()),
             qmgrs: &m.queue_managers,
+            replicas: replicas_on(m, sets),
         };
         Self {
             node_id: members.node_id,
@@ -68,6 +71,14 @@ impl<'a> MembersDocument<'a> {
             members: members.members.iter().map(member).collect(),
         }
     }
+}
+
+/// The queue managers that have, or are to have, a replica on a member.
+fn replicas_on<'a>(member: &Member, sets: &'a [ReplicaSet]) -> Vec<&'a str> {
+    sets.iter()
+        .filter(|set| set.replicas.iter().any(|r| r.node == member.name))
+        .map(|set| set.queue_manager.as_str())
+        .collect()
 }
 
 const HEADING: &[&str] = &["ID", "NAME", "ADDRESS", "ROLE", "MATCHED", "QUEUE MANAGERS"];
@@ -387,6 +398,24 @@ impl HealthDocument {
             problems,
         }
     }
+
+    fn summary(&self, reachable: usize) -> String {
+        let margin = match self.may_fail {
+            _ if !self.quorum => format!(
+                "changing definitions needs {}",
+                plural(self.voters / 2 + 1, "node")
+            ),
+            0 => "a node failure would now block changes to definitions".to_owned(),
+            count => format!(
+                "definitions can still change after the loss of {}",
+                plural(count, "node")
+            ),
+        };
+        format!(
+            "{reachable} of {} reachable; {margin}",
+            plural(self.voters, "voting node")
+        )
+    }
 }
 
 async fn health(invocation: &mut Invocation) -> Result<(), Failure> {
@@ -400,46 +429,42 @@ async fn health(invocation: &mut Invocation) -> Result<(), Failure> {
         }
     }
     say(invocation, &health, || {
-        format!(
-            "{} of {} voting nodes are reachable; {} more may fail before definitions cannot change",
-            members
-                .members
-                .iter()
-                .filter(|m| m.voter && m.role != "unreachable")
-                .count(),
-            health.voters,
-            health.may_fail
-        )
+        let voters = members.members.iter().filter(|m| m.voter);
+        health.summary(voters.filter(|m| m.role != "unreachable").count())
     })?;
     if health.healthy {
         Ok(())
     } else {
-        let count = health.problems.len();
-        Err(Failure::System(format!(
-            "the cluster has problems: {count}"
-        )))
+        let problems = plural(health.problems.len(), "problem");
+        Err(Failure::System(format!("the cluster has {problems}")))
     }
 }
 
 async fn members(invocation: &mut Invocation) -> Result<(), Failure> {
     let connected = invocation.connect(Retry::No, TIMEOUT_DEFAULT).await?;
     let members = connected.client.admin().members().await?;
+    let sets = connected.client.replication().list("").await?;
     let output = &mut invocation.output;
     if !output.is_text() {
-        return output.document(&MembersDocument::new(&members));
+        return output.document(&MembersDocument::new(&members, &sets));
     }
+    let replicated = !sets.is_empty();
+    let mut heading = HEADING.to_vec();
+    heading.extend(replicated.then_some("REPLICAS"));
     let row = |m: &Member| {
-        vec![
+        let mut cells = vec![
             m.id.to_string(),
             m.name.clone(),
             m.peer_address.clone(),
             m.role.clone(),
             m.matched_index.to_string(),
             m.queue_managers.join(","),
-        ]
+        ];
+        cells.extend(replicated.then(|| replicas_on(m, &sets).join(",")));
+        cells
     };
     let rows: Vec<Vec<String>> = members.members.iter().map(row).collect();
-    output.table(HEADING, &rows)?;
+    output.table(&heading, &rows)?;
     output.remark(&format!(
         "seen from node {}, term {}, applied {} of {}, {}",
         members.node_id,
@@ -453,4 +478,38 @@ async fn members(invocation: &mut Invocation) -> Result<(), Failure> {
         }
     ));
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_summary_states_the_effect_of_a_node_failure() {
+        for (reachable, may_fail, margin) in [
+            (
+                3,
+                1,
+                "definitions can still change after the loss of 1 node",
+            ),
+            (
+                2,
+                0,
+                "a node failure would now block changes to definitions",
+            ),
+            (1, 0, "changing definitions needs 2 nodes"),
+        ] {
+            let health = HealthDocument {
+                healthy: reachable == 3,
+                quorum: reachable > 1,
+                voters: 3,
+                may_fail,
+                problems: Vec::new(),
+            };
+            assert_eq!(
+                health.summary(reachable),
+                format!("{reachable} of 3 voting nodes reachable; {margin}")
+            );
+        }
+    }
 }
