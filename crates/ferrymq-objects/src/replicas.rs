@@ -48,7 +48,7 @@ impl QueueManagerAttributes {
             }
             count if count != distinct.len() => "a list of different node names",
             count if count.is_multiple_of(2) => {
-                "a list of 1, 3 or 5 nodes; an even number tolerates no more failures than one node fewer"
+                "1, 3 or 5 nodes. Name 1 for a single copy, 3 to survive the loss of one node, or 5 to survive the loss of two"
             }
             _ => return Ok(()),
         };

@@ -102,6 +102,10 @@ fn the_procedures_keep_a_message_from_conversion_to_forced_recovery() {
         port=$((${{FERRYMQ_URL##*:}} - 3))
         ferrymq put ORDERS.BACKOUT 'from the single copy' --persistent
         ferrymq replica switch QM1 2>&1 | grep 'QM1 is not replicated'
+        for verb in status switch; do
+            ferrymq replica $verb QM9 2>&1 | grep '(2058): the cluster has no queue manager QM9'
+        done
+        ferrymq get ORDERS 2>&1 | grep '(2033): no message is available: the queue is empty, or'
 
         {convert}
         eventually "test \$(ferrymq ccdt export | grep -c port) = 10"

@@ -131,7 +131,7 @@ impl AdminService {
         {
             return Ok(Place::Here(local));
         }
-        let unknown = || CallError::new(ReasonCode::Q_MGR_NAME_ERROR, None, None).to_status();
+        let unknown = || unknown_queue_manager(name).to_status();
         let name = QueueManagerName::new(name).map_err(|_| unknown())?;
         if self.node.is_replicated(&name) {
             return self.active_replica(&name);
@@ -431,6 +431,17 @@ impl pb::admin_server::Admin for AdminService {
             bytes: manifest.bytes(),
         }))
     }
+}
+
+/// 2058 for an administrative call, which can reach every queue manager of the cluster.
+pub(super) fn unknown_queue_manager(name: &str) -> CallError {
+    let mut error = CallError::new(ReasonCode::Q_MGR_NAME_ERROR, None, None);
+    if let Ok(name) = QueueManagerName::new(name) {
+        error.text = format!(
+            "the cluster has no queue manager {name}; `ferrymq status` lists its queue managers"
+        );
+    }
+    error
 }
 
 /// `MQRCCF_COMMAND_FAILED`.

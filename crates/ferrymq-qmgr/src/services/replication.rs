@@ -7,12 +7,11 @@ use ferrymq_proto::admin_v1 as pb;
 use ferrymq_proto::admin_v1::monitor_client::MonitorClient;
 use ferrymq_proto::admin_v1::replication_client::ReplicationClient;
 use ferrymq_proto::admin_v1::replication_server::{Replication, ReplicationServer};
-use ferrymq_proto::status::CallError;
-use ferrymq_types::{QueueManagerName, ReasonCode};
+use ferrymq_types::QueueManagerName;
 use tokio::time::{sleep, timeout};
 use tonic::{Request, Response, Status};
 
-use super::admin::{AdminService, Callers, Place, passed_on};
+use super::admin::{AdminService, Callers, Place, passed_on, unknown_queue_manager};
 use super::cluster::{find_member, refused};
 use crate::node::Node;
 use crate::replication::ReplicaRole;
@@ -31,12 +30,9 @@ impl ReplicationService {
 
     fn defined(&self, name: &str) -> Result<QueueManagerName, Status> {
         let definitions = self.0.node.metadata().definitions();
+        let mut unknown = unknown_queue_manager(name);
         let name = QueueManagerName::new(name).ok();
-        let unknown = CallError::new(
-            ReasonCode::Q_MGR_NAME_ERROR,
-            name.as_ref().map(ToString::to_string),
-            None,
-        );
+        unknown.object = name.as_ref().map(ToString::to_string);
         name.filter(|name| definitions.queue_managers.contains_key(name))
             .ok_or_else(|| unknown.to_status())
     }
