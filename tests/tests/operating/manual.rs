@@ -155,7 +155,11 @@ fn every_command_has_a_man_page() {
         .map(|command| directory.join(format!("{command}.1")))
         .collect();
     assert_eq!(BTreeSet::from_iter(files(&directory, "1")), expected);
-    assert!(read(directory.join("ferrymq-dlq-retry.1")).contains(r"\-\-dry\-run"));
+    let page = read(directory.join("ferrymq-dlq-retry.1")).replace(r"\-", "-");
+    assert!(
+        page.contains("[--dry-run]") && page.contains("[--expect <N>]"),
+        "{page}"
+    );
 }
 
 #[test]
