@@ -3,9 +3,9 @@
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
-use ferrymq_client::{Connection, Connector, Put};
+use ferrymq_client::{CcdtSource, Connection, Connector, Put, Route};
 use ferrymq_tests::cluster::PATIENCE;
-use ferrymq_tests::command_line::json;
+use ferrymq_tests::command_line::{json, text};
 use ferrymq_tests::skip::skipped_as;
 use nix::sys::signal::Signal;
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
@@ -76,6 +76,55 @@ async fn standby_names_the_active_replica(site: &Site) {
     .await;
 }
 
+/// Writes a CCDT whose address and SSLPEER are those of one standby. Returns its path and the active node's common name.
+async fn pin_a_standby(site: &Site) -> (String, String) {
+    let active = site.in_sync().await;
+    let standby = (active + 1) % 3;
+    let generated = std::fs::read_to_string(site.path("ccdt.json")).expect("read the CCDT");
+    let mut entry = json(&generated)["channel"][0].take();
+    let addresses = &mut entry["clientConnection"]["connection"];
+    *addresses = vec![addresses[standby].take()].into();
+    entry["transmissionSecurity"]["certificatePeerName"] = format!("CN=QM{}", standby + 1).into();
+    let path = site.path("pinned.json");
+    std::fs::write(&path, format!(r#"{{"channel": [{entry}]}}"#)).expect("write the CCDT");
+    (path.display().to_string(), format!("CN=QM{}", active + 1))
+}
+
+async fn clients_report_that_sslpeer_excludes_the_active_replica(site: &Site) {
+    eventually(async || {
+        let (ccdt, active) = pin_a_standby(site).await;
+        let check = |text: String| {
+            let parts = ["2543)", "2398)", &active];
+            let last_line = text.lines().last().unwrap_or_default();
+            parts
+                .iter()
+                .all(|part| last_line.contains(part))
+                .then_some(())
+                .ok_or(text)
+        };
+        let mut options = site.options(0, "QM1");
+        options.route = Route::Ccdt(CcdtSource::file(&ccdt));
+        options.connect_timeout = Duration::from_millis(500);
+        let error = Box::pin(Connection::connect(options))
+            .await
+            .err()
+            .ok_or("connected")?;
+        check(format!("{}: {error}", error.reason()))?;
+
+        // `start_python` reports the skip.
+        let Some(python) = std::env::var_os("FERRYMQ_PYTHON") else {
+            return Ok(());
+        };
+        let script =
+            "import ferrymq, sys; ferrymq.connect('QM1', ccdt=sys.argv[1], connect_timeout=0.5)";
+        let mut command = Command::new(python);
+        site.identify(command.args(["-c", script, &ccdt]), "app");
+        let output = tokio::process::Command::from(command).output().await;
+        check(text(&output.expect("run Python").stderr))
+    })
+    .await;
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn clients_and_channels_follow_every_kind_of_failover_exactly_once() {
     let mut site = Site::start().await;
@@ -90,6 +139,10 @@ async fn clients_and_channels_follow_every_kind_of_failover_exactly_once() {
     )
     .await;
     standby_names_the_active_replica(&site).await;
+    Box::pin(clients_report_that_sslpeer_excludes_the_active_replica(
+        &site,
+    ))
+    .await;
     let members = json(&site.run(0, &["cluster", "members", "-ojson"]).await);
     assert_eq!(
         members["members"][1]["replicas"],

@@ -7,7 +7,14 @@ import itertools
 import os
 from collections.abc import Iterator
 
-from ._endpoint import Address, Channel, UnixAddress, parse_mqserver, parse_url
+from ._endpoint import (
+    Address,
+    Channel,
+    UnixAddress,
+    parse_connection_name,
+    parse_mqserver,
+    parse_url,
+)
 from ._replicas import find_active
 from ._retry import Deadline
 from ._settings import Settings, setting
@@ -20,6 +27,7 @@ from .v1 import messaging_pb2 as pb
 
 _FAILOVER_SILENCE_SECONDS = 2.0
 _SOLE_ADDRESS_SILENCE_SECONDS = 20.0
+_DIAGNOSIS_SECONDS = 2.0
 _MAY_HAVE_MOVED = (Reason.STANDBY_Q_MGR, Reason.Q_MGR_NOT_AVAILABLE, Reason.Q_MGR_QUIESCING)
 _DEV_URL = "http://127.0.0.1:1414"
 
@@ -122,9 +130,24 @@ class Connector:
                 if active := self._follow(channel, location, timeout):
                     return active
                 # By now the standby can tell whether the majority is lost.
-                transport.admit(timeout)
+                try:
+                    transport.admit(timeout)
+                except MQError as error:
+                    self._diagnose(channel, location.queue_manager, error, timeout)
+                    raise
             cleanup.pop_all()
             return transport
+
+    def _diagnose(self, channel: Channel, name: str, error: MQError, timeout: float) -> None:
+        """Raise a standby's 2543 with the cause, if a connection to the active replica fails."""
+        active = parse_connection_name(error.object_name)
+        if error.reason != Reason.STANDBY_Q_MGR or not channel.cipher_spec or not active:
+            return
+        try:
+            Transport(self._settings, channel, active[0], name, timeout, _DIAGNOSIS_SECONDS).close()
+        except MQError as cause:
+            text = f"connecting to the active replica failed: {cause}. {error.text}"
+            raise MQError(error.reason, text, error.object_name) from cause
 
     def _replica_silence_max(self) -> float:
         return self._settings.heartbeat_timeout or _FAILOVER_SILENCE_SECONDS

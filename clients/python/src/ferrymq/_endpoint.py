@@ -84,9 +84,14 @@ def parse_addresses(text: str) -> tuple[Address, ...]:
     return _addresses(text, r"(\[.+\]|[^:]+)(?::([0-9]{1,5}))?")
 
 
+def parse_connection_name(text: str) -> tuple[Address, ...]:
+    """Parse `host(port)[,host(port)]`. The result is empty if any item is invalid."""
+    return _addresses(text, r"([^ (]+) *(?:\( *([0-9]{1,5}) *\))?")
+
+
 def parse_mqserver(text: str, tls: bool) -> Channel:
     match = re.fullmatch(rf"({CHANNEL_NAME.pattern})/(?i:TCP)/(.+)", text.strip())
-    addresses = _addresses(match[2], r"([^ (]+) *(?:\( *([0-9]{1,5}) *\))?") if match else ()
+    addresses = parse_connection_name(match[2]) if match else ()
     if not match or not addresses:
         expected = "CHANNEL/TCP/host(port)[,host(port)]"
         raise MQError(Reason.CLIENT_CONN_ERROR, f"invalid MQSERVER {text!r}; use {expected}")

@@ -9,6 +9,7 @@ use std::time::Duration;
 use tokio::sync::Semaphore;
 
 use ferrymq_tls::{ClientFiles, KeyPassword, RevocationPolicy};
+use ferrymq_transport::Target;
 use ferrymq_types::ChannelName;
 
 use crate::ccdt::{PORT_DEFAULT, target};
@@ -374,19 +375,22 @@ impl Variables<'_> {
     }
 }
 
+/// Parses one `host` or `host(port)`.
+pub(super) fn parse_connection_name(text: &str) -> Option<Target> {
+    let (host, port) = match text.trim().split_once('(') {
+        Some((host, port)) => (host, port.strip_suffix(')')?.trim().parse().ok()?),
+        None => (text, PORT_DEFAULT),
+    };
+    target(host.trim(), port)
+}
+
 /// The channel, whose name may contain slashes, and each `host:port`.
 fn split_mqserver(text: &str) -> Option<(ChannelName, Vec<String>)> {
     let (start, list) = text.trim().rsplit_once('/')?;
     let (channel, _) = start
         .rsplit_once('/')
         .filter(|(_, transport)| transport.eq_ignore_ascii_case("TCP"))?;
-    let address = |text: &str| {
-        let (host, port) = match text.trim().split_once('(') {
-            Some((host, port)) => (host, port.strip_suffix(')')?.trim().parse().ok()?),
-            None => (text, PORT_DEFAULT),
-        };
-        Some(target(host.trim(), port)?.to_string())
-    };
+    let address = |text| Some(parse_connection_name(text)?.to_string());
     Some((
         channel.parse().ok()?,
         list.split(',').map(address).collect::<Option<_>>()?,

@@ -14,6 +14,7 @@ use ferrymq_proto::v1::{HandshakeResponse, LocateRequest, Location};
 use ferrymq_transport::Target;
 use ferrymq_types::ReasonCode;
 
+use super::options::parse_connection_name;
 use super::{Candidate, ConnectionError, Connector, refusal};
 use crate::{Client, ClientError, ServerUrl};
 
@@ -22,6 +23,9 @@ const HOLD_MS: u32 = 10_000;
 
 /// The mean pause before an address is tried again.
 const RETRY_INTERVAL: Duration = Duration::from_millis(250);
+
+/// The longest time spent on finding out why the active replica was not reached.
+const DIAGNOSIS_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Addresses accepted from a node: five replicas and their replacements.
 const ADDRESSES_MAX: usize = 10;
@@ -54,11 +58,14 @@ impl Candidate {
         let reported = location.addresses.iter().take(ADDRESSES_MAX);
         let mut targets: BTreeSet<Target> = reported.filter_map(|text| text.parse().ok()).collect();
         targets.extend(self.siblings.iter().cloned());
-        let at = |target| Self {
+        targets.into_iter().map(|target| self.at(target)).collect()
+    }
+
+    fn at(&self, target: Target) -> Self {
+        Self {
             url: ServerUrl::of_targets(true, vec![target]),
             ..self.clone()
-        };
-        targets.into_iter().map(at).collect()
+        }
     }
 }
 
@@ -100,10 +107,40 @@ impl Connector {
         match self.follow(&candidate, &location).boxed().await {
             // By now the standby can tell whether the majority is lost.
             Err(error) if may_have_moved(&error) => {
-                self.identify(&candidate, &client, Instant::now()).await
+                match self.identify(&candidate, &client, Instant::now()).await {
+                    Err(error) => Err(self.diagnose(&candidate, &location, error).boxed().await),
+                    admitted => admitted,
+                }
             }
             result => result,
         }
+    }
+
+    /// Adds to a standby's 2543 why a connection to the active replica fails. The reason code stays, because a retry succeeds
+    /// once the queue manager moves back.
+    async fn diagnose(
+        &self,
+        via: &Candidate,
+        location: &Location,
+        mut error: ClientError,
+    ) -> ClientError {
+        if let ClientError::Refused(standby) = &mut error
+            && standby.reason == ReasonCode::STANDBY_Q_MGR
+            && via.url.is_secure()
+            && let Some(target) = standby.object.as_deref().and_then(parse_connection_name)
+        {
+            let active = via.at(target);
+            let dial = self.dial(&active, &location.queue_manager, None);
+            if let Ok(Err(cause)) = timeout(DIAGNOSIS_TIMEOUT, dial).await {
+                standby.text = format!(
+                    "connecting to the active replica failed with {}: {}. {}",
+                    cause.reason(),
+                    cause.with_causes(),
+                    standby.text
+                );
+            }
+        }
+        error
     }
 
     /// Waits for the connect timeout until a replica with at least the epoch of `location` admits the client.
