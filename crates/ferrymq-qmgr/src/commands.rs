@@ -236,7 +236,8 @@ impl Executor<'_> {
                     Some(action) => self.delete(kind, &name, purge, action).await,
                     None => Answer::failed(ReasonCode::UNEXPECTED_ERROR, &name),
                 };
-                let missing = [2085, 4032].contains(&answer.reason.get());
+                let missing = [ReasonCode::UNKNOWN_OBJECT_NAME, mqrccf::CHANNEL_NOT_FOUND]
+                    .contains(&answer.reason);
                 if missing && ignore_state {
                     Answer::deleted(kind.class())
                 } else {

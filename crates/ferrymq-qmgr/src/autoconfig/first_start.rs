@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use ferrymq_mqsc::read_script_with;
 use ferrymq_objects::Command;
-use ferrymq_types::ReasonCode;
+use ferrymq_types::{ReasonCode, mqrccf};
 use serde::{Deserialize, Serialize};
 use tracing::{error, info, warn};
 
@@ -23,9 +23,12 @@ use crate::run::RunError;
 /// Pause before commands are repeated that found no quorum.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
-/// `MQRCCF_OBJECT_ALREADY_EXISTS`, `MQRCCF_CHANNEL_ALREADY_EXISTS` and `MQRCCF_CHLAUTH_ALREADY_EXISTS`: on a repeat, the
-/// earlier attempt succeeded.
-const ALREADY_EXISTS: [u32; 3] = [4001, 4042, 3337];
+/// On a repeat, these mean that the earlier attempt succeeded.
+const ALREADY_EXISTS: [ReasonCode; 3] = [
+    mqrccf::OBJECT_ALREADY_EXISTS,
+    mqrccf::CHANNEL_ALREADY_EXISTS,
+    mqrccf::CHLAUTH_ALREADY_EXISTS,
+];
 
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -138,7 +141,7 @@ async fn apply(
         for (step, answer) in steps.iter().zip(run_commands(node, local, &commands).await) {
             match answer.reason {
                 _ if answer.is_done() => {}
-                reason if is_repeat && ALREADY_EXISTS.contains(&reason.get()) => {}
+                reason if is_repeat && ALREADY_EXISTS.contains(&reason) => {}
                 ReasonCode::NODES_TOO_OLD => deferred.push(step.clone()),
                 ReasonCode::NO_QUORUM | ReasonCode::IN_DOUBT | ReasonCode::STOPPING => {
                     pause(node).await?;

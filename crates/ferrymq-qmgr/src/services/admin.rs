@@ -13,7 +13,7 @@ use ferrymq_objects::{AttributeValue, Definitions};
 use ferrymq_proto::status::CallError;
 use ferrymq_proto::{admin_v1 as pb, convert, v1};
 use ferrymq_transport::PeerInfo;
-use ferrymq_types::{ObjectId, QueueManagerName, ReasonCode, Sequence};
+use ferrymq_types::{ObjectId, QueueManagerName, ReasonCode, Sequence, mqrccf};
 use futures::Stream;
 use tonic::metadata::{BinaryMetadataValue, MetadataMap};
 use tonic::{Request, Response, Status};
@@ -444,9 +444,6 @@ pub(super) fn unknown_queue_manager(name: &str) -> CallError {
     error
 }
 
-/// `MQRCCF_COMMAND_FAILED`.
-const COMMAND_FAILED: ReasonCode = ReasonCode::new(3008);
-
 /// Why there is no backup, for its caller.
 fn backup_refused(error: &BackupError) -> Status {
     let reason = match error {
@@ -456,7 +453,7 @@ fn backup_refused(error: &BackupError) -> Status {
         | BackupError::Manifest { .. }
         | BackupError::Damaged(_)
         | BackupError::OneOfSeveral { .. }
-        | BackupError::Check(_) => COMMAND_FAILED,
+        | BackupError::Check(_) => mqrccf::COMMAND_FAILED,
     };
     CallError {
         text: error.to_string(),
