@@ -132,7 +132,7 @@ impl Active {
     }
 }
 
-/// Four nodes, of which the first three are wanted.
+/// Five nodes, of which the first three are wanted by default.
 pub(super) struct Cluster {
     pub(super) nodes: BTreeMap<u64, Replicas>,
     running: BTreeMap<u64, (Replica, ReplicaStore)>,
@@ -145,7 +145,7 @@ pub(super) struct Cluster {
 impl Cluster {
     pub(super) fn new() -> Self {
         let bind = |node| (node, TcpIncoming::bind(([127, 0, 0, 1], 0).into()).unwrap());
-        let listeners: Vec<(u64, TcpIncoming)> = (1..=4).map(bind).collect();
+        let listeners: Vec<(u64, TcpIncoming)> = (1..=5).map(bind).collect();
         let addresses = listeners
             .iter()
             .map(|(node, on)| (*node, on.local_addr().unwrap()));
@@ -172,13 +172,19 @@ impl Cluster {
         }
     }
 
-    /// Three voters, with messages from before the second and third joined.
     pub(super) async fn of_three() -> Self {
+        Self::of(3).await
+    }
+
+    /// A group with messages from before all but its first voter joined.
+    pub(super) async fn of(voters: u64) -> Self {
         let mut cluster = Self::new();
+        cluster.wanted = (1..=voters).collect();
         cluster.start(1, Start::Found).await;
         cluster.put(2).await;
-        cluster.start(2, Start::Join).await;
-        cluster.start(3, Start::Join).await;
+        for node in 2..=voters {
+            cluster.start(node, Start::Join).await;
+        }
         cluster.converge().await;
         cluster
     }

@@ -34,6 +34,33 @@ async fn commits_survive_the_loss_of_the_leader_and_a_restart_of_all() {
 }
 
 #[tokio::test]
+async fn five_replicas_commit_without_two_but_not_without_three() {
+    let mut cluster = Cluster::of(5).await;
+    let leader = cluster.put(2).await.node;
+    let lost = [leader, leader % 5 + 1];
+    for node in lost {
+        cluster.stop(node).await;
+    }
+    let mut active = cluster.put(2).await;
+    assert_eq!(cluster.acknowledged, 6);
+
+    let mut followers = (1..=5).filter(|node| *node != active.node && !lost.contains(node));
+    let (third, remaining) = (followers.next().unwrap(), followers.next().unwrap());
+    cluster.stop(third).await;
+    active.submit();
+    active.proposer.prove();
+    let event = active.event().await;
+    assert!(matches!(event, Event::Deposed(_)), "{event:?}");
+    for node in [active.node, remaining] {
+        cluster.wait_status(node, |status| !status.quorum).await;
+    }
+
+    // A replica that missed commits completes the majority. The unacknowledged message may have survived.
+    cluster.start(leader, Start::Join).await;
+    assert!(matches!(cluster.put(1).await.position, 7 | 8));
+}
+
+#[tokio::test]
 async fn an_isolated_leader_neither_commits_nor_proves() {
     let mut cluster = Cluster::of_three().await;
     let mut old = in_time(async {
