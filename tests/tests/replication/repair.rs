@@ -63,6 +63,9 @@ async fn a_forced_recovery_continues_from_the_survivor_and_supersedes_the_others
         group.restart(number);
         group.wait_logged(number, "FMQ9853W").await;
     }
+    group
+        .wait_logged(1, "node n3 belongs to a newer group")
+        .await;
     group.switch_to(1).await;
     assert_eq!(group.numbers("Q").await, [0, 1, 2, 3, 4]);
 }

@@ -29,7 +29,7 @@ pub enum ReplicaError {
     #[error(
         "the replica on node {0} did not take over in time: the replicas will hold an election"
     )]
-    TransferTimeout(u64),
+    TransferTimeout(String),
 }
 
 impl ReplicaError {

@@ -31,10 +31,24 @@ pub enum Survey {
     Unknown(String),
 }
 
+/// Resolves node ids for messages to operators, who know nodes by name.
+#[derive(Debug, Clone, Default)]
+pub(super) struct NodeNames(Option<Metadata>);
+
+impl NodeNames {
+    /// The name of a node; its number if it is not in the cluster.
+    pub(super) fn of(&self, node: u64) -> String {
+        let mut members = self.0.iter().flat_map(Metadata::nodes);
+        let member = members.find(|member| member.id == node);
+        member.map_or_else(|| format!("#{node}"), |member| member.name)
+    }
+}
+
 /// The replicas of one node, by queue manager. Clones share them.
 #[derive(Debug, Clone)]
 pub struct Replicas {
     links: Arc<Links>,
+    names: NodeNames,
     running: Arc<Mutex<BTreeMap<String, Replica>>>,
 }
 
@@ -44,14 +58,18 @@ impl Replicas {
     pub fn new(transport: Arc<dyn Transport>) -> Self {
         Self {
             links: Arc::new(Links::new(transport)),
+            names: NodeNames::default(),
             running: Arc::default(),
         }
     }
 
-    /// Uses the cluster's node addresses and authentication.
+    /// Uses the cluster's node names, addresses and authentication.
     #[must_use]
     pub fn of_cluster(metadata: &Metadata) -> Self {
-        Self::new(Arc::new(metadata.clone()))
+        Self {
+            names: NodeNames(Some(metadata.clone())),
+            ..Self::new(Arc::new(metadata.clone()))
+        }
     }
 
     /// The service for the peer listener.
@@ -89,6 +107,7 @@ impl Replicas {
             group: group.map_err(ReplicaError::start)?,
             store,
             links: Arc::clone(&self.links),
+            names: self.names.clone(),
             contacts: Contacts::default(),
         };
         let replica = Box::pin(Replica::new(local, raft_config)).await?;
@@ -144,9 +163,10 @@ impl Replicas {
             .filter(|node| **node != self.transport().node())
         {
             let (links, qmgr) = (Arc::clone(&self.links), qmgr.to_owned());
+            let names = self.names.clone();
             calls.push(async move {
                 let answer = links.describe(&qmgr, node).await;
-                answer.map_err(|problem| format!("node {node}: {problem}"))
+                answer.map_err(|problem| format!("node {}: {problem}", names.of(node)))
             });
         }
         calls

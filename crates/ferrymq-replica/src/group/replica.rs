@@ -24,6 +24,7 @@ use super::founding::GroupId;
 use super::link::Links;
 use super::network::{Network, Peer};
 use super::proposer::Leadership;
+use super::registry::NodeNames;
 use super::snapshot::Incoming;
 use super::status::GroupStatus;
 use super::{Metrics, Raft, lock};
@@ -37,6 +38,7 @@ pub(super) struct Local {
     pub(super) group: GroupId,
     pub(super) store: ReplicaStore,
     pub(super) links: Arc<Links>,
+    pub(super) names: NodeNames,
     pub(super) contacts: Contacts,
 }
 
@@ -182,7 +184,7 @@ impl Replica {
         let moved = status.wait_for(|status| status.quorum && !status.is_from_leader());
         let moved = timeout(time * 2, moved).await.ok();
         let active = moved.and_then(|status| status.ok()?.active);
-        active.ok_or(ReplicaError::TransferTimeout(node))
+        active.ok_or_else(|| ReplicaError::TransferTimeout(self.local().names.of(node)))
     }
 
     /// Replica and node id of the first voter that is electable and has the log as it is now.

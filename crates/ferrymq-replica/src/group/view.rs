@@ -140,6 +140,7 @@ impl<'a> View<'a> {
         self.polled.iter().find_map(|(node, other)| {
             let other = other.as_ref().ok()?;
             if group != 0 && other.group > group {
+                let node = local.names.of(*node);
                 let cause =
                     format!("node {node} belongs to a newer group, made by a forced recovery");
                 return Some(Ended::Outdated(cause));
@@ -167,7 +168,10 @@ impl<'a> View<'a> {
                 .description(node)
                 .and_then(|other| other.space_problem.as_ref())
             {
-                Some(cause) => problem = Some(format!("the replica on node {node}: {cause}")),
+                Some(cause) => {
+                    let node = self.replica.local().names.of(node);
+                    problem = Some(format!("the replica on node {node}: {cause}"));
+                }
                 None => with_room += 1,
             }
         }
