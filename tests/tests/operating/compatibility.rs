@@ -1,4 +1,4 @@
-//! Data, gRPC calls and flags of the first release still work.
+//! Data, gRPC calls and flags of the first release, and the first format of replicas, still work.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -11,6 +11,9 @@ use serde_json::Value;
 use crate::shell::{self, repository};
 
 const RELEASE: &str = "tests/fixtures/release-0.1";
+
+/// The same data in the store of a replica, written by `create.sh --replica` of [`RELEASE`].
+const REPLICA: &str = "tests/fixtures/journal-format-2";
 
 /// Whether `new` has everything that `old` has. Keys may be added, and a null may be filled in.
 fn extends(new: &Value, old: &Value) -> bool {
@@ -27,19 +30,26 @@ fn extends(new: &Value, old: &Value) -> bool {
     }
 }
 
-fn check_stored_data(prepare: &str) {
+fn check_stored_data(fixture: &str, prepare: &str) {
     let home = Home::new();
     let path = |name: &str| home.directory.path().join(name).display().to_string();
     shell::run(
         &home,
         &format!(
             "tar xzf '{}/node.tar.gz'\n{prepare}",
-            repository(RELEASE).display()
+            repository(fixture).display()
         ),
     );
     // The second start reads what the first has written.
     for _ in 0..2 {
         let node = Served::start(&home, &path("ferrymq.toml"));
+        if fixture == REPLICA {
+            // The node may listen before its replica is active.
+            shell::run(
+                &home,
+                &format!("eventually 'ferrymq browse ORDERS --url {}'", node.url),
+            );
+        }
         let run = |arguments: &[&str]| {
             check(&home.run(&[arguments, &["--url", &node.url]].concat()), 0).0
         };
@@ -87,12 +97,25 @@ fn check_stored_data(prepare: &str) {
 
 #[test]
 fn a_data_directory_opens_whole() {
-    check_stored_data("ferrymq store check data");
+    check_stored_data(RELEASE, "ferrymq store check data");
+}
+
+#[test]
+fn a_replica_store_opens_whole() {
+    check_stored_data(
+        REPLICA,
+        "test -f data/qmgrs/QM1/journal/replica.state; ferrymq store check data",
+    );
 }
 
 #[test]
 fn a_backup_restores_whole() {
-    check_stored_data("rm -r data; ferrymq backup restore backup data");
+    check_stored_data(RELEASE, "rm -r data; ferrymq backup restore backup data");
+}
+
+#[test]
+fn a_backup_of_a_replica_restores_whole() {
+    check_stored_data(REPLICA, "rm -r data; ferrymq backup restore backup data");
 }
 
 #[test]
