@@ -2,6 +2,9 @@
 //!
 //! HTTP/2 flow control does not bound it: tonic returns window for every byte that it moves into a message buffer, before any service
 //! has checked the caller. Without this limit, each of a connection's 1,024 streams could hold a message of the maximum size.
+//!
+//! It also hands tonic each prefix and each payload separately. tonic reserves a message's length on top of what it has buffered, so a
+//! payload that came with its prefix would be copied again, into a buffer of twice its size that its bodies then keep alive.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -35,6 +38,7 @@ where
     request.map(|body| {
         Body::new(LimitedBody {
             inner: Body::new(body),
+            unread: Bytes::new(),
             framing: Framing::default(),
             connection_bytes,
             bytes_max,
@@ -53,6 +57,15 @@ struct Framing {
 }
 
 impl Framing {
+    /// Bytes up to the end of the current prefix or payload.
+    fn part_bytes(&self) -> usize {
+        if self.received < PREFIX_BYTES {
+            PREFIX_BYTES - self.received
+        } else {
+            self.missing
+        }
+    }
+
     fn advance(&mut self, mut data: &[u8]) {
         while let Some(first) = data.first() {
             let mut taken = 1;
@@ -73,6 +86,8 @@ impl Framing {
 
 struct LimitedBody {
     inner: Body,
+    /// The rest of the last HTTP/2 frame.
+    unread: Bytes,
     framing: Framing,
     connection_bytes: Arc<AtomicUsize>,
     bytes_max: usize,
@@ -88,30 +103,35 @@ impl http_body::Body for LimitedBody {
         cx: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, Status>>> {
         let this = self.get_mut();
-        let frame = ready!(Pin::new(&mut this.inner).poll_frame(cx));
-        if let Some(Ok(frame)) = &frame
-            && let Some(data) = frame.data_ref()
-        {
-            let before = this.framing.received;
-            this.framing.advance(data);
-            let after = this.framing.received;
-            if after < before {
-                this.connection_bytes
-                    .fetch_sub(before - after, Ordering::Relaxed);
-            } else if after > before {
-                let added = after - before;
-                if this.connection_bytes.fetch_add(added, Ordering::Relaxed) + added
-                    > this.bytes_max
-                {
-                    return Poll::Ready(Some(Err((this.refusal)(this.bytes_max))));
-                }
+        if this.unread.is_empty() {
+            match ready!(Pin::new(&mut this.inner).poll_frame(cx)?).map(Frame::into_data) {
+                Some(Ok(data)) => this.unread = data,
+                Some(Err(trailers)) => return Poll::Ready(Some(Ok(trailers))),
+                None => return Poll::Ready(None),
             }
         }
-        Poll::Ready(frame)
+        let data = this
+            .unread
+            .split_to(this.framing.part_bytes().min(this.unread.len()));
+        let before = this.framing.received;
+        this.framing.advance(&data);
+        let after = this.framing.received;
+        if after < before {
+            this.connection_bytes
+                .fetch_sub(before - after, Ordering::Relaxed);
+        } else if after > before {
+            let added = after - before;
+            let total = this.connection_bytes.fetch_add(added, Ordering::Relaxed) + added;
+            // A message that the rest of this frame completes is not refused.
+            if total > this.bytes_max && this.unread.is_empty() {
+                return Poll::Ready(Some(Err((this.refusal)(this.bytes_max))));
+            }
+        }
+        Poll::Ready(Some(Ok(Frame::data(data))))
     }
 
     fn is_end_stream(&self) -> bool {
-        self.inner.is_end_stream()
+        self.unread.is_empty() && self.inner.is_end_stream()
     }
 }
 
@@ -124,7 +144,25 @@ impl Drop for LimitedBody {
 
 #[cfg(test)]
 mod tests {
+    use http_body::Body as _;
+
     use super::*;
+
+    #[test]
+    fn prefixes_and_payloads_are_passed_on_separately() {
+        let parts = ["\0\0\0\0\x02", "ab", "\0\0\0\0\0", "\0\0\0\0\x01", "c"];
+        let request = http::Request::new(parts.concat());
+        let mut body = limit_request_memory(request, 0, |_| Status::aborted("")).into_body();
+        let mut cx = Context::from_waker(std::task::Waker::noop());
+        for part in parts {
+            assert!(!body.is_end_stream());
+            let Poll::Ready(Some(Ok(frame))) = Pin::new(&mut body).poll_frame(&mut cx) else {
+                panic!("no frame for {part:?}");
+            };
+            assert_eq!(frame.into_data().unwrap(), part);
+        }
+        assert!(body.is_end_stream());
+    }
 
     #[test]
     fn only_the_incomplete_message_counts_however_the_stream_is_split() {
