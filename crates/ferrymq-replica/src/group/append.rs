@@ -2,6 +2,7 @@
 
 use std::collections::VecDeque;
 use std::pin::Pin;
+use std::time::Duration;
 
 use futures::StreamExt as _;
 use futures::channel::mpsc;
@@ -20,6 +21,31 @@ use crate::types::LogId;
 const WINDOW_BYTES: usize = 8 << 20;
 /// A follower that is this many requests behind gets fewer and larger ones.
 const WINDOW_REQUESTS: usize = 32;
+
+/// How long a new commit index waits for entries to travel with.
+const COMMIT_NOTICE_DELAY: Duration = Duration::from_millis(5);
+
+/// Pauses `requests` after the last entry of the log, until there is another or the delay is over. openraft makes a request when it is
+/// polled, and would follow each commit with an empty one, which doubles the traffic. Proofs of leadership use heartbeats instead.
+fn paced(
+    requests: BoxStream<'static, Append>,
+    appended: watch::Receiver<Option<u64>>,
+) -> BoxStream<'static, Append> {
+    let state = (requests, appended, None);
+    let requests = futures::stream::unfold(
+        state,
+        |(mut requests, mut appended, sent): (_, _, Option<u64>)| async move {
+            if sent.is_some() {
+                let more = appended.wait_for(|last| *last > sent);
+                drop(tokio::time::timeout(COMMIT_NOTICE_DELAY, more).await);
+            }
+            let request = requests.next().await?;
+            let sent = request.entries.last().map(|entry| entry.log_id.index);
+            Some((request, (requests, appended, sent)))
+        },
+    );
+    requests.boxed()
+}
 
 /// The unacknowledged requests, as their last log id and size.
 #[derive(Debug, Default)]
@@ -83,7 +109,7 @@ impl<'a> AppendStream<'a> {
         let responses = call.await?;
         Ok(Self {
             peer,
-            input,
+            input: paced(input, peer.local.store.watch_appended()),
             requests,
             responses,
             window: Window::default(),

@@ -77,6 +77,9 @@ impl RaftLogStorage<TypeConfig> for LogStorage {
         for entry in &entries {
             self.0.log.index().push(entry.clone());
         }
+        if let Some(last) = entries.last() {
+            self.0.appended.send_replace(Some(last.log_id.index));
+        }
         self.send(Write::Append(entries, done))
     }
 

@@ -148,6 +148,7 @@ impl ReplicaStore {
             stall: Mutex::default(),
             written: Notify::new(),
             purged: watch::Sender::new(durable.purged.map(|id| id.index)),
+            appended: watch::Sender::default(),
             health: watch::Sender::default(),
             is_stopped: AtomicBool::new(false),
         });
@@ -267,6 +268,11 @@ impl ReplicaStore {
         let has_room = |index: &index::LogIndex| index.unwritten_bytes() < UNWRITTEN_BYTES_MAX;
         // Raft reports a stopped store at the append.
         drop(self.shared.wait_for_writer(has_room).await);
+    }
+
+    /// Follows the index of the last entry that was appended since the store was opened.
+    pub(crate) fn watch_appended(&self) -> watch::Receiver<Option<u64>> {
+        self.shared.appended.subscribe()
     }
 
     /// Follows the index of the last entry that the store has purged. Raft must be told of it.

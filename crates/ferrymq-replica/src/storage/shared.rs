@@ -45,6 +45,8 @@ pub(super) struct Shared {
     /// Notified when entries were written, and when the store stops.
     pub(super) written: Notify,
     pub(super) purged: watch::Sender<Option<u64>>,
+    /// The index of the last entry that Raft appended.
+    pub(super) appended: watch::Sender<Option<u64>>,
     pub(super) health: watch::Sender<StoreHealth>,
     pub(super) is_stopped: AtomicBool,
 }
