@@ -122,38 +122,63 @@ pub struct NamedBody {
 /// # Errors
 /// [`FormatError`] if the bytes are not a batch that [`encode_write_sets`] made.
 pub fn decode_write_sets(batch: &[u8]) -> Result<(Vec<WriteSet>, Vec<NamedBody>), FormatError> {
-    decode_write_sets_and_rows(batch, &mut Vec::new())
+    let mut bodies = Vec::new();
+    let sets = decode_batch(batch, |change| decode_change(change, &mut bodies))?;
+    let sets = sets
+        .into_iter()
+        .map(|(position, changes)| WriteSet { position, changes });
+    Ok((sets.collect(), bodies))
 }
 
-/// As [`decode_write_sets`], and appends [`EncodedBatch::rows`] to `rows`, so that they need not be encoded again.
+/// A change, decoded as far as a store needs to apply it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum LoggedChange {
+    /// A [`Change::SetMessage`] with its encoded row.
+    Message(ObjectId, Sequence, Bytes),
+    /// Any other change, with its encoded row if [`EncodedBatch::rows`] had it.
+    Other(Change, Option<Bytes>),
+}
+
+/// The position and the changes of a write set.
+pub type LoggedSet = (Position, Vec<LoggedChange>);
+
+/// As [`decode_write_sets`], but leaves the rows of messages encoded.
 ///
 /// # Errors
 /// As [`decode_write_sets`].
-pub fn decode_write_sets_and_rows(
-    batch: &[u8],
-    rows: &mut Vec<Bytes>,
-) -> Result<(Vec<WriteSet>, Vec<NamedBody>), FormatError> {
+pub fn decode_logged_sets(batch: &[u8]) -> Result<(Vec<LoggedSet>, Vec<NamedBody>), FormatError> {
     use pb::change::Change::{SetAccount, SetMessage, SetUnitOfWork};
-    let batch = pb::WriteSetBatch::decode(batch)?;
     let mut bodies = Vec::new();
+    let sets = decode_batch(batch, |change| {
+        let row = match change {
+            SetMessage(c) if !c.row.is_empty() => {
+                let (queue, sequence) = (ObjectId::new(c.queue), Sequence::new(c.sequence));
+                return Ok(LoggedChange::Message(queue, sequence, c.row));
+            }
+            SetUnitOfWork(ref row) | SetAccount(ref row) => Some(row.clone()),
+            _ => None,
+        };
+        decode_change(change, &mut bodies).map(|change| LoggedChange::Other(change, row))
+    })?;
+    Ok((sets, bodies))
+}
+
+fn decode_batch<T>(
+    batch: &[u8],
+    mut decode: impl FnMut(pb::change::Change) -> Result<T, FormatError>,
+) -> Result<Vec<(Position, Vec<T>)>, FormatError> {
+    let batch = pb::WriteSetBatch::decode(batch)?;
     let mut sets = Vec::with_capacity(batch.write_sets.len());
     for set in batch.write_sets {
         let mut changes = Vec::with_capacity(set.changes.len());
         for change in set.changes {
-            let change = change.change.ok_or(FormatError::Missing("change"))?;
-            if let SetMessage(pb::SetMessage { row, .. }) | SetUnitOfWork(row) | SetAccount(row) =
-                &change
-            {
-                rows.push(row.clone());
-            }
-            changes.push(decode_change(change, &mut bodies)?);
+            changes.push(decode(
+                change.change.ok_or(FormatError::Missing("change"))?,
+            )?);
         }
-        sets.push(WriteSet {
-            position: Position::new(set.position),
-            changes,
-        });
+        sets.push((Position::new(set.position), changes));
     }
-    Ok((sets, bodies))
+    Ok(sets)
 }
 
 fn encode_change(

@@ -7,7 +7,7 @@ use bytes::{Buf, BufMut, Bytes, BytesMut};
 use xxhash_rust::xxh3::xxh3_64;
 
 use ferrymq_proto::storage::{
-    EncodedBatch, FormatError, decode_write_sets_and_rows, encode_write_sets,
+    EncodedBatch, FormatError, LoggedSet, decode_logged_sets, encode_write_sets,
 };
 use ferrymq_types::{BodyId, Position, WriteSet};
 
@@ -238,11 +238,11 @@ fn span(mut span: Place, following: &[&BodyPlace]) -> (Place, usize) {
 /// Bodies of a record, in order.
 pub(crate) type BodyPlaces = Vec<(BodyId, BodyPlace)>;
 
-/// Takes a record apart: its write sets, each body with its place, and [`EncodedBatch::rows`]. The bytes of bodies are not read.
+/// Takes a record apart: its write sets, and each body with its place. The bytes of bodies are not read.
 pub(crate) fn read_payload(
     record: &Record,
     log: &impl LogRead,
-) -> Result<(Vec<WriteSet>, BodyPlaces, Vec<Bytes>), StoreError> {
+) -> Result<(Vec<LoggedSet>, BodyPlaces), StoreError> {
     let place = record.place;
     let what = || {
         format!(
@@ -271,12 +271,10 @@ pub(crate) fn read_payload(
     let mut head = read(0, 4)?;
     let length = head.get_u32_le();
     let batch = read(4, u64::from(length))?;
-    let mut rows = Vec::new();
-    let (sets, bodies) =
-        decode_write_sets_and_rows(&batch, &mut rows).map_err(|source| StoreError::Format {
-            what: what(),
-            source,
-        })?;
+    let (sets, bodies) = decode_logged_sets(&batch).map_err(|source| StoreError::Format {
+        what: what(),
+        source,
+    })?;
     let whole = parts.unwrap_or(Places::One(place));
     let start = u64::from(length).saturating_add(4);
     let expected = bodies
@@ -293,7 +291,7 @@ pub(crate) fn read_payload(
         .iter()
         .map(|b| (b.id, u64::from(b.length), b.checksum));
     let places = body_places(named, &whole, start).ok_or_else(short)?;
-    Ok((sets, places, rows))
+    Ok((sets, places))
 }
 
 /// Where the bodies are, given by id, length and checksum, that begin `start` bytes behind the start of `whole`.

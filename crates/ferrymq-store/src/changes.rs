@@ -5,28 +5,50 @@ use std::collections::BTreeSet;
 use bytes::Bytes;
 use prost::Message as _;
 
-use ferrymq_proto::storage::StoredRow;
+use ferrymq_proto::storage::{LoggedChange, LoggedSet, StoredRow};
 use ferrymq_proto::storage_v1 as pb;
-use ferrymq_types::{BodyId, Change, ChannelName, Standing, WriteSet};
+use ferrymq_types::{BodyId, Change, ChannelName, Standing};
 
 use crate::overlay::{BodyPlace, Layers, RowChange};
 use crate::{RowKey, RowStore, StoreError, Table};
 
-pub(crate) fn receiver_key(change: &Change) -> Option<RowKey> {
-    match change {
-        Change::SetReceiver(row) => Some(RowKey::receiver(&row.channel, row.sender)),
-        _ => None,
+/// Applies a write set that was read from the log.
+pub(crate) fn apply_logged<R: RowStore>(
+    layers: &mut Layers,
+    rows: &R,
+    (position, changes): LoggedSet,
+    bodies: &mut std::vec::IntoIter<(BodyId, BodyPlace)>,
+) -> Result<(), StoreError> {
+    for change in changes {
+        match change {
+            LoggedChange::Message(queue, sequence, row) => {
+                let key = RowKey::message(queue, sequence);
+                layers.apply(RowChange::Put(Table::Messages, key, row));
+            }
+            LoggedChange::Other(change, row) => {
+                let mut receivers = receivers_of([&change], layers, rows)?;
+                apply_changes(
+                    layers,
+                    &[change],
+                    &mut receivers,
+                    bodies,
+                    &mut row.into_iter(),
+                )?;
+            }
+        }
     }
+    layers.position = position;
+    Ok(())
 }
 
 /// The receiver rows of the channels that a write set deletes: they are keyed by their senders, which the change does not name.
-pub(crate) fn receivers_of<R: RowStore>(
-    set: &WriteSet,
+pub(crate) fn receivers_of<'a, R: RowStore>(
+    changes: impl IntoIterator<Item = &'a Change>,
     layers: &Layers,
     rows: &R,
 ) -> Result<BTreeSet<RowKey>, StoreError> {
     let mut found = BTreeSet::new();
-    for change in &set.changes {
+    for change in changes {
         let Change::DeleteChannel { channel } = change else {
             continue;
         };
@@ -56,17 +78,18 @@ fn receiver_range(channel: &ChannelName) -> (RowKey, RowKey) {
     (key(0), key(1))
 }
 
-/// A write set as changes of rows. `bodies` gives the places of its bodies in order, `row_bytes` the bytes of those rows in turn that a batch
-/// keeps encoded ([`EncodedBatch::rows`]).
-pub(crate) fn row_changes(
-    set: &WriteSet,
-    receivers: &BTreeSet<RowKey>,
+/// Applies changes to the overlay. `known` comes from [`receivers_of`], `bodies` gives the places of their bodies in order, and `rows`
+/// the rows that a batch keeps encoded.
+pub(crate) fn apply_changes(
+    layers: &mut Layers,
+    changes: &[Change],
+    known: &mut BTreeSet<RowKey>,
     bodies: &mut std::vec::IntoIter<(BodyId, BodyPlace)>,
-    row_bytes: &mut impl FnMut(&dyn Fn() -> Vec<u8>) -> Bytes,
-) -> Result<Vec<RowChange>, StoreError> {
-    let mut known = receivers.clone();
-    let mut out = Vec::with_capacity(set.changes.len());
-    for change in &set.changes {
+    rows: &mut impl Iterator<Item = Bytes>,
+) -> Result<(), StoreError> {
+    let mut row_bytes =
+        |encode: &dyn Fn() -> Vec<u8>| rows.next().unwrap_or_else(|| encode().into());
+    for change in changes {
         let next = match change {
             Change::SetMessage {
                 queue,
@@ -79,7 +102,7 @@ pub(crate) fn row_changes(
             ),
             Change::DeleteMessage { queue, sequence } => {
                 let key = RowKey::message(*queue, *sequence);
-                out.push(RowChange::Delete(Table::DeliveryCounts, key));
+                layers.apply(RowChange::Delete(Table::DeliveryCounts, key));
                 RowChange::Delete(Table::Messages, key)
             }
             Change::SetDeliveryCount {
@@ -95,7 +118,10 @@ pub(crate) fn row_changes(
                 Some((found, place)) if found == *id => RowChange::PutBody(*id, place),
                 Some(_) | None => {
                     return Err(StoreError::Failed {
-                        cause: format!("the record of write set {} lacks body {id}", set.position),
+                        cause: format!(
+                            "the record of write set {} lacks body {id}",
+                            layers.position.next()
+                        ),
                     });
                 }
             },
@@ -137,9 +163,9 @@ pub(crate) fn row_changes(
             Change::DeleteChannel { channel } => {
                 let (from, to) = receiver_range(channel);
                 for key in known.range(from..to) {
-                    out.push(RowChange::Delete(Table::Receivers, *key));
+                    layers.apply(RowChange::Delete(Table::Receivers, *key));
                 }
-                out.push(RowChange::Delete(
+                layers.apply(RowChange::Delete(
                     Table::Standings,
                     RowKey::channel(channel),
                 ));
@@ -172,9 +198,9 @@ pub(crate) fn row_changes(
                 RowChange::Delete(Table::Subscriptions, RowKey::subscription(*number))
             }
         };
-        out.push(next);
+        layers.apply(next);
     }
-    Ok(out)
+    Ok(())
 }
 
 fn put(table: Table, key: RowKey, value: Vec<u8>) -> RowChange {

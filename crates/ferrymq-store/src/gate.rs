@@ -78,7 +78,12 @@ impl<T> ReplyGate<T> {
             return Some(reply);
         }
         // Nearly always the end: only a reply that shows older state goes before others.
-        let at = self.confirmed.partition_point(|(held, _)| *held <= after);
+        let at = match self.confirmed.back() {
+            Some((last, _)) if *last > after => {
+                self.confirmed.partition_point(|(held, _)| *held <= after)
+            }
+            Some(_) | None => self.confirmed.len(),
+        };
         self.confirmed.insert(at, (after, reply));
         None
     }

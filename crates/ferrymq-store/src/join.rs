@@ -1,18 +1,15 @@
 //! The join of a record log and a row store: what a queue manager calls its store.
 
-use std::collections::BTreeSet;
 use std::sync::{Arc, RwLock};
 
-use bytes::Bytes;
-
-use ferrymq_proto::storage::{EncodedBatch, encode_write_sets};
+use ferrymq_proto::storage::{EncodedBatch, LoggedChange, encode_write_sets};
 use ferrymq_types::{Change, Epoch, Position, WriteSet};
 
 use crate::{
     CheckpointBacklog, CheckpointDone, CheckpointJob, LogSync, LogUsage, Reader, Record, RecordLog,
-    Recovered, RecoveredRow, RowCounts, RowKey, RowStore, StoreError, Table, body,
+    Recovered, RecoveredRow, RowCounts, RowStore, StoreError, Table, body,
     body::Places,
-    changes::{receiver_key, receivers_of, row_changes},
+    changes::{apply_changes, apply_logged, receivers_of},
     compare_with_guard, crash_point,
     overlay::{Ceilings, Frozen, Layers},
     reader::{Shared, poisoned},
@@ -218,12 +215,10 @@ impl<L: RecordLog, R: RowStore> QueueManagerStore<L, R> {
             ..Layers::default()
         };
         replay(log, state.position, &mut |set, bodies| {
-            if set.position > state.position {
-                let receivers = receivers_of(&set, &layers, rows)?;
-                let changes = row_changes(&set, &receivers, bodies, &mut |encode| encode().into())?;
-                layers.apply(changes, set.position);
+            if set.0 > state.position {
+                apply_logged(&mut layers, rows, set, bodies)?;
             } else {
-                bodies.by_ref().take(bodies_in(&set)).for_each(|_| ());
+                bodies.by_ref().take(bodies_in(&set.1)).for_each(|_| ());
             }
             Ok(())
         })?;
@@ -303,7 +298,7 @@ impl<L: RecordLog, R: RowStore> QueueManagerStore<L, R> {
         let mut records = Vec::new();
         self.encode(sets, &mut records)?;
         for (sets, encoded) in records {
-            self.append_record(sets, &encoded)?;
+            self.append_record(sets, encoded)?;
         }
         crash_point("store.after_append");
         Ok(self.log.last())
@@ -355,18 +350,17 @@ impl<L: RecordLog, R: RowStore> QueueManagerStore<L, R> {
     fn append_record(
         &mut self,
         sets: &[WriteSet],
-        encoded: &EncodedBatch,
+        encoded: EncodedBatch,
     ) -> Result<(), StoreError> {
-        let receivers = {
+        let mut receivers = {
             let layers = self.shared.layers.read().map_err(poisoned)?;
-            sets.iter()
-                .map(|set| receivers_of(set, &layers, &self.shared.rows))
-                .collect::<Result<Vec<_>, _>>()?
+            let changes = sets.iter().flat_map(|set| &set.changes);
+            receivers_of(changes, &layers, &self.shared.rows)?
         };
-        let head = body::payload_head(encoded)?;
+        let head = body::payload_head(&encoded)?;
         let mut payload: Vec<&[u8]> = vec![&head, &encoded.batch];
         payload.extend(encoded.bodies.iter().map(|b| &*b.bytes));
-        let bytes = body::payload_bytes(encoded);
+        let bytes = body::payload_bytes(&encoded);
         let whole = if bytes <= self.log.payload_bytes_max().min(RECORD_BYTES) {
             Places::One(self.log.append(sets.len() as u64, &payload)?.place)
         } else {
@@ -380,19 +374,17 @@ impl<L: RecordLog, R: RowStore> QueueManagerStore<L, R> {
             .map(|b| (b.id, b.bytes.len() as u64, b.checksum));
         let places = body::body_places(named, &whole, start);
         let mut bodies = places.unwrap_or_default().into_iter();
-        let mut rows = encoded.rows.iter();
-        let mut row = |encode: &dyn Fn() -> Vec<u8>| {
-            let encoded = rows.next();
-            encoded.map_or_else(|| encode().into(), Bytes::clone)
-        };
+        let mut rows = encoded.rows.into_iter();
         let mut layers = self.shared.layers.write().map_err(poisoned)?;
-        let mut earlier: BTreeSet<RowKey> = BTreeSet::new();
-        for (set, mut receivers) in sets.iter().zip(receivers) {
-            // Receivers that an earlier write set of this record made are in no layer yet when the list is made.
-            receivers.extend(earlier.iter().copied());
-            earlier.extend(set.changes.iter().filter_map(receiver_key));
-            let changes = row_changes(set, &receivers, &mut bodies, &mut row)?;
-            layers.apply(changes, set.position);
+        for set in sets {
+            apply_changes(
+                &mut layers,
+                &set.changes,
+                &mut receivers,
+                &mut bodies,
+                &mut rows,
+            )?;
+            layers.position = set.position;
         }
         Ok(())
     }
@@ -444,21 +436,22 @@ impl<L: RecordLog, R: RowStore> QueueManagerStore<L, R> {
     /// [`StoreError::Position`] if it does not follow the last write set; [`StoreError::Format`]; what reading met.
     pub fn apply(&mut self, record: &Record) -> Result<(), StoreError> {
         self.check()?;
-        let (sets, bodies, rows) = body::read_payload(record, &self.log.reader())?;
-        let mut rows = rows.into_iter();
-        let mut row = |encode: &dyn Fn() -> Vec<u8>| rows.next().unwrap_or_else(|| encode().into());
+        let (sets, bodies) = body::read_payload(record, &self.log.reader())?;
         let mut bodies = bodies.into_iter();
         let mut layers = self.shared.layers.write().map_err(poisoned)?;
-        for set in sets {
-            if set.position != layers.position.next() {
+        for (position, changes) in sets {
+            if position != layers.position.next() {
                 return Err(StoreError::Position {
                     last: layers.position,
-                    found: set.position,
+                    found: position,
                 });
             }
-            let receivers = receivers_of(&set, &layers, &self.shared.rows)?;
-            let changes = row_changes(&set, &receivers, &mut bodies, &mut row)?;
-            layers.apply(changes, set.position);
+            apply_logged(
+                &mut layers,
+                &self.shared.rows,
+                (position, changes),
+                &mut bodies,
+            )?;
         }
         Ok(())
     }
@@ -670,9 +663,9 @@ pub fn body_bytes(set: &WriteSet) -> u64 {
     lengths.fold(0, u64::saturating_add)
 }
 
-fn bodies_in(set: &WriteSet) -> usize {
-    set.changes
+fn bodies_in(changes: &[LoggedChange]) -> usize {
+    changes
         .iter()
-        .filter(|c| matches!(c, Change::SetBody { .. }))
+        .filter(|c| matches!(c, LoggedChange::Other(Change::SetBody { .. }, _)))
         .count()
 }

@@ -209,11 +209,8 @@ pub(crate) enum Found<T> {
 }
 
 impl Layers {
-    pub(crate) fn apply(&mut self, changes: Vec<RowChange>, position: Position) {
-        for change in changes {
-            self.active.apply(change, &self.below);
-        }
-        self.position = position;
+    pub(crate) fn apply(&mut self, change: RowChange) {
+        self.active.apply(change, &self.below);
     }
 
     fn overlays(&self) -> impl Iterator<Item = &Overlay> {

@@ -5,11 +5,11 @@ use std::vec::IntoIter;
 
 use prost::Message as _;
 
-use ferrymq_proto::storage::{FormatError, StoredRow};
+use ferrymq_proto::storage::{FormatError, LoggedSet, StoredRow};
 use ferrymq_proto::storage_v1 as pb;
 use ferrymq_types::{
     AccountEntry, BodyId, DeliveryCount, JobRow, MessageRow, ObjectId, Position, QueueRow,
-    ReceiverRow, SenderRow, Sequence, StandingRow, SubscriptionRow, UnitOfWorkRow, WriteSet,
+    ReceiverRow, SenderRow, Sequence, StandingRow, SubscriptionRow, UnitOfWorkRow,
 };
 
 use crate::{
@@ -261,7 +261,7 @@ pub(crate) fn compare_counts<R: RowStore>(
 
 /// Takes a write set and, in order, the places of its bodies.
 pub(crate) type ApplyWriteSet<'a> =
-    dyn FnMut(WriteSet, &mut IntoIter<(BodyId, BodyPlace)>) -> Result<(), StoreError> + 'a;
+    dyn FnMut(LoggedSet, &mut IntoIter<(BodyId, BodyPlace)>) -> Result<(), StoreError> + 'a;
 
 /// Gives the write sets that the log holds after `position`.
 pub(crate) fn replay<L: RecordLog>(
@@ -271,7 +271,7 @@ pub(crate) fn replay<L: RecordLog>(
 ) -> Result<(), StoreError> {
     let reader = log.reader();
     log.replay(position, &mut |record| {
-        let (sets, bodies, _) = read_payload(&record, &reader)?;
+        let (sets, bodies) = read_payload(&record, &reader)?;
         let mut bodies = bodies.into_iter();
         sets.into_iter().try_for_each(|set| apply(set, &mut bodies))
     })

@@ -299,8 +299,15 @@ fn sum(bytes: &[u8]) -> u64 {
 fn write_sets_come_back_as_they_were_and_name_their_bodies() {
     let sets = one_of_each();
     let encoded = encode_write_sets(&sets, sum);
-    let mut rows = Vec::new();
-    decode_write_sets_and_rows(&encoded.batch, &mut rows).unwrap();
+    let (logged, _) = decode_logged_sets(&encoded.batch).unwrap();
+    let rows: Vec<_> = logged
+        .into_iter()
+        .flat_map(|(_, changes)| changes)
+        .filter_map(|change| match change {
+            LoggedChange::Message(_, _, row) => Some(row),
+            LoggedChange::Other(_, row) => row,
+        })
+        .collect();
     assert_eq!(rows, encoded.rows);
     let (mut decoded, bodies) = decode_write_sets(&encoded.batch).unwrap();
     let named: Vec<NamedBody> = encoded
