@@ -47,6 +47,10 @@ impl Default for Limits {
     }
 }
 
+/// A new persistent message is not cached if about this many bytes of its queue come before it. Read-ahead fetches it in time, and one
+/// backlog evicts neither its own head nor the messages of all other queues.
+pub(crate) const CACHED_BACKLOG_BYTES: u64 = 192 * 1024 * 1024;
+
 /// Messages that are read ahead of gets at once, until gets outrun the reads.
 pub(crate) const READ_AHEAD_MESSAGES: usize = 256;
 

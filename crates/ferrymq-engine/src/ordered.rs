@@ -242,6 +242,11 @@ impl<K: Ord + Copy, V> Ordered<K, V> {
 
 /// The place of a key in a chunk, or the one where it would be. What is delivered is the first, mostly.
 fn search<K: Ord + Copy, V>(chunk: &Chunk<K, V>, key: K) -> Result<usize, usize> {
+    match chunk.back() {
+        Some((last, _)) if *last < key => return Err(chunk.len()),
+        Some((last, _)) if *last == key => return Ok(chunk.len().saturating_sub(1)),
+        Some(_) | None => {}
+    }
     match chunk.front() {
         Some((first, _)) if *first < key => chunk.binary_search_by(|(k, _)| k.cmp(&key)),
         Some((first, _)) if *first == key => Ok(0),

@@ -114,16 +114,10 @@ impl Memory {
         true
     }
 
-    /// A message that was uncommitted is in the store now, if it is persistent.
-    pub(crate) fn committed(&mut self, sequence: Sequence, bytes_max: u64) {
-        if self
-            .only_here
-            .get(sequence)
-            .is_some_and(|m| is_persistent(m))
-            && let Some(message) = self.only_here.remove(sequence)
-        {
-            self.cache(sequence, message, bytes_max);
-        }
+    /// Removes an uncommitted message, if it is persistent.
+    pub(super) fn take_persistent(&mut self, sequence: Sequence) -> Option<Arc<Message>> {
+        self.only_here.get(sequence).filter(|m| is_persistent(m))?;
+        self.only_here.remove(sequence)
     }
 
     /// Changes the expiry time of a message, if it is here.

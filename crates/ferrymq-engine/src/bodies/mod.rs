@@ -18,7 +18,7 @@ use ferrymq_types::{
 
 use crate::api::State;
 use crate::entry::{Entry, row_of};
-use crate::limits::Limits;
+use crate::limits::{CACHED_BACKLOG_BYTES, Limits};
 use memory::Memory;
 use shared::Shared;
 use spill::Spill;
@@ -113,19 +113,34 @@ impl Bodies {
         self.limits.cache_bytes_max / 2
     }
 
-    /// Takes the bytes of a new message: into the cache if the store has them too.
-    pub(crate) fn insert(&mut self, sequence: Sequence, entry: &Entry, message: Arc<Message>) {
+    /// Takes the bytes of a new message, which follows `backlog` others: into the cache if the store has them too.
+    pub(crate) fn insert(
+        &mut self,
+        sequence: Sequence,
+        entry: &Entry,
+        message: Arc<Message>,
+        backlog: u64,
+    ) {
         if entry.is_persistent() && entry.state != State::Uncommitted {
-            self.memory
-                .cache(sequence, message, self.limits.cache_bytes_max);
+            self.cache(sequence, message, backlog);
         } else {
             self.memory.keep(sequence, message);
         }
     }
 
     /// The put of a message was committed, so a persistent one may be evicted.
-    pub(crate) fn committed(&mut self, sequence: Sequence) {
-        self.memory.committed(sequence, self.limits.cache_bytes_max);
+    pub(crate) fn committed(&mut self, sequence: Sequence, backlog: u64) {
+        if let Some(message) = self.memory.take_persistent(sequence) {
+            self.cache(sequence, message, backlog);
+        }
+    }
+
+    /// Assumes that the messages of the backlog are as large as this one.
+    fn cache(&mut self, sequence: Sequence, message: Arc<Message>, backlog: u64) {
+        if backlog.saturating_mul(memory_bytes(&message)) < CACHED_BACKLOG_BYTES {
+            self.memory
+                .cache(sequence, message, self.limits.cache_bytes_max);
+        }
     }
 
     /// Drops a message that left its queue. Returns it if it was in memory.

@@ -64,7 +64,7 @@ impl Engine {
             last = Some(arrival);
             if let Some(Pending::Get(mut p)) = self.requests.resume(&mut self.queues, id) {
                 p.note(woken.key);
-                self.run_get(step, id, *p);
+                self.run_get(step, id, p);
             }
         }
     }
@@ -79,7 +79,7 @@ impl Engine {
             };
             for id in waiting {
                 match self.requests.resume(&mut self.queues, id) {
-                    Some(Pending::Get(p)) => self.run_get(step, id, *p),
+                    Some(Pending::Get(p)) => self.run_get(step, id, p),
                     Some(other) => self.requests.wait(id, other),
                     None => {}
                 }
@@ -122,7 +122,7 @@ impl Engine {
     }
 
     /// Looks for a message until one is taken, one is being read, or there is none.
-    pub(super) fn run_get(&mut self, step: &mut Step<'_>, id: RequestId, p: PendingGet) {
+    pub(super) fn run_get(&mut self, step: &mut Step<'_>, id: RequestId, p: Box<PendingGet>) {
         let unfinished = get_handler!(self).try_get(step, id, p);
         self.finish_get(step, id, unfinished);
     }
@@ -203,7 +203,7 @@ impl Engine {
         };
         match pending {
             Pending::Get(p) => {
-                let unfinished = get_handler!(self).get_fetched(step, request, *p, sequence, read);
+                let unfinished = get_handler!(self).get_fetched(step, request, p, sequence, read);
                 self.finish_get(step, request, unfinished);
             }
             Pending::Browse(p) => self.browse_fetched(step, request, p, sequence, read),
@@ -280,7 +280,7 @@ impl Engine {
 
     fn go_on(&mut self, step: &mut Step<'_>, id: RequestId, pending: Pending) {
         match pending {
-            Pending::Get(p) => self.run_get(step, id, *p),
+            Pending::Get(p) => self.run_get(step, id, p),
             Pending::Browse(p) => self.run_browse(step, id, p),
             // These do not walk.
             other @ (Pending::SenderGet(_)

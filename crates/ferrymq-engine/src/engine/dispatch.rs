@@ -82,7 +82,7 @@ impl Engine {
             Request::Client(request) => self.client_request(step, connection, request),
             // These may wait; they answer by themselves.
             Request::Get(get) => match get_handler!(self).start_get(id, connection, get) {
-                Ok(get) => return self.run_get(step, id, get),
+                Ok(get) => return self.run_get(step, id, Box::new(get)),
                 Err(failure) => Err(failure),
             },
             Request::Browse(browse) => match browse_handler!(self).start_browse(connection, browse)

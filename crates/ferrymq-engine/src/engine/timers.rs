@@ -59,7 +59,7 @@ impl Engine {
         let over: Vec<RequestId> = self.requests.overdue(step.now);
         for id in over {
             match self.requests.resume(&mut self.queues, id) {
-                Some(Pending::Get(p)) => self.run_get(step, id, *p),
+                Some(Pending::Get(p)) => self.run_get(step, id, p),
                 Some(Pending::Browse(p)) => self.run_browse(step, id, p),
                 Some(Pending::SenderGet(p)) => transmit_handler!(self).run_sender_get(step, id, p),
                 // These do not wait for a time.

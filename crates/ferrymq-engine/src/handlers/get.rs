@@ -59,11 +59,11 @@ struct Found {
 /// A get that must look again.
 pub(crate) enum Unfinished {
     /// It wants another message.
-    Again(PendingGet),
+    Again(Box<PendingGet>),
     /// It met an expired message, which must be removed first.
-    Expired(PendingGet, Sequence),
+    Expired(Box<PendingGet>, Sequence),
     /// It met a message at its backout threshold, which must be moved first.
-    Poison(PendingGet, Sequence, Box<MessageRow>),
+    Poison(Box<PendingGet>, Sequence, Box<MessageRow>),
 }
 
 impl GetHandler<'_> {
@@ -135,7 +135,7 @@ impl GetHandler<'_> {
         &mut self,
         step: &mut Step<'_>,
         id: RequestId,
-        mut p: PendingGet,
+        mut p: Box<PendingGet>,
     ) -> Option<Unfinished> {
         let Some(q) = self.queues.get(p.queue) else {
             step.fail(id, Position::ZERO, ReasonCode::Q_DELETED);
@@ -163,12 +163,11 @@ impl GetHandler<'_> {
                     }
                     Walked::Rows(rows) => {
                         self.requests
-                            .rest_walk(step, id, Pending::Get(Box::new(p)), Some(rows));
+                            .rest_walk(step, id, Pending::Get(p), Some(rows));
                         return None;
                     }
                     Walked::Pause => {
-                        self.requests
-                            .rest_walk(step, id, Pending::Get(Box::new(p)), None);
+                        self.requests.rest_walk(step, id, Pending::Get(p), None);
                         return None;
                     }
                 }
@@ -190,7 +189,7 @@ impl GetHandler<'_> {
         }
         if p.only.is_some() && !q.is_in_order(&p.wanted, &entry) {
             let reason = ReasonCode::INVALID_MSG_UNDER_CURSOR;
-            self.refuse(step, id, p, entry.position, Err(reason.into()));
+            self.refuse(step, id, &p, entry.position, Err(reason.into()));
             return None;
         }
         if self
@@ -218,7 +217,7 @@ impl GetHandler<'_> {
                 self.queues.read_ahead(self.bodies, step, p.queue, key);
             }
             p.fetch = Some((fetch, sequence));
-            self.requests.wait(id, Pending::Get(Box::new(p)));
+            self.requests.wait(id, Pending::Get(p));
             return None;
         };
         let found = Found {
@@ -233,7 +232,7 @@ impl GetHandler<'_> {
         &mut self,
         step: &mut Step<'_>,
         id: RequestId,
-        mut p: PendingGet,
+        mut p: Box<PendingGet>,
         last_change: Position,
     ) {
         if let Some(walk) = p.walk.as_deref_mut() {
@@ -264,15 +263,14 @@ impl GetHandler<'_> {
         }
         self.events
             .opened_for_input(self.queues, p.queue, Cause::Missed);
-        self.requests
-            .wait_until(until, id, Pending::Get(Box::new(p)));
+        self.requests.wait_until(until, id, Pending::Get(p));
     }
 
     pub(crate) fn get_fetched(
         &mut self,
         step: &mut Step<'_>,
         id: RequestId,
-        mut p: PendingGet,
+        mut p: Box<PendingGet>,
         sequence: Sequence,
         read: Option<(Box<MessageRow>, Arc<Message>)>,
     ) -> Option<Unfinished> {
@@ -300,7 +298,7 @@ impl GetHandler<'_> {
         &mut self,
         step: &mut Step<'_>,
         id: RequestId,
-        mut p: PendingGet,
+        mut p: Box<PendingGet>,
         found: Found,
     ) -> Option<Unfinished> {
         let (queue, sequence) = (p.queue, found.sequence);
@@ -390,7 +388,7 @@ impl GetHandler<'_> {
             let position = entry.position;
             self.unlock(queue, sequence);
             if p.taken.is_empty() {
-                self.refuse(step, id, p, position, refusal);
+                self.refuse(step, id, &p, position, refusal);
             } else {
                 self.reply_many(step, id, p);
             }
@@ -424,7 +422,7 @@ impl GetHandler<'_> {
         &mut self,
         step: &mut Step<'_>,
         id: RequestId,
-        p: PendingGet,
+        p: &PendingGet,
         after: Position,
         refusal: Result<Reply, Failure>,
     ) {
@@ -435,7 +433,7 @@ impl GetHandler<'_> {
     }
 
     /// Answers a get of many with what it has.
-    fn reply_many(&mut self, step: &mut Step<'_>, id: RequestId, mut p: PendingGet) {
+    fn reply_many(&mut self, step: &mut Step<'_>, id: RequestId, mut p: Box<PendingGet>) {
         self.requests.park_walk(&mut p);
         step.reply(id, p.after, Ok(Reply::GotMany(p.taken)));
     }

@@ -78,7 +78,8 @@ impl MessageHandler<'_> {
             self.dead_letters.supervise(self.queues, queue);
         }
         if let Some(message) = message {
-            self.bodies.insert(sequence, &entry, message);
+            self.bodies
+                .insert(sequence, &entry, message, self.queues.backlog(queue));
         }
     }
 

@@ -28,6 +28,11 @@ pub(crate) struct ReadAhead {
 }
 
 impl Queues {
+    /// The messages of a queue beside its newest one.
+    pub(crate) fn backlog(&self, queue: ObjectId) -> u64 {
+        self.get(queue).map_or(0, |q| q.depth().saturating_sub(1))
+    }
+
     /// A get found a message that is not in memory. Read-ahead restarts there if it is outside the last batch, as one of a higher
     /// priority is.
     pub(crate) fn read_ahead(

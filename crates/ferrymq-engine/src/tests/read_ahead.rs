@@ -58,6 +58,27 @@ fn a_deep_queue_is_read_before_gets_ask_for_it() {
 }
 
 #[test]
+fn only_the_head_of_a_backlog_is_cached() {
+    const MIB: u64 = 1024 * 1024;
+    let body = bytes::Bytes::from(vec![b'x'; 2 * 1024 * 1024 - 512]);
+    let large = |queue| Put {
+        body: body.clone(),
+        ..put(queue, "")
+    };
+    let mut w = World::with(definitions(), Limits::default());
+    for _ in 0..100 {
+        w.put(large("A"));
+    }
+    assert_eq!(w.engine.cache_bytes(), 192 * MIB);
+    w.put(large("B"));
+    assert_eq!(w.engine.cache_bytes(), 194 * MIB);
+    for n in 0..100 {
+        assert_eq!(get_only(&mut w).len(), body.len());
+        assert_eq!(w.read_aheads.is_empty(), n < 96, "message {n}");
+    }
+}
+
+#[test]
 fn one_read_ahead_is_under_way_at_a_time() {
     let mut w = deep(1_000);
     for n in 0..200 {

@@ -169,8 +169,8 @@ impl RoutingHandler<'_> {
             } else {
                 ReasonCode::NONE
             },
-            resolved_queue: queue.base.name.to_string(),
-            resolved_queue_manager: self.catalog.qmgr().attributes.name.to_string(),
+            resolved_queue: queue.base.name.as_str().to_owned(),
+            resolved_queue_manager: self.catalog.qmgr().attributes.name.as_str().to_owned(),
         };
         let message = match &route.remote {
             None => Message {
