@@ -9,8 +9,9 @@ mod engine_clock;
 mod group_commit;
 mod local_commit;
 mod reads;
+mod sync_delay;
 
-use std::collections::{HashMap, VecDeque};
+use std::collections::VecDeque;
 use std::path::PathBuf;
 use std::pin::Pin;
 use std::sync::Arc;
@@ -23,6 +24,7 @@ use ferrymq_objects::QueueManager;
 use ferrymq_store::{QueueManagerStore, ReplyGate};
 use ferrymq_store_rocksdb::{ManagedStore, RocksRows, UpkeepTask};
 use ferrymq_types::{Position, QueueManagerName, ReasonCode, WriteSet};
+use rustc_hash::FxHashMap;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{Instant, Sleep, sleep_until};
 use tracing::{debug, error, warn};
@@ -40,8 +42,8 @@ pub(crate) use group_commit::GroupCommit;
 use local_commit::LocalCommit;
 use reads::{MessageReader, Read};
 
-/// Inputs that one batch gathers at most, so that the first answer of a batch does not wait for ever.
-const BATCH_INPUTS_MAX: usize = 1024;
+/// A batch stops gathering at this many requests: it then fits the processor's cache, and its sync overlaps the next batch.
+const BATCH_REQUESTS: usize = 256;
 
 /// The longest that one put is slowed, in milliseconds: just before puts are refused.
 const PUT_DELAY_MAX_MS: f64 = 50.0;
@@ -133,7 +135,7 @@ pub(crate) fn start(
         background,
         reader,
         objects,
-        answers: HashMap::new(),
+        answers: FxHashMap::default(),
         gate: ReplyGate::new(Position::ZERO),
         to_wake: Vec::new(),
         effects: Vec::new(),
@@ -169,11 +171,12 @@ struct Background {
 }
 
 impl Background {
-    /// Sends the engine's thread the job that `work` returns.
-    fn spawn(&self, work: impl FnOnce() -> Job + Send + 'static) {
+    /// Sends the engine's thread the jobs that `work` returns.
+    fn spawn<J: IntoIterator<Item = Job>>(&self, work: impl FnOnce() -> J + Send + 'static) {
         if let Some(jobs) = self.jobs.upgrade() {
             // A failure means that the engine has stopped.
-            self.runtime.spawn_blocking(move || drop(jobs.send(work())));
+            self.runtime
+                .spawn_blocking(move || work().into_iter().for_each(|job| drop(jobs.send(job))));
         }
     }
 }
@@ -199,7 +202,7 @@ struct EngineThread {
     background: Background,
     reader: MessageReader,
     objects: watch::Sender<Arc<QueueManager>>,
-    answers: HashMap<RequestId, AnswerTo>,
+    answers: FxHashMap<RequestId, AnswerTo>,
     gate: ReplyGate<Held>,
     /// Sessions that have answers and do not know it.
     to_wake: Vec<Arc<Answers>>,
@@ -232,6 +235,16 @@ enum Woken {
     Closed,
 }
 
+impl Woken {
+    /// What it counts for in a batch.
+    fn requests(&self) -> usize {
+        match self {
+            Self::Job(Job::Ask { requests, .. }) => requests.len().max(1),
+            _ => 1,
+        }
+    }
+}
+
 impl EngineThread {
     fn attach(&mut self, backing: Backing) -> Commit {
         let mut commit = match backing {
@@ -242,7 +255,7 @@ impl EngineThread {
                 let spawn = move |task: UpkeepTask| {
                     background.spawn(move || {
                         task();
-                        Job::UpkeepDone
+                        [Job::UpkeepDone]
                     });
                 };
                 let storage = ManagedStore::new(name.clone(), *store, &self.parts.directory, spawn);
@@ -310,13 +323,15 @@ impl EngineThread {
 
     fn serve(&mut self, mut commit: Commit, batch: &mut VecDeque<Woken>) -> Result<(), String> {
         loop {
-            self.flush(&mut commit)?;
-            batch.push_back(self.wait(&mut commit));
+            let early = self.flush(&mut commit)?;
+            batch.push_back(early.map_or_else(|| self.wait(&mut commit), Woken::Job));
+            let mut requests: usize = batch.iter().map(Woken::requests).sum();
             // A stop waits for progress itself, so none may be gathered behind it.
-            while batch.len() < BATCH_INPUTS_MAX
+            while requests < BATCH_REQUESTS
                 && !matches!(batch.back(), Some(Woken::Job(Job::Stop) | Woken::Closed))
                 && let Some(next) = self.poll(&mut commit)
             {
+                requests += next.requests();
                 batch.push_back(next);
             }
             while let Some(woken) = batch.pop_front() {
@@ -492,7 +507,7 @@ impl EngineThread {
                     fetch,
                     queue,
                     sequence,
-                } => self.read_later(Read::Message(fetch, queue, sequence)),
+                } => self.read_later(Read::Messages(queue, vec![(fetch, sequence)])),
                 Effect::ReadRows {
                     fetch,
                     queue,
@@ -515,10 +530,11 @@ impl EngineThread {
 
     fn read(&mut self, readable: Position) {
         let due = self.reads.partition_point(|(after, _)| *after <= readable);
-        for (_, read) in self.reads.drain(..due) {
+        let due = self.reads.drain(..due).map(|(_, read)| read);
+        for read in reads::combined(due) {
             let reader = self.reader.clone();
             self.background
-                .spawn(move || Job::Input(reader.perform(read)));
+                .spawn(move || reader.perform(read).into_iter().map(Job::Input));
         }
     }
 
@@ -567,21 +583,27 @@ impl EngineThread {
         self.wake_sessions();
     }
 
-    /// Submits what the batch changed and makes it durable, here or beside.
-    fn flush(&mut self, commit: &mut Commit) -> Result<(), String> {
+    /// Submits what the batch changed and makes it durable, here or beside. Returns a job that should share the sync instead.
+    fn flush(&mut self, commit: &mut Commit) -> Result<Option<Job>, String> {
         // What waits for nothing does not wait for the sync of others.
         self.wake_sessions();
         self.submit(commit)?;
         self.check_spill();
         self.read(commit.readable());
-        if let Commit::Local(local) = commit
-            && let Some(progress) = local.sync(self.jobs.is_empty())?
+        let Commit::Local(local) = commit else {
+            return Ok(None);
+        };
+        if let Some(deadline) = local.sync_deadline()
+            && let Some(job) = sync_delay::receive_before(&mut self.jobs, deadline)
         {
+            return Ok(Some(job));
+        }
+        if let Some(progress) = local.sync(|| !self.jobs.is_empty())? {
             ferrymq_store::crash_point("engine.before_reply");
             self.release(progress);
             ferrymq_store::crash_point("engine.after_reply");
         }
-        Ok(())
+        Ok(None)
     }
 
     /// Submits the write sets, and tells the engine and the readiness checks how much room is left.

@@ -11,6 +11,7 @@ use tokio::time::Instant;
 
 use super::Condition;
 use super::commit::{Progress, Room};
+use super::sync_delay::SyncDelay;
 use crate::channels::with_causes;
 use crate::flusher::Flusher;
 use crate::handle::CopyStore;
@@ -18,13 +19,19 @@ use crate::handle::CopyStore;
 /// How long nothing comes before the guard is written (rule U12); under load the journal writes it by itself.
 const GUARD_IDLE: Duration = Duration::from_millis(500);
 
+/// So few write sets are synced in place even under load: changing threads would cost more than the overlap gains.
+const SMALL_BATCH_SETS: u64 = 3;
+
 pub(super) struct LocalCommit {
     name: QueueManagerName,
     storage: ManagedStore<Journal>,
     syncer: JournalSync<OsDisk>,
     flusher: Option<Flusher>,
-    /// Since when the flusher syncs.
+    /// When the running sync began.
     flushing: Option<Instant>,
+    delay: SyncDelay,
+    /// Work arrived during the last sync.
+    is_busy: bool,
     durable: Position,
     /// Set while the guard does not name what is durable (rule U12).
     guard_due: Option<Instant>,
@@ -46,12 +53,15 @@ impl LocalCommit {
             syncer,
             flusher: None,
             flushing: None,
+            delay: SyncDelay::default(),
+            is_busy: false,
             guard_due: None,
             _copy: copy,
         }
     }
 
     pub(super) fn append(&mut self, sets: &mut Vec<WriteSet>) -> Result<(), String> {
+        self.delay.appending(sets);
         self.storage.append(sets).map_err(|e| with_causes(&e))
     }
 
@@ -59,14 +69,29 @@ impl LocalCommit {
         self.storage.store().position()
     }
 
+    fn wants_sync(&self) -> bool {
+        self.flushing.is_none() && self.appended() > self.durable
+    }
+
+    /// Until when the next sync should wait for more requests, if it should.
+    pub(super) fn sync_deadline(&mut self) -> Option<std::time::Instant> {
+        self.wants_sync()
+            .then(|| self.delay.deadline(std::time::Instant::now()))?
+    }
+
     /// Makes what was appended durable. Returns the position if that was done in place.
-    pub(super) fn sync(&mut self, in_place: bool) -> Result<Option<Progress>, String> {
-        if self.flushing.is_some() || self.appended() <= self.durable {
+    pub(super) fn sync(&mut self, has_work: impl Fn() -> bool) -> Result<Option<Progress>, String> {
+        if !self.wants_sync() {
             return Ok(None);
         }
-        if in_place {
+        self.delay.sync_begins();
+        self.flushing = Some(Instant::now());
+        let is_small = self.appended().get() - self.durable.get() <= SMALL_BATCH_SETS;
+        if !has_work() && (is_small || !self.is_busy) {
             ferrymq_store::crash_point("engine.before_sync");
-            return self.synced(self.syncer.sync()).map(Some);
+            let progress = self.synced(self.syncer.sync())?;
+            self.is_busy = has_work();
+            return Ok(Some(progress));
         }
         let flusher = match &mut self.flusher {
             Some(flusher) => flusher,
@@ -75,7 +100,6 @@ impl LocalCommit {
             ),
         };
         flusher.begin()?;
-        self.flushing = Some(Instant::now());
         Ok(None)
     }
 
@@ -89,8 +113,11 @@ impl LocalCommit {
     }
 
     fn synced(&mut self, result: Result<Position, StoreError>) -> Result<Progress, String> {
-        self.flushing = None;
+        if let Some(began) = self.flushing.take() {
+            self.delay.sync_took(began.elapsed());
+        }
         let durable = result.map_err(|e| with_causes(&e))?;
+        self.is_busy = self.appended() > durable;
         if durable > self.durable {
             self.durable = durable;
             self.guard_due = Some(Instant::now() + GUARD_IDLE);

@@ -18,11 +18,27 @@ use crate::spill::Spill;
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
 
 /// A read that the engine asked for.
-#[derive(Debug)]
+#[derive(Debug, PartialEq, Eq)]
 pub(super) enum Read {
-    Message(FetchId, ObjectId, Sequence),
+    Messages(ObjectId, Vec<(FetchId, Sequence)>),
     Rows(FetchId, ObjectId, Vec<Sequence>),
     Ahead(ObjectId, Vec<Sequence>),
+}
+
+/// Joins consecutive fetches from one queue, as a channel or a redrive makes them, so that the store reads them in one pass.
+pub(super) fn combined(reads: impl Iterator<Item = Read>) -> Vec<Read> {
+    let mut all = Vec::new();
+    for read in reads {
+        match (all.last_mut(), read) {
+            (Some(Read::Messages(queue, fetches)), Read::Messages(other, more))
+                if *queue == other =>
+            {
+                fetches.extend(more)
+            }
+            (_, read) => all.push(read),
+        }
+    }
+    all
 }
 
 type StoreReader = Reader<JournalRead<OsDisk>, RocksRows>;
@@ -159,46 +175,82 @@ impl MessageReader {
         Some(Box::new(row))
     }
 
-    /// A read of several messages leaves out the unreadable ones: the engine then fetches each by itself, and reports it.
-    pub(super) fn perform(&self, read: Read) -> Input {
+    /// One result for each sequence number.
+    fn stored_many(
+        &self,
+        queue: ObjectId,
+        sequences: Vec<Sequence>,
+    ) -> impl Iterator<Item = (Sequence, Fetched)> {
+        let batch = (sequences.len() > 1)
+            .then(|| self.patiently(|store| store.fetch_many(queue, &sequences)));
+        let mut batch = batch.and_then(Result::ok).unwrap_or_default().into_iter();
+        sequences.into_iter().map(move |sequence| {
+            let stored = match batch.next().flatten() {
+                Some((mut row, body)) => {
+                    self.shifts.apply(sequence, &mut row);
+                    Ok(Some((row, body)))
+                }
+                None => self.stored(queue, sequence),
+            };
+            let result = match stored {
+                Ok(Some((row, body))) => Fetched::Message(Box::new(row), body),
+                Ok(None) => Fetched::Damaged(format!(
+                    "message {sequence} of queue {queue} is not in the store"
+                )),
+                Err(error) => Fetched::Damaged(error.to_string()),
+            };
+            (sequence, result)
+        })
+    }
+
+    /// Row reads and read-ahead leave out unreadable messages: the engine then fetches each, and reports it.
+    pub(super) fn perform(&self, read: Read) -> Vec<Input> {
         match read {
-            Read::Message(fetch, queue, sequence) => {
-                let result = match self.stored(queue, sequence) {
-                    Ok(Some((row, body))) => Fetched::Message(Box::new(row), body),
-                    Ok(None) => Fetched::Damaged(format!(
-                        "message {sequence} of queue {queue} is not in the store"
-                    )),
-                    Err(error) => Fetched::Damaged(error.to_string()),
-                };
-                Input::Fetched { fetch, result }
+            Read::Messages(queue, fetches) => {
+                let (fetches, sequences): (Vec<_>, _) = fetches.into_iter().unzip();
+                let results = self.stored_many(queue, sequences).zip(fetches);
+                results
+                    .map(|((_, result), fetch)| Input::Fetched { fetch, result })
+                    .collect()
             }
             Read::Rows(fetch, queue, sequences) => {
                 let rows = sequences
                     .into_iter()
                     .filter_map(|s| Some((s, self.row(queue, s)?)));
-                Input::RowsRead {
+                vec![Input::RowsRead {
                     fetch,
                     rows: rows.collect(),
-                }
+                }]
             }
             Read::Ahead(queue, sequences) => {
-                let batch = self.patiently(|store| store.fetch_many(queue, &sequences));
-                let mut batch = batch.unwrap_or_default().into_iter();
-                let messages = sequences.into_iter().filter_map(|sequence| {
-                    let (row, body) = match batch.next().flatten() {
-                        Some((mut row, body)) => {
-                            self.shifts.apply(sequence, &mut row);
-                            (row, body)
-                        }
-                        None => self.stored(queue, sequence).ok()??,
-                    };
-                    Some((sequence, Box::new(row), body))
+                let results = self.stored_many(queue, sequences);
+                let messages = results.filter_map(|(sequence, result)| match result {
+                    Fetched::Message(row, body) => Some((sequence, row, body)),
+                    Fetched::Damaged(_) => None,
                 });
-                Input::ReadAhead {
+                vec![Input::ReadAhead {
                     queue,
                     messages: messages.collect(),
-                }
+                }]
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_consecutive_fetches_from_one_queue_are_combined() {
+        let read = |queue, numbers: &[u64]| {
+            let fetches = numbers.iter().map(|n| (FetchId(*n), Sequence::new(*n)));
+            Read::Messages(ObjectId::new(queue), fetches.collect())
+        };
+        let reads = [read(1, &[1]), read(1, &[2]), read(2, &[3]), read(1, &[4])];
+        assert_eq!(
+            combined(reads.into_iter()),
+            [read(1, &[1, 2]), read(2, &[3]), read(1, &[4])]
+        );
     }
 }

@@ -160,11 +160,8 @@ async fn read_calls(session: &Session, mut requests: Frames) {
             traffic.received(request.calls.len(), request.encoded_len(), now);
         }
         let mut calls = request.calls.into_iter();
-        loop {
-            let some: Vec<v1::SessionCall> = calls.by_ref().take(HANDED_OVER_MAX).collect();
-            if some.is_empty() {
-                break;
-            }
+        while calls.len() > 0 {
+            let some = calls.by_ref().take(HANDED_OVER_MAX);
             if session.hand_over(some, &mut uploads).await.is_err() {
                 return;
             }
@@ -183,7 +180,7 @@ impl Session {
     /// The queue manager stops.
     async fn hand_over(
         &self,
-        calls: Vec<v1::SessionCall>,
+        calls: impl ExactSizeIterator<Item = v1::SessionCall>,
         uploads: &mut Uploads,
     ) -> Result<(), Failure> {
         let mut asked = Vec::with_capacity(calls.len());
