@@ -1,11 +1,11 @@
 //! Values with a checksum: the one of RocksDB ends where its cache begins, and does not say whose value a block is.
 
-use xxhash_rust::xxh3::Xxh3;
+use xxhash_rust::xxh3::Xxh3Default;
 
 const CHECKSUM_BYTES: usize = 8;
 
 fn checksum(family: &str, key: &[u8], value: &[u8]) -> u64 {
-    let mut hash = Xxh3::new();
+    let mut hash = Xxh3Default::new();
     hash.update(family.as_bytes());
     hash.update(&(key.len() as u64).to_le_bytes());
     hash.update(key);

@@ -304,7 +304,8 @@ impl RowStore for RocksRows {
 
     fn write(&self, batch: &RowBatch, state: &RowState) -> Result<(), StoreError> {
         let db = self.database.db()?;
-        let mut out = WriteBatch::with_capacity_bytes(batch.bytes());
+        // With room for checksums and framing, or the last rows would make it grow.
+        let mut out = WriteBatch::with_capacity_bytes(batch.bytes() + batch.bytes() / 4);
         let mut stored = Vec::new();
         for (table, key, value) in batch.changes() {
             let family: &ColumnFamily = self.database.family(&db, table.name())?;
@@ -322,6 +323,8 @@ impl RowStore for RocksRows {
         let mut options = WriteOptions::default();
         // The journal has it all until the flush.
         options.disable_wal(true);
+        // The keys ascend, so each insertion can start where the last one ended.
+        options.set_memtable_insert_hint_per_batch(true);
         self.database.write(out, &options)
     }
 

@@ -55,12 +55,14 @@ impl<'a> Fields<'a> {
         field: &'static str,
     ) -> Result<String, HeaderError> {
         let bytes = self.bytes(length)?;
-        let end = bytes.iter().position(|b| *b == 0).unwrap_or(bytes.len());
-        let text = bytes.get(..end).and_then(|b| core::str::from_utf8(b).ok());
-        Ok(text
-            .ok_or(HeaderError::Field(field))?
-            .trim_end_matches(' ')
-            .to_owned())
+        let mut text =
+            core::ffi::CStr::from_bytes_until_nul(bytes).map_or(bytes, core::ffi::CStr::to_bytes);
+        // Most of a field is padding.
+        while let Some(shorter) = text.strip_suffix(b"        ") {
+            text = shorter;
+        }
+        let text = core::str::from_utf8(text).map_err(|_| HeaderError::Field(field))?;
+        Ok(text.trim_end_matches(' ').to_owned())
     }
 }
 
