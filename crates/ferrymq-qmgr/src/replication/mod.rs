@@ -1,5 +1,6 @@
 //! Replicated queue managers on this node. One task per replica owns its store, and runs the engine while the replica leads.
 
+mod damage;
 mod directory;
 mod note;
 pub(crate) mod placement;

@@ -137,6 +137,9 @@ impl ReplicaTask {
             self.duties.conversion = Some(resume);
         }
         let store = self.directory.run(ReplicaDirectory::open).await?;
+        if let Some(damage) = self.duties.damage.store_opened() {
+            store.report_damage(damage);
+        }
         let exit = self.serve(&store, start).await;
         drop(tokio::task::spawn_blocking(move || store.close()).await);
         match exit? {
@@ -205,6 +208,7 @@ impl ReplicaTask {
             Setback::Unusable(_) if has_quorum_elsewhere(node, qmgr).await => {
                 match self.directory.run(ReplicaDirectory::set_aside).await {
                     Ok(kept) => {
+                        self.duties.damage.store_replaced();
                         warn!(id = "FMQ9853W", %qmgr, kept = %kept.display(), "rebuilding this node's replica from its peers; delete the old store once the new one is in sync: {why}");
                         return;
                     }

@@ -9,6 +9,7 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::time::{sleep, timeout};
 use tracing::{error, info, warn};
 
+use super::damage::DamageHistory;
 use super::placement::wanted;
 use super::registry::Order;
 use super::status::node_name;
@@ -46,8 +47,7 @@ pub(super) struct Duties {
     /// A forced recovery, which is answered once the queue manager runs.
     pub(super) recovery: Option<oneshot::Sender<Result<(), String>>>,
     has_been_active: bool,
-    /// Damage that the peers have too would come back with every rebuild.
-    last_damage: Option<String>,
+    pub(super) damage: DamageHistory,
 }
 
 impl Duties {
@@ -58,7 +58,7 @@ impl Duties {
             conversion: None,
             recovery: None,
             has_been_active: false,
-            last_damage: None,
+            damage: DamageHistory::default(),
         }
     }
 
@@ -156,8 +156,8 @@ impl Roles<'_> {
                     warn!(id = "FMQ9851W", qmgr = %self.name, "this replica is no longer active: {cause}");
                     duties.stop_engine(self.node, self.name).await;
                 }
-                damage = self.repairable_damage(duties.last_damage.clone()) => {
-                    duties.last_damage = Some(damage.clone());
+                damage = self.repairable_damage(duties.damage.beyond_repair()) => {
+                    duties.damage.closed_for(damage.clone());
                     return Exit::Damaged(damage);
                 }
                 Some(order) = duties.orders.recv() => match order {
