@@ -34,6 +34,9 @@ pub(crate) fn environment(
     release: bool,
 ) -> Result<Vec<(&'static str, OsString)>, Outcome> {
     if let Some(folder) = env::var_os("ROCKSDB_LIB_DIR") {
+        if env::var_os("ROCKSDB_STATIC").is_some() {
+            return Ok(Vec::new());
+        }
         // Tests start the binary with an empty environment, so it has to find a shared library by itself.
         let mut flags = env::var_os("RUSTFLAGS").unwrap_or_default();
         flags.push(" -Clink-arg=-Wl,-rpath,");
