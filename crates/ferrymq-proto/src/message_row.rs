@@ -23,7 +23,7 @@ const LENGTH_DELIMITED: u64 = 2;
 
 impl StoredRow for MessageRow {
     fn to_stored(&self) -> Vec<u8> {
-        let mut out = Vec::with_capacity(ROW_BYTES);
+        let mut out = Vec::with_capacity(ROW_BYTES + self.header.len());
         descriptor(&self.descriptor, &mut out);
         // In front of the descriptor come its number and length, which is known now.
         let length = out.len();
