@@ -81,8 +81,8 @@ impl fmt::Display for Called<'_> {
 }
 
 impl Inner {
-    /// The nodes of the cluster as this node knows them: by its log, or as others told it while it lagged. Before there is a cluster, those
-    /// of the configuration.
+    /// The nodes of the cluster as this node knows them: by its log, or as others told it while it lagged. Until its log reaches its own
+    /// admission, those that it was configured or joined with: the members of earlier entries may all be gone.
     pub(crate) fn nodes(&self) -> BTreeMap<u64, PeerNode> {
         let own = self.metrics().membership_config;
         let told = lock(&self.told_members).clone();
@@ -90,7 +90,10 @@ impl Inner {
         let newest = newest.as_ref().unwrap_or(&own);
         let nodes: BTreeMap<u64, PeerNode> =
             newest.nodes().map(|(id, n)| (*id, n.clone())).collect();
-        if nodes.is_empty() {
+        let own_id = self.config.node;
+        let is_before_join =
+            !nodes.contains_key(&own_id) && self.applied.borrow().highest_node < own_id;
+        if nodes.is_empty() || is_before_join {
             let configured = self.config.members.iter();
             return configured.map(|m| (m.id, PeerNode::from(m))).collect();
         }

@@ -73,6 +73,26 @@ async fn a_token_lets_in_one_machine_and_no_other_is_let_in() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn regression_a_node_joins_after_all_founders_have_left() {
+    let mut cluster = Cluster::start(1, as_configured).await;
+    taken(cluster.node(1), &create()).await;
+    // So many entries that the newcomer first gets only the founder's membership.
+    for n in 1..=70 {
+        taken(cluster.node(1), &define(n)).await;
+    }
+    cluster.join(2, "node2", 1, None).await;
+    votes(&cluster, 2).await;
+    cluster.lead_by(2).await;
+    cluster.node(2).remove(1).await.unwrap();
+    cluster.stop(1).await;
+    cluster.join(3, "node3", 2, None).await;
+    votes(&cluster, 3).await;
+    let done = taken(cluster.node(3), &define(71)).await;
+    assert!(has(&*cluster.agreed(done.index).await, 71));
+    cluster.end().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn inv_r4_a_lost_disk_is_replaced_and_the_old_one_cannot_come_back_and_vote() {
     let mut cluster = Cluster::start(3, impatient).await;
     taken(cluster.node(1), &create()).await;

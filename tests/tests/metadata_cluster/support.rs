@@ -344,7 +344,17 @@ impl Cluster {
 
     /// A connection of a machine that is no node.
     pub(crate) async fn channel(&self, certificate: &str, to: u64) -> Channel {
-        let member = self.members.iter().find(|m| m.id == to).unwrap();
+        let known = self
+            .nodes
+            .get(&to)
+            .map(|node| node.metadata.nodes())
+            .unwrap_or_default();
+        let member = self
+            .members
+            .iter()
+            .chain(&known)
+            .find(|m| m.id == to)
+            .unwrap();
         let tls = self.site.tls(certificate).current();
         let tls = tls.client(ServerRule::HostNameAndName(pattern(member)));
         let target = member.address.parse().unwrap();
