@@ -34,7 +34,7 @@ fn an_export_is_imported_whole_and_only_once() {
         .collect();
     assert_has(
         &to.pipe("dlq import -", wide, 0).0,
-        "Imported 0 messages (3 were",
+        "Imported 0 messages (3 already on the queue).",
     );
     for queue in ["DLQ.Q", "DEAD"] {
         let [before, after] = [&from, &to].map(|node| {
