@@ -76,6 +76,18 @@ async fn standby_names_the_active_replica(site: &Site) {
     .await;
 }
 
+/// Also that of a node that is down, which may be the next active one.
+async fn clients_learn_all_addresses(site: &Site, via: usize) {
+    eventually(async || {
+        let client = Box::pin(Connector::new(site.options(via, "QM1")).active_client()).await;
+        let answer = client.map_err(|error| error.to_string())?.handshake().await;
+        let location = answer.map_err(|error| error.to_string())?.location;
+        assert_eq!(location.map(|found| found.addresses.len()), Some(3));
+        Ok(())
+    })
+    .await;
+}
+
 /// Writes a CCDT whose address and SSLPEER are those of one standby. Returns its path and the active node's common name.
 async fn pin_a_standby(site: &Site) -> (String, String) {
     let active = site.in_sync().await;
@@ -164,6 +176,7 @@ async fn clients_and_channels_follow_every_kind_of_failover_exactly_once() {
             flow.advance().await;
         }
         advance(python.as_mut()).await;
+        Box::pin(clients_learn_all_addresses(&site, (node + 1) % 3)).await;
         site.heal(node);
     }
     // The requester's end.

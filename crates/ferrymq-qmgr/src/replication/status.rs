@@ -51,7 +51,7 @@ impl ReplicationStatus {
         let active = group
             .members
             .iter()
-            .find(|m| Some(m.node) == group.active && !m.client_address.is_empty());
+            .find(|m| Some(m.node) == group.active && m.connected && !m.client_address.is_empty());
         let replicas = group.members.iter().map(|member| ReplicaStatus {
             node: node_name(node, member.node),
             address: member.client_address.clone(),

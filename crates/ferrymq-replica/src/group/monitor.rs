@@ -99,8 +99,9 @@ impl Monitor<'_> {
         if let Some(ended) = view.verdict() {
             return Err(ended);
         }
-        let status = view.status();
-        log_changes(&local.config.qmgr, &replica.status(), &status);
+        let (previous, mut status) = (replica.status(), view.status());
+        keep_addresses(&previous, &mut status);
+        log_changes(&local.config.qmgr, &previous, &status);
         local.contacts.retain_catch_up(|id| view.is_catching_up(id));
         for member in status.members.iter().filter(|member| member.in_sync) {
             local.contacts.set_problem(member.replica, None);
@@ -138,6 +139,17 @@ impl Monitor<'_> {
         self.commits
             .push_back((Instant::now(), metrics.local_committed));
         self.commits.front()?.1
+    }
+}
+
+/// A client that connects while a node is down needs its address too: that node may take over next.
+fn keep_addresses(old: &GroupStatus, new: &mut GroupStatus) {
+    for member in &mut new.members {
+        if member.client_address.is_empty()
+            && let Some(known) = old.member(member.node)
+        {
+            member.client_address.clone_from(&known.client_address);
+        }
     }
 }
 
