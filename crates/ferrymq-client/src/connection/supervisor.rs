@@ -57,10 +57,15 @@ pub(super) async fn run(
             queue_manager: link.queue_manager().to_owned(),
             cause: cause.clone(),
         });
+        let lost_epoch = epoch(&link);
         link = match reconnect(&connector, &link, cause, &mut backoff).await {
             Ok(link) => link,
             Err(error) => return publish(Err(error)),
         };
+        // A new active replica explains the loss, however short the link's life was.
+        if epoch(&link) > lost_epoch {
+            backoff = Backoff::up_to(DELAY_MAX);
+        }
         handles.restore(&link).await;
         publish(Ok(link.clone()));
         options.report(&Event::Reconnected {
@@ -68,6 +73,10 @@ pub(super) async fn run(
             address: link.client().address(),
         });
     }
+}
+
+fn epoch(link: &Link) -> Option<u64> {
+    link.origin().location().map(|location| location.epoch)
 }
 
 async fn reconnect(
