@@ -2,6 +2,7 @@
 
 use std::io;
 use std::pin::pin;
+use std::time::Duration;
 
 use bytes::Bytes;
 use futures::stream::BoxStream;
@@ -10,6 +11,7 @@ use tonic::{Request, Response, Status, Streaming};
 
 use ferrymq_proto::replica_v1::replica_service_server::{ReplicaService, ReplicaServiceServer};
 use ferrymq_proto::{raft_v1, replica_v1 as pb};
+use ferrymq_store::Pressure;
 use ferrymq_types::BodyId;
 
 use super::error::with_causes;
@@ -69,13 +71,28 @@ impl PeerService {
     }
 }
 
+/// Bytes per second that a follower accepts just before its journal is full.
+const SLOWEST_RATE: f64 = 4.0 * 1024.0 * 1024.0;
+
+/// Slows entries to the pace of a follower's checkpoints. If the majority depends on it, the leader would otherwise go from full speed
+/// to refusing puts.
+fn append_delay(pressure: Pressure, bytes: usize) -> Option<Duration> {
+    let seconds = pressure.slowdown().clamp(0.0, 1.0) * bytes as f64 / SLOWEST_RATE;
+    (seconds >= 0.001).then(|| Duration::from_secs_f64(seconds.min(1.0)))
+}
+
 /// The next request of a stream, once the store has room for it: any storage error would stop Raft.
 async fn next_append(
     replica: &Replica,
     requests: &mut Streaming<pb::AppendRequest>,
 ) -> Option<Append> {
     let local = replica.local();
-    match append_from_proto(requests.message().await.ok()??) {
+    let message = requests.message().await.ok()??;
+    let bytes = message.entries.iter().map(Bytes::len).sum();
+    if let Some(delay) = append_delay(local.store.pressure(0), bytes) {
+        tokio::time::sleep(delay).await;
+    }
+    match append_from_proto(message) {
         Ok(request) => {
             if !request.entries.is_empty() {
                 // The leader gives the stream up after this time and opens another.
@@ -267,5 +284,26 @@ impl ReplicaService for PeerService {
                 .map(|data| Ok(pb::FetchBodyResponse { data }))
                 .boxed(),
         ))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_filling_journal_slows_large_appends() {
+        let millis = |used, bytes| {
+            let pressure = Pressure {
+                used,
+                reserved: 0,
+                limit: 100,
+            };
+            append_delay(pressure, bytes).map(|delay| delay.as_millis())
+        };
+        assert_eq!(millis(75, 1 << 20), None);
+        assert_eq!(millis(80, 1 << 20), Some(83));
+        assert_eq!(millis(100, 1 << 20), Some(250));
+        assert_eq!(millis(100, 1 << 10), None);
     }
 }
