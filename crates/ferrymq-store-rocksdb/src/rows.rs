@@ -323,8 +323,6 @@ impl RowStore for RocksRows {
         let mut options = WriteOptions::default();
         // The journal has it all until the flush.
         options.disable_wal(true);
-        // The keys ascend, so each insertion can start where the last one ended.
-        options.set_memtable_insert_hint_per_batch(true);
         self.database.write(out, &options)
     }
 
