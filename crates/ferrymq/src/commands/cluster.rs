@@ -457,7 +457,11 @@ async fn members(invocation: &mut Invocation) -> Result<(), Failure> {
             m.name.clone(),
             m.peer_address.clone(),
             m.role.clone(),
-            m.matched_index.to_string(),
+            // Only the leader knows it.
+            match m.matched_index {
+                0 => "-".to_owned(),
+                index => index.to_string(),
+            },
             m.queue_managers.join(","),
         ];
         cells.extend(replicated.then(|| replicas_on(m, &sets).join(",")));
