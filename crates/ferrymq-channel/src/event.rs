@@ -342,7 +342,7 @@ impl fmt::Display for Event {
                 f,
                 "message {message_id} cannot be sent through the channel: {reason}"
             ),
-            Self::UserRequestedClosure => f.write_str("the channel was closed at an operator's request"),
+            Self::UserRequestedClosure => f.write_str("the channel was closed on request (STOP CHANNEL, shutdown or hand-over)"),
             Self::NotEnabled => f.write_str("the channel is stopped; start it with START CHANNEL"),
             Self::PartnerClosed { text } => write!(f, "the partner ended the channel: {text}"),
             Self::DeadLettered {
