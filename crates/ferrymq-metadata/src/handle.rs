@@ -254,6 +254,11 @@ impl Metadata {
             metadata.shutdown().await;
             return Err(OpenError::Raft(error.to_string()));
         }
+        // Raising the version uses up object ids for each existing queue manager. It must precede the first command, so that the
+        // same MQSC always produces the same ids ("Lost definitions" in docs/backup.md).
+        if alone && metadata.nodes().len() == 1 {
+            metadata.wait_newest_commands().await;
+        }
         Ok(metadata)
     }
 

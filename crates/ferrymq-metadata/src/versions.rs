@@ -4,12 +4,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use openraft::async_runtime::watch::WatchReceiver as _;
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 use ferrymq_objects::Command;
 
 use crate::codec;
-use crate::handle::Inner;
+use crate::handle::{Inner, Metadata};
 
 /// How long the leader waits before it asks nodes again that are down or run an older release.
 const ASK_PAUSE: Duration = Duration::from_secs(2);
@@ -20,6 +20,21 @@ const FIRST_ASK_PAUSE: Duration = Duration::from_millis(50);
 /// The newest version of commands that a node understands, by what it says. Releases that say nothing understand the first ones.
 pub(crate) fn understood(said: u32) -> u32 {
     said.max(Command::VERSION_AT_FIRST)
+}
+
+impl Metadata {
+    /// If every node is up and runs this release, waits until its commands are enabled, for at most `propose_timeout`.
+    pub async fn wait_newest_commands(&self) {
+        let inner = &self.inner;
+        if inner.command_version() < Command::VERSION
+            && inner.understood_by_all().await == Some(Command::VERSION)
+        {
+            let mut applied = self.watch();
+            let raised = applied.wait_for(|a| a.definitions.command_version >= Command::VERSION);
+            // A node with a full disk has to start without it, so that it can be drained.
+            drop(timeout(inner.config.propose_timeout, raised).await);
+        }
+    }
 }
 
 impl Inner {

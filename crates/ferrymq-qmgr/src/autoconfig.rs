@@ -61,13 +61,14 @@ pub(crate) struct FailedCommand {
 pub(crate) async fn run(node: &Arc<Node>) -> Result<(), RunError> {
     let section = &node.config().autoconfig;
     let has_scripts = !section.mqsc.is_empty() || !section.first_start.is_empty();
-    // A single node waits for no other, so it accepts every command as soon as it is ready.
-    let is_alone = node.metadata().nodes().len() == 1;
-    if (has_scripts || is_alone) && node.all_local().iter().any(commands::is_new) {
+    if has_scripts && node.all_local().iter().any(commands::is_new) {
         // In a new cluster they say so within seconds. If one is down, what only this release has is refused, and the rest is done.
         let mut applied = node.metadata().watch();
         let newest = applied.wait_for(|a| a.definitions.command_version >= Command::VERSION);
         drop(timeout(UPGRADE_WAIT, newest).await);
+    } else if node.all_local().iter().all(commands::is_new) {
+        // A new cluster accepts every command once its last node is ready.
+        node.metadata().wait_newest_commands().await;
     }
     for local in node
         .all_local()

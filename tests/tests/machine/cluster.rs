@@ -57,6 +57,23 @@ fn run(nodes: &Nodes, on: usize, line: &str) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn a_new_cluster_accepts_the_newest_commands_once_its_last_node_is_ready() {
+    let newest = "SET CHLAUTH(X) TYPE(ADDRESSMAP) ADDRESS('*') USERSRC(NOACCESS) CUSTOM('a(b)')";
+    let mut nodes = Nodes::prepare(3, true).await;
+    start(&mut nodes, &[1, 2]).await;
+    let refusal = nodes.mqsc(1, 1, newest).await.unwrap_err();
+    assert!(refusal.contains("FMQ8050E"), "{refusal}");
+    // Nobody knows how much of the log the third node has.
+    let members = run(&nodes, 2, "cluster members");
+    let third = members.lines().find(|row| row.trim().starts_with("3 "));
+    let mut cells = third.unwrap().split_whitespace();
+    assert_eq!(cells.nth(4), Some("-"), "{members}");
+
+    start(&mut nodes, &[3]).await;
+    nodes.mqsc(3, 3, newest).await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn a_missing_member_is_a_metric_and_its_return_ends_the_retry_wait() {
     let mut nodes = three().await;
     nodes

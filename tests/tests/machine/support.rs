@@ -171,7 +171,8 @@ impl Node {
     #[track_caller]
     pub(crate) fn refuses_to_start(&mut self, why: &str) {
         assert!(!self.start_after("true", self.log_file()), "it started");
-        assert!(self.log().contains(why), "{why}");
+        let log = self.log();
+        assert!(log.contains(why), "expected {why:?} in: {log}");
     }
 
     pub(crate) fn pid(&self) -> u32 {

@@ -9,7 +9,6 @@ use super::{LONG, MemoryState, NoNetwork, config, create, define};
 use crate::config::{COMMAND_BYTES_MAX, Member};
 use crate::error::{InitializeError, OpenError, ProposeError};
 use crate::handle::Metadata;
-use crate::state::AppliedDefinitions;
 use crate::status::Role;
 
 struct Node {
@@ -46,19 +45,18 @@ impl Node {
     }
 }
 
-/// Waits until the log says that the commands of this release can be used.
-async fn upgraded(metadata: &Metadata) {
-    let mut applied = metadata.watch();
-    let is_newest = |a: &AppliedDefinitions| a.definitions.command_version == Command::VERSION;
-    let raised = tokio::time::timeout(LONG, applied.wait_for(is_newest)).await;
-    drop(raised.unwrap().unwrap());
+#[tokio::test]
+async fn a_standalone_node_raises_its_version_before_its_first_command() {
+    let node = Node::new();
+    let metadata = node.open().await;
+    assert_eq!(metadata.definitions().command_version, Command::VERSION);
+    metadata.shutdown().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_that_is_alone_defines_restarts_and_still_has_it() {
     let node = Node::new();
     let metadata = node.open().await;
-    upgraded(&metadata).await;
     let created = metadata.propose(&create(1)).await.unwrap();
     assert!(matches!(
         created.applied,
@@ -214,7 +212,6 @@ async fn after_half_a_change(node: &Node, voters: &[u64]) -> Metadata {
     use std::collections::BTreeSet;
 
     let metadata = node.open().await;
-    upgraded(&metadata).await;
     metadata.shutdown().await;
     let (mut log, mut thread) = super::log::open(&node.disk, MemoryOptions::default()).unwrap();
     let mut entry = super::blank(0, 0);
