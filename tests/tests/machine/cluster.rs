@@ -65,9 +65,9 @@ async fn a_new_cluster_accepts_the_newest_commands_once_its_last_node_is_ready()
     assert!(refusal.contains("FMQ8050E"), "{refusal}");
     // Nobody knows how much of the log the third node has.
     let members = run(&nodes, 2, "cluster members");
-    let third = members.lines().find(|row| row.trim().starts_with("3 "));
-    let mut cells = third.unwrap().split_whitespace();
-    assert_eq!(cells.nth(4), Some("-"), "{members}");
+    let third = members.lines().find(|row| row.starts_with("3\t"));
+    let matched = third.and_then(|row| row.split('\t').nth(4));
+    assert_eq!(matched, Some("-"), "{members}");
 
     start(&mut nodes, &[3]).await;
     nodes.mqsc(3, 3, newest).await.unwrap();
