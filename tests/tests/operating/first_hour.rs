@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use ferrymq_tests::command_line::{Home, check, json};
+use ferrymq_tests::command_line::{Dev, Home, check, json};
 
 use crate::shell::{self, repository};
 
@@ -184,6 +184,19 @@ fn a_hand_made_cluster_is_warned_of_its_gaps() {
         "token 6",
     ] {
         assert!(out.contains(warning), "{warning}: {out}");
+    }
+}
+
+#[test]
+fn every_workload_of_bench_keeps_to_its_rate() {
+    let home = Home::new();
+    let dev = Dev::start(&home);
+    for workload in ["put", "get", "putget", "roundtrip"] {
+        let arguments = ["bench", workload, "--messages=11", "--rate=20", "-ojson"];
+        let report = json(&dev.check(&arguments, 0).0);
+        assert_eq!(report["messages"], 11, "{workload}");
+        // Ten intervals at least; a slow machine only lowers the rate.
+        assert!(report["rate"].as_f64().unwrap() <= 22.0, "{report}");
     }
 }
 

@@ -11,9 +11,11 @@ use ferrymq_client::{
     Answer, Client, ClientError, ConsumeMode, Consumer, Delivered, Session, wire,
 };
 use ferrymq_types::{MessageId, UnitOfWorkId};
+use futures::future::BoxFuture;
 use tokio_util::sync::CancellationToken;
 
 use super::body::{self, Bodies, Ledger, Run};
+use super::pacer::{Pacer, collect_during};
 use super::report::Tally;
 use crate::cli::BenchArgs;
 use crate::failure::Failure;
@@ -26,6 +28,7 @@ const SETTLING_MAX: usize = 64;
 #[derive(Debug)]
 pub(super) struct Load {
     pub(super) args: BenchArgs,
+    gets_only: bool,
     queue_manager: String,
     run: Run,
     /// Messages that are to arrive; not known before all are put.
@@ -63,7 +66,7 @@ struct Under {
 }
 
 impl Under {
-    async fn wait(self, tally: &mut Tally) -> Result<(), ClientError> {
+    async fn wait(self) -> Outcome {
         let count = self.puts.len() as u64;
         let mut first = None;
         if let Some(begun) = self.begun {
@@ -79,13 +82,22 @@ impl Under {
         {
             first.get_or_insert(error);
         }
-        match first {
-            None => {
-                tally.messages = tally.messages.saturating_add(count);
-                tally.took(self.since.elapsed());
+        Outcome(first.map_or_else(|| Ok((count, self.since.elapsed())), Err))
+    }
+}
+
+/// The number of messages of an [`Under`] and their latency, or its first error.
+struct Outcome(Result<(u64, Duration), ClientError>);
+
+impl Outcome {
+    fn count(self, tally: &mut Tally) -> Result<(), ClientError> {
+        match self.0 {
+            Ok((messages, latency)) => {
+                tally.messages = tally.messages.saturating_add(messages);
+                tally.took(latency);
                 Ok(())
             }
-            Some(error) => {
+            Err(error) => {
                 tally.failed(&error);
                 match error {
                     // Said by the queue manager of these messages; others may be taken.
@@ -106,6 +118,7 @@ impl Load {
         };
         Self {
             args,
+            gets_only,
             queue_manager,
             run,
             expected: AtomicU64::new(expected),
@@ -212,6 +225,10 @@ impl Load {
         }
     }
 
+    fn pacer(&self, index: u32) -> Option<Pacer> {
+        Pacer::for_client(&self.args, index, self.run.began)
+    }
+
     fn is_over(&self, put: u64) -> bool {
         match self.args.duration {
             Some(duration) => self.run.began.elapsed() >= duration,
@@ -225,34 +242,30 @@ impl Load {
         let queue = self.queue(index);
         let mut bodies = Bodies::new(self.run, index, self.args.size);
         let mut seen = Seen::default();
-        let mut under_way: VecDeque<Under> = VecDeque::new();
-        let each = u64::from(self.args.syncpoint.unwrap_or(1));
-        let window = (u64::from(self.args.window) / each).max(1);
-        let pause = self.args.rate.map(|rate| {
-            let share = f64::from(rate) / f64::from(self.args.clients);
-            Duration::from_secs_f64(1.0 / share).saturating_mul(self.args.syncpoint.unwrap_or(1))
-        });
-        let mut due = self.run.began;
+        let mut under_way: VecDeque<BoxFuture<'_, Outcome>> = VecDeque::new();
+        let each = self.args.syncpoint.unwrap_or(1);
+        let window = (self.args.window / each).max(1) as usize;
+        let mut pacer = self.pacer(index);
         let mut put: u64 = 0;
         while !self.is_over(put) {
-            if under_way.len() as u64 >= window
+            if under_way.len() >= window
                 && let Some(oldest) = under_way.pop_front()
             {
-                oldest.wait(&mut seen.tally).await?;
+                oldest.await.count(&mut seen.tally)?;
             }
-            let mut since = Instant::now();
-            if let Some(pause) = pause {
-                // Lateness counts from when it was due, so that a stall is not hidden by what it held up.
-                since = due;
-                tokio::time::sleep_until(due.into()).await;
-                due = due.checked_add(pause).unwrap_or(due);
-            }
+            let since = match &mut pacer {
+                Some(pacer) => {
+                    let count = |outcome: Outcome| outcome.count(&mut seen.tally);
+                    collect_during(pacer.next(each), &mut under_way, count).await?
+                }
+                None => Instant::now(),
+            };
             let unit = self.send_unit(&session, &queue, &mut bodies, since).await?;
-            put = put.saturating_add(each);
-            under_way.push_back(unit);
+            put = put.saturating_add(each.into());
+            under_way.push_back(Box::pin(unit.wait()));
         }
         for unit in under_way {
-            unit.wait(&mut seen.tally).await?;
+            unit.await.count(&mut seen.tally)?;
         }
         self.finish();
         session.close().await?;
@@ -298,15 +311,22 @@ impl Load {
         let mut seen = Seen::default();
         let mut settling: VecDeque<Answer<()>> = VecDeque::new();
         let mut arrivals = Vec::new();
+        // Where there are producers, they set the rate.
+        let mut pacer = self.pacer(index).filter(|_| self.gets_only);
         loop {
             let first = tokio::select! {
                 next = consumer.next() => next?,
                 () = self.over.cancelled() => break,
             };
+            if let Some(pacer) = &mut pacer {
+                pacer.next(1).await;
+            }
             arrivals.clear();
             arrivals.push(self.arrival(&mut seen, &first));
             let mut together = vec![first.delivery];
-            while let Some(next) = consumer.try_next()? {
+            while pacer.is_none()
+                && let Some(next) = consumer.try_next()?
+            {
                 arrivals.push(self.arrival(&mut seen, &next));
                 together.push(next.delivery);
             }
@@ -360,7 +380,11 @@ impl Load {
         let mut seen = Seen::default();
         let mut settling: VecDeque<Answer<()>> = VecDeque::new();
         let mut is_lost = false;
+        let mut pacer = self.pacer(index);
         while !is_lost && !self.is_over(seen.sent) {
+            if let Some(pacer) = &mut pacer {
+                pacer.next(1).await;
+            }
             let mut request = self.put_of(&self.queue(index), bodies.next());
             if let Some(descriptor) = request.message.as_mut().and_then(|m| m.descriptor.as_mut()) {
                 descriptor.message_type = ferrymq_types::MessageType::REQUEST.get();
@@ -431,12 +455,12 @@ impl Load {
                 && let (Some(oldest), Some(joined)) = (under_way.pop_front(), joining.pop_front())
             {
                 joined.wait().await?;
-                oldest.wait(&mut seen.tally).await?;
+                oldest.wait().await.count(&mut seen.tally)?;
             }
         }
         for (oldest, joined) in under_way.into_iter().zip(joining) {
             joined.wait().await?;
-            oldest.wait(&mut seen.tally).await?;
+            oldest.wait().await.count(&mut seen.tally)?;
         }
         requests.stop().await?;
         Ok(seen)

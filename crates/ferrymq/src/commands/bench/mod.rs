@@ -7,6 +7,7 @@ mod failover;
 mod floor;
 mod load;
 mod nodes;
+mod pacer;
 mod queues;
 mod refusals;
 mod relay;
