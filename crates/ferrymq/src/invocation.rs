@@ -159,16 +159,21 @@ impl Invocation {
                 Err(error) => error,
             };
             let left = patience.saturating_sub(started.elapsed() + DEADLINE_MARGIN);
-            if retry == Retry::No || !may_be_starting(&error) || left.is_zero() {
+            if retry == Retry::No || left.is_zero() {
+                return Err(error.into());
+            }
+            let tried = destination.options.route.to_string();
+            if destination.is_guess {
+                destination = self.destination(patience)?;
+            }
+            // `ferrymq dev` may have written its context, and started a TLS node, since the route was guessed.
+            if !may_be_starting(&error) && destination.options.route.to_string() == tried {
                 return Err(error.into());
             }
             if !said && self.output.is_text() && started.elapsed() > DEADLINE_MARGIN {
                 said = true;
                 self.output
                     .remark(&format!("waiting for the queue manager: {error}"));
-            }
-            if destination.is_guess {
-                destination = self.destination(patience)?;
             }
             let again = connect(destination.options.clone());
             let again = async {

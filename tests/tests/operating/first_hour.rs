@@ -1,6 +1,9 @@
 //! From nothing to a message through a TLS cluster.
 
 use std::fs;
+use std::io::Write as _;
+use std::net::TcpListener;
+use std::process::Stdio;
 
 use ferrymq_tests::command_line::{Dev, Home, check, json};
 
@@ -184,6 +187,31 @@ fn a_hand_made_cluster_is_warned_of_its_gaps() {
         "token 6",
     ] {
         assert!(out.contains(warning), "{warning}: {out}");
+    }
+}
+
+/// As in `ferrymq dev --nodes 3 & ferrymq put`, where the default address turns out to speak TLS.
+#[test]
+fn regression_a_command_follows_a_context_that_dev_writes_while_it_connects() {
+    /// The fatal alert with which a TLS server answers plain text.
+    const TLS_ALERT: [u8; 7] = [21, 3, 3, 0, 2, 2, 50];
+    for arguments in [
+        &["put", "DEV.QUEUE.1", "early"][..],
+        &["bench", "put", "--messages=1"],
+    ] {
+        let home = Home::new();
+        let guessed = TcpListener::bind("127.0.0.1:0").unwrap();
+        let url = format!("http://{}", guessed.local_addr().unwrap());
+        let contexts = home.directory.path().join(".config/ferrymq/contexts");
+        fs::create_dir_all(&contexts).unwrap();
+        fs::write(contexts.join("dev.toml"), format!("url = '{url}'")).unwrap();
+        let mut command = home.command(arguments);
+        command.stdout(Stdio::piped()).stderr(Stdio::piped());
+        let command = command.spawn().unwrap();
+        let (mut connection, _) = guessed.accept().unwrap();
+        let _dev = Dev::start(&home);
+        connection.write_all(&TLS_ALERT).unwrap();
+        check(&command.wait_with_output().unwrap(), 0);
     }
 }
 

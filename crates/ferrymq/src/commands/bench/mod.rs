@@ -105,7 +105,7 @@ fn judge(report: &Report) -> Result<(), Failure> {
 }
 
 async fn connect(invocation: &mut Invocation) -> Result<(Client, String), Failure> {
-    let connected = invocation.connect_active(Retry::No).await?;
+    let connected = invocation.connect_active(Retry::Yes).await?;
     let queue_manager = connected.queue_manager();
     Ok((connected.client, queue_manager))
 }
