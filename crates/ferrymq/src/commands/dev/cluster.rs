@@ -111,6 +111,7 @@ async fn supervise(
     let output = &mut invocation.output;
     if output.is_text() {
         for Node {
+            name,
             qmgr,
             address,
             pid,
@@ -119,7 +120,7 @@ async fn supervise(
         } in &*nodes
         {
             output.line(&format!(
-                "{qmgr} listens on {address} (TLS, pid {pid}, log {})",
+                "{qmgr} listens on {address} (TLS, {name}, pid {pid}, log {})",
                 log.display()
             ))?;
         }
@@ -146,6 +147,7 @@ async fn supervise(
 
 #[derive(Debug, Serialize)]
 struct Node {
+    name: String,
     qmgr: String,
     address: SocketAddr,
     pid: u32,
@@ -175,6 +177,7 @@ impl Node {
             Failure::System(format!("cannot start {}: {error}", settings.node.name))
         })?;
         Ok(Self {
+            name: settings.node.name.to_string(),
             qmgr: settings.node.qmgrs.join(","),
             address: settings.listen.mq,
             pid: process.id().unwrap_or_default(),
@@ -215,7 +218,7 @@ impl Node {
         let status = status.map_or_else(|error| error.to_string(), |status| status.to_string());
         format!(
             "{} stopped ({status}); restart it with: ferrymq serve --config {}",
-            self.qmgr,
+            self.name,
             shell_word(&self.config)
         )
     }
