@@ -1,10 +1,10 @@
 {{- with lookup "v1" "ConfigMap" .Release.Namespace (printf "%s-config" .Release.Name) }}
   {{- if ne (len .data) (int $.Values.nodes) }}
-    {{- fail (printf "nodes must stay %d: the chart cannot change the members of an installed cluster" (len .data)) }}
+    {{- fail (printf "nodes must stay %d (--reuse-values keeps it): the chart cannot change the members of an installed cluster" (len .data)) }}
   {{- end }}
   {{- $installed := dig "annotations" "ferrymq.dev/replicas" "1" .metadata }}
   {{- if ne (int $installed) (int $.Values.replicas) }}
-    {{- fail (printf "replicas must stay %s: change an installed queue manager with ALTER QMGR REPLICAS" $installed) }}
+    {{- fail (printf "replicas must stay %s (--reuse-values keeps it): change an installed queue manager with ALTER QMGR REPLICAS" $installed) }}
   {{- end }}
 {{- end }}
 {{- if gt (int .Values.replicas) (int .Values.nodes) }}
