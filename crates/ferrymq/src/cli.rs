@@ -492,7 +492,7 @@ pub(crate) struct GetArgs {
     /// Queue name
     #[arg(value_parser = parse::name::<QueueName>)]
     pub(crate) queue: QueueName,
-    /// Number of messages, or all
+    /// Number of messages, or all. In a pipe or file nothing separates their bodies, unless you use -o ndjson
     #[arg(long, value_name = "N|all", default_value = "1", value_parser = parse::Count::parse)]
     pub(crate) count: parse::Count,
     /// How long to wait for each message
