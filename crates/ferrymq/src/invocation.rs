@@ -166,11 +166,11 @@ impl Invocation {
             if destination.is_guess {
                 destination = self.destination(patience)?;
             }
-            // `ferrymq dev` may have written its context, and started a TLS node, since the route was guessed.
-            if !may_be_starting(&error) && destination.options.route.to_string() == tried {
+            if destination.options.route.to_string() != tried {
+                // `ferrymq dev` has written its context, so the error is about a route that no longer applies.
+            } else if !may_be_starting(&error) {
                 return Err(error.into());
-            }
-            if !said && self.output.is_text() && started.elapsed() > DEADLINE_MARGIN {
+            } else if !said && self.output.is_text() && started.elapsed() > DEADLINE_MARGIN {
                 said = true;
                 self.output
                     .remark(&format!("waiting for the queue manager: {error}"));

@@ -211,7 +211,8 @@ fn regression_a_command_follows_a_context_that_dev_writes_while_it_connects() {
         let (mut connection, _) = guessed.accept().unwrap();
         let _dev = Dev::start(&home);
         connection.write_all(&TLS_ALERT).unwrap();
-        check(&command.wait_with_output().unwrap(), 0);
+        let (_, remarks) = check(&command.wait_with_output().unwrap(), 0);
+        assert!(!remarks.contains("HTTP/2"), "{remarks}");
     }
 }
 
