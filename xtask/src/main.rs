@@ -186,7 +186,7 @@ fn execute(command: &str, options: &Options) -> Result<ExitCode, Outcome> {
     match command {
         "setup" => {}
         "demo" => {
-            let binary = suites::build_binary(&workspace)?;
+            let binary = suites::build_demo_binary(&workspace)?;
             return Ok(demo::run(&binary, options.story, options.keep));
         }
         "test" => {

@@ -1,6 +1,6 @@
 //! Building and testing.
 //!
-//! Every debug build selects the whole workspace with its tests' dependencies. Cargo unites features over what is
+//! Every build in the dev profile selects the whole workspace with its tests' dependencies. Cargo unites features over what is
 //! selected, so a step that selected less (`-p ferrymq`) would build many dependencies a second time.
 
 mod runner;
@@ -25,6 +25,12 @@ const BUILD_BINARY: &[&str] = &["build", "--workspace", "--bin", "ferrymq", "--e
 pub(crate) fn build_binary(workspace: &Workspace) -> Result<PathBuf, Outcome> {
     workspace.step(&mut workspace.cargo(BUILD_BINARY))?;
     built(workspace)
+}
+
+/// Builds `ferrymq` in the least time and answers where it is.
+pub(crate) fn build_demo_binary(workspace: &Workspace) -> Result<PathBuf, Outcome> {
+    workspace.step(&mut workspace.cargo(&["build", "--profile=demo", "--package", "ferrymq"]))?;
+    built_as(workspace, "demo")
 }
 
 /// Builds `ferrymq` as it is released and answers where it is.
