@@ -127,6 +127,11 @@ const CRATES: &[(&str, Layer, May)] = &[
         ]),
     ),
     (
+        "ferrymq-voter",
+        Layer::Edges,
+        May::Use(&["ferrymq-store", "ferrymq-journal"]),
+    ),
+    (
         "ferrymq-metadata",
         Layer::Edges,
         May::Use(&[
@@ -134,6 +139,7 @@ const CRATES: &[(&str, Layer, May)] = &[
             "ferrymq-objects",
             "ferrymq-store",
             "ferrymq-journal",
+            "ferrymq-voter",
             "ferrymq-transport",
             "ferrymq-proto",
         ]),
@@ -147,6 +153,7 @@ const CRATES: &[(&str, Layer, May)] = &[
             "ferrymq-store",
             "ferrymq-journal",
             "ferrymq-store-rocksdb",
+            "ferrymq-voter",
             "ferrymq-metadata",
         ]),
     ),
