@@ -28,7 +28,13 @@ const ADDED_RPCS: &[(&str, &[&str])] = &[
     ),
     (
         "ferrymq.admin.v1.rs",
-        &["preview_edit", "import_messages", "describe_log"],
+        &[
+            "list_copies",
+            "recover_from_copy",
+            "preview_edit",
+            "import_messages",
+            "describe_log",
+        ],
     ),
 ];
 

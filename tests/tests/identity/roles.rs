@@ -42,6 +42,8 @@ const TABLE: &[(&str, &str)] = &[
     ("Replication/ListReplicas", "ARDU"),
     ("Replication/SwitchActive", "A"),
     ("Replication/ForceRecovery", "A"),
+    ("Replication/ListCopies", "ARDU"),
+    ("Replication/RecoverFromCopy", "A"),
     ("Discovery/Locate", "ARDUN-"),
     ("Dlq/ListGroups", "ARDU"),
     ("Dlq/ReadMessage", "ARD"),

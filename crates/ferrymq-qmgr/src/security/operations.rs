@@ -161,6 +161,8 @@ operations! {
     ListReplicasRequest(r) => Operation::new("list-replicas", Display, &r.queue_manager);
     SwitchActiveRequest(r) => Operation::new("switch-active", Administer, &r.queue_manager).on(&r.node);
     ForceRecoveryRequest(r) => Operation::new("force-recovery", Administer, &r.queue_manager).on(&r.node);
+    ListCopiesRequest(r) => Operation::new("list-copies", Display, &r.queue_manager);
+    RecoverFromCopyRequest(r) => Operation::new("force-recovery", Administer, &r.queue_manager).on(&r.node).with(format!("discard_later_data={}", r.discard_later_data));
 
     GetStatusRequest(r) => Operation::new("get-status", Display, &r.queue_manager);
     ListSchedulesRequest(r) => Operation::new("list-schedules", Display, &r.queue_manager);
