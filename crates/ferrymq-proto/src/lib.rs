@@ -4,6 +4,7 @@
 
 pub mod convert;
 mod failure;
+mod hashing;
 mod job;
 mod message_row;
 mod properties;
