@@ -27,8 +27,13 @@ const ADDED_RPCS: &[(&str, &[&str])] = &[
         &["handshake", "get_channel_table", "resolve_unit_of_work"],
     ),
     (
+        "ferrymq.raft.v1.rs",
+        &["get_voter_report", "report_lost_entry"],
+    ),
+    (
         "ferrymq.admin.v1.rs",
         &[
+            "describe_backup",
             "list_copies",
             "recover_from_copy",
             "preview_edit",
