@@ -28,6 +28,7 @@ mod credentials;
 mod dlq;
 mod error;
 mod messaging;
+mod platform;
 mod replication;
 mod session;
 mod stream;

@@ -15,7 +15,7 @@ use ferrymq_tls::{ClientTls, PeerCertificate, PeerRole};
 use hyper_util::rt::TokioIo;
 use rustls::pki_types::ServerName;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-use tokio::net::{TcpSocket, TcpStream, UnixStream, lookup_host};
+use tokio::net::{TcpSocket, TcpStream, lookup_host};
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout, timeout_at};
 use tokio_rustls::TlsConnector;
@@ -175,7 +175,7 @@ impl Connection {
     ) -> Result<Self, ConnectError> {
         let name = format!("unix:{}", path.display());
         let opening = async {
-            let socket = UnixStream::connect(path)
+            let socket = crate::socket::connect_unix(path)
                 .await
                 .map_err(|error| ConnectError::from_io(&name, error, false))?;
             let address = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));

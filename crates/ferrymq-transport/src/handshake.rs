@@ -11,7 +11,9 @@ use tokio_rustls::LazyConfigAcceptor;
 
 use crate::error::{TlsFault, find_tls};
 use crate::listener::{ListenerSecurity, RefusalCause};
-use crate::peer::{OsCredentials, PeerInfo, Stream};
+#[cfg(unix)]
+use crate::peer::OsCredentials;
+use crate::peer::{PeerInfo, Stream};
 use crate::socket::Accepted;
 
 /// The first byte of every TLS connection: the content type `handshake`.
@@ -45,6 +47,7 @@ impl Handshake {
     ) -> Result<Box<dyn Stream>, RefusalCause> {
         let tcp = match accepted {
             Accepted::Tcp(tcp) => tcp,
+            #[cfg(unix)]
             Accepted::Unix(stream) => {
                 let peer = stream.peer_cred().map_err(RefusalCause::Io)?;
                 info.os_credentials = Some(OsCredentials {

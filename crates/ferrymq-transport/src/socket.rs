@@ -2,10 +2,13 @@
 
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+#[cfg(unix)]
 use std::os::unix::fs::{FileTypeExt, PermissionsExt};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
-use tokio::net::{TcpListener, TcpSocket, TcpStream, UnixListener, UnixSocket, UnixStream};
+use tokio::net::{TcpListener, TcpSocket, TcpStream};
+#[cfg(unix)]
+use tokio::net::{UnixListener, UnixSocket, UnixStream};
 
 use crate::limits::BACKLOG;
 
@@ -14,11 +17,13 @@ pub(crate) const UNIX_ADDRESS: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr:
 
 pub(crate) enum Socket {
     Tcp(TcpListener),
-    Unix(UnixListener, PathBuf),
+    #[cfg(unix)]
+    Unix(UnixListener, std::path::PathBuf),
 }
 
 pub(crate) enum Accepted {
     Tcp(TcpStream),
+    #[cfg(unix)]
     Unix(UnixStream),
 }
 
@@ -37,6 +42,12 @@ impl Socket {
         Ok((Self::Tcp(socket.listen(BACKLOG)?), address))
     }
 
+    #[cfg(not(unix))]
+    pub(crate) fn unix(_: &Path, _: u32) -> io::Result<Self> {
+        Err(no_unix_sockets())
+    }
+
+    #[cfg(unix)]
     pub(crate) fn unix(path: &Path, mode: u32) -> io::Result<Self> {
         remove_stale(path)?;
         let socket = UnixSocket::new_stream()?;
@@ -52,6 +63,7 @@ impl Socket {
                 let (stream, address) = listener.accept().await?;
                 Ok((Accepted::Tcp(stream), address))
             }
+            #[cfg(unix)]
             Self::Unix(listener, _) => {
                 Ok((Accepted::Unix(listener.accept().await?.0), UNIX_ADDRESS))
             }
@@ -59,6 +71,7 @@ impl Socket {
     }
 }
 
+#[cfg(unix)]
 impl Drop for Socket {
     fn drop(&mut self) {
         if let Self::Unix(_, path) = self
@@ -69,7 +82,26 @@ impl Drop for Socket {
     }
 }
 
+#[cfg(unix)]
+pub(crate) async fn connect_unix(path: &Path) -> io::Result<UnixStream> {
+    UnixStream::connect(path).await
+}
+
+#[cfg(not(unix))]
+pub(crate) async fn connect_unix(_: &Path) -> io::Result<TcpStream> {
+    Err(no_unix_sockets())
+}
+
+#[cfg(not(unix))]
+fn no_unix_sockets() -> io::Error {
+    io::Error::new(
+        io::ErrorKind::Unsupported,
+        "this platform has no Unix sockets; use a TCP address",
+    )
+}
+
 /// Removes the socket file that a killed process left behind.
+#[cfg(unix)]
 fn remove_stale(path: &Path) -> io::Result<()> {
     let Ok(metadata) = path.symlink_metadata() else {
         return Ok(());

@@ -1,9 +1,7 @@
 //! Loading a table from a file or a URL, and keeping the last good copy.
 
-use std::ffi::OsString;
 use std::fs::{self, File};
 use std::io::{self, Read, Write as _};
-use std::os::unix::ffi::OsStringExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
@@ -16,7 +14,7 @@ use ureq::tls::{Certificate, RootCerts, TlsConfig};
 use super::selection::{Selection, fnv1a};
 use super::{CCDT_BYTES_MAX, Ccdt, CcdtError, QueueManagerSelector};
 use crate::address::is_loopback;
-use crate::{ConnectionError, lock};
+use crate::{ConnectionError, lock, platform};
 
 /// The time limit for fetching a URL.
 const FETCH_TIMEOUT: Duration = Duration::from_secs(5);
@@ -78,7 +76,7 @@ enum Warning {
 
 impl LoadedCcdt {
     fn parse(bytes: Vec<u8>) -> Result<Self, CcdtError> {
-        let host = nix::unistd::gethostname().unwrap_or_default();
+        let host = platform::host_name().unwrap_or_default();
         let selection = Selection::new(&host.to_string_lossy(), rand::random());
         Ok(Self {
             table: Arc::new(Ccdt::parse(&bytes)?),
@@ -153,7 +151,7 @@ impl CcdtSource {
                     .strip_prefix("//localhost")
                     .filter(|path| path.starts_with('/'));
                 let path = local.or(rest.strip_prefix("//")).unwrap_or(rest);
-                Ok(Self::file(OsString::from_vec(
+                Ok(Self::file(platform::path_from_bytes(
                     percent_encoding::percent_decode_str(path).collect(),
                 )))
             }
