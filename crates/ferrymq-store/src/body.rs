@@ -337,6 +337,12 @@ pub fn stored_body_bytes(first_row: &[u8]) -> usize {
     HEADER_BYTES.saturating_add(length as usize)
 }
 
+/// The checksum of a stored body, from its first row.
+pub(crate) fn stored_checksum(first_row: &[u8]) -> Option<u64> {
+    let checksum = first_row.get(4..)?.first_chunk()?;
+    Some(u64::from_le_bytes(*checksum))
+}
+
 struct Head {
     length: usize,
     checksum: u64,

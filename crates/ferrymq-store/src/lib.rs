@@ -11,6 +11,7 @@ mod changes;
 mod checkpoint;
 pub mod conformance;
 mod crash_point;
+mod digests;
 mod error;
 mod gate;
 mod join;
@@ -26,6 +27,7 @@ pub use checkpoint::{CheckpointDone, CheckpointJob};
 pub use crash_point::{
     CRASH_POINTS, FAULT_POINTS, crash_point, crash_points, fault_point, register_crash_points,
 };
+pub use digests::RowDigests;
 pub use error::{Finding, StoreError};
 pub use gate::ReplyGate;
 pub use join::{Job, Opened, Pressure, QueueManagerStore, StoreOptions, body_bytes};

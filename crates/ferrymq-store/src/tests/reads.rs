@@ -10,7 +10,7 @@ use super::InMemory;
 use crate::body::{Places, read_adjacent};
 use crate::conformance::{Harness, message};
 use crate::overlay::BodyPlace;
-use crate::{LogRead, Place, RowKey, StoreError};
+use crate::{LogRead, Place, RowKey, StoreError, Table};
 
 /// Records the length of each read. Incarnation 0 is recycled.
 #[derive(Debug, Clone, Default)]
@@ -110,4 +110,53 @@ fn a_batch_finds_messages_in_the_rows_under_a_checkpoint_and_in_the_log() {
     let found = reader.fetch_many(queue, &sequences).unwrap();
     assert_eq!(found.iter().flatten().count(), 11);
     assert_eq!(found, sequences.map(|s| reader.fetch(queue, s).unwrap()));
+}
+
+#[test]
+fn digests_do_not_depend_on_checkpoints() {
+    let digests = |checkpoints: &[u64]| {
+        let mut harness = Harness::new(InMemory::default());
+        for round in 0..4 {
+            let numbers = round * 700 + 1..=(round + 1) * 700;
+            let body = |n: u64| {
+                vec![
+                    7;
+                    if n == 5 {
+                        300_000
+                    } else {
+                        usize::from(n.to_le_bytes()[0] % 9)
+                    }
+                ]
+            };
+            harness.append_all(numbers.map(|n| message(1, n, body(n))).collect());
+            let consumed = round * 300 + 7;
+            harness.append(vec![
+                Change::DeleteMessage {
+                    queue: ObjectId::new(1),
+                    sequence: Sequence::new(consumed),
+                },
+                Change::DeleteBody {
+                    id: BodyId::new(consumed),
+                },
+            ]);
+            if checkpoints.contains(&round) {
+                harness.checkpoint();
+            }
+        }
+        [Table::Messages, Table::Bodies].map(|table| {
+            let (mut rows, mut from) = (Vec::new(), Some(RowKey::EMPTY));
+            while let Some(key) = from {
+                let range = harness.store.reader().digests(table, &key).unwrap();
+                assert!(range.rows.len() <= 2048);
+                rows.extend(range.rows);
+                from = range.next;
+            }
+            assert_eq!(rows.len(), 4 * 699);
+            rows
+        })
+    };
+    let in_the_log = digests(&[]);
+    for checkpoints in [&[0][..], &[1], &[0, 2], &[3]] {
+        assert!(digests(checkpoints) == in_the_log, "{checkpoints:?}");
+    }
 }
