@@ -26,6 +26,7 @@ const ADDED_RPCS: &[(&str, &[&str])] = &[
         "ferrymq.v1.rs",
         &["handshake", "get_channel_table", "resolve_unit_of_work"],
     ),
+    ("ferrymq.replica.v1.rs", &["inspect", "digest_rows"]),
     (
         "ferrymq.raft.v1.rs",
         &["get_voter_report", "report_lost_entry"],

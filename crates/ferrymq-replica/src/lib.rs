@@ -14,9 +14,9 @@ mod types;
 pub use command::Command;
 pub use fence::{AppliedState, Fence, Verdict};
 pub use group::{
-    ELECTION_TIMEOUT, ELECTION_TIMEOUT_RANGE, Ended, Event, GroupStatus, Leadership, MemberStatus,
-    PeerService, Proposer, Replica, ReplicaConfig, ReplicaError, ReplicaServer, Replicas, Role,
-    Start, Survey, Transport,
+    CopyStatus, ELECTION_TIMEOUT, ELECTION_TIMEOUT_RANGE, Ended, Event, GroupStatus, Leadership,
+    MemberStatus, PeerService, Proposer, Replica, ReplicaConfig, ReplicaError, ReplicaServer,
+    Replicas, Role, Start, Survey, Transport,
 };
 pub use storage::{
     ReplicaOptions, ReplicaReader, ReplicaStore, StoreHealth, StoreKind, StoredReplica, inspect,

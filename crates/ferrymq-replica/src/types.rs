@@ -12,6 +12,7 @@ use prost::Message as _;
 
 use ferrymq_proto::storage::FormatError;
 use ferrymq_proto::storage_v1 as pb;
+use ferrymq_voter::LogPoint;
 
 use crate::{AppliedState, Command};
 
@@ -67,6 +68,10 @@ pub(crate) fn log_id_to_proto(id: &LogId) -> pb::RaftLogId {
 
 pub(crate) fn log_id_from_proto(id: &pb::RaftLogId) -> LogId {
     LogId::new_term_index(id.term, id.index)
+}
+
+pub(crate) fn log_point(id: LogId) -> LogPoint {
+    LogPoint::new(id.leader_id.term, id.index)
 }
 
 pub(crate) fn vote_to_proto(vote: &Vote) -> pb::RaftVote {

@@ -4,6 +4,7 @@ mod catch_up;
 mod channels;
 mod clients;
 mod conversion;
+mod divergence;
 mod failover;
 mod manual;
 mod repair;

@@ -1,6 +1,6 @@
 //! What a leader has learned from its calls to other replicas, beyond what openraft tracks.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Mutex;
 
 use openraft::raft::StreamAppendError;
@@ -21,6 +21,10 @@ struct Contact {
     /// The leader's term and the highest index acknowledged in it.
     acknowledged: Option<(u64, u64)>,
     reverted: bool,
+    /// How its stored contents differ from those of a majority.
+    diverged: Option<String>,
+    /// Its stored contents differ from the leader's, and no majority has decided which are right.
+    is_disputed: bool,
     /// Snapshots installed since the replica last was in sync or a transfer failed.
     snapshots: u32,
     problem: Option<String>,
@@ -54,14 +58,47 @@ impl Contacts {
             if contact.reverted {
                 return Err(REVERTED.to_owned());
             }
-            Ok(())
+            contact.diverged.clone().map_or(Ok(()), Err)
         })
     }
 
-    pub(super) fn reverted(&self) -> Vec<u64> {
+    /// The replicas whose responses no longer count.
+    pub(super) fn rejected(&self) -> Vec<u64> {
         let contacts = lock(&self.0);
-        let reverted = contacts.iter().filter(|(_, contact)| contact.reverted);
-        reverted.map(|(replica, _)| *replica).collect()
+        let rejected = contacts
+            .iter()
+            .filter(|(_, contact)| contact.reverted || contact.diverged.is_some());
+        rejected.map(|(replica, _)| *replica).collect()
+    }
+
+    pub(super) fn set_diverged(&self, replica: u64, cause: String) {
+        self.with(replica, |contact| contact.diverged = Some(cause));
+    }
+
+    pub(super) fn diverged(&self) -> Vec<(u64, String)> {
+        let contacts = lock(&self.0);
+        let causes = contacts
+            .iter()
+            .map(|(replica, contact)| Some((*replica, contact.diverged.clone()?)));
+        causes.flatten().collect()
+    }
+
+    pub(super) fn set_disputed(&self, replicas: &BTreeSet<u64>) {
+        for (replica, contact) in lock(&self.0).iter_mut() {
+            contact.is_disputed = replicas.contains(replica);
+        }
+    }
+
+    pub(super) fn is_disputed(&self, replica: u64) -> bool {
+        self.with(replica, |contact| contact.is_disputed)
+    }
+
+    /// Why the replica's acknowledgements are worthless.
+    pub(super) fn rejection(&self, replica: u64) -> Option<String> {
+        self.with(replica, |contact| {
+            let reverted = contact.reverted.then(|| REVERTED.to_owned());
+            contact.diverged.clone().or(reverted)
+        })
     }
 
     pub(super) fn problem(&self, replica: u64) -> Option<String> {
@@ -111,7 +148,7 @@ mod tests {
         assert!(contacts.check(7, 3, &conflict(9)).is_ok());
         assert!(contacts.check(7, 1, &conflict(10)).is_err());
         assert!(contacts.check(7, 1, &matched).is_err());
-        assert_eq!(contacts.reverted(), [7]);
+        assert_eq!(contacts.rejected(), [7]);
     }
 
     #[test]

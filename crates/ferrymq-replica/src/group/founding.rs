@@ -96,6 +96,9 @@ pub(super) async fn prepare(
         log.blocking_append(entries)
             .await
             .map_err(io::Error::other)?;
+        if start == Start::Force {
+            store.trust().await?;
+        }
         ferrymq_store::crash_point("replica.before_founding_vote");
     }
     // The vote comes last: a crash before it is repaired here, whereas a vote alone would be a group without members.

@@ -16,6 +16,7 @@ use ferrymq_metadata::{Connecting, Metadata};
 use ferrymq_proto::replica_v1 as pb;
 use ferrymq_proto::replica_v1::replica_service_client::ReplicaServiceClient;
 
+use super::answer::Answer;
 use super::error::with_causes;
 use super::lock;
 use super::wire::{Address, MESSAGE_BYTES_MAX};
@@ -178,19 +179,37 @@ impl Links {
         Arc::clone(link.or_insert_with(|| Arc::new(self.dedicated(node))))
     }
 
-    /// Asks `node` about its replica of `qmgr`.
-    pub(super) async fn describe(
+    /// Asks `node` about its replica of `qmgr`, and for its checksum of the entries below `end`.
+    pub(super) async fn inspect(
         &self,
         qmgr: &str,
         node: u64,
-    ) -> Result<pb::DescribeResponse, String> {
-        self.control(node)
-            .call(
-                &Address::any_replica(qmgr),
-                DESCRIBE_TIMEOUT,
-                pb::DescribeRequest {},
-                |mut client, request| async move { client.describe(request).await },
-            )
+        end: Option<u64>,
+    ) -> Result<Answer, String> {
+        let (link, address) = (self.control(node), Address::any_replica(qmgr));
+        let request = pb::InspectRequest { end };
+        link.call(&address, DESCRIBE_TIMEOUT, request, inspect)
             .await
+    }
+}
+
+/// Falls back to the call that older releases have.
+async fn inspect(
+    mut client: ReplicaServiceClient<Channel>,
+    request: Request<pb::InspectRequest>,
+) -> Result<Response<Answer>, Status> {
+    let headers = request.metadata().clone();
+    match client.inspect(request).await {
+        Err(status) if status.code() == Code::Unimplemented => {
+            let request = Request::from_parts(headers, Extensions::new(), pb::DescribeRequest {});
+            Ok(client.describe(request).await?.map(|description| Answer {
+                description,
+                state: None,
+            }))
+        }
+        response => Ok(response?.map(|response| Answer {
+            description: response.description.unwrap_or_default(),
+            state: response.state,
+        })),
     }
 }

@@ -6,7 +6,10 @@
 //! The definitions only name the wanted nodes. Each of them runs a replica, on an empty store if it has none. The leader polls them,
 //! adds the replicas that it finds as learners and makes them voters. Conversion, replacement and repair all work this way.
 
+mod agreement;
+mod answer;
 mod append;
+mod comparison;
 mod config;
 mod contacts;
 mod error;
@@ -16,6 +19,7 @@ mod membership;
 mod monitor;
 mod network;
 mod proposer;
+mod recovery;
 mod registry;
 mod replica;
 mod service;
@@ -36,7 +40,7 @@ pub use proposer::{Event, Leadership, Proposer};
 pub use registry::{Replicas, Survey};
 pub use replica::Replica;
 pub use service::{PeerService, ReplicaServer};
-pub use status::{GroupStatus, MemberStatus, Role};
+pub use status::{CopyStatus, GroupStatus, MemberStatus, Role};
 
 use crate::storage::StateMachine;
 use crate::types::TypeConfig;

@@ -13,12 +13,14 @@ use tokio::time::{Instant, MissedTickBehavior};
 
 use ferrymq_proto::replica_v1 as pb;
 
-use super::Metrics;
+use super::answer::Answer;
 use super::error::Ended;
 use super::membership::Change;
+use super::recovery::{Recovery, raise_term};
 use super::replica::Replica;
 use super::status::GroupStatus;
 use super::view::{Polled, View};
+use super::{Metrics, comparison};
 use crate::types::{LogId, ReplicaNode};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
@@ -26,7 +28,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(250);
 const LAG_MAX: Duration = Duration::from_secs(1);
 
 type Failure = Box<dyn Error + Send + Sync>;
-type Poll<'a> = BoxFuture<'a, (u64, Result<pb::DescribeResponse, String>)>;
+type Poll<'a> = BoxFuture<'a, (u64, Result<Answer, String>)>;
 
 /// Runs until the replica must end.
 pub(super) async fn run(replica: &Replica) -> Ended {
@@ -38,13 +40,23 @@ pub(super) async fn run(replica: &Replica) -> Ended {
         change: FuturesUnordered::new(),
         commits: VecDeque::new(),
         has_polled_all: false,
+        recovery: Recovery::default(),
+        reviewed_at: Instant::now(),
+        leader_seen_at: Instant::now(),
     };
-    tokio::select! {
+    let ended = tokio::select! {
         biased;
         () = replica.stopping().cancelled() => Ended::Shutdown,
         ended = monitor.run() => ended,
         Err(error) = follow_purges(replica) => Ended::Failed(error.to_string()),
+        never = Box::pin(comparison::run(replica)) => match never {},
+    };
+    let store = &replica.local().store;
+    if store.divergence().is_some() {
+        // A store that cannot write has logged that, and the others find the difference again.
+        drop(store.save_divergence().await);
     }
+    ended
 }
 
 struct Monitor<'a> {
@@ -58,6 +70,9 @@ struct Monitor<'a> {
     /// Samples of the committed log id during the last [`LAG_MAX`].
     commits: VecDeque<(Instant, Option<LogId>)>,
     has_polled_all: bool,
+    recovery: Recovery,
+    reviewed_at: Instant,
+    leader_seen_at: Instant,
 }
 
 impl Monitor<'_> {
@@ -73,6 +88,9 @@ impl Monitor<'_> {
                 Some(()) = self.change.next() => false,
                 Some((node, result)) = self.polls.next() => {
                     self.polling.remove(&node);
+                    if let Ok(answer) = &result {
+                        compare_checksums(self.replica, node, answer);
+                    }
                     self.polled.insert(node, result);
                     false
                 }
@@ -94,9 +112,20 @@ impl Monitor<'_> {
         if let Some(cause) = local.store.health().failure.or(fatal) {
             return Err(Ended::Failed(cause));
         }
+        let elapsed = std::mem::replace(&mut self.reviewed_at, Instant::now()).elapsed();
+        let term = self
+            .recovery
+            .review(replica, (&metrics, &self.polled), elapsed);
+        if let Some(term) = term.filter(|_| self.change.is_empty()) {
+            self.change.push(raise_term(replica, term).boxed());
+        }
         let sync_mark = self.sync_mark(&metrics);
         let view = View::new(replica, &metrics, &self.polled, sync_mark);
-        if let Some(ended) = view.verdict() {
+        if let Some(cause) = view.divergence() {
+            local.store.report_divergence(cause);
+        }
+        let diverged = local.store.divergence().map(Ended::Outdated);
+        if let Some(ended) = diverged.or_else(|| view.verdict()) {
             return Err(ended);
         }
         let (previous, mut status) = (replica.status(), view.status());
@@ -109,6 +138,11 @@ impl Monitor<'_> {
                 delete_snapshot_files(replica);
             }
         }
+        if status.quorum {
+            self.leader_seen_at = Instant::now();
+        }
+        let defers = self.leader_seen_at.elapsed() < local.config.silence_max() * 2
+            && view.has_better_candidate();
         replica.publish(status, view.space_problem());
         if self.change.is_empty()
             && let Some(change) = view.next_change()
@@ -119,16 +153,17 @@ impl Monitor<'_> {
         let mut others = view.nodes();
         others.remove(&local.node);
         self.polled.retain(|node, _| others.contains(node));
+        let members = metrics.membership_config.membership();
+        local.agreement.retain(|id| members.get_node(&id).is_some());
         // Replicas that return after a forced recovery must learn of it before they elect a leader among themselves.
         self.has_polled_all |= self.polled.len() == others.len();
-        replica
-            .raft()
-            .runtime_config()
-            .elect(self.has_polled_all && replica.is_electable());
+        replica.raft().runtime_config().elect(
+            self.has_polled_all && replica.is_electable() && !replica.is_barred() && !defers,
+        );
         for node in others {
             if poll && self.polling.insert(node) {
                 self.polls
-                    .push(async move { (node, local.describe(node).await) }.boxed());
+                    .push(async move { (node, local.inspect(node).await) }.boxed());
             }
         }
         Ok(())
@@ -139,6 +174,35 @@ impl Monitor<'_> {
         self.commits
             .push_back((Instant::now(), metrics.local_committed));
         self.commits.front()?.1
+    }
+}
+
+fn compare_checksums(replica: &Replica, node: u64, answer: &Answer) {
+    let (local, other) = (replica.local(), &answer.description);
+    let Some(state) = answer
+        .state
+        .as_ref()
+        .filter(|_| other.group == local.group.get() && other.group != 0)
+    else {
+        return;
+    };
+    let compare = |checksum: Option<pb::Checksum>| {
+        Some((
+            checksum?.end,
+            local.store.checksums().compare(checksum?.into())?,
+        ))
+    };
+    if let Some((end, is_equal)) = compare(state.latest).or_else(|| compare(state.requested))
+        && local.agreement.record(other.replica, end, is_equal)
+    {
+        let (qmgr, node) = (&local.config.qmgr, local.names.of(node));
+        tracing::error!(
+            id = "FMQ9830E",
+            qmgr,
+            node,
+            end,
+            "this replica and that of another node have applied different entries; they stop working together until a majority shows which must be rebuilt"
+        );
     }
 }
 

@@ -148,6 +148,19 @@ impl Peer {
         error
     }
 
+    pub(super) async fn digest_rows(
+        &self,
+        message: pb::DigestRowsRequest,
+    ) -> Result<pb::DigestRowsResponse, String> {
+        let call = self.bulk.call(
+            &self.address,
+            self.local.config.stall_max(),
+            message,
+            |mut client, request| async move { client.digest_rows(request).await },
+        );
+        call.await
+    }
+
     pub(super) async fn fetch_body(&self, body: u64) -> Result<Vec<u8>, String> {
         let timeout = self.local.config.stall_max();
         let message = pb::FetchBodyRequest { body };

@@ -7,8 +7,9 @@ use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 
 use ferrymq_metadata::Metadata;
-use ferrymq_proto::replica_v1 as pb;
 
+use super::agreement::Agreement;
+use super::answer::Answer;
 use super::config::ReplicaConfig;
 use super::contacts::Contacts;
 use super::error::ReplicaError;
@@ -16,7 +17,7 @@ use super::founding::{self, Start};
 use super::link::{Links, Transport};
 use super::replica::{Local, Replica};
 use super::service::{self, ReplicaServer};
-use super::status::GroupStatus;
+use super::status::{CopyStatus, GroupStatus};
 use super::{lock, monitor};
 use crate::ReplicaStore;
 
@@ -97,7 +98,7 @@ impl Replicas {
         if start == Start::Force {
             let mut answers = self.ask_others(&qmgr, &config.wanted);
             while let Some(answer) = answers.next().await {
-                superseded = superseded.max(answer.map_or(0, |other| other.group));
+                superseded = superseded.max(answer.map_or(0, |other| other.description.group));
             }
         }
         let group = founding::prepare(&store, node, start, superseded).await;
@@ -109,6 +110,7 @@ impl Replicas {
             links: Arc::clone(&self.links),
             names: self.names.clone(),
             contacts: Contacts::default(),
+            agreement: Agreement::default(),
         };
         let replica = Box::pin(Replica::new(local, raft_config)).await?;
         lock(&self.running).insert(qmgr.clone(), replica.clone());
@@ -127,7 +129,7 @@ impl Replicas {
         let mut answers = self.ask_others(qmgr, nodes);
         while let Some(answer) = answers.next().await {
             match answer {
-                Ok(other) if other.group != 0 => return Survey::Exists,
+                Ok(other) if other.description.group != 0 => return Survey::Exists,
                 Ok(_) => {}
                 Err(problem) => survey = Survey::Unknown(problem),
             }
@@ -142,7 +144,7 @@ impl Replicas {
         while !best.as_ref().is_some_and(GroupStatus::is_from_leader)
             && let Some(answer) = answers.next().await
         {
-            if let Ok(status) = answer.as_ref().map(GroupStatus::of)
+            if let Ok(status) = answer.as_ref().map(Answer::status)
                 && (status.is_from_leader()
                     || best.as_ref().is_none_or(|best| best.epoch < status.epoch))
             {
@@ -152,11 +154,24 @@ impl Replicas {
         best
     }
 
+    /// The copies of those of `nodes` that run a replica and answer now, by node id.
+    pub async fn copies(&self, qmgr: &str, nodes: &[u64]) -> BTreeMap<u64, CopyStatus> {
+        let mut members = Vec::from_iter(self.get(qmgr).map(|replica| replica.own_status()));
+        let mut answers = self.ask_others(qmgr, nodes);
+        while let Some(answer) = answers.next().await {
+            members.extend(answer.ok().as_ref().map(Answer::own));
+        }
+        let copies = members.into_iter();
+        copies
+            .filter_map(|member| Some((member.node, member.copy?)))
+            .collect()
+    }
+
     fn ask_others(
         &self,
         qmgr: &str,
         nodes: &[u64],
-    ) -> FuturesUnordered<impl Future<Output = Result<pb::DescribeResponse, String>> + use<>> {
+    ) -> FuturesUnordered<impl Future<Output = Result<Answer, String>> + use<>> {
         let calls = FuturesUnordered::new();
         for &node in nodes
             .iter()
@@ -165,7 +180,7 @@ impl Replicas {
             let (links, qmgr) = (Arc::clone(&self.links), qmgr.to_owned());
             let names = self.names.clone();
             calls.push(async move {
-                let answer = links.describe(&qmgr, node).await;
+                let answer = links.inspect(&qmgr, node, None).await;
                 answer.map_err(|problem| format!("node {}: {problem}", names.of(node)))
             });
         }

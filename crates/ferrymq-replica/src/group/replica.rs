@@ -14,9 +14,10 @@ use tokio::sync::{Notify, watch};
 use tokio::time::{Instant, timeout};
 use tokio_util::sync::CancellationToken;
 
-use ferrymq_proto::replica_v1 as pb;
 use ferrymq_types::BodyId;
 
+use super::agreement::Agreement;
+use super::answer::Answer;
 use super::config::ReplicaConfig;
 use super::contacts::Contacts;
 use super::error::{Ended, ReplicaError};
@@ -40,16 +41,21 @@ pub(super) struct Local {
     pub(super) links: Arc<Links>,
     pub(super) names: NodeNames,
     pub(super) contacts: Contacts,
+    pub(super) agreement: Agreement,
 }
 
 impl Local {
     /// Asks `node` about its replica of this queue manager.
-    pub(super) async fn describe(&self, node: u64) -> Result<pb::DescribeResponse, String> {
-        let description = self.links.describe(&self.config.qmgr, node).await?;
-        if description.qmgr_id != self.config.qmgr_id {
+    pub(super) async fn inspect(&self, node: u64) -> Result<Answer, String> {
+        let end = self.store.checksums().latest().end;
+        let answer = self
+            .links
+            .inspect(&self.config.qmgr, node, Some(end))
+            .await?;
+        if answer.description.qmgr_id != self.config.qmgr_id {
             return Err("its node has another queue manager of this name".to_owned());
         }
-        Ok(description)
+        Ok(answer)
     }
 }
 
@@ -63,6 +69,9 @@ struct Inner {
     incoming: Arc<tokio::sync::Mutex<Incoming>>,
     wanted: Mutex<BTreeSet<u64>>,
     electable: AtomicBool,
+    obstacle: Mutex<Option<String>>,
+    /// The names of the nodes that its recovery waits for.
+    awaited: Mutex<String>,
     /// The highest term in which a leader has called, and when it last did.
     leader_contact: Mutex<Option<(u64, Instant)>>,
     /// Ends the current [`Leadership`].
@@ -99,6 +108,8 @@ impl Replica {
             incoming: Arc::new(incoming.into()),
             wanted: Mutex::new(local.config.wanted.iter().copied().collect()),
             electable: AtomicBool::new(true),
+            obstacle: Mutex::default(),
+            awaited: Mutex::default(),
             leader_contact: Mutex::default(),
             leadership: Mutex::default(),
             status: watch::Sender::new(GroupStatus {
@@ -123,6 +134,12 @@ impl Replica {
     pub fn set_electable(&self, electable: bool) {
         self.0.electable.store(electable, Ordering::Relaxed);
         self.0.changed.notify_one();
+    }
+
+    /// Sets why this node could not run the queue manager now. The replica then accepts no transfer, and stands for election only
+    /// as a last resort. It votes either way.
+    pub fn set_obstacle(&self, obstacle: Option<String>) {
+        *lock(&self.0.obstacle) = obstacle;
     }
 
     /// The group's state as this replica knows it.
@@ -197,7 +214,8 @@ impl Replica {
                 continue;
             }
             candidates.push(async move {
-                let other = self.local().describe(node).await.ok();
+                let other = self.local().inspect(node).await.ok();
+                let other = other.map(|other| other.description);
                 other.filter(|other| other.replica == replica && other.electable)?;
                 let has_log = |metrics: &Metrics| {
                     let matched = metrics
@@ -283,29 +301,26 @@ impl Replica {
         self.0.ended.send_replace(Some(ended));
     }
 
-    pub(super) fn description(&self) -> pb::DescribeResponse {
-        let local = self.local();
-        let health = local.store.health();
-        let mut status = self.status();
-        // A follower's status is the leader's, but only it knows the state of its own store.
-        if let Some(own) = status
-            .members
-            .iter_mut()
-            .find(|member| member.node == local.node)
-        {
-            own.problem = health.damage.clone().or_else(|| health.problem.clone());
-        }
-        pb::DescribeResponse {
-            qmgr_id: local.config.qmgr_id.clone(),
-            replica: self.id(),
-            group: local.group.get(),
-            term: self.metrics().current_term,
-            electable: self.is_electable() && health.damage.is_none(),
-            client_address: local.config.client_address.clone(),
-            status: Some(status.into_proto()),
-            reverted: local.contacts.reverted(),
-            space_problem: health.problem,
-        }
+    /// Ends this replica, and keeps it out of its group until it is rebuilt.
+    pub(super) fn diverge(&self, cause: String) {
+        self.local().store.report_divergence(cause);
+        self.0.changed.notify_one();
+    }
+
+    pub(super) fn obstacle(&self) -> Option<String> {
+        lock(&self.0.obstacle).clone()
+    }
+
+    pub(super) fn set_awaited(&self, nodes: String) {
+        *lock(&self.0.awaited) = nodes;
+    }
+
+    pub(super) fn recovery_problem(&self) -> Option<String> {
+        let cause = self.local().store.voter().recovery()?;
+        Some(match lock(&self.0.awaited).as_str() {
+            "" => format!("it is catching up, because {cause}"),
+            nodes => format!("it may have lost entries, because {cause}, and waits for {nodes}"),
+        })
     }
 
     pub(super) fn publish(&self, status: GroupStatus, space_problem: Option<String>) {

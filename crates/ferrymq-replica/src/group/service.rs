@@ -14,6 +14,7 @@ use ferrymq_proto::{raft_v1, replica_v1 as pb};
 use ferrymq_store::Pressure;
 use ferrymq_types::BodyId;
 
+use super::comparison;
 use super::error::with_causes;
 use super::registry::Replicas;
 use super::replica::Replica;
@@ -22,7 +23,7 @@ use super::wire::{
     Address, Append, CHUNK_BYTES, MESSAGE_BYTES_MAX, append_from_proto, appended_to_proto, invalid,
     required_vote,
 };
-use crate::types::{Vote, log_id_from_proto, log_id_to_proto, vote_to_proto};
+use crate::types::{LogId, Vote, log_id_from_proto, log_id_to_proto, vote_to_proto};
 
 /// Routes calls from other nodes to this node's replicas.
 #[derive(Debug)]
@@ -81,6 +82,14 @@ fn append_delay(pressure: Pressure, bytes: usize) -> Option<Duration> {
     (seconds >= 0.001).then(|| Duration::from_secs_f64(seconds.min(1.0)))
 }
 
+/// The entries of the leader's log that a request names.
+fn log_ids(request: &Append) -> impl Iterator<Item = LogId> {
+    let entries = request.entries.iter().map(|entry| entry.log_id);
+    entries
+        .chain(request.prev_log_id)
+        .chain(request.leader_commit)
+}
+
 /// The next request of a stream, once the store has room for it: any storage error would stop Raft.
 async fn next_append(
     replica: &Replica,
@@ -94,6 +103,9 @@ async fn next_append(
     }
     match append_from_proto(message) {
         Ok(request) => {
+            replica
+                .check_leader(&request.vote, log_ids(&request))
+                .ok()?;
             if !request.entries.is_empty() {
                 // The leader gives the stream up after this time and opens another.
                 let room =
@@ -121,6 +133,8 @@ async fn install(replica: Replica, transfer: u64, vote: Vote) -> Result<Vote, St
         blocking(move || incoming.check_complete(transfer).map(|()| incoming)).await?;
     match replica.local().store.received_snapshot().await {
         Ok(snapshot) => {
+            let checked = replica.check_leader(&vote, snapshot.meta.last_log_id);
+            checked.map_err(|refusal| refusal.message().to_owned())?;
             let installed = replica.raft().install_full_snapshot(vote, snapshot).await;
             Ok(installed.map_err(|e| e.to_string())?.vote)
         }
@@ -168,6 +182,7 @@ impl ReplicaService for PeerService {
         let (replica, message) = self.admit(request).await?;
         let request = message.request.filter(|request| request.entries.is_empty());
         let request = append_from_proto(request.ok_or_else(|| invalid("request"))?)?;
+        replica.check_leader(&request.vote, log_ids(&request))?;
         replica.note_leader_contact(&request.vote);
         let mut results = pin!(replica.raft().stream_append(stream::iter([request])));
         let result = results.next().await.ok_or_else(|| stopped("shut down"))?;
@@ -186,6 +201,7 @@ impl ReplicaService for PeerService {
             last_log_id: request.last.as_ref().map(log_id_from_proto),
             leadership_transfer: request.leadership_transfer,
         };
+        replica.check_candidate(&request.vote, request.last_log_id)?;
         let response = if message.pre_vote {
             replica.raft().pre_vote(request).await
         } else {
@@ -206,6 +222,9 @@ impl ReplicaService for PeerService {
         request: Request<pb::TransferLeaderRequest>,
     ) -> Result<Response<pb::TransferLeaderResponse>, Status> {
         let (replica, message) = self.admit(request).await?;
+        if message.to == replica.id() && replica.is_barred() {
+            return Err(Status::aborted("it may not take over"));
+        }
         let request = openraft::raft::TransferLeaderRequest::new(
             required_vote(message.from)?,
             message.to,
@@ -262,7 +281,26 @@ impl ReplicaService for PeerService {
         request: Request<pb::DescribeRequest>,
     ) -> Result<Response<pb::DescribeResponse>, Status> {
         let (replica, ..) = self.find(request).await?;
-        Ok(Response::new(replica.description()))
+        Ok(Response::new(
+            replica.answer(None).description.unwrap_or_default(),
+        ))
+    }
+
+    async fn inspect(
+        &self,
+        request: Request<pb::InspectRequest>,
+    ) -> Result<Response<pb::InspectResponse>, Status> {
+        let (replica, _, message) = self.find(request).await?;
+        Ok(Response::new(replica.answer(message.end)))
+    }
+
+    async fn digest_rows(
+        &self,
+        request: Request<pb::DigestRowsRequest>,
+    ) -> Result<Response<pb::DigestRowsResponse>, Status> {
+        let (replica, message) = self.admit(request).await?;
+        let digests = comparison::answer(&replica, message).await;
+        digests.map(Response::new).map_err(Status::aborted)
     }
 
     async fn fetch_body(

@@ -43,7 +43,7 @@ pub(super) async fn send(
 ) -> Result<Vote, String> {
     let (local, term) = (&peer.local, vote.leader_id.term);
     // A checkpoint is too costly to repeat for a replica that is down.
-    if local.describe(peer.node).await?.replica != peer.address.replica {
+    if local.inspect(peer.node).await?.description.replica != peer.address.replica {
         return Err("its node has a new replica".to_owned());
     }
     let files = snapshot

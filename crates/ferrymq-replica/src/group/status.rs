@@ -32,7 +32,7 @@ pub struct MemberStatus {
     pub role: Role,
     /// Whether it responds.
     pub connected: bool,
-    /// Whether it is connected and has everything that was committed about a second ago.
+    /// Whether it is connected, has everything that was committed about a second ago, and has applied it as the leader did.
     pub in_sync: bool,
     /// Entries of the leader's log that it has not acknowledged.
     pub lag_entries: u64,
@@ -42,6 +42,69 @@ pub struct MemberStatus {
     pub problem: Option<String>,
     /// `host:port` where clients reach its node; empty if unknown.
     pub client_address: String,
+    /// Why its disk holds writes up: it is full, slow or hung.
+    pub sick: Option<String>,
+    /// Whether it would accept the lead.
+    pub electable: bool,
+    /// How current its copy is. `None` if it does not respond, or runs a release that does not say.
+    pub copy: Option<CopyStatus>,
+}
+
+/// How current the copy of one replica is.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+#[non_exhaustive]
+pub struct CopyStatus {
+    /// It has not received the queue manager's contents yet.
+    pub is_empty: bool,
+    /// It may have lost entries that it acknowledged, and has not caught up yet.
+    pub is_recovering: bool,
+    /// The term of its last log entry. Of two copies, that with the higher term and then index is the newer.
+    pub term: u64,
+    /// The index of its last log entry.
+    pub index: u64,
+    /// The last write set that it has applied.
+    pub position: u64,
+}
+
+impl MemberStatus {
+    /// Takes over what the replica says about itself.
+    pub(super) fn take_own(&mut self, own: Self) {
+        (self.problem, self.sick) = (own.problem, own.sick);
+        (self.electable, self.copy) = (own.electable, own.copy);
+    }
+
+    pub(super) fn details(&self) -> pb::MemberDetails {
+        pb::MemberDetails {
+            node: self.node,
+            sick: self.sick.clone(),
+            electable: self.electable,
+            copy: self.copy.map(|copy| pb::CopyStatus {
+                empty: copy.is_empty,
+                recovering: copy.is_recovering,
+                term: copy.term,
+                index: copy.index,
+                position: copy.position,
+            }),
+        }
+    }
+
+    fn with_details(self, details: &[pb::MemberDetails]) -> Self {
+        let Some(details) = details.iter().find(|details| details.node == self.node) else {
+            return self;
+        };
+        Self {
+            sick: details.sick.clone(),
+            electable: details.electable,
+            copy: details.copy.map(|copy| CopyStatus {
+                is_empty: copy.empty,
+                is_recovering: copy.recovering,
+                term: copy.term,
+                index: copy.index,
+                position: copy.position,
+            }),
+            ..self
+        }
+    }
 }
 
 /// The role of a replica in its group.
@@ -90,7 +153,7 @@ impl GroupStatus {
         }
     }
 
-    pub(super) fn of(description: &pb::DescribeResponse) -> Self {
+    pub(super) fn of(description: &pb::DescribeResponse, details: &[pb::MemberDetails]) -> Self {
         let status = description.status.clone().unwrap_or_default();
         let members = status.members.into_iter().map(|member| MemberStatus {
             node: member.node,
@@ -108,7 +171,11 @@ impl GroupStatus {
             lag_bytes: member.lag_bytes,
             problem: member.problem,
             client_address: member.client_address,
+            sick: None,
+            electable: member.connected,
+            copy: None,
         });
+        let members = members.map(|member| member.with_details(details));
         Self {
             node: status.node,
             active: status.active,

@@ -8,15 +8,17 @@ use openraft::{Instant as _, LogIdOptionExt as _, LogIndexOptionExt as _, Server
 use ferrymq_proto::replica_v1 as pb;
 
 use super::Metrics;
+use super::answer::Answer;
 use super::contacts::REVERTED;
 use super::error::Ended;
 use super::membership::{self, Change, Targets};
+use super::recovery::DIFFERENT;
 use super::replica::Replica;
 use super::status::{GroupStatus, MemberStatus, Role};
 use crate::types::{LogId, Members};
 
 /// The result of the last poll of each other node.
-pub(super) type Polled = BTreeMap<u64, Result<pb::DescribeResponse, String>>;
+pub(super) type Polled = BTreeMap<u64, Result<Answer, String>>;
 
 /// The time since a leader sent the last request that a majority has acknowledged.
 pub(super) fn quorum_age(metrics: &Metrics) -> Duration {
@@ -67,7 +69,16 @@ impl<'a> View<'a> {
     }
 
     fn description(&self, node: u64) -> Option<&pb::DescribeResponse> {
+        Some(&self.answer(node)?.description)
+    }
+
+    fn answer(&self, node: u64) -> Option<&Answer> {
         self.polled.get(&node)?.as_ref().ok()
+    }
+
+    fn answer_of(&self, replica: u64) -> Option<&Answer> {
+        let mut answers = self.polled.values().flatten();
+        answers.find(|answer| answer.description.replica == replica)
     }
 
     fn leads(&self) -> bool {
@@ -92,17 +103,55 @@ impl<'a> View<'a> {
     fn is_in_sync(&self, replica: u64) -> bool {
         let matched = self.matched(replica);
         replica == self.metrics.id
-            || (self.follows(replica) && matched.is_some() && matched >= self.sync_mark)
+            || (self.follows(replica)
+                && matched.is_some()
+                && matched >= self.sync_mark
+                && self.is_verified(replica))
+    }
+
+    /// Whether its checksum is this replica's, and it has lost nothing. A release without checksums is believed.
+    fn is_verified(&self, replica: u64) -> bool {
+        let local = self.replica.local();
+        local.contacts.rejection(replica).is_none()
+            && self.answer_of(replica).is_some_and(|answer| {
+                answer.state.is_none()
+                    || (local.agreement.is_equal(replica)
+                        && answer.own().copy.is_some_and(|copy| !copy.is_recovering))
+            })
+    }
+
+    /// Whether another voter is fit to lead, and has a log that is at least as recent as this one's.
+    pub(super) fn has_better_candidate(&self) -> bool {
+        let own = self.replica.own_status();
+        let last = |member: &MemberStatus| member.copy.map(|copy| (copy.term, copy.index));
+        let others = self
+            .members()
+            .voter_ids()
+            .filter_map(|id| self.answer_of(id));
+        (!own.electable || own.sick.is_some())
+            && others
+                .map(Answer::own)
+                .any(|other| other.electable && other.sick.is_none() && last(&other) >= last(&own))
+    }
+
+    /// How this replica differs from a majority, according to the others.
+    pub(super) fn divergence(&self) -> Option<String> {
+        let local = self.replica.local();
+        self.polled.iter().find_map(|(node, answer)| {
+            let answer = answer.as_ref().ok().filter(|answer| answer.description.group == local.group.get())?;
+            let state = answer.state.as_ref()?;
+            if local.agreement.is_outvoted_by(answer.description.replica, state.confirmed_end) {
+                let node = local.names.of(*node);
+                return Some(format!("the checksum of its applied entries is not that of node {node}, which a majority confirms"));
+            }
+            state.diverged.get(&self.metrics.id).cloned()
+        })
     }
 
     pub(super) fn is_catching_up(&self, replica: u64) -> bool {
         // Not by heartbeats: a replica does not acknowledge them while it installs a snapshot.
-        let runs = self
-            .polled
-            .values()
-            .flatten()
-            .any(|other| other.replica == replica);
-        runs && self.members().get_node(&replica).is_some()
+        self.answer_of(replica).is_some()
+            && self.members().get_node(&replica).is_some()
             && self.leads()
             && !self.is_in_sync(replica)
     }
@@ -137,15 +186,16 @@ impl<'a> View<'a> {
     pub(super) fn verdict(&self) -> Option<Ended> {
         let local = self.replica.local();
         let group = local.group.get();
-        self.polled.iter().find_map(|(node, other)| {
-            let other = other.as_ref().ok()?;
+        self.polled.iter().find_map(|(node, answer)| {
+            let answer = answer.as_ref().ok()?;
+            let other = &answer.description;
             if group != 0 && other.group > group {
                 let node = local.names.of(*node);
                 let cause =
                     format!("node {node} belongs to a newer group, made by a forced recovery");
                 return Some(Ended::Outdated(cause));
             }
-            let status = GroupStatus::of(other);
+            let status = answer.status();
             if !status.is_from_leader() || other.term < self.metrics.current_term {
                 return None;
             }
@@ -196,8 +246,8 @@ impl<'a> View<'a> {
     pub(super) fn status(&self) -> GroupStatus {
         let local = self.replica.local();
         let mut active = self.active();
-        if let Some(leader) = active.and_then(|node| self.description(node)) {
-            let status = GroupStatus::of(leader);
+        if let Some(leader) = active.and_then(|node| self.answer(node)) {
+            let status = leader.status();
             if status.is_from_leader() {
                 return GroupStatus {
                     node: local.node,
@@ -233,24 +283,18 @@ impl<'a> View<'a> {
     fn member(&self, node: u64, active: Option<u64>) -> MemberStatus {
         let local = self.replica.local();
         let replica = membership::member_on(self.members(), node).unwrap_or(0);
-        let (connected, problem, client_address) = match self.polled.get(&node) {
-            Some(Ok(other)) => (
-                true,
-                GroupStatus::of(other)
-                    .member(node)
-                    .and_then(|own| own.problem.clone()),
-                other.client_address.clone(),
-            ),
-            Some(Err(problem)) => (false, Some(problem.clone()), String::new()),
-            None if node == local.node => {
-                let health = local.store.health();
-                (
-                    true,
-                    health.damage.or(health.problem),
-                    local.config.client_address.clone(),
-                )
-            }
-            None => (false, None, String::new()),
+        let own = match self.polled.get(&node) {
+            Some(Ok(answer)) => MemberStatus {
+                connected: true,
+                client_address: answer.description.client_address.clone(),
+                ..answer.own()
+            },
+            Some(Err(problem)) => MemberStatus {
+                problem: Some(problem.clone()),
+                ..MemberStatus::default()
+            },
+            None if node == local.node => self.replica.own_status(),
+            None => MemberStatus::default(),
         };
         MemberStatus {
             node,
@@ -262,11 +306,10 @@ impl<'a> View<'a> {
             } else {
                 Role::Learner
             },
-            connected,
             in_sync: active == Some(node),
-            problem,
-            client_address,
-            ..MemberStatus::default()
+            lag_entries: 0,
+            lag_bytes: 0,
+            ..own
         }
     }
 
@@ -288,8 +331,13 @@ impl<'a> View<'a> {
             .next_index()
             .saturating_sub(matched.next_index());
         member.lag_bytes = local.store.bytes_after(matched.index());
+        if local.agreement.differs(id) || local.contacts.is_disputed(id) {
+            member.in_sync = false;
+            member.problem = Some(DIFFERENT.to_owned());
+        }
         if !member.in_sync {
-            member.problem = member.problem.or_else(|| local.contacts.problem(id));
+            let problem = local.contacts.rejection(id).or(member.problem);
+            member.problem = problem.or_else(|| local.contacts.problem(id));
         }
         member
     }

@@ -3,7 +3,7 @@
 
 use std::sync::{Arc, Mutex};
 
-use openraft::EntryPayload;
+use openraft::{EntryPayload, LogIdOptionExt as _};
 
 use ferrymq_journal::{Disk, HEADER_BYTES, JournalRead};
 use ferrymq_store::{
@@ -77,6 +77,7 @@ impl<D: Disk> AppliedLog<D> {
             },
             ..log.with_journal(|journal| Ok(journal.recovered().clone()))?
         };
+        log.checksums().reset(indexes.start, applied.checksum);
         let mut this = Self {
             log,
             fence: Fence::new(applied.state),
@@ -117,8 +118,10 @@ impl<D: Disk> AppliedLog<D> {
 
     /// The newest state that a checkpoint may record: recovery cannot start in the middle of a batch.
     pub(super) fn settled(&self) -> Applied {
+        let meta = self.before_batch.as_ref().unwrap_or(&self.meta).clone();
         Applied {
-            meta: self.before_batch.as_ref().unwrap_or(&self.meta).clone(),
+            checksum: self.log.checksums().at(meta.last_log_id.next_index()),
+            meta,
             state: self.fence.state().clone(),
         }
     }
@@ -126,6 +129,9 @@ impl<D: Disk> AppliedLog<D> {
     /// Continues from an installed snapshot.
     pub(super) fn reset(&mut self, applied: Applied) {
         let position = applied.state.position;
+        self.log
+            .checksums()
+            .reset(applied.next_index(), applied.checksum);
         *lock(&self.positions) = Positions {
             applied: position,
             durable: position,
@@ -155,6 +161,10 @@ impl<D: Disk> AppliedLog<D> {
             self.before_batch = None;
         }
         self.meta.last_log_id = Some(entry.log_id);
+        let is_skipped = matches!(verdict, Verdict::Skipped);
+        self.log
+            .checksums()
+            .add(entry, is_skipped, self.fence.state());
         self.log.commit(index + 1);
         lock(&self.positions).applied = self.last();
         Ok(verdict)

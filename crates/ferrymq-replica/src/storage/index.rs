@@ -71,6 +71,15 @@ impl LogIndex {
         self.last().map_or(0, |id| id.index + 1)
     }
 
+    /// Whether the log has the entry, or has purged its index.
+    pub(super) fn has(&self, id: LogId) -> bool {
+        self.purged.is_some_and(|purged| id.index <= purged.index)
+            || self
+                .slots
+                .get(&id.index)
+                .is_some_and(|slot| slot.log_id == id)
+    }
+
     pub(super) fn has_gap(&self) -> bool {
         self.purged.map_or(0, |id| id.index + 1) + self.slots.len() as u64 != self.next_index()
     }

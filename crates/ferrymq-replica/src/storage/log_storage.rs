@@ -33,7 +33,7 @@ impl LogStorage {
         self.0.writes.send(write).map_err(|_| self.stopped())
     }
 
-    async fn change(&self, change: Change) -> io::Result<()> {
+    pub(super) async fn change(&self, change: Change) -> io::Result<()> {
         let (done, durable) = oneshot::channel();
         self.send(Write::Change(change, done))?;
         durable.await.map_err(|_| self.stopped())
@@ -84,8 +84,7 @@ impl RaftLogStorage<TypeConfig> for LogStorage {
     }
 
     async fn truncate_after(&mut self, last: Option<LogId>) -> io::Result<()> {
-        self.change(Change::TruncateFrom(last.map_or(0, |id| id.index + 1)))
-            .await
+        self.change(Change::TruncateAfter(last)).await
     }
 
     async fn purge(&mut self, upto: LogId) -> io::Result<()> {

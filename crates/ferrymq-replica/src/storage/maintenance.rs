@@ -12,7 +12,7 @@ use super::scrub::Scrub;
 use super::shared::{Shared, Store};
 use super::snapshot::SnapshotFiles;
 use super::{directory, lock};
-use crate::types::LogId;
+use crate::types::{LogId, log_point};
 
 /// The journal and the disk are measured at least this often.
 const REVIEW_INTERVAL: Duration = Duration::from_millis(100);
@@ -160,8 +160,9 @@ impl Maintenance<'_> {
         }
         store.review(0)?;
         store.set_stall(stall)?;
-        let problem = store.problem();
+        let (problem, is_full) = (store.problem(), store.lacks_space());
         shared.health.send_if_modified(|health| {
+            health.is_full = is_full;
             std::mem::replace(&mut health.problem, problem.clone()) != problem
         });
         let rows = store.store().rows();
@@ -203,6 +204,9 @@ fn install(shared: &Shared, store: &mut Store, files: &SnapshotFiles) -> Result<
     store.reload()?;
     log.index().release(applied.next_index());
     log.index().purge(applied.meta.last_log_id);
+    if let Some(last) = applied.meta.last_log_id {
+        shared.voter.note_last(log_point(last))?;
+    }
     shared.written.notify_waiters();
     lock(&shared.state).clone_from(&applied.state);
     info!(id = "FMQ9803I", qmgr = %shared.name, position = %applied.state.position, "installed a snapshot from the active replica");

@@ -4,8 +4,10 @@
 //! reach the overlay, so a truncation undoes nothing. Each replica checkpoints and purges by itself: no peer can fill its journal.
 
 mod applied_log;
+mod checksum;
 mod directory;
 mod index;
+mod latency;
 mod log_storage;
 mod maintenance;
 mod offline;
@@ -22,9 +24,10 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, mpsc};
 use std::thread::{self, JoinHandle};
+use std::time::Instant;
 
 use tokio::sync::{Notify, watch};
-use tracing::{debug, info};
+use tracing::{debug, error, info};
 
 use ferrymq_journal::{JournalOptions, JournalRead, OsDisk};
 use ferrymq_store::{
@@ -32,6 +35,7 @@ use ferrymq_store::{
 };
 use ferrymq_store_rocksdb::{ManagedStore, RocksOptions, RocksRows, UpkeepTask};
 use ferrymq_types::{Position, QueueManagerName};
+use ferrymq_voter::{OsHost, Voter};
 
 use self::applied_log::AppliedLog;
 use self::maintenance::{AfterCheckpoint, Request};
@@ -42,6 +46,7 @@ use self::state_machine::Snapshot;
 use crate::AppliedState;
 use crate::types::LogId;
 
+pub(crate) use checksum::{Checksum, Checksums};
 pub use directory::{StoreKind, inspect};
 pub(crate) use log_storage::LogStorage;
 pub use offline::StoredReplica;
@@ -83,6 +88,19 @@ pub struct StoreHealth {
     pub damage: Option<String>,
     /// The store has stopped, and must be opened again.
     pub failure: Option<String>,
+    /// Writes to the log are slow or hung. [`ReplicaStore::watch_health`] does not follow it.
+    pub slow: Option<String>,
+    /// Whether `problem` is a full disk, and not a journal that fills under load.
+    is_full: bool,
+}
+
+impl StoreHealth {
+    /// Why the disk holds writes up: it is full, slow or hung.
+    #[must_use]
+    pub fn disk_problem(&self) -> Option<String> {
+        let full = self.problem.as_ref().filter(|_| self.is_full);
+        full.or(self.slow.as_ref()).cloned()
+    }
 }
 
 /// The open store of a replica. It closes when the last clone is dropped.
@@ -103,7 +121,8 @@ impl ReplicaStore {
         name: QueueManagerName,
         options: ReplicaOptions,
     ) -> Result<Self, StoreError> {
-        let disk = OsDisk::existing(&directory.join(directory::JOURNAL));
+        let journal = directory.join(directory::JOURNAL);
+        let disk = OsDisk::existing(&journal);
         let open_rows = |recovered: &Recovered| {
             RocksRows::open(&directory.join(directory::ROWS), recovered, options.rocks)
         };
@@ -116,6 +135,7 @@ impl ReplicaStore {
             StoreKind::Replica => {}
         }
         let log = Arc::new(RaftLog::open(&disk, options.journal)?);
+        let voter = log.open_voter(&disk, Arc::new(OsHost::new(&journal)))?;
         let durable = log.state_file().state().clone();
         directory::finish_install(directory, durable.installs)?;
         let snapshots = Snapshots::open(directory)?;
@@ -138,6 +158,7 @@ impl ReplicaStore {
             directory: directory.to_owned(),
             options,
             log,
+            voter,
             store: Mutex::new(Some(store)),
             reader,
             snapshots,
@@ -145,6 +166,8 @@ impl ReplicaStore {
             requests,
             vote: Mutex::new(durable.vote),
             state: Mutex::new(state),
+            divergence: Mutex::new(durable.divergence),
+            latency: Mutex::default(),
             stall: Mutex::default(),
             written: Notify::new(),
             purged: watch::Sender::new(durable.purged.map(|id| id.index)),
@@ -218,7 +241,11 @@ impl ReplicaStore {
     /// What is wrong with the store now.
     #[must_use]
     pub fn health(&self) -> StoreHealth {
-        self.shared.health.borrow().clone()
+        let slow = lock(&self.shared.latency).problem(Instant::now());
+        StoreHealth {
+            slow,
+            ..self.shared.health.borrow().clone()
+        }
     }
 
     /// Follows [`Self::health`].
@@ -230,6 +257,49 @@ impl ReplicaStore {
     /// Records damage that a reader found.
     pub fn report_damage(&self, what: String) {
         self.shared.report_damage(what);
+    }
+
+    /// How this replica was found to differ from the others. It takes no part in its group any more, also after a restart.
+    #[must_use]
+    pub fn divergence(&self) -> Option<String> {
+        lock(&self.shared.divergence).clone()
+    }
+
+    /// Takes effect at once. [`Self::save_divergence`] makes it last.
+    pub(crate) fn report_divergence(&self, cause: String) {
+        lock(&self.shared.divergence).get_or_insert_with(|| {
+            error!(id = "FMQ9807E", qmgr = %self.shared.name, "this replica differs from the others, and stops until it is rebuilt: {cause}");
+            cause
+        });
+    }
+
+    pub(crate) async fn save_divergence(&self) -> std::io::Result<()> {
+        self.log().change(writer::Change::Divergence).await
+    }
+
+    /// Declares this copy the right one, in a forced recovery.
+    pub(crate) async fn trust(&self) -> std::io::Result<()> {
+        self.voter().trust();
+        *lock(&self.shared.divergence) = None;
+        self.save_divergence().await
+    }
+
+    pub(crate) fn voter(&self) -> &Voter<OsDisk> {
+        &self.shared.voter
+    }
+
+    /// The term of the durable vote.
+    pub(crate) fn voted_term(&self) -> u64 {
+        lock(&self.shared.vote).map_or(0, |vote| vote.leader_id.term)
+    }
+
+    /// The last entry of the log, written or not.
+    pub(crate) fn last_entry(&self) -> Option<LogId> {
+        self.shared.log.index().last()
+    }
+
+    pub(crate) fn checksums(&self) -> MutexGuard<'_, Checksums> {
+        self.shared.log.checksums()
     }
 
     /// Writes all that is applied to `directory` as a single-copy store, and returns its position. `pace` is told the size of each

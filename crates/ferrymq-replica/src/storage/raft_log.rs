@@ -1,7 +1,7 @@
 //! The Raft log in a journal. All calls are synchronous. One thread writes and compacts; any thread reads.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Mutex, MutexGuard};
+use std::sync::{Arc, Mutex, MutexGuard};
 
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -10,12 +10,14 @@ use ferrymq_store::{
     LogRead as _, LogSync as _, LogUsage, Place, RecordLog as _, RowCounts, StoreError, crash_point,
 };
 use ferrymq_types::Position;
+use ferrymq_voter::{Found, Host, Voter};
 
+use super::checksum::Checksums;
 use super::index::{Extent, LogIndex, Source};
 use super::record::{Fragment, LogRecord};
 use super::state_file::{DurableState, StateFile};
 use super::{closed, lock};
-use crate::types::{Entry, decode_entry};
+use crate::types::{Entry, LogId, decode_entry, log_point};
 
 /// Called when the journal has no room. The write is tried again if it returns `Ok`.
 pub(super) type OnFull<'a> = dyn FnMut(StoreError) -> Result<(), StoreError> + 'a;
@@ -26,6 +28,7 @@ pub(super) struct RaftLog<D: Disk> {
     journal: Mutex<Option<Journal<D>>>,
     index: Mutex<LogIndex>,
     state_file: Mutex<StateFile<D>>,
+    checksums: Mutex<Checksums>,
     syncer: JournalSync<D>,
     reader: JournalRead<D>,
     directory: String,
@@ -58,6 +61,7 @@ impl<D: Disk> RaftLog<D> {
         Ok(Self {
             index: Mutex::new(index),
             state_file: Mutex::new(state_file),
+            checksums: Mutex::default(),
             syncer: journal.syncer(),
             reader: journal.reader(),
             directory,
@@ -72,6 +76,24 @@ impl<D: Disk> RaftLog<D> {
 
     pub(super) fn index(&self) -> MutexGuard<'_, LogIndex> {
         lock(&self.index)
+    }
+
+    pub(super) fn checksums(&self) -> MutexGuard<'_, Checksums> {
+        lock(&self.checksums)
+    }
+
+    /// Checks the log against the voter's record. It must precede the start of the journal.
+    pub(super) fn open_voter(&self, disk: &D, host: Arc<dyn Host>) -> Result<Voter<D>, StoreError> {
+        let vote = self.state_file().state().vote;
+        let found = Found::new(
+            vote.map_or(0, |vote| vote.leader_id.term),
+            self.index().last().map(log_point),
+            self.with_journal(|journal| Ok(journal.recovered().cut.is_some()))?,
+        );
+        Voter::open(disk, host, found, |entry| {
+            self.index()
+                .has(LogId::new_term_index(entry.term, entry.index))
+        })
     }
 
     /// Waits while another thread syncs the file.

@@ -12,9 +12,11 @@ use ferrymq_journal::OsDisk;
 use ferrymq_store::StoreError;
 use ferrymq_store_rocksdb::ManagedStore;
 use ferrymq_types::QueueManagerName;
+use ferrymq_voter::Voter;
 
 use super::applied_log::AppliedLog;
 use super::index::LogIndex;
+use super::latency::Latency;
 use super::maintenance::Request;
 use super::raft_log::RaftLog;
 use super::snapshot::Snapshots;
@@ -31,6 +33,7 @@ pub(super) struct Shared {
     pub(super) directory: PathBuf,
     pub(super) options: ReplicaOptions,
     pub(super) log: Arc<RaftLog<OsDisk>>,
+    pub(super) voter: Voter<OsDisk>,
     /// `None` once closed.
     pub(super) store: Mutex<Option<Store>>,
     pub(super) reader: ReplicaReader,
@@ -40,6 +43,8 @@ pub(super) struct Shared {
     /// Copies that are read without waiting for the disk.
     pub(super) vote: Mutex<Option<Vote>>,
     pub(super) state: Mutex<AppliedState>,
+    pub(super) divergence: Mutex<Option<String>>,
+    pub(super) latency: Mutex<Latency>,
     /// Why the writer waits for room.
     pub(super) stall: Mutex<Option<String>>,
     /// Notified when entries were written, and when the store stops.

@@ -15,6 +15,7 @@ use ferrymq_proto::storage_v1 as pb;
 use ferrymq_store::{RowCounts, StoreError};
 use ferrymq_types::{Epoch, Position};
 
+use super::checksum::Checksum;
 use crate::AppliedState;
 use crate::command::NOTE_BYTES_MAX;
 use crate::types::{self, LogId, SnapshotMeta, Vote};
@@ -28,6 +29,8 @@ const COPY_BYTES: usize = 2 * NOTE_BYTES_MAX;
 pub(super) struct Applied {
     pub(super) meta: SnapshotMeta,
     pub(super) state: AppliedState,
+    /// `None` if a release without checksums wrote it.
+    pub(super) checksum: Option<Checksum>,
 }
 
 impl Applied {
@@ -56,6 +59,8 @@ pub(super) struct DurableState {
     pub(super) obsolete_records: Position,
     /// The number of installed snapshots. It names the directory that holds the last one until that becomes `rows`.
     pub(super) installs: u64,
+    /// How the replica was found to differ from the others.
+    pub(super) divergence: Option<String>,
 }
 
 #[derive(Debug)]
@@ -194,6 +199,8 @@ struct StoredState {
     obsolete_records: u64,
     #[prost(uint64, tag = "7")]
     installs: u64,
+    #[prost(string, optional, tag = "8")]
+    divergence: Option<String>,
 }
 
 #[derive(Message)]
@@ -210,6 +217,10 @@ struct StoredCheckpoint {
     note: Bytes,
     #[prost(uint64, repeated, tag = "6")]
     counts: Vec<u64>,
+    #[prost(uint64, tag = "7")]
+    checksum_origin: u64,
+    #[prost(fixed64, optional, tag = "8")]
+    checksum: Option<u64>,
 }
 
 impl DurableState {
@@ -222,6 +233,7 @@ impl DurableState {
             purged: self.purged.as_ref().map(types::log_id_to_proto),
             obsolete_records: self.obsolete_records.get(),
             installs: self.installs,
+            divergence: self.divergence.clone(),
         })
     }
 }
@@ -238,6 +250,7 @@ impl TryFrom<StoredState> for DurableState {
             purged: stored.purged.as_ref().map(types::log_id_from_proto),
             obsolete_records: Position::new(stored.obsolete_records),
             installs: stored.installs,
+            divergence: stored.divergence,
         })
     }
 }
@@ -254,7 +267,11 @@ impl Checkpoint {
 
 impl From<&Checkpoint> for StoredCheckpoint {
     fn from(checkpoint: &Checkpoint) -> Self {
-        let Applied { meta, state } = &checkpoint.applied;
+        let Applied {
+            meta,
+            state,
+            checksum,
+        } = &checkpoint.applied;
         Self {
             log_id: meta.last_log_id.as_ref().map(types::log_id_to_proto),
             membership: types::stored_membership_to_proto(&meta.last_membership),
@@ -262,6 +279,8 @@ impl From<&Checkpoint> for StoredCheckpoint {
             position: state.position.get(),
             note: state.note.clone(),
             counts: checkpoint.counts.as_slice().to_vec(),
+            checksum_origin: checksum.map_or(0, |checksum| checksum.origin),
+            checksum: checksum.map(|checksum| checksum.sum),
         }
     }
 }
@@ -283,8 +302,17 @@ impl TryFrom<StoredCheckpoint> for Checkpoint {
             field: "counts",
             value: format!("{:?}", stored.counts),
         })?;
+        let checksum = stored.checksum.map(|sum| Checksum {
+            origin: stored.checksum_origin,
+            end: meta.last_log_id.map_or(0, |id| id.index + 1),
+            sum,
+        });
         Ok(Self {
-            applied: Applied { meta, state },
+            applied: Applied {
+                meta,
+                state,
+                checksum,
+            },
             counts,
         })
     }

@@ -82,8 +82,12 @@ fn apply(shared: &Shared, store: &mut Store, entry: &Entry) -> Result<Reply, Sto
     // Stops the store while it is locked: no checkpoint may record a half-applied entry.
     let reply = applied_log::apply(store.store_mut(), entry)
         .inspect_err(|error| drop(shared.fail(error)))?;
-    if let Reply::Applied(state) = &reply {
-        lock(&shared.state).clone_from(state);
+    match (&reply, &entry.payload) {
+        (Reply::Applied(state), _) => lock(&shared.state).clone_from(state),
+        (Reply::Skipped, EntryPayload::Normal(command)) => {
+            tracing::info!(id = "FMQ9828I", qmgr = %shared.name, index = entry.log_id.index, "skipped {command}, which was never acknowledged: its engine had lost the lead");
+        }
+        (Reply::Skipped, _) => {}
     }
     if let EntryPayload::Membership(members) = &entry.payload {
         if members.get_joint_config().len() > 1 {

@@ -1,8 +1,9 @@
 //! The thread that writes the Raft log. It performs writes in order, and syncs once for all appends that are waiting.
 
 use std::sync::mpsc::Receiver;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
+use openraft::LogIdOptionExt as _;
 use openraft::storage::IOFlushed;
 use tokio::sync::oneshot;
 
@@ -13,7 +14,7 @@ use super::maintenance::Request;
 use super::raft_log::OnFull;
 use super::record::LogRecord;
 use super::shared::Shared;
-use crate::types::{Entry, LogId, TypeConfig, Vote};
+use crate::types::{Entry, LogId, TypeConfig, Vote, log_point};
 
 /// After this long without a write, the commit index and the journal's guard are saved.
 const IDLE: Duration = Duration::from_secs(1);
@@ -30,8 +31,10 @@ pub(super) enum Write {
 
 pub(super) enum Change {
     Vote(Vote),
-    TruncateFrom(u64),
+    TruncateAfter(Option<LogId>),
     Purge(LogId),
+    /// Stores the divergence that is in memory, or its absence.
+    Divergence,
 }
 
 pub(super) fn run(shared: &Shared, writes: &Receiver<Write>) {
@@ -63,7 +66,7 @@ impl Writer<'_> {
         loop {
             let mut next = writes.recv_timeout(IDLE).ok();
             if next.is_none() {
-                self.save_progress()?;
+                self.idle()?;
             }
             let (mut entries, mut callbacks) = (Vec::new(), Vec::new());
             while let Some(Write::Append(more, done)) = next {
@@ -73,9 +76,12 @@ impl Writer<'_> {
             }
             self.append(&entries, callbacks)?;
             match next {
-                Some(Write::Stop) => return self.save_progress(),
+                Some(Write::Stop) => {
+                    self.save_progress()?;
+                    return self.shared.voter.close();
+                }
                 Some(Write::Change(change, done)) => {
-                    self.change(change)?;
+                    timed(self.shared, || self.change(change))?;
                     done.send(()).ok();
                 }
                 Some(Write::Append(..)) | None => {}
@@ -91,9 +97,12 @@ impl Writer<'_> {
     ) -> Result<(), StoreError> {
         let log = &self.shared.log;
         let mut result = Ok(());
-        if !entries.is_empty() {
-            let written = self.waiting_for_room(|on_full| log.write(entries, on_full));
-            result = written.and_then(|()| log.syncer().sync().map(drop));
+        if let Some(last) = entries.last() {
+            result = timed(self.shared, || {
+                self.waiting_for_room(|on_full| log.write(entries, on_full))?;
+                log.syncer().sync()?;
+                self.shared.voter.note_last(log_point(last.log_id))
+            });
         }
         for done in callbacks {
             done.io_completed(
@@ -111,11 +120,18 @@ impl Writer<'_> {
         match change {
             Change::Vote(vote) => {
                 log.state_file().update(|state| state.vote = Some(vote))?;
+                self.shared.voter.note_vote(vote.leader_id.term)?;
                 *lock(&self.shared.vote) = Some(vote);
                 Ok(())
             }
-            Change::TruncateFrom(index) => {
-                self.waiting_for_room(|on_full| log.truncate(index, on_full))
+            Change::TruncateAfter(kept) => {
+                self.shared.voter.note_truncation(kept.map(log_point))?;
+                self.waiting_for_room(|on_full| log.truncate(kept.next_index(), on_full))
+            }
+            Change::Divergence => {
+                let divergence = lock(&self.shared.divergence).clone();
+                log.state_file()
+                    .update(|state| state.divergence = divergence)
             }
             Change::Purge(upto) => {
                 log.index().purge(Some(upto));
@@ -137,6 +153,8 @@ impl Writer<'_> {
                 shared.request(Request::Review);
             }
             std::thread::sleep(RETRY);
+            // Waiting for room does not make the disk slow.
+            lock(&shared.latency).begin(Instant::now());
             shared.check()
         });
         *lock(&shared.stall) = None;
@@ -165,6 +183,16 @@ impl Writer<'_> {
         Ok(())
     }
 
+    fn idle(&mut self) -> Result<(), StoreError> {
+        let shared = self.shared;
+        if lock(&shared.latency).problem(Instant::now()).is_some() {
+            // Only a fast write shows that a disk has recovered.
+            timed(shared, || shared.log.syncer().sync_guard())?;
+        }
+        self.save_progress()?;
+        shared.voter.sync()
+    }
+
     /// Lets recovery apply all that was committed, and tell damage to the last records from a torn write.
     fn save_progress(&mut self) -> Result<(), StoreError> {
         let log = &self.shared.log;
@@ -179,7 +207,14 @@ impl Writer<'_> {
             return Err(error);
         }
         self.saved = progress;
-        log.syncer().sync()?;
-        log.syncer().sync_guard()
+        timed(self.shared, || log.syncer().sync())?;
+        timed(self.shared, || log.syncer().sync_guard())
     }
+}
+
+fn timed<T>(shared: &Shared, write: impl FnOnce() -> T) -> T {
+    lock(&shared.latency).begin(Instant::now());
+    let result = write();
+    lock(&shared.latency).end(Instant::now());
+    result
 }

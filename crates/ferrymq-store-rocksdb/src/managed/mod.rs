@@ -262,6 +262,11 @@ impl<L: RecordLog> ManagedStore<L> {
         self.refusal.is_none()
     }
 
+    /// Whether puts are refused because the disk is full or cannot be written. A journal that fills under load does not count.
+    pub fn lacks_space(&self) -> bool {
+        self.space.level() == Level::Full || self.upkeep.failure().is_some()
+    }
+
     /// Why puts are refused, for the operator.
     pub fn problem(&self) -> Option<String> {
         if self.refusal? == Refusal::Journal {

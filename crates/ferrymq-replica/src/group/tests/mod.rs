@@ -1,6 +1,7 @@
 //! Groups of replicas in one process. On a busy machine an election can happen at any time.
 
 mod cluster;
+mod divergence;
 
 use std::process::Command;
 
