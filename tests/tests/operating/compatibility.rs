@@ -1,4 +1,4 @@
-//! Data, gRPC calls and flags of the first release, and the first format of replicas, still work.
+//! Data, gRPC calls, HTTP routes and flags of both releases, and the first format of replicas, still work.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -11,6 +11,8 @@ use serde_json::Value;
 use crate::shell::{self, repository};
 
 const RELEASE: &str = "tests/fixtures/release-0.1";
+
+const LAST_RELEASE: &str = "tests/fixtures/release-cc3105b";
 
 /// The same data in the store of a replica, written by `create.sh --replica` of [`RELEASE`].
 const REPLICA: &str = "tests/fixtures/journal-format-2";
@@ -119,12 +121,84 @@ fn a_backup_of_a_replica_restores_whole() {
 }
 
 #[test]
+fn a_data_directory_of_the_last_release_opens_whole() {
+    check_stored_data(LAST_RELEASE, "ferrymq store check data");
+}
+
+#[test]
+fn a_backup_of_the_last_release_restores_whole() {
+    check_stored_data(
+        LAST_RELEASE,
+        "rm -r data; ferrymq backup restore backup data",
+    );
+}
+
+#[test]
+fn a_replicated_cluster_of_the_last_release_opens_whole() {
+    // The stored peer addresses are fixed, so test runs on one machine take turns.
+    let turn = fs::File::create(std::env::temp_dir().join("ferrymq-cluster-fixture.lock")).unwrap();
+    turn.lock().unwrap();
+    let home = Home::new();
+    let script = format!(
+        r#"
+        # For the certificates; the archive has the configuration.
+        ferrymq init . --hosts 127.2.0.1,127.2.0.1,127.2.0.1 --port 21414 --replicas 3
+        tar xf '{}/cluster.tar.xz'
+        for n in 1 2 3; do ferrymq serve --config node$n/ferrymq.toml >$n.out & done
+        for n in 1 2 3; do eventually "grep listens $n.out"; done
+        . ./admin.env
+        ferrymq replica status --wait
+        ferrymq auth user list -o json >users.new
+        for n in 1 2 3; do
+            ferrymq dump -m QM$n --all >messages$n.new
+            ferrymq config diff -m QM$n definitions$n.mqsc --prune
+        done
+        ferrymq replica switch QM1 --to node3
+        ferrymq put -m QM1 ORDERS.QM2 'sent 3'
+        ferrymq get -m QM2 ORDERS --count 3 --wait 120s -o ndjson >received
+        "#,
+        repository(LAST_RELEASE).display()
+    );
+    shell::run(&home, &script);
+    let read = |name: &str| fs::read_to_string(home.directory.path().join(name)).unwrap();
+    let records = |name: &str| {
+        let all = read(name);
+        let kept = (all.lines().map(json)).filter(|r| r["persistence"] != "non_persistent");
+        Vec::from_iter(kept)
+    };
+    assert!(read("users.json").contains("alice"));
+    assert!(extends(
+        &json(&read("users.new")),
+        &json(&read("users.json"))
+    ));
+    for n in 1..=3 {
+        let [new, old] = ["new", "ndjson"].map(|suffix| records(&format!("messages{n}.{suffix}")));
+        assert_eq!((new.len(), old.len()), (6, 6));
+        for (new, old) in new.iter().zip(&old) {
+            assert!(extends(new, old), "{new}\n{old}");
+        }
+    }
+    let received = Vec::from_iter(records("received").iter().map(|r| r["body"].clone()));
+    assert_eq!(received, ["sent 1", "sent 2", "sent 3"]);
+}
+
+#[test]
+fn every_http_route_remains() {
+    let fixture = repository(LAST_RELEASE);
+    let old = fs::read_to_string(fixture.join("routes.txt")).unwrap();
+    assert!(old.lines().count() > 150);
+    let script = format!("'{}/routes.sh' ferrymq", fixture.display());
+    let new = shell::run(&Home::new(), &script);
+    let lost = &BTreeSet::from_iter(old.lines()) - &BTreeSet::from_iter(new.lines());
+    assert!(lost.is_empty(), "{lost:#?}");
+}
+
+#[test]
 fn every_command_and_flag_remains() {
     let home = Home::new();
-    for line in fs::read_to_string(repository(RELEASE).join("flags.txt"))
-        .unwrap()
-        .lines()
-    {
+    let lists = [RELEASE, LAST_RELEASE]
+        .map(|release| fs::read_to_string(repository(release).join("flags.txt")).unwrap());
+    for line in lists.iter().flat_map(|list| list.lines()) {
         let (command, flags) = line.split_once(':').unwrap();
         let help = check(
             &home.run(&Vec::from_iter(
@@ -191,8 +265,10 @@ fn schema(descriptors: &[u8]) -> BTreeSet<String> {
 
 #[test]
 fn every_call_and_field_remains() {
-    let old = schema(&fs::read(repository(RELEASE).join("descriptors.bin")).unwrap());
-    assert!(old.len() > 500);
-    let lost = &old - &schema(ferrymq_proto::DESCRIPTOR_SET);
-    assert!(lost.is_empty(), "{lost:#?}");
+    for release in [RELEASE, LAST_RELEASE] {
+        let old = schema(&fs::read(repository(release).join("descriptors.bin")).unwrap());
+        assert!(old.len() > 500);
+        let lost = &old - &schema(ferrymq_proto::DESCRIPTOR_SET);
+        assert!(lost.is_empty(), "{release}: {lost:#?}");
+    }
 }
