@@ -131,7 +131,12 @@ impl Monitor<'_> {
         let (previous, mut status) = (replica.status(), view.status());
         keep_addresses(&previous, &mut status);
         log_changes(&local.config.qmgr, &previous, &status);
-        local.contacts.retain_catch_up(|id| view.is_catching_up(id));
+        let members = metrics.membership_config.membership();
+        let ids = members.nodes().map(|(id, _)| *id);
+        let catching_up: Vec<u64> = ids.filter(|id| view.is_catching_up(*id)).collect();
+        local
+            .contacts
+            .retain_catch_up(|id| catching_up.contains(&id));
         for member in status.members.iter().filter(|member| member.in_sync) {
             local.contacts.set_problem(member.replica, None);
             if member.replica == replica.id() {
@@ -153,7 +158,6 @@ impl Monitor<'_> {
         let mut others = view.nodes();
         others.remove(&local.node);
         self.polled.retain(|node, _| others.contains(node));
-        let members = metrics.membership_config.membership();
         local.agreement.retain(|id| members.get_node(&id).is_some());
         // Replicas that return after a forced recovery must learn of it before they elect a leader among themselves.
         self.has_polled_all |= self.polled.len() == others.len();
