@@ -219,6 +219,7 @@ impl ReplicaTask {
                 }
             }
             Setback::Unusable(_) => {
+                node.replicas().report_unusable(qmgr.as_str());
                 format!("{why}; it is rebuilt once the other replicas have a majority")
             }
             Setback::Failed(_) | Setback::Waiting(_) => why,

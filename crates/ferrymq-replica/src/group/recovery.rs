@@ -14,6 +14,7 @@ use super::Metrics;
 use super::answer::Answer;
 use super::replica::Replica;
 use super::view::Polled;
+use super::wire::UNUSABLE;
 use crate::types::{LogId, Vote, log_point};
 
 /// No replica has this id.
@@ -135,6 +136,9 @@ impl Recovery {
         let mut voters: BTreeSet<u64> = members.voter_ids().collect();
         let (mut peers, mut answered) = (BTreeMap::new(), BTreeSet::from([local.node]));
         for (node, answer) in polled {
+            if answer.as_ref().is_err_and(|refusal| refusal == UNUSABLE) {
+                answered.insert(*node);
+            }
             if let Ok(answer) = answer
                 && let Some((their_voters, report)) = report(answer)
             {
@@ -146,7 +150,7 @@ impl Recovery {
                 }
             }
         }
-        // A voter whose node runs another replica has lost its store.
+        // A voter whose node answers for another replica, or for none, has lost its store.
         for (id, node) in &nodes {
             if answered.contains(node) && *id != replica.id() {
                 peers.entry(*id).or_default();

@@ -1,6 +1,6 @@
 //! The replicas of one node.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 
 use futures::StreamExt as _;
@@ -51,6 +51,7 @@ pub struct Replicas {
     links: Arc<Links>,
     names: NodeNames,
     running: Arc<Mutex<BTreeMap<String, Replica>>>,
+    unusable: Arc<Mutex<BTreeSet<String>>>,
 }
 
 impl Replicas {
@@ -61,6 +62,7 @@ impl Replicas {
             links: Arc::new(Links::new(transport)),
             names: NodeNames::default(),
             running: Arc::default(),
+            unusable: Arc::default(),
         }
     }
 
@@ -113,6 +115,7 @@ impl Replicas {
             agreement: Agreement::default(),
         };
         let replica = Box::pin(Replica::new(local, raft_config)).await?;
+        lock(&self.unusable).remove(&qmgr);
         lock(&self.running).insert(qmgr.clone(), replica.clone());
         let (running, monitored) = (Arc::clone(&self.running), replica.clone());
         tokio::spawn(async move {
@@ -121,6 +124,16 @@ impl Replicas {
             monitored.finish(ended).await;
         });
         Ok(replica)
+    }
+
+    /// Tells the other nodes, until the next start, that the store of `qmgr` is damaged or outdated. A replica in recovery then does
+    /// not wait for it: it is only rebuilt once the others have a leader.
+    pub fn report_unusable(&self, qmgr: &str) {
+        lock(&self.unusable).insert(qmgr.to_owned());
+    }
+
+    pub(super) fn is_unusable(&self, qmgr: &str) -> bool {
+        lock(&self.unusable).contains(qmgr)
     }
 
     /// Asks the others of `nodes` whether they have a group. A node whose own store was lost must not found a second one.

@@ -20,8 +20,8 @@ use super::registry::Replicas;
 use super::replica::Replica;
 use super::snapshot::blocking;
 use super::wire::{
-    Address, Append, CHUNK_BYTES, MESSAGE_BYTES_MAX, append_from_proto, appended_to_proto, invalid,
-    required_vote,
+    Address, Append, CHUNK_BYTES, MESSAGE_BYTES_MAX, UNUSABLE, append_from_proto,
+    appended_to_proto, invalid, required_vote,
 };
 use crate::types::{LogId, Vote, log_id_from_proto, log_id_to_proto, vote_to_proto};
 
@@ -52,7 +52,11 @@ impl PeerService {
             .await?;
         let address = Address::read(&headers)?;
         let replica = self.replicas.get(&address.qmgr).ok_or_else(|| {
-            Status::not_found("the node does not run a replica of this queue manager: see its log")
+            Status::not_found(if self.replicas.is_unusable(&address.qmgr) {
+                UNUSABLE
+            } else {
+                "the node does not run a replica of this queue manager: see its log"
+            })
         })?;
         Ok((replica, address, message))
     }

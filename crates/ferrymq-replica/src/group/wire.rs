@@ -19,6 +19,10 @@ pub(super) const MESSAGE_BYTES_MAX: usize = 8 << 20;
 /// Files and bodies are sent in chunks of this size.
 pub(super) const CHUNK_BYTES: usize = 1 << 20;
 
+/// The refusal of a node whose store cannot be used. Peers recognise the text, so it never changes.
+pub(super) const UNUSABLE: &str =
+    "its store is damaged or outdated, and is rebuilt once the other replicas have a majority";
+
 const QMGR: &str = "ferrymq-qmgr";
 const REPLICA: &str = "ferrymq-replica";
 const GROUP: &str = "ferrymq-group";

@@ -7,9 +7,9 @@ use std::process::Command;
 use openraft::network::{NetVote as _, RPCOption};
 use openraft::raft::VoteRequest;
 
-use ferrymq_store::{Recovered, RowBatch, RowKey, RowStore as _, Table};
+use ferrymq_store::{Guard, Recovered, RowBatch, RowKey, RowStore as _, Table};
 use ferrymq_store_rocksdb::{RocksOptions, RocksRows};
-use ferrymq_types::{ObjectId, Sequence};
+use ferrymq_types::{Epoch, ObjectId, Sequence};
 
 use super::cluster::{Cluster, body, in_time};
 use super::next_node;
@@ -121,8 +121,8 @@ async fn the_replica_whose_checksum_is_outvoted_stops_even_if_it_leads() {
             let sum = latest.sum ^ 1;
             checksums.reset(latest.end, Some(Checksum { sum, ..latest }));
         }
-        // An entry that no earlier comparison has covered.
-        cluster.lead().await;
+        // A real difference begins at an entry that no comparison has confirmed yet.
+        cluster.replica(node).local().agreement.retain(|_| false);
         expect_divergence(&mut cluster, node, "checksum").await;
     }
 }
@@ -139,8 +139,16 @@ async fn a_stored_row_that_differs_is_found_in_the_background() {
         .unwrap()
         .state()
         .unwrap();
-    let mut recovered = Recovered::default();
-    (recovered.last, recovered.guard.checkpoint) = (state.position, state.position);
+    let recovered = Recovered {
+        guard: Guard {
+            acknowledged: state.position,
+            checkpoint: state.position,
+            counts: state.counts.clone(),
+        },
+        last: state.position,
+        epoch: Epoch::ZERO,
+        cut: None,
+    };
     let rows = RocksRows::open(&path, &recovered, RocksOptions::DEFAULTS).unwrap();
     let key = |sequence| RowKey::message(ObjectId::new(1), Sequence::new(sequence));
     let mut batch = RowBatch::default();
@@ -161,4 +169,20 @@ async fn a_stored_row_that_differs_is_found_in_the_background() {
         .reader()
         .fetch(ObjectId::new(1), Sequence::new(1));
     assert!(repaired.unwrap().unwrap().1 == body(1));
+}
+
+#[tokio::test]
+async fn a_replica_in_recovery_does_not_wait_for_a_damaged_one() {
+    let mut cluster = Cluster::of_three().await;
+    for node in 1..=3 {
+        cluster.stop(node).await;
+    }
+    let (directory, moved) = (cluster.directory(2), cluster.directory(9));
+    fs::rename(&directory, &moved).unwrap();
+    copy(&moved, &directory);
+    cluster.nodes[&1].report_unusable("QM1");
+    for node in [2, 3] {
+        cluster.start(node, Start::Join).await;
+    }
+    assert_eq!(cluster.put(1).await.position, 3);
 }
