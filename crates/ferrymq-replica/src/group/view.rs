@@ -161,7 +161,8 @@ impl<'a> View<'a> {
         let targets = self.wanted.iter().map(|&node| {
             let found = self
                 .description(node)
-                .filter(|other| [0, group].contains(&other.group));
+                .filter(|other| [0, group].contains(&other.group))
+                .filter(|other| self.former_node(other.replica, node).is_none());
             let found = found.map(|other| other.replica);
             (
                 node,
@@ -169,6 +170,12 @@ impl<'a> View<'a> {
             )
         });
         targets.collect()
+    }
+
+    /// The node on which the group knows a replica, if that is not the `node` where it runs.
+    fn former_node(&self, replica: u64, node: u64) -> Option<u64> {
+        let known = self.members().get_node(&replica)?.node;
+        (known != node).then_some(known)
     }
 
     fn is_membership_committed(&self) -> bool {
@@ -186,6 +193,12 @@ impl<'a> View<'a> {
     pub(super) fn verdict(&self) -> Option<Ended> {
         let local = self.replica.local();
         let group = local.group.get();
+        if let Some(former) = self.former_node(self.metrics.id, local.node) {
+            return Some(Ended::Outdated(format!(
+                "its group knows it on node id {former}, but this node has id {}: the node has joined the cluster again, or the directory is another node's",
+                local.node
+            )));
+        }
         self.polled.iter().find_map(|(node, answer)| {
             let answer = answer.as_ref().ok()?;
             let other = &answer.description;

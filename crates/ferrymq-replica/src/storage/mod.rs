@@ -18,6 +18,7 @@ mod shared;
 mod snapshot;
 mod state_file;
 mod state_machine;
+mod tail;
 mod writer;
 
 use std::path::{Path, PathBuf};
