@@ -75,6 +75,13 @@ groups:
         annotations:
           summary: "The replica of {{ $labels.qmgr }} on {{ $labels.replica }} is down or behind. Run ferrymq replica status."
 
+      # The second part is for a fault that a node counted before its first scrape.
+      - alert: FerryMQReplicaStoreFault
+        expr: increase(ferrymq_replica_faults_total[6h]) > 0 or (ferrymq_replica_faults_total > 0 unless ferrymq_replica_faults_total offset 6h)
+        labels: {severity: critical}
+        annotations:
+          summary: "The replica of {{ $labels.qmgr }} on {{ $labels.node }} was found {{ $labels.kind }}. Check its rebuild and the node's disk and memory."
+
       - alert: FerryMQFrequentFailovers
         expr: max by (job, qmgr) (changes(ferrymq_replica_epoch[15m])) > 5
         labels: {severity: warning}

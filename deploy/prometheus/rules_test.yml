@@ -223,6 +223,21 @@ tests:
 
   - interval: 1m
     input_series:
+      - {series: 'ferrymq_replica_faults_total{node="node1",qmgr="QM1",kind="diverged"}', values: 0x9 1x500}
+      - {series: 'ferrymq_replica_faults_total{node="node2",qmgr="QM1",kind="damaged"}', values: _x10 1x500}
+    alert_rule_test:
+      - {alertname: FerryMQReplicaStoreFault, eval_time: 9m, exp_alerts: []}
+      - alertname: FerryMQReplicaStoreFault
+        eval_time: 5h
+        exp_alerts:
+          - exp_labels: {severity: critical, node: "node1", qmgr: "QM1", kind: "diverged"}
+            exp_annotations: {summary: "The replica of QM1 on node1 was found diverged. Check its rebuild and the node's disk and memory."}
+          - exp_labels: {severity: critical, node: "node2", qmgr: "QM1", kind: "damaged"}
+            exp_annotations: {summary: "The replica of QM1 on node2 was found damaged. Check its rebuild and the node's disk and memory."}
+      - {alertname: FerryMQReplicaStoreFault, eval_time: 7h, exp_alerts: []}
+
+  - interval: 1m
+    input_series:
       - {series: 'ferrymq_replica_epoch{node="node1",qmgr="QM1"}', values: 1x9 2+1x10}
     alert_rule_test:
       - {alertname: FerryMQFrequentFailovers, eval_time: 14m, exp_alerts: []}

@@ -8,5 +8,6 @@ mod oracle;
 pub mod power;
 pub mod sim;
 pub mod skip;
+pub mod slow_disk;
 pub mod small_disk;
 pub mod traffic;

@@ -4,7 +4,8 @@ use tonic::{Code, Response};
 
 use ferrymq_proto::admin_v1::replication_client::ReplicationClient;
 use ferrymq_proto::admin_v1::{
-    ForceRecoveryRequest, ListReplicasRequest, ListReplicasResponse, ReplicaSet,
+    ForceRecoveryRequest, ListCopiesRequest, ListCopiesResponse, ListReplicasRequest,
+    ListReplicasResponse, RecoverFromCopyRequest, RecoverFromCopyResponse, ReplicaSet, StoredCopy,
     SwitchActiveRequest, SwitchActiveResponse,
 };
 
@@ -66,7 +67,7 @@ impl Replication<'_> {
     /// Restarts a queue manager from the replica on `node` alone. Acknowledged messages may be missing, and consumed ones may return.
     ///
     /// # Errors
-    /// [`ClientError::Refused`], also while a majority of the replicas is reachable.
+    /// [`ClientError::Refused`], also while a majority of the replicas is reachable, or a reachable node has later data.
     pub async fn force_recovery(&self, queue_manager: &str, node: &str) -> Result<(), ClientError> {
         let request = self.client.request(ForceRecoveryRequest {
             queue_manager: queue_manager.to_owned(),
@@ -76,5 +77,56 @@ impl Replication<'_> {
         Box::pin(self.client.answer(service.force_recovery(request)))
             .await
             .map(drop)
+    }
+
+    /// The stored copy of a queue manager on each of its nodes. It needs no majority. A node of an older release reports none.
+    ///
+    /// # Errors
+    /// [`ClientError::Refused`], such as 2035 or 2058.
+    pub async fn copies(&self, queue_manager: &str) -> Result<Vec<StoredCopy>, ClientError> {
+        let request = self.client.request(ListCopiesRequest {
+            queue_manager: queue_manager.to_owned(),
+            this_node_only: false,
+        });
+        let mut service = ReplicationClient::new(self.client.service());
+        let call = async {
+            match service.list_copies(request).await {
+                Err(status) if status.code() == Code::Unimplemented => {
+                    Ok(Response::new(ListCopiesResponse::default()))
+                }
+                answer => answer,
+            }
+        };
+        Ok(Box::pin(self.client.answer(call)).await?.copies)
+    }
+
+    /// As [`Self::force_recovery`], and returns the copies that were compared. With `discard_later_data` it continues even if a
+    /// reachable node has later data. A node of an older release compares nothing, and the response is empty.
+    ///
+    /// # Errors
+    /// As [`Self::force_recovery`].
+    pub async fn recover_from_copy(
+        &self,
+        queue_manager: &str,
+        node: &str,
+        discard_later_data: bool,
+    ) -> Result<RecoverFromCopyResponse, ClientError> {
+        let request = self.client.request(RecoverFromCopyRequest {
+            queue_manager: queue_manager.to_owned(),
+            node: node.to_owned(),
+            discard_later_data,
+        });
+        let mut service = ReplicationClient::new(self.client.service());
+        let call = async {
+            match service.recover_from_copy(request).await {
+                Err(status) if status.code() == Code::Unimplemented => Ok(Response::new(None)),
+                answer => answer.map(|response| response.map(Some)),
+            }
+        };
+        if let Some(response) = Box::pin(self.client.answer(call)).await? {
+            return Ok(response);
+        }
+        self.force_recovery(queue_manager, node).await?;
+        Ok(RecoverFromCopyResponse::default())
     }
 }

@@ -7,6 +7,8 @@ mod conversion;
 mod divergence;
 mod failover;
 mod manual;
+mod operations;
 mod repair;
+mod sick_leader;
 mod site;
 mod support;

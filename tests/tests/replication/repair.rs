@@ -1,7 +1,11 @@
 //! Replicas that are damaged or lost, backups, and forced recovery.
 
 use std::fs;
+use std::io::{Read as _, Write as _};
+use std::net::TcpStream;
 use std::path::PathBuf;
+
+use ferrymq_tests::cluster::private_address;
 
 use crate::support::{Group, configure_replica, eventually};
 
@@ -15,6 +19,10 @@ async fn a_damaged_replica_and_a_wiped_node_are_rebuilt_from_their_peers() {
     group.put_all("Q", 0..5).await;
     group.kill(2);
     fs::write(store(&group, 2).join("journal/journal.meta"), "damaged").unwrap();
+    let monitoring = private_address();
+    group
+        .nodes
+        .configure(2, "listen", &format!("metrics = '{monitoring}'"));
     group.restart(2);
     group.wait_logged(2, "FMQ9853W").await;
     assert_eq!(
@@ -25,6 +33,15 @@ async fn a_damaged_replica_and_a_wiped_node_are_rebuilt_from_their_peers() {
     );
     group.switch_to(2).await;
     group.in_sync().await;
+    let (mut scrape, mut metrics) = (TcpStream::connect(monitoring).unwrap(), String::new());
+    scrape.write_all(b"GET /metrics HTTP/1.0\r\n\r\n").unwrap();
+    scrape.read_to_string(&mut metrics).unwrap();
+    let is_counted = |line: &str| {
+        line.starts_with("ferrymq_replica_faults_total")
+            && line.contains("damaged")
+            && line.ends_with(" 1.0")
+    };
+    assert!(metrics.lines().any(is_counted), "{metrics}");
 
     // Node 1 created the queue manager, and must not do so again.
     group.kill(1);

@@ -9,6 +9,7 @@ use ferrymq_client::{Client, ClientError, wire};
 use ferrymq_proto::admin_v1::ReplicaSet;
 use ferrymq_tests::cluster::{Nodes, PATIENCE};
 use ferrymq_tests::command_line::check;
+use ferrymq_tests::slow_disk::SlowDisks;
 use ferrymq_tests::traffic::put_to;
 use nix::sys::signal::Signal;
 use nix::sys::wait::{WaitPidFlag, waitpid};
@@ -57,11 +58,29 @@ pub(crate) struct Group {
 impl Group {
     /// `QM1` with queue `Q`, replicated through `replication.nodes`.
     pub(crate) async fn start() -> Self {
-        let nodes = Nodes::prepare(3, true).await;
+        Self::start_with(Nodes::prepare(3, true).await, Nodes::start).await
+    }
+
+    /// As [`Group::start`], on disks that the test can slow down.
+    pub(crate) async fn start_on_slow_disks(election_timeout: &str) -> (Self, SlowDisks) {
+        let (nodes, disks) = (Nodes::prepare(3, true).await, SlowDisks::build());
+        let setting = format!("election_timeout = '{election_timeout}'");
+        let start = |nodes: &mut Nodes, number: usize| {
+            nodes.configure(number, "replication", &setting);
+            disks.start(nodes, number);
+        };
+        let group = Self::start_with(nodes, start).await;
+        (group, disks)
+    }
+
+    /// As [`Group::start`], with three prepared nodes that `start` starts.
+    pub(crate) async fn start_with(mut nodes: Nodes, start: impl Fn(&mut Nodes, usize)) -> Self {
         for number in 1..=3 {
             configure_replica(&nodes, number);
+            start(&mut nodes, number);
         }
-        let group = Self::start_on(nodes, &[1, 2, 3]).await;
+        let up = vec![1, 2, 3];
+        let group = Self { nodes, up }.with_objects().await;
         group.in_sync().await;
         group
     }
@@ -75,9 +94,13 @@ impl Group {
         for number in numbers {
             group.restart(*number);
         }
-        group.mqsc("DEFINE QLOCAL(Q) REPLACE").await;
-        group.mqsc("DEFINE CHANNEL(APP.SVRCONN) CHLTYPE(SVRCONN) REPLACE SSLCIPH(ANY_TLS12_OR_HIGHER) SSLPEER('OU=Applications,O=FerryMQ')").await;
-        group
+        group.with_objects().await
+    }
+
+    async fn with_objects(self) -> Self {
+        self.mqsc("DEFINE QLOCAL(Q) REPLACE").await;
+        self.mqsc("DEFINE CHANNEL(APP.SVRCONN) CHLTYPE(SVRCONN) REPLACE SSLCIPH(ANY_TLS12_OR_HIGHER) SSLPEER('OU=Applications,O=FerryMQ')").await;
+        self
     }
 
     pub(crate) fn restart(&mut self, number: usize) {
@@ -193,7 +216,11 @@ impl Group {
 
     /// Repeats a command on `QM1` until it succeeds. The last node that came up passes it on if it is not the active one.
     pub(crate) async fn mqsc(&self, command: &str) -> String {
-        let on = *self.up.last().expect("a node is up");
+        self.mqsc_on(*self.up.last().expect("a node is up"), command)
+            .await
+    }
+
+    pub(crate) async fn mqsc_on(&self, on: usize, command: &str) -> String {
         eventually(async || self.nodes.mqsc(on, 1, command).await).await
     }
 

@@ -1,8 +1,9 @@
 //! Metrics of the replicas on this node.
 
-use super::measures::gauge;
+use super::measures::{counter, gauge};
 use super::reading::{Metric, Reading};
 use crate::node::Node;
+use crate::replication::Fault;
 use crate::services::replication::replica_set;
 
 const ACTIVE: Metric = gauge(
@@ -26,6 +27,10 @@ const LAG_ENTRIES: Metric = gauge(
     "replica_lag_entries",
     "Log entries that the replica lacks, as the active one sees it",
 );
+const FAULTS: Metric = counter(
+    "replica_faults",
+    "Stores of the replica on this node that were found damaged, or diverged from the other replicas",
+);
 
 pub(super) fn read(node: &Node, reading: &mut Reading) {
     for name in node.replicated() {
@@ -37,6 +42,14 @@ pub(super) fn read(node: &Node, reading: &mut Reading) {
         reading.add(ACTIVE, vec![qmgr()], is_active.into());
         reading.add(QUORUM, vec![qmgr()], set.quorum.into());
         reading.add(EPOCH, vec![qmgr()], set.epoch as f64);
+        for (fault, kind) in [(Fault::Damaged, "damaged"), (Fault::Diverged, "diverged")] {
+            let count = node.replication().faults(&name, fault);
+            reading.add(
+                FAULTS,
+                vec![qmgr(), ("kind", kind.to_owned())],
+                count as f64,
+            );
+        }
         for replica in set.replicas.iter().filter(|_| is_active) {
             let labels = || vec![qmgr(), ("replica", replica.node.clone())];
             reading.add(IN_SYNC, labels(), replica.in_sync.into());

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use ferrymq_replica::{ReplicaStore, StoreKind};
 use ferrymq_store::StoreError;
-use ferrymq_types::{Epoch, QueueManagerName};
+use ferrymq_types::{Epoch, Position, QueueManagerName};
 
 use super::Note;
 use crate::handle::CopyStore;
@@ -50,6 +50,12 @@ impl ReplicaDirectory {
             Some(finding) => Err(StoreError::corrupt(finding.file, None, finding.what)),
             None => ferrymq_replica::inspect(&self.path),
         }
+    }
+
+    /// The last write set of a single copy that does not run; `None` if its journal is damaged.
+    pub(super) fn single_copy_end(&self) -> Result<Option<(Epoch, Position)>, StoreError> {
+        let examined = ferrymq_journal::check(&self.path.join("journal"))?;
+        Ok(examined.recovered.map(|found| (found.epoch, found.last)))
     }
 
     /// Opens the store, creates an empty one, or converts a single copy.

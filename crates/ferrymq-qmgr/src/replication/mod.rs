@@ -1,16 +1,21 @@
 //! Replicated queue managers on this node. One task per replica owns its store, and runs the engine while the replica leads.
 
+pub(crate) mod copies;
 mod damage;
+mod definitions;
 mod directory;
+mod failover_wait;
 mod note;
 pub(crate) mod placement;
 mod registry;
 mod replica_task;
 mod roles;
+mod sick_leader;
 mod status;
 
 use std::time::Duration;
 
+use ferrymq_proto::admin_v1 as pb;
 use ferrymq_proto::status::CallError;
 use ferrymq_replica::Survey;
 use ferrymq_types::mqrccf::COMMAND_FAILED;
@@ -19,9 +24,10 @@ use tokio::sync::oneshot;
 
 use crate::node::Node;
 
+pub(crate) use failover_wait::TAKEOVER_WAIT;
 pub(crate) use note::Note;
 use registry::Order;
-pub(crate) use registry::Registry;
+pub(crate) use registry::{Fault, Registry};
 pub(crate) use status::{ReplicaRole, ReplicationStatus};
 
 /// How often a state is looked at that sends no notification.
@@ -40,21 +46,43 @@ async fn has_quorum_elsewhere(node: &Node, name: &QueueManagerName) -> bool {
         .is_some_and(|id| id != node.config().node_id())
 }
 
-/// Refuses a forced recovery while the group has a majority, or finds one within the time of an election.
-async fn check_recovery(node: &Node, name: &QueueManagerName) -> Result<(), String> {
+/// Refuses a forced recovery while the group has a majority.
+async fn check_no_majority(node: &Node, name: &QueueManagerName) -> Result<(), String> {
+    match leader(node, name).await {
+        Some(id) => Err(format!(
+            "{name} has a majority of its replicas and is active on node {}; it needs no forced recovery",
+            status::node_name(node, id)
+        )),
+        None => Ok(()),
+    }
+}
+
+/// Refuses a forced recovery if the group finds a majority within the time of an election, or another copy is later.
+async fn check_recovery(
+    node: &Node,
+    name: &QueueManagerName,
+    discard_later_data: bool,
+) -> Result<pb::RecoverFromCopyResponse, String> {
     let deadline = tokio::time::Instant::now() + node.config().replication.election_timeout.0 * 6;
-    loop {
-        if let Some(id) = leader(node, name).await {
-            let active = status::node_name(node, id);
-            return Err(format!(
-                "{name} has a majority of its replicas and is active on node {active}; it needs no forced recovery"
-            ));
-        }
-        if tokio::time::Instant::now() >= deadline {
-            return Ok(());
-        }
+    while tokio::time::Instant::now() < deadline {
+        check_no_majority(node, name).await?;
         tokio::time::sleep(POLL_INTERVAL).await;
     }
+    let mut others = copies::all(node, name).await;
+    let own = others
+        .iter()
+        .position(|copy| copy.node == node.config().node.name);
+    let source = others.remove(own.ok_or_else(|| no_replica(node, name))?);
+    if !discard_later_data {
+        copies::check_latest(name, &source, &others)?;
+    }
+    let source = Some(source);
+    Ok(pb::RecoverFromCopyResponse { source, others })
+}
+
+fn no_replica(node: &Node, name: &QueueManagerName) -> String {
+    let node = &node.config().node.name;
+    format!("node {node} runs no replica of {name}; check DISPLAY QMGR REPLICAS")
 }
 
 /// An empty replica may begin a new group only if all others are known to be empty too.
@@ -134,8 +162,15 @@ impl Node {
     }
 
     /// Starts a new group from this node's copy. Acknowledged messages that only the lost replicas had are gone.
-    pub(crate) async fn force_recovery(&self, name: &QueueManagerName) -> Result<(), CallError> {
-        self.order(name, |done| Order::Recover { done }).await
+    pub(crate) async fn force_recovery(
+        &self,
+        name: &QueueManagerName,
+        discard_later_data: bool,
+    ) -> Result<pb::RecoverFromCopyResponse, CallError> {
+        let compared = check_recovery(self, name, discard_later_data).await;
+        let compared = compared.map_err(|text| call_error(COMMAND_FAILED, name, text))?;
+        self.order(name, |done| Order::Recover { done }).await?;
+        Ok(compared)
     }
 
     async fn order<T>(
@@ -145,12 +180,7 @@ impl Node {
     ) -> Result<T, CallError> {
         let (done, result) = oneshot::channel();
         self.replication().send(name, order(done)).await;
-        let result = result.await.unwrap_or_else(|_| {
-            let node = &self.config().node.name;
-            Err(format!(
-                "node {node} runs no replica of {name}; check DISPLAY QMGR REPLICAS"
-            ))
-        });
+        let result = result.await.unwrap_or_else(|_| Err(no_replica(self, name)));
         result.map_err(|text| call_error(COMMAND_FAILED, name, text))
     }
 }

@@ -3,10 +3,12 @@
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use ferrymq_replica::ReplicaStore;
 use ferrymq_types::QueueManagerName;
 use tokio::sync::{mpsc, oneshot};
 
 use super::ReplicationStatus;
+use super::copies::CopySummary;
 use crate::handle::CopyStore;
 
 /// An operator's request to the task of a replica.
@@ -21,14 +23,28 @@ pub(super) enum Order {
     },
 }
 
+/// Why a replica's store cannot be trusted.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Fault {
+    Damaged,
+    /// It differs from the other replicas.
+    Diverged,
+}
+
 #[derive(Debug, Default)]
 struct Entry {
     status: Option<ReplicationStatus>,
     /// Open while a task holds the replica.
     orders: Option<mpsc::Sender<Order>>,
     /// Set while the replica's store is open.
-    copy: Option<CopyStore>,
+    open: Option<(ReplicaStore, CopyStore)>,
+    /// What the store held when it was last examined or closed.
+    closed_copy: Option<CopySummary>,
     problem: Option<String>,
+    /// The number of faulty stores since the node started.
+    faults: BTreeMap<Fault, u64>,
+    /// Whether `faults` includes the present store.
+    is_fault_counted: bool,
 }
 
 impl Entry {
@@ -99,15 +115,56 @@ impl Registry {
 
     /// Copies the store of a replica, if that is open.
     pub(crate) fn copier(&self, name: &QueueManagerName) -> Option<CopyStore> {
-        self.entries().get(name)?.copy.clone()
+        Some(self.entries().get(name)?.open.as_ref()?.1.clone())
+    }
+
+    pub(super) fn store(&self, name: &QueueManagerName) -> Option<ReplicaStore> {
+        Some(self.entries().get(name)?.open.as_ref()?.0.clone())
     }
 
     pub(super) fn is_open(&self, name: &QueueManagerName) -> bool {
         self.copier(name).is_some()
     }
 
-    pub(super) fn set_copier(&self, name: &QueueManagerName, copy: Option<CopyStore>) {
-        self.with(name, |entry| entry.copy = copy);
+    pub(super) fn set_open(
+        &self,
+        name: &QueueManagerName,
+        open: Option<(ReplicaStore, CopyStore)>,
+    ) {
+        self.with(name, |entry| entry.open = open);
+    }
+
+    pub(super) fn closed_copy(&self, name: &QueueManagerName) -> Option<CopySummary> {
+        self.entries().get(name)?.closed_copy
+    }
+
+    pub(super) fn set_closed_copy(&self, name: &QueueManagerName, copy: CopySummary) {
+        self.with(name, |entry| entry.closed_copy = Some(copy));
+    }
+
+    /// Counts each store once, however often its fault is found.
+    pub(super) fn count_fault(&self, name: &QueueManagerName, fault: Fault) {
+        self.with(name, |entry| {
+            if !std::mem::replace(&mut entry.is_fault_counted, true) {
+                *entry.faults.entry(fault).or_default() += 1;
+            }
+        });
+    }
+
+    pub(crate) fn faults(&self, name: &QueueManagerName, fault: Fault) -> u64 {
+        self.with(name, |entry| entry.faults.get(&fault).copied().unwrap_or(0))
+    }
+
+    /// The store was set aside or deleted.
+    pub(super) fn store_removed(&self, name: &QueueManagerName) {
+        self.with(name, |entry| {
+            entry.closed_copy = Some(CopySummary::EMPTY);
+            entry.is_fault_counted = false;
+        });
+    }
+
+    pub(super) fn problem(&self, name: &QueueManagerName) -> Option<String> {
+        self.entries().get(name)?.problem.clone()
     }
 
     /// Returns whether the problem has changed.
@@ -129,10 +186,12 @@ impl Registry {
                 _ if status.settled && status.replicas.iter().all(|r| r.in_sync) => None,
                 _ => Some("not all replicas are in sync"),
             });
-            Some(format!(
-                "{name}: {}",
-                entry.problem.as_deref().or(of_group)?
-            ))
+            let slow = entry
+                .open
+                .as_ref()
+                .and_then(|(store, _)| store.health().slow);
+            let own = entry.problem.as_deref().or(slow.as_deref());
+            Some(format!("{name}: {}", own.or(of_group)?))
         };
         self.entries().iter().filter_map(describe).collect()
     }

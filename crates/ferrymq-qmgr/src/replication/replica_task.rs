@@ -10,11 +10,12 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinHandle;
 use tracing::{error, info, warn};
 
+use super::copies::{self, CopyState, CopySummary};
 use super::directory::ReplicaDirectory;
 use super::placement::wanted;
-use super::registry::Order;
+use super::registry::{Fault, Order};
 use super::roles::{Duties, Exit, Roles};
-use super::{check_empty_recovery, check_recovery, has_quorum_elsewhere};
+use super::{check_empty_recovery, check_no_majority, has_quorum_elsewhere};
 use crate::channels::with_causes;
 use crate::engine_thread::Conversion;
 use crate::node::{Node, supervisor};
@@ -27,6 +28,8 @@ const RETRY_PAUSE_MAX: Duration = Duration::from_secs(4);
 enum Setback {
     /// Its store is of no use, and is replaced as soon as the others can do without it.
     Unusable(String),
+    /// As `Unusable`, because the store cannot be read.
+    Corrupt(String),
     /// The same store is tried again.
     Failed(String),
     /// It needs an answer from other nodes.
@@ -36,7 +39,7 @@ enum Setback {
 impl From<StoreError> for Setback {
     fn from(error: StoreError) -> Self {
         match error {
-            StoreError::Corrupt { .. } => Self::Unusable(with_causes(&error)),
+            StoreError::Corrupt { .. } => Self::Corrupt(with_causes(&error)),
             _ => Self::Failed(with_causes(&error)),
         }
     }
@@ -100,6 +103,7 @@ impl ReplicaTask {
             Some(_) => StoreKind::Single,
             None => self.directory.run(ReplicaDirectory::inspect).await?,
         };
+        self.examine(kind).await;
         if self.duties.recovery.is_some() {
             if matches!(kind, StoreKind::Empty) {
                 check_empty_recovery(&self.node, name)
@@ -127,6 +131,29 @@ impl ReplicaTask {
         }
     }
 
+    /// Records what a store holds that may not be opened as a replica.
+    async fn examine(&self, kind: StoreKind) {
+        let registry = self.node.replication();
+        let is_known = registry
+            .closed_copy(&self.name)
+            .is_some_and(|copy| copy.state == CopyState::Restored);
+        let copy = match kind {
+            StoreKind::Empty => CopySummary::EMPTY,
+            StoreKind::Single if self.duties.engine.is_none() && !is_known => {
+                match self.directory.run(ReplicaDirectory::single_copy_end).await {
+                    Ok(None) => CopySummary::without_end(CopyState::Damaged),
+                    Ok(end) => CopySummary {
+                        state: CopyState::Restored,
+                        end,
+                    },
+                    Err(_) => CopySummary::without_end(CopyState::Unknown),
+                }
+            }
+            StoreKind::Single | StoreKind::Replica => return,
+        };
+        registry.set_closed_copy(&self.name, copy);
+    }
+
     async fn open_and_serve(&mut self, start: Start) -> Result<(), Setback> {
         if let Some(local) = self.node.local(&self.name) {
             let ((closed, is_closed), (resume, group)) = (oneshot::channel(), oneshot::channel());
@@ -148,6 +175,7 @@ impl ReplicaTask {
             Exit::Ended(Ended::Failed(why)) => Err(Setback::Failed(why)),
             Exit::Ended(Ended::Removed) => {
                 self.directory.run(ReplicaDirectory::delete).await?;
+                self.node.replication().store_removed(&self.name);
                 info!(id = "FMQ9854I", qmgr = %self.name, "deleted this node's replica, which is no longer in the group");
                 Ok(())
             }
@@ -169,7 +197,8 @@ impl ReplicaTask {
         let replica = replica.map_err(|error| Setback::Failed(with_causes(&error)))?;
         let registry = node.replication();
         registry.set_problem(name, None);
-        registry.set_copier(name, Some(self.directory.copier(store.clone())));
+        let copier = self.directory.copier(store.clone());
+        registry.set_open(name, Some((store.clone(), copier)));
         let roles = Roles {
             node,
             name,
@@ -177,7 +206,15 @@ impl ReplicaTask {
             replica: &replica,
         };
         let exit = roles.run(&mut self.duties).await;
-        registry.set_copier(name, None);
+        roles.count_fault();
+        let state = match exit {
+            _ if store.health().damage.is_some() => CopyState::Damaged,
+            Exit::Ended(Ended::Outdated(_)) => CopyState::Outdated,
+            _ => CopyState::Unknown,
+        };
+        let end = Some(copies::end_of(store).await);
+        registry.set_closed_copy(name, CopySummary { state, end });
+        registry.set_open(name, None);
         replica.shutdown().await;
         Ok(exit)
     }
@@ -198,6 +235,14 @@ impl ReplicaTask {
                 }
                 return;
             }
+            Setback::Corrupt(ref why) => {
+                let registry = node.replication();
+                registry.count_fault(qmgr, Fault::Damaged);
+                let end = registry.closed_copy(qmgr).and_then(|copy| copy.end);
+                let state = CopyState::Damaged;
+                registry.set_closed_copy(qmgr, CopySummary { state, end });
+                why.clone()
+            }
             Setback::Failed(ref why) | Setback::Unusable(ref why) => why.clone(),
         };
         self.duties.stop_engine(node, qmgr).await;
@@ -205,10 +250,13 @@ impl ReplicaTask {
             drop(done.send(Err(why.clone())));
         }
         let problem = match setback {
-            Setback::Unusable(_) if has_quorum_elsewhere(node, qmgr).await => {
+            Setback::Unusable(_) | Setback::Corrupt(_)
+                if has_quorum_elsewhere(node, qmgr).await =>
+            {
                 match self.directory.run(ReplicaDirectory::set_aside).await {
                     Ok(kept) => {
                         self.duties.damage.store_replaced();
+                        node.replication().store_removed(qmgr);
                         warn!(id = "FMQ9853W", %qmgr, kept = %kept.display(), "rebuilding this node's replica from its peers; delete the old store once the new one is in sync: {why}");
                         return;
                     }
@@ -218,7 +266,7 @@ impl ReplicaTask {
                     ),
                 }
             }
-            Setback::Unusable(_) => {
+            Setback::Unusable(_) | Setback::Corrupt(_) => {
                 node.replicas().report_unusable(qmgr.as_str());
                 format!("{why}; it is rebuilt once the other replicas have a majority")
             }
@@ -241,7 +289,7 @@ impl ReplicaTask {
                 "the replica of {} on this node is not running; see /readyz",
                 self.name
             )))),
-            Order::Recover { done } => match check_recovery(&self.node, &self.name).await {
+            Order::Recover { done } => match check_no_majority(&self.node, &self.name).await {
                 Ok(()) => self.duties.recovery = Some(done),
                 Err(why) => drop(done.send(Err(why))),
             },

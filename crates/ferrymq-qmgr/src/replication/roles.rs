@@ -1,19 +1,24 @@
 //! A running replica: it starts an engine when it is elected, and drops it whole when it loses the lead or hands over.
 
+use std::convert::Infallible;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use ferrymq_replica::{Ended, Leadership, MemberStatus, Replica, ReplicaStore, Role};
 use ferrymq_types::{Epoch, QueueManagerName};
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::{Notify, mpsc, oneshot};
 use tokio::time::{sleep, timeout};
 use tracing::{error, info, warn};
 
 use super::damage::DamageHistory;
 use super::placement::wanted;
-use super::registry::Order;
+use super::registry::{Fault, Order};
+use super::sick_leader::{Peer, SickLeaderPolicy};
 use super::status::node_name;
-use super::{Note, POLL_INTERVAL, ReplicationStatus, check_empty_recovery, check_recovery};
+use super::{
+    Note, POLL_INTERVAL, ReplicationStatus, check_empty_recovery, check_no_majority, definitions,
+    leader,
+};
 use crate::autoconfig;
 use crate::channels::with_causes;
 use crate::engine_thread::GroupCommit;
@@ -96,7 +101,7 @@ async fn engine_ended(engine: &mut Option<End>) -> String {
 }
 
 fn can_take_over(member: &MemberStatus) -> bool {
-    matches!(member.role, Role::Replica) && member.connected && member.in_sync
+    matches!(member.role, Role::Replica) && member.connected && member.in_sync && member.electable
 }
 
 pub(super) struct Roles<'a> {
@@ -109,8 +114,9 @@ pub(super) struct Roles<'a> {
 impl Roles<'_> {
     /// Returns with the engine stopped and, if possible, the lead handed over.
     pub(super) async fn run(&self, duties: &mut Duties) -> Exit {
+        let handed_over = Notify::new();
         let work = async {
-            let exit = self.follow_role(duties).await;
+            let exit = self.follow_role(duties, &handed_over).await;
             self.replica.set_electable(false);
             duties.stop_engine(self.node, self.name).await;
             if !matches!(exit, Exit::Ended(_)) {
@@ -121,11 +127,55 @@ impl Roles<'_> {
         tokio::select! {
             exit = work => exit,
             never = self.publish() => match never {},
+            never = self.hand_over_when_sick(&handed_over) => match never {},
+            never = definitions::report_lag(self.node, self.store, self.replica) => match never {},
+        }
+    }
+
+    /// Counts the store in the metrics if it is damaged or has diverged.
+    pub(super) fn count_fault(&self) {
+        let diverged = self.store.divergence().map(|_| Fault::Diverged);
+        if let Some(fault) = diverged.or_else(|| self.store.health().damage.map(|_| Fault::Damaged))
+        {
+            self.node.replication().count_fault(self.name, fault);
+        }
+    }
+
+    /// Runs beside the other work, because a takeover or the engine's stop may be waiting for the same disk. For that reason the
+    /// lead moves first, which ends the engine's commits.
+    async fn hand_over_when_sick(&self, handed_over: &Notify) -> Infallible {
+        let (qmgr, own) = (self.name, self.node.config().node_id());
+        let mut policy = SickLeaderPolicy::new(self.node.config().replication.election_timeout.0);
+        loop {
+            sleep(POLL_INTERVAL).await;
+            let members = self.replica.status().members;
+            let voters = members
+                .iter()
+                .filter(|m| m.node != own && m.role != Role::Learner);
+            let peers = Vec::from_iter(voters.map(|member| Peer {
+                node: member.node,
+                is_sick: member.sick.is_some(),
+                in_sync: member.connected && member.in_sync,
+                electable: member.electable,
+            }));
+            let cause = self.store.health().disk_problem().filter(|_| self.leads());
+            let successor = policy.review(Instant::now(), cause.is_some(), &peers);
+            let (Some(cause), Some(successor)) = (cause, successor) else {
+                continue;
+            };
+            match self.transfer(Some(successor)).await {
+                Ok(to) => {
+                    warn!(id = "FMQ9862W", %qmgr, to, "handed the queue manager over because of this node's disk: {cause}");
+                    policy.handed_over();
+                    handed_over.notify_waiters();
+                }
+                Err(why) => info!(id = "FMQ9857I", %qmgr, "could not hand over: {why}"),
+            }
         }
     }
 
     /// Tells the node the state of the group, and the group its wanted nodes.
-    async fn publish(&self) -> std::convert::Infallible {
+    async fn publish(&self) -> Infallible {
         let (mut group, mut definitions) = (self.replica.watch(), self.node.metadata().watch());
         let mut told = Vec::new();
         loop {
@@ -135,8 +185,19 @@ impl Roles<'_> {
                 self.replica.set_wanted(nodes.clone());
                 told = nodes;
             }
-            let status = ReplicationStatus::of(self.node, &group.borrow_and_update());
+            let mut seen = group.borrow_and_update().clone();
+            // A replica whose disk hangs cannot store its vote, so Raft does not tell it of a new leader.
+            if !seen.quorum && self.store.health().slow.is_some() {
+                let asked = self
+                    .node
+                    .replicas()
+                    .status_of(self.name.as_str(), &told)
+                    .await;
+                seen = asked.unwrap_or(seen);
+            }
+            let status = ReplicationStatus::of(self.node, &seen);
             self.node.replication().set_status(self.name, status);
+            self.count_fault();
             tokio::select! {
                 Ok(()) = group.changed() => {}
                 Ok(()) = definitions.changed() => {}
@@ -145,7 +206,7 @@ impl Roles<'_> {
         }
     }
 
-    async fn follow_role(&self, duties: &mut Duties) -> Exit {
+    async fn follow_role(&self, duties: &mut Duties, handed_over: &Notify) -> Exit {
         loop {
             let is_active = duties.engine.is_some() && duties.conversion.is_none();
             tokio::select! {
@@ -156,6 +217,7 @@ impl Roles<'_> {
                     warn!(id = "FMQ9851W", qmgr = %self.name, "this replica is no longer active: {cause}");
                     duties.stop_engine(self.node, self.name).await;
                 }
+                () = handed_over.notified() => duties.stop_engine(self.node, self.name).await,
                 damage = self.repairable_damage(duties.damage.beyond_repair()) => {
                     duties.damage.closed_for(damage.clone());
                     return Exit::Damaged(damage);
@@ -232,17 +294,13 @@ impl Roles<'_> {
     }
 
     async fn wait_for_definitions(&self, index: u64) -> Result<(), String> {
-        let mut applied = self.node.metadata().watch();
-        tokio::select! {
-            biased;
-            true = async { applied.wait_for(|a| a.index >= index).await.is_ok() } => Ok(()),
-            // Definitions that were restored or made again may never reach that index.
-            Ok(_) = self.node.metadata().current() => Ok(()),
-            _ = timeout(DEFINITIONS_WAIT, self.node.cancelled()) => Err(format!(
-                "its node has the definitions up to index {}, but the previous active replica had {index}; check `ferrymq cluster health`",
-                self.node.applied()
-            )),
+        if definitions::wait_for(self.node, index, DEFINITIONS_WAIT).await {
+            return Ok(());
         }
+        Err(format!(
+            "its node has the definitions up to index {}, but the previous active replica had {index}; check `ferrymq cluster health`",
+            self.node.applied()
+        ))
     }
 
     fn leads(&self) -> bool {
@@ -258,29 +316,60 @@ impl Roles<'_> {
         if to == Some(own) {
             return Ok(own.clone());
         }
-        let mut candidates = self
-            .replica
-            .status()
-            .members
-            .into_iter()
-            .filter(can_take_over);
-        let successor = candidates.find(|m| to.is_none_or(|to| node_name(self.node, m.node) == to));
-        let successor = successor.ok_or_else(|| match to {
-            Some(to) => format!(
-                "node {to:?} has no replica of {name} that is in sync; see `ferrymq status`"
-            ),
-            None => format!("no other replica of {name} is in sync; see `ferrymq status`"),
-        })?;
+        let successor = self.choose_successor(to).await?;
+        if self.store.health().slow.is_none() {
+            duties.stop_engine(self.node, name).await;
+            return self.transfer(Some(successor)).await;
+        }
+        // An orderly stop would wait for the disk.
+        let successor = self.transfer(Some(successor)).await?;
         duties.stop_engine(self.node, name).await;
-        self.transfer(to.map(|_| successor.node)).await
+        Ok(successor)
+    }
+
+    /// The node of replica `to`, or of any other, if it can take over. Otherwise the error says why not.
+    async fn choose_successor(&self, to: Option<&str>) -> Result<u64, String> {
+        let (name, own) = (self.name, self.node.config().node_id());
+        let mut members = self.replica.status().members;
+        members.retain(|m| m.node != own && to.is_none_or(|to| node_name(self.node, m.node) == to));
+        members.sort_by_key(|member| member.sick.is_some());
+        let mut causes = String::new();
+        for member in members {
+            let checked = match member.sick {
+                // It would hand the queue manager over again.
+                Some(cause) if self.store.health().disk_problem().is_none() => Err(cause),
+                _ if can_take_over(&member) => {
+                    definitions::check_successor(self.node, name, member.node).await
+                }
+                _ => Err(member.problem.unwrap_or_default()),
+            };
+            match checked {
+                Ok(()) => return Ok(member.node),
+                Err(cause) if cause.is_empty() => {}
+                Err(cause) => {
+                    causes += &format!(" ({}: {cause})", node_name(self.node, member.node))
+                }
+            }
+        }
+        Err(match to {
+            Some(to) => format!(
+                "node {to:?} has no replica of {name} that is in sync and can take over{causes}; see `ferrymq status`"
+            ),
+            None => format!(
+                "no other replica of {name} is in sync and can take over{causes}; see `ferrymq status`"
+            ),
+        })
     }
 
     async fn transfer(&self, to: Option<u64>) -> Result<String, String> {
-        let successor = self
-            .replica
-            .transfer(to)
-            .await
-            .map_err(|error| with_causes(&error))?;
+        let successor = match self.replica.transfer(to).await {
+            Ok(successor) => successor,
+            // With a hung disk, this replica does not learn the result.
+            Err(error) => leader(self.node, self.name)
+                .await
+                .filter(|leader| Some(*leader) == to)
+                .ok_or_else(|| with_causes(&error))?,
+        };
         let successor = node_name(self.node, successor);
         info!(id = "FMQ9857I", qmgr = %self.name, to = successor, "handed the queue manager over");
         Ok(successor)
@@ -288,9 +377,14 @@ impl Roles<'_> {
 
     /// Spares the group an election timeout, if this replica leads and another can.
     async fn step_down(&self) {
+        let mut candidates = self.replica.status().members;
+        candidates.retain(can_take_over);
+        // If all are alike, the first to answer takes over.
+        let has_sick = candidates.iter().any(|m| m.sick.is_some());
+        let healthy = candidates.iter().find(|m| has_sick && m.sick.is_none());
         if self.leads()
-            && self.replica.status().members.iter().any(can_take_over)
-            && let Err(why) = self.transfer(None).await
+            && !candidates.is_empty()
+            && let Err(why) = self.transfer(healthy.map(|m| m.node)).await
         {
             info!(id = "FMQ9857I", qmgr = %self.name, "could not hand over: {why}");
         }
@@ -307,7 +401,7 @@ impl Roles<'_> {
                     .status()
                     .members
                     .iter()
-                    .find(|m| can_take_over(m) && nodes.contains(&m.node))
+                    .find(|m| can_take_over(m) && m.sick.is_none() && nodes.contains(&m.node))
             {
                 return node_name(self.node, member.node);
             }
@@ -338,7 +432,7 @@ impl Roles<'_> {
     }
 
     async fn check_survivor(&self) -> Result<(), String> {
-        check_recovery(self.node, self.name).await?;
+        check_no_majority(self.node, self.name).await?;
         if self.store.state().epoch == Epoch::ZERO {
             check_empty_recovery(self.node, self.name).await?;
         }

@@ -26,6 +26,7 @@ pub(crate) struct ReplicaStatus {
     pub(crate) address: String,
     pub(crate) role: ReplicaRole,
     pub(crate) connected: bool,
+    /// Whether it is active, or has caught up and could take over with a healthy disk.
     pub(crate) in_sync: bool,
     pub(crate) lag_entries: u64,
     pub(crate) lag_bytes: u64,
@@ -61,7 +62,8 @@ impl ReplicationStatus {
                 Role::Learner => ReplicaRole::Learner,
             },
             connected: member.connected,
-            in_sync: member.in_sync,
+            in_sync: member.in_sync
+                && (member.role == Role::Active || (member.electable && member.sick.is_none())),
             lag_entries: member.lag_entries,
             lag_bytes: member.lag_bytes,
             problem: member.problem.clone(),

@@ -116,10 +116,24 @@ impl AdminService {
         running.await.map_err(|e| Status::internal(e.to_string()))
     }
 
-    /// As [`Self::place`], and fills in an empty name, which another node would take for its own queue manager.
-    pub(crate) fn route(&self, name: &mut String) -> Result<Place, Status> {
-        if let Some(resolved) = self.node.resolve_name(name) {
-            *name = resolved.to_string();
+    /// As [`Self::place`], and fills in an empty name, which another node would take for its own queue manager. During a failover it
+    /// waits for the next active replica.
+    pub(crate) async fn route(&self, name: &mut String) -> Result<Place, Status> {
+        let Some(resolved) = self.node.resolve_name(name) else {
+            return self.place(name);
+        };
+        *name = resolved.to_string();
+        if self.node.is_replicated(&resolved)
+            && let Some(leader) = Box::pin(self.node.wait_for_active(&resolved)).await
+            && self.callers == Callers::Administrators
+            && let Some(member) = self
+                .node
+                .metadata()
+                .nodes()
+                .into_iter()
+                .find(|m| m.id == leader)
+        {
+            return Ok(Place::There(Box::new(member)));
         }
         self.place(name)
     }
@@ -214,10 +228,10 @@ impl AdminService {
     }
 }
 
-/// The queue managers of a node.
+/// The single-copy queue managers of a node.
 pub(crate) fn hosted(definitions: &Definitions, node: u64) -> Vec<String> {
     let managers = definitions.queue_managers.values();
-    let managers = managers.filter(|q| q.node == node);
+    let managers = managers.filter(|q| q.node == node && !q.attributes.is_replicated());
     managers.map(|q| q.attributes.name.to_string()).collect()
 }
 
@@ -260,7 +274,7 @@ impl pb::admin_server::Admin for AdminService {
     ) -> Result<Response<Self::ExportDefinitionsStream>, Status> {
         self.admit(&request)?;
         let mut request = request.into_inner();
-        match self.route(&mut request.queue_manager)? {
+        match self.route(&mut request.queue_manager).await? {
             Place::Here(local) => {
                 // Before the definitions are read: they are at least as new.
                 let seen = self.node.served();
@@ -291,7 +305,7 @@ impl pb::admin_server::Admin for AdminService {
     ) -> Result<Response<pb::GetAutoconfigResponse>, Status> {
         self.admit(&request)?;
         let mut request = request.into_inner();
-        let local = match self.route(&mut request.queue_manager)? {
+        let local = match self.route(&mut request.queue_manager).await? {
             Place::Here(local) => local,
             Place::There(member) => {
                 return self.other(&member).await?.get_autoconfig(request).await;
@@ -361,7 +375,7 @@ impl pb::admin_server::Admin for AdminService {
     ) -> Result<Response<Self::DumpStream>, Status> {
         let who = self.admit(&request)?;
         let mut request = request.into_inner();
-        match self.route(&mut request.queue_manager)? {
+        match self.route(&mut request.queue_manager).await? {
             Place::Here(local) => {
                 let state = DumpState {
                     connection: local.handle.connect(),
@@ -391,7 +405,7 @@ impl pb::admin_server::Admin for AdminService {
     ) -> Result<Response<Self::ListAccountStream>, Status> {
         self.admit(&request)?;
         let mut request = request.into_inner();
-        match self.route(&mut request.queue_manager)? {
+        match self.route(&mut request.queue_manager).await? {
             Place::Here(local) => {
                 let state = LogReader::new(local.handle.connect(), request);
                 Ok(Response::new(Box::pin(futures::stream::try_unfold(

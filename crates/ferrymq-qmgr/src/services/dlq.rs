@@ -58,7 +58,7 @@ macro_rules! here {
     ($service:expr, $request:expr, $call:ident, $answer:expr) => {{
         let who = $service.0.admit(&$request)?;
         let mut request = $request.into_inner();
-        match $service.0.route(&mut request.queue_manager)? {
+        match $service.0.route(&mut request.queue_manager).await? {
             Place::Here(local) => (who, request, local),
             Place::There(member) => {
                 let mut dlq = $service.0.dlq_of(&member).await?;

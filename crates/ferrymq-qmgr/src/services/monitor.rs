@@ -46,7 +46,7 @@ impl Monitor for MonitorService {
     ) -> Result<Response<pb::GetStatusResponse>, Status> {
         self.0.admit(&request)?;
         let mut request = request.into_inner();
-        let local = match self.0.route(&mut request.queue_manager)? {
+        let local = match self.0.route(&mut request.queue_manager).await? {
             Place::Here(local) => local,
             Place::There(member) => return self.of_node(&member).await?.get_status(request).await,
         };
@@ -68,7 +68,7 @@ impl Monitor for MonitorService {
     ) -> Result<Response<pb::ListSchedulesResponse>, Status> {
         self.0.admit(&request)?;
         let mut request = request.into_inner();
-        let objects = match self.0.route(&mut request.queue_manager)? {
+        let objects = match self.0.route(&mut request.queue_manager).await? {
             Place::Here(local) => local.handle.objects(),
             Place::There(member) => {
                 return self.of_node(&member).await?.list_schedules(request).await;

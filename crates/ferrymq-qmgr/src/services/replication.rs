@@ -9,15 +9,14 @@ use ferrymq_proto::admin_v1::replication_client::ReplicationClient;
 use ferrymq_proto::admin_v1::replication_server::{Replication, ReplicationServer};
 use ferrymq_types::QueueManagerName;
 use tokio::time::{sleep, timeout};
-use tonic::{Request, Response, Status};
+use tonic::{Code, Request, Response, Status};
 
 use super::admin::{AdminService, Callers, Place, passed_on, unknown_queue_manager};
 use super::cluster::{find_member, refused};
 use crate::node::Node;
-use crate::replication::ReplicaRole;
+use crate::replication::{ReplicaRole, TAKEOVER_WAIT, copies};
 
-/// How long a switch or recovery waits for the queue manager to serve, and how often it looks.
-const START_WAIT: Duration = Duration::from_secs(10);
+/// How often a switch or recovery checks whether the queue manager serves.
 const PROBE_INTERVAL: Duration = Duration::from_millis(50);
 
 #[derive(Debug)]
@@ -43,7 +42,7 @@ impl ReplicationService {
         who: &str,
     ) -> Result<pb::SwitchActiveResponse, Status> {
         let node = &self.0.node;
-        let name = match self.0.route(&mut request.queue_manager)? {
+        let name = match self.0.route(&mut request.queue_manager).await? {
             Place::Here(local) => local.handle.name().clone(),
             Place::There(member) => {
                 let mut other = ReplicationClient::new(self.0.channel_to(&member).await?);
@@ -59,35 +58,87 @@ impl ReplicationService {
             target => Some(find_member(node, target)?.name),
         };
         let switched = node.switch_active(&name, target.as_deref()).await;
+        let switched = switched.map_err(|error| error.to_status())?;
         Ok(pb::SwitchActiveResponse {
             queue_manager: name.to_string(),
-            active_node: switched.map_err(|error| error.to_status())?,
+            active_node: target.unwrap_or(switched),
         })
     }
 
-    /// A replica leads before its engine has started. Waits for that, so that the caller's next command works.
-    async fn until_serving(&self, name: &str) {
-        let wait = async {
-            while self.probe(name).await.is_err() {
-                sleep(PROBE_INTERVAL).await;
-            }
+    async fn recover(
+        &self,
+        request: pb::RecoverFromCopyRequest,
+        who: &str,
+    ) -> Result<pb::RecoverFromCopyResponse, Status> {
+        let node = &self.0.node;
+        let name = self.defined(&request.queue_manager)?;
+        self.check_replicated(&name)?;
+        let survivor = find_member(node, &request.node)?;
+        let recovered = if survivor.id == node.config().node_id() {
+            let recovered = Box::pin(node.force_recovery(&name, request.discard_later_data)).await;
+            recovered.map_err(|error| error.to_status())?
+        } else {
+            self.recover_on(&survivor, request, who).await?
         };
-        // The change has been made either way.
-        drop(timeout(START_WAIT, wait).await);
+        self.until_serving(name.as_str(), &survivor.name).await?;
+        Ok(recovered)
     }
 
-    async fn probe(&self, name: &str) -> Result<(), Status> {
+    async fn recover_on(
+        &self,
+        survivor: &Member,
+        request: pb::RecoverFromCopyRequest,
+        who: &str,
+    ) -> Result<pb::RecoverFromCopyResponse, Status> {
+        let mut other = ReplicationClient::new(self.0.channel_to(survivor).await?);
+        let (queue_manager, node) = (request.queue_manager.clone(), request.node.clone());
+        match other.recover_from_copy(passed_on(request, who)).await {
+            // An older release compares no copies.
+            Err(status) if status.code() == Code::Unimplemented => {
+                let request = pb::ForceRecoveryRequest {
+                    queue_manager,
+                    node,
+                };
+                other.force_recovery(passed_on(request, who)).await?;
+                Ok(pb::RecoverFromCopyResponse::default())
+            }
+            answer => Ok(answer?.into_inner()),
+        }
+    }
+
+    /// A replica leads before its engine has started, and may fail to start it. Succeeds once the queue manager serves on `node`.
+    async fn until_serving(&self, name: &str, node: &str) -> Result<(), Status> {
+        let wait = async {
+            loop {
+                match self.serving_node(name).await {
+                    Ok(serving) => return serving,
+                    Err(_) => sleep(PROBE_INTERVAL).await,
+                }
+            }
+        };
+        match timeout(TAKEOVER_WAIT, Box::pin(wait)).await {
+            Ok(serving) if serving == node => Ok(()),
+            Ok(serving) => Err(refused(format!(
+                "{name} is active on node {serving}, not on node {node}; the log of node {node} has the cause"
+            ))),
+            Err(_) => Err(refused(format!(
+                "{name} does not serve on node {node} after {TAKEOVER_WAIT:?}; check that node's log and `ferrymq replica status`"
+            ))),
+        }
+    }
+
+    async fn serving_node(&self, name: &str) -> Result<String, Status> {
         // The service of the peer listener would not look beyond this node.
         let admin = AdminService::new(self.0.node.clone(), Callers::Administrators);
-        if let Place::There(member) = admin.place(name)? {
-            let mut other = MonitorClient::new(admin.channel_to(&member).await?);
-            other
-                .list_schedules(pb::ListSchedulesRequest {
-                    queue_manager: name.to_owned(),
-                })
-                .await?;
-        }
-        Ok(())
+        let mut queue_manager = name.to_owned();
+        let Place::There(member) = admin.route(&mut queue_manager).await? else {
+            return Ok(self.0.node.config().node.name.clone());
+        };
+        let mut other = MonitorClient::new(admin.channel_to(&member).await?);
+        other
+            .list_schedules(pb::ListSchedulesRequest { queue_manager })
+            .await?;
+        Ok(member.name)
     }
 
     fn check_replicated(&self, name: &QueueManagerName) -> Result<(), Status> {
@@ -131,7 +182,8 @@ impl Replication for ReplicationService {
     ) -> Result<Response<pb::SwitchActiveResponse>, Status> {
         let who = self.0.admit(&request)?;
         let switched = self.switch(request.into_inner(), &who).await?;
-        self.until_serving(&switched.queue_manager).await;
+        self.until_serving(&switched.queue_manager, &switched.active_node)
+            .await?;
         Ok(Response::new(switched))
     }
 
@@ -140,20 +192,43 @@ impl Replication for ReplicationService {
         request: Request<pb::ForceRecoveryRequest>,
     ) -> Result<Response<pb::ForceRecoveryResponse>, Status> {
         let who = self.0.admit(&request)?;
+        let pb::ForceRecoveryRequest {
+            queue_manager,
+            node,
+        } = request.into_inner();
+        let request = pb::RecoverFromCopyRequest {
+            queue_manager,
+            node,
+            discard_later_data: false,
+        };
+        self.recover(request, &who).await?;
+        Ok(Response::new(pb::ForceRecoveryResponse {}))
+    }
+
+    async fn list_copies(
+        &self,
+        request: Request<pb::ListCopiesRequest>,
+    ) -> Result<Response<pb::ListCopiesResponse>, Status> {
+        self.0.admit(&request)?;
         let (node, request) = (&self.0.node, request.into_inner());
         let name = self.defined(&request.queue_manager)?;
         self.check_replicated(&name)?;
-        let survivor = find_member(node, &request.node)?;
-        if survivor.id == node.config().node_id() {
-            node.force_recovery(&name)
-                .await
-                .map_err(|error| error.to_status())?;
+        let copies = if request.this_node_only {
+            vec![copies::local(node, &name).await]
         } else {
-            let mut other = ReplicationClient::new(self.0.channel_to(&survivor).await?);
-            other.force_recovery(passed_on(request, &who)).await?;
-        }
-        self.until_serving(name.as_str()).await;
-        Ok(Response::new(pb::ForceRecoveryResponse {}))
+            copies::all(node, &name).await
+        };
+        Ok(Response::new(pb::ListCopiesResponse { copies }))
+    }
+
+    async fn recover_from_copy(
+        &self,
+        request: Request<pb::RecoverFromCopyRequest>,
+    ) -> Result<Response<pb::RecoverFromCopyResponse>, Status> {
+        let who = self.0.admit(&request)?;
+        self.recover(request.into_inner(), &who)
+            .await
+            .map(Response::new)
     }
 }
 

@@ -7,16 +7,16 @@ use crate::parse;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum ReplicaCommand {
-    /// Show the role and lag of each replica, and the quorum
+    /// Show the role and lag of each replica, and the quorum; without a majority, also the copy on each node
     Status {
         /// Show only this queue manager [default: all replicated ones]
         #[arg(id = "of", value_name = "QMGR", value_parser = parse::name::<QueueManagerName>)]
         queue_manager: Option<QueueManagerName>,
-        /// First wait until every replica is in sync; --timeout sets a limit
+        /// First wait until every replica is in sync and could take over; --timeout sets a limit
         #[arg(long)]
         wait: bool,
     },
-    /// Make another replica the active one
+    /// Make another replica the active one, and wait until it serves
     Switch {
         /// Queue manager to switch
         #[arg(id = "of", value_name = "QMGR", value_parser = parse::name::<QueueManagerName>)]
@@ -42,6 +42,9 @@ pub(crate) enum ReplicaCommand {
         /// Node whose replica survived
         #[arg(long, value_name = "NODE")]
         from: String,
+        /// Continue even if another reachable node has later data. That node sets its copy aside
+        #[arg(long)]
+        discard_later_data: bool,
     },
 }
 

@@ -1,5 +1,7 @@
 //! `ferrymq cluster`: who is part of the cluster.
 
+pub(super) mod health;
+
 use std::fs::File;
 use std::io::{Read as _, Write as _};
 use std::path::{Path, PathBuf};
@@ -13,14 +15,9 @@ use tempfile::NamedTempFile;
 
 use crate::cli::{ClusterCommand, LeaderCommand, NodeArgs};
 use crate::commands::TIMEOUT_DEFAULT;
-use crate::commands::replica::report;
 use crate::failure::Failure;
 use crate::input;
 use crate::invocation::{Invocation, Retry};
-use crate::output::plural;
-
-/// Log entries that a node may lack before `health` says that it lags.
-const LAG_MAX: u64 = 1000;
 
 #[derive(Debug, Serialize)]
 struct MembersDocument<'a> {
@@ -90,7 +87,7 @@ pub(crate) async fn run(
 ) -> Result<(), Failure> {
     match command {
         ClusterCommand::Members => members(invocation).await,
-        ClusterCommand::Health => health(invocation).await,
+        ClusterCommand::Health => health::run(invocation).await,
         ClusterCommand::Token {
             valid,
             replace,
@@ -170,16 +167,6 @@ struct JoinedDocument {
 struct LeftDocument {
     node_id: u64,
     qmgrs: Vec<String>,
-}
-
-#[derive(Debug, Serialize)]
-struct HealthDocument {
-    healthy: bool,
-    quorum: bool,
-    voters: usize,
-    /// How many more of them may fail before definitions cannot change.
-    may_fail: usize,
-    problems: Vec<String>,
 }
 
 fn say(
@@ -363,83 +350,6 @@ async fn leave(invocation: &mut Invocation, node: &str) -> Result<(), Failure> {
     })
 }
 
-impl HealthDocument {
-    fn new(members: &ListMembersResponse, replicas: &[ReplicaSet]) -> Self {
-        let mut problems = report::problems(replicas);
-        if members.removed {
-            problems.push(format!(
-                "node {} was removed from the cluster",
-                members.node_id
-            ));
-        }
-        if !members.quorum {
-            problems.push("no majority can be reached: definitions cannot change".to_owned());
-        }
-        for member in &members.members {
-            let lag = members.committed_index.saturating_sub(member.applied_index);
-            let called = format!("{} (node {})", member.name, member.id);
-            if member.role == "unreachable" {
-                let why = &member.problem;
-                problems.push(format!("{called} cannot be reached: {why}"));
-            } else if !member.problem.is_empty() {
-                problems.push(format!("{called}: {}", member.problem));
-            } else if lag > LAG_MAX {
-                problems.push(format!("{called} is {lag} log entries behind"));
-            }
-        }
-        let voters = members.members.iter().filter(|m| m.voter);
-        let up = voters.clone().filter(|m| m.role != "unreachable").count();
-        let voters = voters.count();
-        Self {
-            healthy: problems.is_empty(),
-            quorum: members.quorum,
-            voters,
-            may_fail: up.saturating_sub(voters / 2 + 1),
-            problems,
-        }
-    }
-
-    fn summary(&self, reachable: usize) -> String {
-        let margin = match self.may_fail {
-            _ if !self.quorum => format!(
-                "changing definitions needs {}",
-                plural(self.voters / 2 + 1, "node")
-            ),
-            0 => "a node failure would now block changes to definitions".to_owned(),
-            count => format!(
-                "definitions can still change after the loss of {}",
-                plural(count, "node")
-            ),
-        };
-        format!(
-            "{reachable} of {} reachable; {margin}",
-            plural(self.voters, "voting node")
-        )
-    }
-}
-
-async fn health(invocation: &mut Invocation) -> Result<(), Failure> {
-    let connected = invocation.connect(Retry::No, TIMEOUT_DEFAULT).await?;
-    let members = connected.client.admin().members().await?;
-    let replicas = connected.client.replication().list("").await?;
-    let health = HealthDocument::new(&members, &replicas);
-    if invocation.output.is_text() {
-        for problem in &health.problems {
-            invocation.output.line(problem)?;
-        }
-    }
-    say(invocation, &health, || {
-        let voters = members.members.iter().filter(|m| m.voter);
-        health.summary(voters.filter(|m| m.role != "unreachable").count())
-    })?;
-    if health.healthy {
-        Ok(())
-    } else {
-        let problems = plural(health.problems.len(), "problem");
-        Err(Failure::System(format!("the cluster has {problems}")))
-    }
-}
-
 async fn members(invocation: &mut Invocation) -> Result<(), Failure> {
     let connected = invocation.connect(Retry::No, TIMEOUT_DEFAULT).await?;
     let members = connected.client.admin().members().await?;
@@ -482,38 +392,4 @@ async fn members(invocation: &mut Invocation) -> Result<(), Failure> {
         }
     ));
     Ok(())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_summary_states_the_effect_of_a_node_failure() {
-        for (reachable, may_fail, margin) in [
-            (
-                3,
-                1,
-                "definitions can still change after the loss of 1 node",
-            ),
-            (
-                2,
-                0,
-                "a node failure would now block changes to definitions",
-            ),
-            (1, 0, "changing definitions needs 2 nodes"),
-        ] {
-            let health = HealthDocument {
-                healthy: reachable == 3,
-                quorum: reachable > 1,
-                voters: 3,
-                may_fail,
-                problems: Vec::new(),
-            };
-            assert_eq!(
-                health.summary(reachable),
-                format!("{reachable} of 3 voting nodes reachable; {margin}")
-            );
-        }
-    }
 }

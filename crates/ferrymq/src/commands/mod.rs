@@ -129,12 +129,20 @@ async fn until_over(invocation: &mut Invocation, command: Command) -> Result<(),
     let stopped = tokio::select! {
         // A result that is there counts, even if the time is over just now.
         biased;
-        result = Box::pin(perform(invocation, command)) => return result,
+        result = Box::pin(perform(invocation, command)) => match result {
+            Ok(()) => return Ok(()),
+            Err(failure) => failure,
+        },
         () = over => Failure::TimedOut(started.elapsed()),
         _ = tokio::signal::ctrl_c() => Failure::Interrupted,
     };
-    if let (Some(done), Failure::TimedOut(_) | Failure::Interrupted) = (&invocation.done, &stopped)
-    {
+    let is_unfinished = matches!(
+        stopped,
+        Failure::TimedOut(_)
+            | Failure::Call(ferrymq_client::ClientError::TimedOut(_))
+            | Failure::Interrupted
+    );
+    if let Some(done) = invocation.done.as_ref().filter(|_| is_unfinished) {
         invocation.output.remark(done);
     }
     Err(stopped)

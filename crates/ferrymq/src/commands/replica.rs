@@ -1,5 +1,6 @@
 //! `ferrymq replica`: status and control of replicated queue managers.
 
+mod copies;
 pub(super) mod report;
 
 use std::time::Duration;
@@ -11,6 +12,8 @@ use serde_json::{Value, json};
 
 use crate::cli::ReplicaCommand;
 use crate::commands::TIMEOUT_DEFAULT;
+use crate::commands::cluster::health::definitions_problem;
+use crate::commands::cluster::health::latest_index;
 use crate::failure::Failure;
 use crate::invocation::{Invocation, Retry};
 
@@ -49,7 +52,17 @@ pub(crate) async fn run(
         ReplicaCommand::Recover {
             queue_manager,
             from,
-        } => recover(invocation, &client, &queue_manager, &from).await,
+            discard_later_data,
+        } => {
+            recover(
+                invocation,
+                &client,
+                &queue_manager,
+                &from,
+                discard_later_data,
+            )
+            .await
+        }
     }
 }
 
@@ -62,20 +75,47 @@ fn say(invocation: &mut Invocation, text: &str, document: &Value) -> Result<(), 
     }
 }
 
+/// Waits until every replica is in sync, and its node has the definitions that the cluster had by then.
+async fn wait_in_sync(
+    invocation: &mut Invocation,
+    client: &Client,
+    only: &str,
+) -> Result<Vec<ReplicaSet>, Failure> {
+    let mut needed = None;
+    loop {
+        let sets = client.replication().list(only).await?;
+        let mut problems = report::problems(&sets);
+        if problems.is_empty() && !sets.is_empty() {
+            let mut members = client.admin().members().await?.members;
+            let needed = *needed.get_or_insert_with(|| latest_index(&members));
+            members.retain(|m| {
+                sets.iter()
+                    .any(|set| set.configured_nodes.contains(&m.name))
+            });
+            problems.extend(
+                members
+                    .iter()
+                    .filter_map(|m| definitions_problem(m, needed)),
+            );
+        }
+        if problems.is_empty() {
+            return Ok(sets);
+        }
+        invocation.done = Some(problems.join("; "));
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
+}
+
 async fn status(
     invocation: &mut Invocation,
     client: &Client,
     only: &str,
     wait: bool,
 ) -> Result<(), Failure> {
-    let sets = loop {
-        let sets = client.replication().list(only).await?;
-        let problems = report::problems(&sets);
-        if !wait || problems.is_empty() {
-            break sets;
-        }
-        invocation.done = Some(problems.join("; "));
-        tokio::time::sleep(POLL_INTERVAL).await;
+    let mut sets = if wait {
+        wait_in_sync(invocation, client, only).await?
+    } else {
+        client.replication().list(only).await?
     };
     if sets.is_empty() {
         let subject = match only {
@@ -86,11 +126,19 @@ async fn status(
             "{subject} replicated; use ALTER QMGR REPLICAS to convert a queue manager"
         )));
     }
+    let copies = copies::Copies::ask(client, &sets).await?;
+    copies.correct_roles(&mut sets);
     let output = &mut invocation.output;
     if output.is_text() {
-        return report::print(output, &sets);
+        report::print(output, &sets)?;
+        return copies.print(output);
     }
-    output.document(&json!({"qmgrs": sets.iter().map(report::document).collect::<Vec<_>>()}))
+    let document = |set| {
+        let mut document = report::document(set);
+        document["copies"] = copies.document(set);
+        document
+    };
+    output.document(&json!({"qmgrs": sets.iter().map(document).collect::<Vec<_>>()}))
 }
 
 async fn replace(
@@ -150,22 +198,41 @@ async fn recover(
     client: &Client,
     name: &QueueManagerName,
     node: &str,
+    discard_later_data: bool,
 ) -> Result<(), Failure> {
     if !invocation.options.yes {
         return Err(Failure::Usage(format!(
             "{name} would restart from the copy on {node} alone: acknowledged messages may be missing, and consumed ones may return. Make sure that its other nodes are off, then confirm with --yes"
         )));
     }
-    client
-        .replication()
-        .force_recovery(name.as_str(), node)
+    let replication = client.replication();
+    let recovered = replication
+        .recover_from_copy(name.as_str(), node, discard_later_data)
         .await?;
+    let source = recovered.source.as_ref();
+    let warnings = match source {
+        Some(source) => Vec::from_iter(
+            recovered
+                .others
+                .iter()
+                .filter_map(|other| copies::warning(source, other)),
+        ),
+        None => {
+            vec!["the copies were not compared, because a node runs an older release".to_owned()]
+        }
+    };
+    for warning in warnings {
+        invocation.output.remark(&format!("warning: {warning}"));
+    }
+    let end = source.and_then(copies::end).map(|end| format!(" at {end}"));
     let text = format!(
-        "{name} continues from the copy on {node}; check its latest messages against your applications' records"
+        "{name} continues from the copy on {node}{}; check its latest messages against your applications' records",
+        end.unwrap_or_default()
     );
+    let others = Vec::from_iter(recovered.others.iter().map(copies::document));
     say(
         invocation,
         &text,
-        &json!({"qmgr": name.as_str(), "active": node}),
+        &json!({"qmgr": name.as_str(), "active": node, "source": source.map(copies::document), "others": others}),
     )
 }

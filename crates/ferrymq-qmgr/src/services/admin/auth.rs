@@ -144,7 +144,7 @@ impl pb::auth_server::Auth for AuthService {
     ) -> Result<Response<pb::ExplainAccessResponse>, Status> {
         let who = self.0.admit(&request)?;
         let mut request = request.into_inner();
-        match self.0.route(&mut request.queue_manager)? {
+        match self.0.route(&mut request.queue_manager).await? {
             Place::Here(local) => security::explain(&self.0.node, &local.handle, &request)
                 .map(Response::new)
                 .map_err(|error| error.to_status()),

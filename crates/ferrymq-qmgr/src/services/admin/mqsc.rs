@@ -110,7 +110,7 @@ impl AdminService {
             runner.actor.name(),
             runner.client.as_ref().map(|client| &client.asker),
         );
-        match self.route(&mut request.queue_manager)? {
+        match self.route(&mut request.queue_manager).await? {
             Place::Here(local) => {
                 let answer = commands::run(
                     &self.node,
@@ -140,7 +140,7 @@ impl AdminService {
             runner.actor.name(),
             runner.client.as_ref().map(|client| &client.asker),
         );
-        match self.route(&mut request.queue_manager)? {
+        match self.route(&mut request.queue_manager).await? {
             Place::Here(local) => {
                 let answers =
                     commands::run_all(&self.node, &local, &request.commands, who, asker, None);

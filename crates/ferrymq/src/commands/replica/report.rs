@@ -104,6 +104,12 @@ fn problems_of(set: &ReplicaSet) -> Vec<String> {
             )
         })
         .collect();
+    let impaired = set
+        .replicas
+        .iter()
+        .filter(|r| r.in_sync && !r.problem.is_empty());
+    problems
+        .extend(impaired.map(|r| format!("the replica of {name} on {}: {}", r.node, r.problem)));
     if problems.is_empty() && (!set.settled || set.replicas.len() > set.configured_nodes.len()) {
         problems.push(format!("{name} is changing its replicas to {nodes}"));
     }

@@ -1,0 +1,71 @@
+//! Whether a node has the definitions that it needs to run a replicated queue manager.
+
+use std::convert::Infallible;
+use std::time::Duration;
+
+use ferrymq_replica::{Replica, ReplicaStore};
+use ferrymq_types::QueueManagerName;
+use tokio::time::{Instant, sleep, timeout};
+
+use super::{Note, POLL_INTERVAL, copies};
+use crate::node::Node;
+
+/// How long a standby may lack the active replica's definitions before it reports that it cannot take over.
+const LAG_MAX: Duration = Duration::from_secs(1);
+
+/// How long a switch waits for its target to apply the latest definitions.
+const SWITCH_WAIT: Duration = Duration::from_secs(3);
+
+/// Whether this node has the definitions up to `index` within `time`.
+pub(super) async fn wait_for(node: &Node, index: u64, time: Duration) -> bool {
+    let mut applied = node.metadata().watch();
+    tokio::select! {
+        biased;
+        true = async { applied.wait_for(|a| a.index >= index).await.is_ok() } => true,
+        // Definitions that were restored or made again may never reach that index.
+        Ok(_) = node.metadata().current() => true,
+        _ = timeout(time, node.cancelled()) => false,
+    }
+}
+
+fn behind(has: u64, needs: u64) -> String {
+    format!(
+        "its node has the definitions up to index {has}, but needs {needs} to take over; check `ferrymq cluster health`"
+    )
+}
+
+/// Tells the group while this node lacks the definitions of the active replica.
+pub(super) async fn report_lag(node: &Node, store: &ReplicaStore, replica: &Replica) -> Infallible {
+    let mut verified = None;
+    loop {
+        let needed = Note::from_bytes(&store.state().note).map_or(0, |note| note.definitions);
+        if verified != Some(needed) {
+            verified = wait_for(node, needed, LAG_MAX).await.then_some(needed);
+            replica.set_obstacle(verified.is_none().then(|| behind(node.applied(), needed)));
+        }
+        sleep(POLL_INTERVAL).await;
+    }
+}
+
+/// Waits until node `successor` has the definitions that this node has now. [`report_lag`] is too late for a change that was just
+/// made. A node that does not say, such as one of an older release, passes.
+pub(super) async fn check_successor(
+    node: &Node,
+    name: &QueueManagerName,
+    successor: u64,
+) -> Result<(), String> {
+    let (needed, deadline) = (node.applied(), Instant::now() + SWITCH_WAIT);
+    let mut members = node.metadata().nodes().into_iter();
+    let member = members.find(|member| member.id == successor);
+    let member = member.ok_or("it is not a member of the cluster")?;
+    loop {
+        let has = copies::remote(node, name, &member).await.definitions_index;
+        if has == 0 || has >= needed {
+            return Ok(());
+        }
+        if Instant::now() >= deadline {
+            return Err(behind(has, needed));
+        }
+        sleep(POLL_INTERVAL).await;
+    }
+}

@@ -1,0 +1,167 @@
+//! `ferrymq cluster health`: the problems of nodes and replicas, and how many nodes may fail.
+
+use std::time::Duration;
+
+use ferrymq_client::Client;
+use ferrymq_client::admin_wire::{ListMembersResponse, Member, ReplicaSet};
+use serde::Serialize;
+use tokio::time::{Instant, sleep};
+
+use super::say;
+use crate::commands::TIMEOUT_DEFAULT;
+use crate::commands::replica::report;
+use crate::failure::Failure;
+use crate::invocation::{Invocation, Retry};
+use crate::output::plural;
+
+/// How long a node may take to apply a change of the definitions before it counts as behind.
+const CATCH_UP_WAIT: Duration = Duration::from_secs(3);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+
+#[derive(Debug, Serialize)]
+struct HealthDocument {
+    healthy: bool,
+    quorum: bool,
+    voters: usize,
+    /// How many more of them may fail before definitions cannot change.
+    may_fail: usize,
+    problems: Vec<String>,
+}
+
+/// The last entry of the definitions that any node has applied.
+pub(crate) fn latest_index(members: &[Member]) -> u64 {
+    members.iter().map(|m| m.applied_index).max().unwrap_or(0)
+}
+
+/// Why the cluster cannot count on a node, which should have the definitions up to entry `needed`.
+pub(crate) fn definitions_problem(member: &Member, needed: u64) -> Option<String> {
+    let (called, why) = (
+        format!("{} (node {})", member.name, member.id),
+        &member.problem,
+    );
+    let lag = needed.saturating_sub(member.applied_index);
+    if member.role == "unreachable" {
+        Some(format!("{called} cannot be reached: {why}"))
+    } else if !why.is_empty() {
+        Some(format!("{called}: {why}"))
+    } else {
+        (lag > 0).then(|| format!("{called} is {lag} log entries behind in the definitions"))
+    }
+}
+
+/// The members, once those without another problem have had time to apply the entry that was the latest at first; and that entry.
+async fn settled_members(client: &Client) -> Result<(ListMembersResponse, u64), Failure> {
+    let mut answer = client.admin().members().await?;
+    let (needed, deadline) = (
+        latest_index(&answer.members),
+        Instant::now() + CATCH_UP_WAIT,
+    );
+    let lags = |m: &Member| m.applied_index < needed && definitions_problem(m, 0).is_none();
+    while answer.members.iter().any(lags) && Instant::now() < deadline {
+        sleep(POLL_INTERVAL).await;
+        answer = client.admin().members().await?;
+    }
+    Ok((answer, needed))
+}
+
+impl HealthDocument {
+    /// `needed` is the entry of the definitions that every node has had time to apply.
+    fn new(members: &ListMembersResponse, needed: u64, replicas: &[ReplicaSet]) -> Self {
+        let mut problems = report::problems(replicas);
+        if members.removed {
+            problems.push(format!(
+                "node {} was removed from the cluster",
+                members.node_id
+            ));
+        }
+        if !members.quorum {
+            problems.push("no majority can be reached: definitions cannot change".to_owned());
+        }
+        let problem = |member| definitions_problem(member, needed);
+        problems.extend(members.members.iter().filter_map(problem));
+        let voters = members.members.iter().filter(|m| m.voter);
+        let up = voters.clone().filter(|m| problem(m).is_none()).count();
+        let voters = voters.count();
+        Self {
+            healthy: problems.is_empty(),
+            quorum: members.quorum,
+            voters,
+            may_fail: up.saturating_sub(voters / 2 + 1),
+            problems,
+        }
+    }
+
+    fn summary(&self, reachable: usize) -> String {
+        let margin = match self.may_fail {
+            _ if !self.quorum => format!(
+                "changing definitions needs {}",
+                plural(self.voters / 2 + 1, "node")
+            ),
+            0 => "a node failure would now block changes to definitions".to_owned(),
+            count => format!(
+                "definitions can still change after the loss of {}",
+                plural(count, "node")
+            ),
+        };
+        format!(
+            "{reachable} of {} reachable; {margin}",
+            plural(self.voters, "voting node")
+        )
+    }
+}
+
+pub(super) async fn run(invocation: &mut Invocation) -> Result<(), Failure> {
+    let connected = invocation.connect(Retry::No, TIMEOUT_DEFAULT).await?;
+    let (members, needed) = settled_members(&connected.client).await?;
+    let replicas = connected.client.replication().list("").await?;
+    let health = HealthDocument::new(&members, needed, &replicas);
+    if invocation.output.is_text() {
+        for problem in &health.problems {
+            invocation.output.line(problem)?;
+        }
+    }
+    say(invocation, &health, || {
+        let voters = members.members.iter().filter(|m| m.voter);
+        health.summary(voters.filter(|m| m.role != "unreachable").count())
+    })?;
+    if health.healthy {
+        Ok(())
+    } else {
+        let problems = plural(health.problems.len(), "problem");
+        Err(Failure::System(format!("the cluster has {problems}")))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_summary_states_the_effect_of_a_node_failure() {
+        for (reachable, may_fail, margin) in [
+            (
+                3,
+                1,
+                "definitions can still change after the loss of 1 node",
+            ),
+            (
+                2,
+                0,
+                "a node failure would now block changes to definitions",
+            ),
+            (1, 0, "changing definitions needs 2 nodes"),
+        ] {
+            let health = HealthDocument {
+                healthy: reachable == 3,
+                quorum: reachable > 1,
+                voters: 3,
+                may_fail,
+                problems: Vec::new(),
+            };
+            assert_eq!(
+                health.summary(reachable),
+                format!("{reachable} of 3 voting nodes reachable; {margin}")
+            );
+        }
+    }
+}

@@ -1,0 +1,106 @@
+//! The stored copies of queue managers that have no majority, as a table and as JSON.
+
+use std::collections::BTreeMap;
+
+use ferrymq_client::Client;
+use ferrymq_client::admin_wire::{ReplicaSet, StoredCopy};
+use futures::future::try_join_all;
+use serde_json::{Value, json};
+
+use crate::failure::Failure;
+use crate::output::Output;
+
+const HEADING: &[&str] = &["QMGR", "NODE", "COPY", "EPOCH", "POSITION"];
+
+/// By queue manager.
+pub(super) struct Copies(BTreeMap<String, Vec<StoredCopy>>);
+
+impl Copies {
+    pub(super) async fn ask(client: &Client, sets: &[ReplicaSet]) -> Result<Self, Failure> {
+        let calls = sets.iter().filter(|set| !set.quorum).map(|set| async move {
+            let copies = client.replication().copies(&set.queue_manager).await;
+            copies.map(|copies| (set.queue_manager.clone(), copies))
+        });
+        Ok(Self(try_join_all(calls).await?.into_iter().collect()))
+    }
+
+    fn of(&self, set: &ReplicaSet) -> &[StoredCopy] {
+        self.0.get(&set.queue_manager).map_or(&[], Vec::as_slice)
+    }
+
+    /// A node whose own replica is empty does not know which others vote.
+    pub(super) fn correct_roles(&self, sets: &mut [ReplicaSet]) {
+        for set in sets {
+            for voter in self.of(set).iter().filter(|copy| copy.state == "voter") {
+                for replica in set.replicas.iter_mut().filter(|r| r.node == voter.node) {
+                    "replica".clone_into(&mut replica.role);
+                }
+            }
+        }
+    }
+
+    pub(super) fn print(&self, output: &mut Output) -> Result<(), Failure> {
+        let all = self
+            .0
+            .iter()
+            .flat_map(|(name, copies)| copies.iter().map(move |copy| (name, copy)));
+        let rows = Vec::from_iter(all.clone().map(|(name, copy)| {
+            let [epoch, position] = match copy.position {
+                Some(position) => [copy.epoch, position].map(|number| number.to_string()),
+                None => ["-", "-"].map(str::to_owned),
+            };
+            vec![
+                name.clone(),
+                copy.node.clone(),
+                copy.state.clone(),
+                epoch,
+                position,
+            ]
+        }));
+        if rows.is_empty() {
+            return Ok(());
+        }
+        output.line("")?;
+        output.table(HEADING, &rows)?;
+        output.flush()?;
+        for (name, copy) in all.filter(|(_, copy)| !copy.problem.is_empty()) {
+            output.remark(&format!(
+                "the copy of {name} on {}: {}",
+                copy.node, copy.problem
+            ));
+        }
+        Ok(())
+    }
+
+    /// Empty for a queue manager with a majority.
+    pub(super) fn document(&self, set: &ReplicaSet) -> Value {
+        self.of(set).iter().map(document).collect()
+    }
+}
+
+pub(super) fn document(copy: &StoredCopy) -> Value {
+    json!({
+        "node": copy.node,
+        "state": copy.state,
+        "epoch": copy.position.map(|_| copy.epoch),
+        "position": copy.position,
+        "problem": Some(&copy.problem).filter(|text| !text.is_empty()),
+    })
+}
+
+pub(super) fn end(copy: &StoredCopy) -> Option<String> {
+    Some(format!("epoch {}, position {}", copy.epoch, copy.position?))
+}
+
+/// Says if a recovery from `source` has given up later data in `other`, or may have.
+pub(super) fn warning(source: &StoredCopy, other: &StoredCopy) -> Option<String> {
+    let node = &other.node;
+    match end(other) {
+        None => Some(format!(
+            "the copy on {node} was not compared ({}), and may have later data",
+            other.state
+        )),
+        Some(end) => ((other.epoch, other.position) > (source.epoch, source.position))
+            .then(|| format!("the later copy on {node} ({end}) is set aside")),
+    }
+}
