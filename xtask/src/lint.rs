@@ -1,4 +1,4 @@
-//! rustfmt and clippy for the lines written since the first release, and ruff and mypy for Python.
+//! rustfmt and clippy for the lines written since the first release, ruff and mypy for Python, and the API guard.
 //!
 //! Older lines are not gated, so that a new compiler's lints do not force changes to released code.
 
@@ -13,7 +13,7 @@ use crate::python::Python;
 use crate::run::{Outcome, Workspace};
 
 /// The last commit before these checks existed.
-const BASELINE: &str = "e610faf";
+const BASELINE: &str = crate::release::FIRST;
 
 pub(crate) fn run(workspace: &Workspace) -> Result<(), Outcome> {
     let new = NewCode::since_baseline(workspace);
@@ -66,7 +66,9 @@ pub(crate) fn run(workspace: &Workspace) -> Result<(), Outcome> {
     if !compiles || !findings.is_empty() {
         return Err(Outcome::Failed("rustfmt or clippy failed".to_owned()));
     }
-    Python::prepare(workspace)?.lint()
+    let python = Python::prepare(workspace)?;
+    python.lint()?;
+    crate::api::check(workspace, &python)
 }
 
 /// The standard output of a command, and whether it succeeded.

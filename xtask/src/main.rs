@@ -1,5 +1,6 @@
 //! What a developer runs: `cargo xtask <command>`. Depends on next to nothing, so that it is there in seconds.
 
+mod api;
 mod bench;
 mod chaos;
 mod demo;
@@ -7,6 +8,7 @@ mod dist;
 mod fuzz;
 mod lint;
 mod python;
+mod release;
 mod rocksdb;
 mod run;
 mod setup;
@@ -36,7 +38,7 @@ const COMMANDS: &[(&str, &str)] = &[
     ),
     (
         "lint",
-        "run rustfmt, clippy, ruff and mypy (CI runs this first)",
+        "run rustfmt, clippy, ruff and mypy, and compare the public API with the last release (CI runs this first)",
     ),
     (
         "tidy",
@@ -62,7 +64,7 @@ const COMMANDS: &[(&str, &str)] = &[
     ),
     (
         "upgrade",
-        "upgrade three nodes of the first release under load: --from OLD_BINARY [--to NEW_BINARY]",
+        "upgrade three nodes of either release under load: --from OLD_BINARY [--to NEW_BINARY]",
     ),
     (
         "dist",

@@ -61,11 +61,20 @@ impl<'a> Python<'a> {
         self.workspace.step(self.module(CLIENT, &build).arg(folder))
     }
 
-    /// ruff on all Python code, mypy on the client's source.
+    /// ruff on all Python code, mypy on the client's source and the generator of the reference.
     pub(crate) fn lint(&self) -> Result<(), Outcome> {
         self.workspace
             .step(&mut self.module(".", &["ruff", "check"]))?;
         self.workspace.step(&mut self.module(CLIENT, &["mypy"]))
+    }
+
+    /// The command that fails if the client's public API breaks that of `commit`.
+    pub(crate) fn compare_api(&self, commit: &str) -> Command {
+        let source = format!("--search={CLIENT}/src");
+        self.module(
+            ".",
+            &["griffe", "check", "ferrymq", &source, "--against", commit],
+        )
     }
 }
 

@@ -3,7 +3,7 @@
 use std::env;
 use std::ffi::{OsStr, OsString};
 use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::process::{Command, Output};
 use std::time::Instant;
 
 /// Why a command ended early.
@@ -116,6 +116,21 @@ impl Workspace {
         words.extend(command.get_args().map(|a| quote(&a.to_string_lossy())));
         words.join(" ")
     }
+}
+
+/// The output of a command that may fail.
+pub(crate) fn output(command: &mut Command) -> Result<Output, String> {
+    command.output().map_err(|e| format!("{command:?}: {e}"))
+}
+
+/// The standard output of a command that must succeed.
+pub(crate) fn stdout(command: &mut Command) -> Result<String, String> {
+    let output = output(command)?;
+    let [out, err] = [&output.stdout, &output.stderr].map(|bytes| String::from_utf8_lossy(bytes));
+    if output.status.success() {
+        return Ok(out.into_owned());
+    }
+    Err(format!("{command:?}: {}\n{out:.2000}{err}", output.status))
 }
 
 fn quote(word: &str) -> String {

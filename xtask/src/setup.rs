@@ -120,7 +120,7 @@ pub(crate) fn ensure() -> Result<(), Outcome> {
 pub(crate) fn ensure_test_tools(workspace: &mut Workspace) -> Result<(), Outcome> {
     install(TEST_NEEDS)?;
     // Debian does not package grpcurl. If it cannot be installed, its tests are listed as skipped.
-    let tools = workspace.target.join("tools");
+    let tools = workspace.target.join("tools/grpcurl");
     if on_path("grpcurl").is_none()
         && !tools.join("bin/grpcurl").is_file()
         && let Some(conda) = ["micromamba", "mamba", "conda"]

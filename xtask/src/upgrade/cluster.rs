@@ -1,37 +1,87 @@
-//! The first release's example cluster, with a choice of binary for each node and client.
+//! A cluster as a release sets it up, with a choice of binary for each node and client.
 
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Output, Stdio};
+use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
-use crate::run::Workspace;
-
-/// The commit of the first release.
-const FIRST_RELEASE: &str = "e610faf";
+use crate::release;
+use crate::run::{Workspace, stdout};
 
 pub(super) const NODES: [usize; 3] = [1, 2, 3];
 pub(super) const PAUSE: Duration = Duration::from_millis(500);
 const TIMEOUT: Duration = Duration::from_secs(180);
+
+/// The cluster that an upgrade starts from.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Origin {
+    /// The example in the first release's `cluster-config`.
+    Example,
+    /// Written by `ferrymq init`, with this many copies of each queue manager.
+    Init { replicas: usize },
+}
+
+impl Origin {
+    /// The clusters that a binary can set up. Both releases report version 0.1.0, but the first has no `init`.
+    pub(super) fn all_of(binary: &Path) -> Result<Vec<Self>, String> {
+        let help = stdout(Command::new(binary).arg("--help"))?;
+        if help.lines().any(|line| line.starts_with("  init ")) {
+            return Ok(vec![Self::Init { replicas: 1 }, Self::Init { replicas: 3 }]);
+        }
+        Ok(vec![Self::Example])
+    }
+
+    pub(super) fn is_replicated(self) -> bool {
+        matches!(self, Self::Init { replicas: 2.. })
+    }
+
+    /// The configuration file of node `n`.
+    pub(super) fn config(self, n: usize) -> String {
+        match self {
+            Self::Example => format!("qm{n}.toml"),
+            Self::Init { .. } => format!("node{n}/ferrymq.toml"),
+        }
+    }
+}
 
 /// A `ferrymq` binary that runs in the cluster's directory.
 #[derive(Clone, Copy)]
 pub(super) struct Release<'a> {
     binary: &'a Path,
     directory: &'a Path,
+    origin: Origin,
 }
 
 impl<'a> Release<'a> {
-    pub(super) fn new(binary: &'a Path, directory: &'a Path) -> Self {
-        Self { binary, directory }
+    pub(super) fn new(binary: &'a Path, directory: &'a Path, origin: Origin) -> Self {
+        Self {
+            binary,
+            directory,
+            origin,
+        }
     }
 
     /// Writes the configuration and the certificates.
     pub(super) fn configure(self, workspace: &Workspace) -> Result<(), String> {
         let address = address();
+        if let Origin::Init { replicas } = self.origin {
+            let hosts = NODES.map(|_| address.as_str()).join(",");
+            self.run(&format!("init . --hosts {hosts} --replicas {replicas}"))?;
+            // Under this load, the default election timeout causes constant failovers on a small machine.
+            return NODES.into_iter().try_for_each(|n| {
+                let name = self.origin.config(n);
+                let text = fs::read_to_string(self.directory.join(&name));
+                let text = text.map_err(|e| format!("read {name}: {e}"))?;
+                let table = "[replication]\n";
+                self.write(
+                    &name,
+                    &text.replace(table, &format!("{table}election_timeout = \"2s\"\n")),
+                )
+            });
+        }
         let copy = |name: &str| {
-            let object = format!("{FIRST_RELEASE}:cluster-config/{name}");
-            let text = stdout(workspace.command("git").args(["show", &object]))?;
+            let object = format!("{}:cluster-config/{name}", release::FIRST);
+            let text = release::git(workspace, &["show", &object])?;
             self.write(name, &text.replace("127.0.0.1", &address))
         };
         copy("cluster.toml")?;
@@ -70,28 +120,50 @@ impl<'a> Release<'a> {
 
     /// Runs a command as an administrator of node `n`.
     pub(super) fn admin(self, n: usize, arguments: &str) -> Result<String, String> {
-        self.run(&format!("{} {arguments}", login("admin", n)))
+        stdout(&mut self.as_admin(n, arguments))
     }
 
-    /// The command of an application at node `n`.
+    fn as_admin(self, n: usize, arguments: &str) -> Command {
+        let channel = match self.origin {
+            Origin::Example => "",
+            Origin::Init { .. } => "--channel ADMIN.SVRCONN",
+        };
+        self.client("admin", n, &[n], &format!("{channel} {arguments}"))
+    }
+
+    /// The command of an application of queue manager `n`.
     pub(super) fn app(self, n: usize, arguments: &str) -> Command {
-        let login = login("app", n);
-        self.command(&format!("{login} --channel APP.SVRCONN {arguments}"))
+        let nodes: &[usize] = if self.origin.is_replicated() {
+            &NODES
+        } else {
+            &[n]
+        };
+        self.client(
+            "app",
+            n,
+            nodes,
+            &format!("--channel APP.SVRCONN {arguments}"),
+        )
+    }
+
+    fn client(self, user: &str, qmgr: usize, nodes: &[usize], arguments: &str) -> Command {
+        let mut command = self.command(&format!("{} {arguments}", login(user, nodes)));
+        if self.origin.is_replicated() {
+            command.env("FERRYMQ_QMGR", format!("QM{qmgr}"));
+        }
+        command
     }
 
     /// Sends a command for queue manager `qmgr` to node `via`.
     pub(super) fn mqsc(self, via: usize, qmgr: usize, text: &str) -> Result<String, String> {
-        stdout(
-            self.command(&format!("{} mqsc QM{qmgr} -e", login("admin", via)))
-                .arg(text),
-        )
+        stdout(self.as_admin(via, &format!("mqsc QM{qmgr} -e")).arg(text))
     }
 
     pub(super) fn serve(self, n: usize) -> Result<Node, String> {
         let log = self.directory.join(format!("node{n}.log"));
         let file = File::options().create(true).append(true).open(&log);
         let process = self
-            .command(&format!("serve --config qm{n}.toml"))
+            .command(&format!("serve --config {}", self.origin.config(n)))
             .stdout(Stdio::null())
             .stderr(file.map_err(|e| format!("open {}: {e}", log.display()))?)
             .spawn()
@@ -142,12 +214,12 @@ fn address() -> String {
     format!("127.{}.{b}.{c}", 128 | a)
 }
 
-/// The options that connect to node `n` with the certificate `user`.
-fn login(user: &str, n: usize) -> String {
+/// The options that connect to one of `nodes` with the certificate `user`.
+fn login(user: &str, nodes: &[usize]) -> String {
+    let targets = Vec::from_iter(nodes.iter().map(|n| format!("{}:{}", address(), 1413 + n)));
     format!(
-        "--url https://{}:{} --ca certs/ca.crt --cert certs/{user}.crt --key certs/{user}.key",
-        address(),
-        1413 + n
+        "--url https://{} --ca certs/ca.crt --cert certs/{user}.crt --key certs/{user}.key",
+        targets.join(",")
     )
 }
 
@@ -160,19 +232,4 @@ pub(super) fn eventually<T>(mut attempt: impl FnMut() -> Result<T, String>) -> R
             result => return result,
         }
     }
-}
-
-/// The output of a command that may fail.
-pub(super) fn output(command: &mut Command) -> Result<Output, String> {
-    command.output().map_err(|e| format!("{command:?}: {e}"))
-}
-
-/// The standard output of a command that must succeed.
-pub(super) fn stdout(command: &mut Command) -> Result<String, String> {
-    let output = output(command)?;
-    let [out, err] = [&output.stdout, &output.stderr].map(|bytes| String::from_utf8_lossy(bytes));
-    if output.status.success() {
-        return Ok(out.into_owned());
-    }
-    Err(format!("{command:?}: {}\n{out:.2000}{err}", output.status))
 }

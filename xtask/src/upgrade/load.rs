@@ -4,7 +4,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, MutexGuard};
 use std::thread;
 
-use super::cluster::{NODES, PAUSE, Release, eventually, output};
+use super::cluster::{NODES, PAUSE, Release, eventually};
+use crate::run::output;
 
 /// Messages per put command. The first of each batch is large.
 const BATCH: usize = 10;

@@ -1,4 +1,4 @@
-//! A rolling upgrade of three nodes from the first release, under load from that release's clients.
+//! A rolling upgrade of three nodes from a release, under load from that release's clients.
 
 mod cluster;
 mod load;
@@ -6,20 +6,39 @@ mod load;
 use std::fs;
 use std::path::Path;
 
-use cluster::{NODES, Node, Release, eventually, stdout};
+use cluster::{NODES, Node, Origin, Release, eventually};
 use load::{Load, bodies, body, routes};
 
-use crate::run::Workspace;
+use crate::run::{Workspace, stdout};
 
 /// Upgrades from the binary `old` to `new`, both absolute paths. The files stay if it fails.
 pub(crate) fn run(workspace: &Workspace, old: &Path, new: &Path) -> Result<(), String> {
+    (Origin::all_of(old)?.into_iter()).try_for_each(|origin| upgrade(workspace, origin, old, new))
+}
+
+fn upgrade(workspace: &Workspace, origin: Origin, old: &Path, new: &Path) -> Result<(), String> {
     let directory = std::env::temp_dir().join(format!("ferrymq-upgrade-{}", std::process::id()));
     let failed = |error| format!("{}: {error}", directory.display());
     fs::create_dir(&directory).map_err(failed)?;
-    eprintln!("xtask: data and logs are in {}", directory.display());
-    let [old, new] = [old, new].map(|binary| Release::new(binary, &directory));
+    let kind = if origin.is_replicated() {
+        "replicated"
+    } else {
+        "single-copy"
+    };
+    eprintln!(
+        "xtask: {kind} queue managers; data and logs are in {}",
+        directory.display()
+    );
+    let [old, new] = [old, new].map(|binary| Release::new(binary, &directory, origin));
     old.configure(workspace)?;
     let mut nodes = [old.serve(1)?, old.serve(2)?, old.serve(3)?];
+    for n in NODES {
+        eventually(|| match origin {
+            Origin::Example => old.admin(n, &format!("mqsc -f objects-qm{n}.mqsc")),
+            // The node runs its script by itself.
+            Origin::Init { .. } => old.mqsc(n, n, "DISPLAY CHANNEL(APP.SVRCONN)"),
+        })?;
+    }
     NODES.into_iter().try_for_each(|n| populate(old, n))?;
 
     Load::during(old, |load| {
@@ -27,12 +46,18 @@ pub(crate) fn run(workspace: &Workspace, old: &Path, new: &Path) -> Result<(), S
         for (n, node) in NODES.into_iter().zip(&mut nodes) {
             eprintln!("xtask: upgrading node {n}");
             node.stop()?;
-            new.run(&format!("serve --check --config qm{n}.toml"))?;
+            new.run(&format!("serve --check --config {}", origin.config(n)))?;
             *node = new.serve(n)?;
             eventually(|| old.admin(n, "cluster health"))?;
             load.wait_for_traffic()?;
+            if origin.is_replicated() {
+                check_switches(old, load, n)?;
+            }
             check_forwarding(old, &format!("OLD{n}"))?;
             check_forwarding(new, &format!("NEW{n}"))?;
+        }
+        if origin != Origin::Example {
+            return Ok(());
         }
         eventually(|| {
             let switched = nodes.iter().any(|node| node.has_logged("FMQ9077I"));
@@ -43,21 +68,33 @@ pub(crate) fn run(workspace: &Workspace, old: &Path, new: &Path) -> Result<(), S
         load.wait_for_traffic()
     })?;
 
+    if origin == Origin::Example {
+        NODES.into_iter().try_for_each(|n| reset_models(old, n))?;
+    }
     NODES.into_iter().try_for_each(|n| check_stored(old, n))?;
     nodes.iter_mut().try_for_each(Node::stop)?;
     eprintln!("xtask: definitions, stored messages and dead letters are intact");
     fs::remove_dir_all(&directory).map_err(failed)
 }
 
-/// Defines the example's objects, and stores a message and a dead letter for [`check_stored`].
+/// Stores a message and a dead letter for [`check_stored`].
 fn populate(old: Release<'_>, n: usize) -> Result<(), String> {
     let admin = |arguments: &str| old.admin(n, arguments);
-    eventually(|| admin(&format!("mqsc -f objects-qm{n}.mqsc")))?;
     old.mqsc(n, n, "DEFINE QLOCAL(STORED) DEFPSIST(YES) BOTHRESH(1)")?;
     old.write("large", &[body(0), body(0)].join("\n"))?;
     stdout(&mut old.app(n, "put STORED --lines @large"))?;
     stdout(&mut old.app(n, "get STORED --rollback --cause rejected"))?;
     old.write(&format!("export{n}.mqsc"), &admin("config export")?)
+}
+
+/// Makes the upgraded node `n` active for its queue manager, and then the next node, which runs the old release unless `n` is the last.
+fn check_switches(client: Release<'_>, load: &Load, n: usize) -> Result<(), String> {
+    for to in [n, n % NODES.len() + 1] {
+        client.admin(n, "replica status --wait")?;
+        client.admin(n, &format!("replica switch QM{n} --to node{to}"))?;
+        load.wait_for_traffic()?;
+    }
+    Ok(())
 }
 
 /// Changes and queries each queue manager through each other node.
@@ -76,10 +113,8 @@ fn check_forwarding(client: Release<'_>, prefix: &str) -> Result<(), String> {
     Ok(())
 }
 
-/// Uses the old command line on what [`populate`] stored.
-fn check_stored(old: Release<'_>, n: usize) -> Result<(), String> {
-    let admin = |arguments: &str| old.admin(n, arguments);
-    // The upgrade raises the default MAXDEPTH of the subscription models. Nothing else may differ.
+/// An upgrade from the first release raises the default MAXDEPTH of the subscription models. Nothing else may differ.
+fn reset_models(old: Release<'_>, n: usize) -> Result<(), String> {
     for model in ["DURABLE", "NDURABLE"] {
         old.mqsc(
             n,
@@ -87,6 +122,12 @@ fn check_stored(old: Release<'_>, n: usize) -> Result<(), String> {
             &format!("ALTER QMODEL(SYSTEM.{model}.MODEL.QUEUE) MAXDEPTH(5000)"),
         )?;
     }
+    Ok(())
+}
+
+/// Uses the old command line on what [`populate`] stored.
+fn check_stored(old: Release<'_>, n: usize) -> Result<(), String> {
+    let admin = |arguments: &str| old.admin(n, arguments);
     admin(&format!("config diff export{n}.mqsc"))?;
     expect(&admin("dlq list")?, "DEAD.LETTER.QUEUE")?;
     for command in ["browse", "export"] {
