@@ -53,6 +53,9 @@ pub struct Voter<D: Disk> {
     state: Mutex<State>,
 }
 
+// Released types that hold a voter are unwind safe. Its own state is behind mutexes.
+impl<D: Disk> std::panic::RefUnwindSafe for Voter<D> {}
+
 #[derive(Debug)]
 struct Writer<F> {
     file: F,
