@@ -10,6 +10,9 @@ use crate::run::output;
 /// Messages per put command. The first of each batch is large.
 const BATCH: usize = 10;
 
+/// Undelivered messages of a route at which its producer pauses, so that a slow consumer's backlog does not grow without limit.
+const BACKLOG_MAX: usize = 2 * BATCH;
+
 /// The text of message `number`. Large ones exceed 256 KiB, and so span several frames.
 pub(super) fn body(number: usize) -> String {
     let repeats = if number.is_multiple_of(BATCH) {
@@ -57,6 +60,11 @@ impl Ledger {
         }
         (message.seen, message.consumed) = (true, committed);
         Ok(())
+    }
+
+    fn backlog(&self, route: (usize, usize)) -> usize {
+        let is_waiting = |m: &&Message| m.route == route && m.acknowledged && !m.seen;
+        self.0.iter().filter(is_waiting).count()
     }
 
     fn check_nothing_lost(&self) -> Result<(), String> {
@@ -130,6 +138,10 @@ impl Load {
     fn produce(&self, client: Release<'_>, node: usize) -> Result<(), String> {
         let running = |_: &_| !self.stop_producers.load(Ordering::Relaxed);
         for route in routes(node).cycle().take_while(running) {
+            if self.ledger().backlog(route) >= BACKLOG_MAX {
+                thread::sleep(PAUSE);
+                continue;
+            }
             let mut ledger = self.ledger();
             let numbers = ledger.0.len()..ledger.0.len() + BATCH;
             ledger.0.resize(
