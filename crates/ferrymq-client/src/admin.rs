@@ -1,11 +1,13 @@
 //! What operators use: MQSC, and what MQSC has no word for.
 
 use ferrymq_proto::admin_v1::{
-    ConfiguredScript, CreateBackupRequest, CreateBackupResponse, DumpRequest, DumpResponse,
+    BackupFreshness, ConfiguredScript, CreateBackupRequest, CreateBackupResponse,
+    DescribeBackupRequest, DescribeBackupResponse, DumpRequest, DumpResponse,
     ExportDefinitionsRequest, GetAutoconfigRequest, ListAccountRequest, ListAccountResponse,
     ListMembersRequest, ListMembersResponse, RunMqscCommandsRequest, RunMqscRequest,
     RunMqscResponse,
 };
+use tonic::{Code, Response};
 
 use crate::{Client, ClientError, Responses};
 
@@ -146,6 +148,30 @@ impl<'a> Admin<'a> {
         });
         let mut admin = self.client.administration();
         self.client.answer(admin.create_backup(request)).await
+    }
+
+    /// How current each replica and the definitions were in the backup in `directory`, on the node's machine. Empty if the node
+    /// or the backup is of a release that does not record this.
+    ///
+    /// # Errors
+    /// [`ClientError::Refused`], such as 2035, or 3008 if the directory holds no backup.
+    pub async fn describe_backup(
+        &self,
+        directory: &str,
+    ) -> Result<Vec<BackupFreshness>, ClientError> {
+        let request = self.client.request(DescribeBackupRequest {
+            directory: directory.to_owned(),
+        });
+        let mut admin = self.client.administration();
+        let call = async {
+            match admin.describe_backup(request).await {
+                Err(status) if status.code() == Code::Unimplemented => {
+                    Ok(Response::new(DescribeBackupResponse::default()))
+                }
+                answer => answer,
+            }
+        };
+        Ok(Box::pin(self.client.answer(call)).await?.copies)
     }
 
     /// Every message of every queue of `queue_manager`. Reads and changes nothing.

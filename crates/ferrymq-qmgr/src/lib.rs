@@ -43,7 +43,7 @@ mod store_check;
 pub mod web;
 
 pub use backup::{
-    BackupError, BackupFile, BackupReport, BackupStore, ListedBackup, Manifest, list_backups,
+    BackupError, BackupFile, BackupReport, BackupStore, Freshness, ListedBackup, Manifest, list_backups,
     restore_backup, verify_backup,
 };
 pub use clock::Clock;

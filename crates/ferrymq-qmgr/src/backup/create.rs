@@ -7,9 +7,9 @@ use std::sync::Arc;
 
 use ferrymq_store::StoreError;
 use ferrymq_types::{Position, QueueManagerName};
-use tracing::info;
+use tracing::{info, warn};
 
-use super::{BackupError, BackupStore, Manifest, manifest, pace};
+use super::{BackupError, BackupStore, Freshness, Manifest, freshness, manifest, pace};
 use crate::node::Node;
 use crate::queue_manager;
 
@@ -19,15 +19,20 @@ use crate::queue_manager;
 /// # Errors
 /// [`BackupError`]. What was copied so far stays, and is no backup without its manifest.
 pub(crate) async fn create(node: &Arc<Node>, directory: PathBuf) -> Result<Manifest, BackupError> {
+    let copies = freshness::catch_up(node).await;
     let node = node.clone();
-    let made = tokio::task::spawn_blocking(move || write(&node, &directory)).await;
+    let made = tokio::task::spawn_blocking(move || write(&node, &directory, &copies)).await;
     made.unwrap_or_else(|error| {
         let cause = format!("the backup thread failed: {error}");
         Err(StoreError::Failed { cause }.into())
     })
 }
 
-fn write(node: &Arc<Node>, directory: &Path) -> Result<Manifest, BackupError> {
+fn write(
+    node: &Arc<Node>,
+    directory: &Path,
+    copies: &[Freshness],
+) -> Result<Manifest, BackupError> {
     let refused = |what| BackupError::Target {
         path: directory.to_owned(),
         what,
@@ -91,6 +96,16 @@ fn write(node: &Arc<Node>, directory: &Path) -> Result<Manifest, BackupError> {
     }
     node.copy_definitions()
         .copy(&directory.join("metadata"), &mut pace)?;
+    freshness::write(directory, copies)?;
+    for Freshness { qmgr, problem } in copies {
+        if let Some(problem) = problem {
+            let copy = qmgr.as_deref().unwrap_or("definitions");
+            warn!(
+                id = "FMQ9063W",
+                copy, "the backup may lack acknowledged changes: {problem}"
+            );
+        }
+    }
     for path in manifest::list(directory)? {
         replace_link(&directory.join(path))?;
     }

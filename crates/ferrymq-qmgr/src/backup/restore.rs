@@ -7,7 +7,7 @@ use std::path::Path;
 
 use ferrymq_store::StoreError;
 
-use super::{BackupError, Manifest, create::sync_directories, manifest};
+use super::{BackupError, Manifest, create::sync_directories, freshness, manifest};
 use crate::node::data_directory::RESTORING;
 use crate::queue_manager::small_file;
 use crate::store_check::{StoreReport, check_stores};
@@ -119,7 +119,7 @@ pub fn restore_backup(
         .manifest
         .files
         .iter()
-        .filter(|file| is_wanted(&file.path))
+        .filter(|file| is_wanted(&file.path) && file.path != freshness::NAME)
     {
         let to = data_dir.join(&expected.path);
         let error = |e| StoreError::io("write", to.display(), e);

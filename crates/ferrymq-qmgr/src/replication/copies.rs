@@ -166,6 +166,29 @@ pub(super) async fn remote(
     })
 }
 
+/// The epoch and position of the active replica's last write set, or why they are unknown.
+pub(crate) async fn end_of_active(
+    node: &Node,
+    name: &QueueManagerName,
+) -> Result<(u64, u64), String> {
+    let active = super::leader(node, name).await;
+    let mut members = node.metadata().nodes().into_iter();
+    let member = members.find(|member| Some(member.id) == active);
+    let member = member.ok_or("this node reached no active replica to compare with")?;
+    let copy = if member.id == node.config().node_id() {
+        local(node, name).await
+    } else {
+        remote(node, name, &member).await
+    };
+    match copy.position {
+        Some(_) => Ok(rank(&copy)),
+        None => Err(format!(
+            "the active replica on node {} did not report its position: {}",
+            copy.node, copy.problem
+        )),
+    }
+}
+
 /// The copies on the nodes that have or should have a replica, sorted by node.
 pub(crate) async fn all(node: &Node, name: &QueueManagerName) -> Vec<pb::StoredCopy> {
     let replicas = node.replication_status(name).unwrap_or_default().replicas;

@@ -118,7 +118,7 @@ impl Registry {
         Some(self.entries().get(name)?.open.as_ref()?.1.clone())
     }
 
-    pub(super) fn store(&self, name: &QueueManagerName) -> Option<ReplicaStore> {
+    pub(crate) fn store(&self, name: &QueueManagerName) -> Option<ReplicaStore> {
         Some(self.entries().get(name)?.open.as_ref()?.0.clone())
     }
 

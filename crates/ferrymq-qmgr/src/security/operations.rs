@@ -152,6 +152,7 @@ operations! {
     GetAutoconfigRequest(r) => Operation::new("get-autoconfig", Display, &r.queue_manager);
     DumpRequest(r) => Operation::new("dump", ReadMessages, &r.queue_manager);
     CreateBackupRequest(r) => Operation::new("create-backup", Administer, "").on(&r.directory);
+    DescribeBackupRequest(r) => Operation::new("describe-backup", Administer, "").on(&r.directory);
 
     CreateJoinTokenRequest(r) => Operation::new("create-join-token", Administer, "").on(&r.replaces);
     RemoveMemberRequest(r) => Operation::new("remove-member", Administer, "").on(&r.member);

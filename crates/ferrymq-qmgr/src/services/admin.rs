@@ -445,6 +445,29 @@ impl pb::admin_server::Admin for AdminService {
             bytes: manifest.bytes(),
         }))
     }
+
+    async fn describe_backup(
+        &self,
+        request: Request<pb::DescribeBackupRequest>,
+    ) -> Result<Response<pb::DescribeBackupResponse>, Status> {
+        self.admit(&request)?;
+        let directory = std::path::PathBuf::from(request.into_inner().directory);
+        let read = tokio::task::spawn_blocking(move || {
+            backup::Manifest::read(&directory)?;
+            backup::Freshness::read(&directory)
+        });
+        let read = read
+            .await
+            .map_err(|error| Status::internal(error.to_string()))?;
+        let copies = read.map_err(|error| backup_refused(&error))?;
+        let copies = copies.into_iter().map(|copy| pb::BackupFreshness {
+            queue_manager: copy.qmgr.unwrap_or_default(),
+            problem: copy.problem.unwrap_or_default(),
+        });
+        Ok(Response::new(pb::DescribeBackupResponse {
+            copies: copies.collect(),
+        }))
+    }
 }
 
 /// 2058 for an administrative call, which can reach every queue manager of the cluster.

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use ferrymq_client::admin_wire::CreateBackupResponse;
 use ferrymq_qmgr::{
-    BackupError, BackupReport, Manifest, list_backups, restore_backup, verify_backup,
+    BackupError, BackupReport, Freshness, Manifest, list_backups, restore_backup, verify_backup,
 };
 use ferrymq_types::Timestamp;
 use serde::Serialize;
@@ -24,6 +24,58 @@ struct BackupDocument<'a> {
     bytes: u64,
     /// Where it was restored.
     data_dir: Option<String>,
+    #[serde(flatten)]
+    freshness: FreshnessDocument,
+}
+
+#[derive(Debug, Default, Serialize)]
+struct FreshnessDocument {
+    copies: Vec<CopyDocument>,
+    /// Whether all copies are current; `None` if the backup does not record it.
+    current: Option<bool>,
+}
+
+/// A replica, or the definitions.
+#[derive(Debug, Serialize)]
+struct CopyDocument {
+    qmgr: Option<String>,
+    problem: Option<String>,
+}
+
+const NOT_CURRENT: &str = "NOT CONFIRMED CURRENT";
+
+impl FreshnessDocument {
+    fn new(copies: Vec<CopyDocument>) -> Self {
+        let is_current = copies.iter().all(|copy| copy.problem.is_none());
+        Self {
+            current: (!copies.is_empty()).then_some(is_current),
+            copies,
+        }
+    }
+
+    fn read(backup: &Path) -> Result<Self, BackupError> {
+        let copies = Freshness::read(backup)?
+            .into_iter()
+            .map(|copy| CopyDocument {
+                qmgr: copy.qmgr,
+                problem: copy.problem,
+            });
+        Ok(Self::new(copies.collect()))
+    }
+
+    fn lines(&self) -> Vec<String> {
+        if self.copies.is_empty() {
+            return vec!["the backup does not record how current its copies are".to_owned()];
+        }
+        let line = |copy: &CopyDocument| {
+            let name = copy.qmgr.as_deref().unwrap_or("definitions");
+            match &copy.problem {
+                None => format!("{name}: current when the backup began"),
+                Some(problem) => format!("{name}: {NOT_CURRENT}: {problem}"),
+            }
+        };
+        self.copies.iter().map(line).collect()
+    }
 }
 
 /// A line of `backup list`.
@@ -39,6 +91,8 @@ struct ListedDocument<'a> {
     bytes: Option<u64>,
     /// Why it is no backup that can be restored.
     problem: Option<String>,
+    #[serde(flatten)]
+    freshness: FreshnessDocument,
 }
 
 #[derive(Debug, Serialize)]
@@ -90,6 +144,7 @@ fn list(invocation: &mut Invocation, directory: &Path) -> Result<(), Failure> {
     for backup in &backups {
         let manifest = backup.manifest.as_ref();
         let known = manifest.ok();
+        let freshness = FreshnessDocument::read(&backup.directory);
         let document = ListedDocument {
             directory: backup.directory.display().to_string(),
             node: known.map(|m| m.node.as_str()),
@@ -99,7 +154,11 @@ fn list(invocation: &mut Invocation, directory: &Path) -> Result<(), Failure> {
             stores: known.map(stores_of).unwrap_or_default(),
             files: known.map(|m| m.files.len() as u64),
             bytes: known.map(Manifest::bytes),
-            problem: manifest.err().map(ToString::to_string),
+            problem: manifest
+                .err()
+                .or(freshness.as_ref().err())
+                .map(ToString::to_string),
+            freshness: freshness.unwrap_or_default(),
         };
         if output.is_text() {
             output.line(&listed_line(&document))?;
@@ -122,8 +181,12 @@ fn listed_line(backup: &ListedDocument<'_>) -> String {
     }
     let stores = backup.stores.iter();
     let stores = stores.map(|s| format!("{} up to position {}", s.qmgr, s.position));
+    let warning = match backup.freshness.current {
+        Some(false) => format!(", {NOT_CURRENT}"),
+        Some(true) | None => String::new(),
+    };
     format!(
-        "{}: {}, node {} of cluster {}, {}, {} files, {} bytes",
+        "{}: {}, node {} of cluster {}, {}, {} files, {} bytes{warning}",
         backup.directory,
         backup.begun.as_deref().unwrap_or_default(),
         backup.node.unwrap_or_default(),
@@ -148,6 +211,12 @@ async fn create(invocation: &mut Invocation, directory: &Path) -> Result<(), Fai
     let directory = directory.display().to_string();
     let connected = invocation.connect(Retry::No, TIMEOUT_DEFAULT).await?;
     let made = connected.client.admin().create_backup(&directory).await?;
+    let copies = connected.client.admin().describe_backup(&directory).await?;
+    let copies = copies.into_iter().map(|copy| CopyDocument {
+        qmgr: Some(copy.queue_manager).filter(|name| !name.is_empty()),
+        problem: Some(copy.problem).filter(|problem| !problem.is_empty()),
+    });
+    let freshness = FreshnessDocument::new(copies.collect());
     let CreateBackupResponse {
         stores,
         files,
@@ -170,6 +239,7 @@ async fn create(invocation: &mut Invocation, directory: &Path) -> Result<(), Fai
             files,
             bytes,
             data_dir: None,
+            freshness,
         });
     }
     for store in &stores {
@@ -177,6 +247,9 @@ async fn create(invocation: &mut Invocation, directory: &Path) -> Result<(), Fai
             "{}: copied up to position {}",
             store.qmgr, store.position
         ))?;
+    }
+    for line in freshness.lines() {
+        output.line(&line)?;
     }
     output.line(&format!(
         "{directory}: complete, {files} files, {bytes} bytes"
@@ -191,6 +264,7 @@ fn say(
 ) -> Result<(), Failure> {
     let manifest: &Manifest = &report.manifest;
     let (files, bytes) = (manifest.files.len() as u64, manifest.bytes());
+    let freshness = FreshnessDocument::read(directory)?;
     let output = &mut invocation.output;
     if !output.is_text() {
         return output.document(&BackupDocument {
@@ -201,6 +275,7 @@ fn say(
             files,
             bytes,
             data_dir: data_dir.map(|d| d.display().to_string()),
+            freshness,
         });
     }
     output.line(&format!(
@@ -211,6 +286,9 @@ fn say(
         for line in super::store::lines(store) {
             output.line(&line)?;
         }
+    }
+    for line in freshness.lines() {
+        output.line(&line)?;
     }
     match data_dir {
         Some(data_dir) => output.line(&format!("restored to {}", data_dir.display())),
