@@ -7,6 +7,8 @@
 
 #[path = "metadata_cluster/members.rs"]
 mod members;
+#[path = "metadata_cluster/recovery.rs"]
+mod recovery;
 #[path = "metadata_cluster/slow_link.rs"]
 mod slow_link;
 #[path = "metadata_cluster/support.rs"]

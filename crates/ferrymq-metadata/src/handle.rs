@@ -22,13 +22,14 @@ use ferrymq_store::RecordLog;
 use crate::config::{
     Member, MetadataConfig, PeerNetwork, RAFT_QUEUE_MAX, REPLICATED_ENTRIES_MAX, check_members,
 };
+use crate::divergence::Divergence;
 use crate::error::{
     InitializeError, MembershipError, OpenError, ProposeError, ReadError, io_error,
 };
 use crate::files;
 use crate::identity::Identity;
 use crate::join::Tokens;
-use crate::log::{LogThread, ReadLog};
+use crate::log::{LogThread, LogView, ReadLog};
 use crate::network::{Network, is_lost};
 use crate::peers::Peers;
 use crate::propose::Committed;
@@ -39,6 +40,7 @@ use crate::status::{self, ClusterStatus};
 use crate::store::StateStore;
 use crate::types::{PeerNode, StoredMembership, TypeConfig, with_cause};
 use crate::users::Users;
+use crate::voter_recovery::{Voter, VoterRecovery};
 
 /// Snapshots that are received at once.
 const SNAPSHOTS_RECEIVED_MAX: usize = 1;
@@ -78,6 +80,9 @@ pub(crate) struct Inner {
     /// What they said, if it is newer than what this node has.
     pub(crate) told_members: std::sync::Mutex<Option<StoredMembership>>,
     pub(crate) tokens: Tokens,
+    pub(crate) log_view: LogView,
+    pub(crate) recovery: VoterRecovery,
+    pub(crate) divergence: Divergence,
     shortage: Arc<Shortage>,
     log: Mutex<LogThread>,
     closed: Mutex<Option<oneshot::Receiver<Infallible>>>,
@@ -118,6 +123,9 @@ impl Inner {
 
     /// Asks a node how it is.
     pub(crate) async fn probe(&self, member: &Member) -> Result<wire::GetStatusResponse, String> {
+        if let Some(problem) = self.nodes().get(&member.id).and_then(PeerNode::exclusion) {
+            return Err(problem);
+        }
         let answered = timeout(PROBE_TIMEOUT, async {
             let mut client = self.peers.client(member).await?;
             let call = client.get_status(wire::GetStatusRequest {});
@@ -180,6 +188,8 @@ pub(crate) fn raft_config(config: &MetadataConfig) -> Result<Config, OpenError> 
         enable_pre_vote: Some(true),
         // A restarted leader leads only after an election (invariant R5).
         enable_leader_restore: Some(false),
+        // Raft learns of a lost entry only when the follower is in recovery: see `Connection::appended`.
+        allow_log_reversion: Some(true),
         ..Config::default()
     }
     .validate()
@@ -202,12 +212,15 @@ impl Metadata {
         network: Arc<dyn PeerNetwork>,
     ) -> Result<Self, OpenError> {
         config.validate()?;
-        let raft_config = Arc::new(raft_config(&config)?);
+        let mut raft_config = raft_config(&config)?;
         let opening = config.clone();
         let opened = tokio::task::spawn_blocking(move || Opened::open(&opening, log, state)).await;
         let opened = opened.map_err(|e| OpenError::Raft(e.to_string()))??;
         let peers = Arc::new(Peers::new(opened.identity, network));
+        raft_config.enable_elect =
+            opened.voter.recovery().is_none() && opened.divergence.problem().is_none();
         let mut storage = opened.storage;
+        let log_view = storage.log.view();
         let closed = storage.machine.closed();
         let applied = storage.machine.watch();
         let users = storage.machine.watch_users();
@@ -215,7 +228,7 @@ impl Metadata {
         let mut thread = storage.thread;
         let raft = Raft::new(
             config.node,
-            raft_config,
+            Arc::new(raft_config),
             Network::new(Arc::clone(&peers)),
             storage.log,
             storage.machine,
@@ -243,6 +256,9 @@ impl Metadata {
                 members_asked: Mutex::default(),
                 told_members: std::sync::Mutex::default(),
                 tokens: Tokens::default(),
+                log_view,
+                recovery: VoterRecovery::new(opened.voter),
+                divergence: opened.divergence,
                 shortage: storage.shortage,
                 log: Mutex::new(thread),
                 closed: Mutex::new(closed),
@@ -267,6 +283,7 @@ impl Metadata {
         let mut tasks = inner.tasks.lock().await;
         tasks.spawn(relieve_when_crowded(inner.raft.clone(), crowding));
         tasks.spawn(yield_during_shortage(Arc::clone(inner)));
+        tasks.spawn(Arc::clone(inner).recover_voter());
         tasks.spawn(Arc::clone(inner).promote());
         tasks.spawn(Arc::clone(inner).raise_version());
         tasks.spawn(Arc::clone(inner).rest_when_removed());
@@ -554,9 +571,11 @@ async fn relieve_when_crowded(
 }
 
 /// What was read before Raft starts.
-struct Opened {
-    identity: Identity,
-    storage: OpenedStorage,
+pub(crate) struct Opened {
+    pub(crate) identity: Identity,
+    pub(crate) storage: OpenedStorage,
+    pub(crate) voter: Arc<Voter>,
+    pub(crate) divergence: Divergence,
 }
 
 /// Log and state machine.
@@ -623,14 +642,23 @@ pub(crate) fn open_storage<L: RecordLog>(
 }
 
 impl Opened {
-    fn open<L: RecordLog>(
+    pub(crate) fn open<L: RecordLog>(
         config: &MetadataConfig,
         log: L,
         state: Arc<dyn StateStore>,
     ) -> Result<Self, OpenError> {
-        let read = ReadStorage::read(&config.directory, &config.cluster, log, state)?;
+        let mut read = ReadStorage::read(&config.directory, &config.cluster, log, state)?;
         let identity = Identity::open(config, read.is_pristine())?;
+        let divergence = Divergence::read(&config.directory)?;
+        let voter = read
+            .log
+            .open_voter(&config.directory, read.machine.applied())?;
         let storage = read.start()?;
-        Ok(Self { identity, storage })
+        Ok(Self {
+            identity,
+            storage,
+            voter,
+            divergence,
+        })
     }
 }

@@ -74,7 +74,8 @@ fn unusable(file: &Path, what: &str) -> OpenError {
     io_error("read", file, error)
 }
 
-const DAMAGED: &str = "it is damaged: restore it from a backup";
+const DAMAGED: &str =
+    "it is damaged: restore it from a backup, or see \"Damaged definitions\" in docs/cluster.md";
 
 /// 16 random bytes.
 pub(crate) fn new_instance() -> io::Result<Instance> {
@@ -129,6 +130,22 @@ impl Identity {
         };
         identity.create_file()?;
         Ok(identity.as_joined())
+    }
+
+    /// Gives the directory a new instance on disk, so that its earlier copies cannot pass for it. Raft must not be running.
+    pub(crate) fn renew(&self) -> Result<(), OpenError> {
+        let renewed = Self {
+            cluster: self.cluster.clone(),
+            node: self.node,
+            instance: new_instance().map_err(|e| io_error("renew", &self.file, e))?,
+            file: self.file.clone(),
+            joined: self.joined.clone(),
+            peers: Mutex::default(),
+        };
+        let peers = self.peers.lock().unwrap_or_else(PoisonError::into_inner);
+        renewed
+            .save(&peers)
+            .map_err(|e| io_error("write", &self.file, e))
     }
 
     fn create_file(&self) -> Result<(), OpenError> {

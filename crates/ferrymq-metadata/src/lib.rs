@@ -8,8 +8,10 @@
 mod codec;
 mod config;
 pub mod conformance;
+mod divergence;
 mod error;
 mod files;
+mod forced_recovery;
 mod handle;
 mod identity;
 mod join;
@@ -29,6 +31,7 @@ mod tests;
 mod types;
 mod users;
 mod versions;
+mod voter_recovery;
 
 pub use config::{
     BoxError, COMMAND_BYTES_MAX, ConfigError, Connecting, ENTRIES_KEPT_BEHIND_SNAPSHOT,
@@ -37,6 +40,9 @@ pub use config::{
     SNAPSHOT_CHUNK_BYTES,
 };
 pub use error::{InitializeError, JoinError, MembershipError, OpenError, ProposeError, ReadError};
+pub use forced_recovery::{
+    ForcedRecovery, ForcedRecoveryError, PeerCopy, RecoveryOptions, force_recovery,
+};
 pub use handle::Metadata;
 pub use identity::Joined;
 pub use join::{

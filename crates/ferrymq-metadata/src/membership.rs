@@ -280,6 +280,11 @@ impl Inner {
         if !metrics.membership_config.voter_ids().any(|v| v == to) {
             return Changed::Refused(format!("node {to} is not a voter and cannot become leader"));
         }
+        if let Some(member) = self.member(to)
+            && let Some(problem) = self.voter_problem_of(&member).await
+        {
+            return no(None, format!("node {to} cannot become leader: {problem}"));
+        }
         if let Err(error) = self.raft.trigger().transfer_leader(to).await {
             return no(None, error.to_string());
         }

@@ -32,7 +32,7 @@ use crate::config::{Member, SNAPSHOT_CHUNK_BYTES};
 use crate::peers::{PeerClient, Peers};
 use crate::state::SnapshotFile;
 use crate::types::{
-    PeerNode, TypeConfig, Vote, entry_to_proto, log_id_from_proto, log_id_to_proto,
+    LogId, PeerNode, TypeConfig, Vote, entry_to_proto, log_id_from_proto, log_id_to_proto,
     stored_membership_to_proto, vote_from_proto, vote_to_proto, with_cause,
 };
 
@@ -67,6 +67,7 @@ impl RaftNetworkFactory<TypeConfig> for Network {
         Connection {
             peers: Arc::clone(&self.peers),
             member: node.member(target),
+            exclusion: node.exclusion(),
         }
     }
 }
@@ -76,6 +77,8 @@ impl RaftNetworkFactory<TypeConfig> for Network {
 pub(crate) struct Connection {
     peers: Arc<Peers>,
     member: Member,
+    /// Why the node must not be contacted.
+    exclusion: Option<String>,
 }
 
 fn unreachable(problem: impl ToString) -> RpcError {
@@ -117,9 +120,11 @@ pub(crate) fn was_refused(status: &Status) -> bool {
 impl Connection {
     /// A client, if there is a connection in time.
     async fn client(&self, time: Duration) -> Result<PeerClient, RpcError> {
-        let client = match tokio::time::timeout(time, self.peers.client(&self.member)).await {
-            Ok(client) => client,
-            Err(_) => Err("the connection attempt timed out".to_owned()),
+        let client = match &self.exclusion {
+            Some(problem) => Err(problem.clone()),
+            None => tokio::time::timeout(time, self.peers.client(&self.member))
+                .await
+                .unwrap_or_else(|_| Err("the connection attempt timed out".to_owned())),
         };
         client.map_err(|problem| {
             self.peers.note(self.member.id, Some(&problem));
@@ -193,8 +198,24 @@ impl Connection {
         })
     }
 
-    /// Reads an answer to entries. An answer that takes back what was confirmed is not passed on (invariant R4).
-    fn appended(
+    /// Tells the node that it has lost an entry. If this succeeds it is in recovery, and may be repaired.
+    async fn report_lost_entry(&self, acknowledged: LogId) -> Result<(), Status> {
+        let mut client = self
+            .peers
+            .client(&self.member)
+            .await
+            .map_err(Status::unavailable)?;
+        let acknowledged = Some(log_id_to_proto(&acknowledged));
+        let answer = client
+            .report_lost_entry(wire::ReportLostEntryRequest { acknowledged })
+            .await?;
+        let checked = self.peers.check_answer(self.member.id, answer.metadata());
+        checked.map_err(Status::unavailable)
+    }
+
+    /// Reads an answer to entries. An answer that takes back what was confirmed is passed on only once the node is in recovery
+    /// (invariant R4).
+    async fn appended(
         &self,
         response: wire::StreamAppendResponse,
     ) -> Result<StreamAppendResult<TypeConfig>, RpcError> {
@@ -208,10 +229,20 @@ impl Connection {
             }
             Answer::Conflict(at) => {
                 let at = log_id_from_proto(&at);
-                if self.peers.has_lost(self.member.id, &at) {
+                if let Some(acknowledged) = self.peers.lost_entry(self.member.id, &at) {
+                    let reported = self.report_lost_entry(acknowledged);
+                    let remedy = match tokio::time::timeout(APPEND_PATIENCE, reported).await {
+                        Ok(Ok(())) => {
+                            self.peers.forget_matched(self.member.id);
+                            return Ok(Err(StreamAppendError::Conflict(at)));
+                        }
+                        Ok(Err(status)) if status.code() == Code::Unimplemented => {
+                            "upgrade it, or join it again with `ferrymq cluster token --replace`"
+                        }
+                        Ok(Err(_)) | Err(_) => "it is repaired as soon as it answers",
+                    };
                     let problem = format!(
-                        "node {} lacks entry {at}, which it had confirmed: its data is damaged or an older copy; remove it from the \
-                         cluster and let the machine join with an empty directory under a node id that was never used",
+                        "node {} lacks entry {at}, which it had confirmed: its data is damaged or an older copy; {remedy}",
                         self.member.id
                     );
                     self.peers.note(self.member.id, Some(&problem));
@@ -326,7 +357,7 @@ impl NetStreamAppend<TypeConfig> for Connection {
                         let waiting = sent.load(Ordering::Relaxed) > received;
                         match tokio::time::timeout(patience, answers.next()).await {
                             Ok(Some(Ok(answer))) => {
-                                let result = this.appended(answer);
+                                let result = this.appended(answer).await;
                                 let goes_on = matches!(result, Ok(Ok(_)));
                                 if result.is_ok() {
                                     this.peers.note(this.member.id, None);

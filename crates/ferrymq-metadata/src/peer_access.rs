@@ -20,8 +20,11 @@ impl Metadata {
     /// Opens a new connection to the peer listener of `node`.
     #[must_use]
     pub fn connect_peer(&self, node: u64) -> Connecting {
-        match self.inner.member(node) {
-            Some(member) => self.inner.peers.network().connect(&member),
+        match self.inner.nodes().get(&node) {
+            Some(peer) => match peer.exclusion() {
+                Some(problem) => Box::pin(ready(Err(problem.into()))),
+                None => self.inner.peers.network().connect(&peer.member(node)),
+            },
             None => {
                 let problem = format!("node {node} is not a member of the cluster");
                 Box::pin(ready(Err(problem.into())))

@@ -251,16 +251,21 @@ impl Peers {
         contact.matched = contact.matched.max(matched);
     }
 
-    /// Whether a node says that it lacks an entry which it confirmed before: it has lost what it had stored, or was started on an older
-    /// copy of its data.
-    pub(crate) fn has_lost(&self, node: u64, missing: &LogId) -> bool {
+    /// The last entry that a node confirmed, if it now lacks `missing` although that is no later: it has lost what it had stored, or
+    /// was started on an older copy of its data.
+    pub(crate) fn lost_entry(&self, node: u64, missing: &LogId) -> Option<LogId> {
         let mut contacts = lock(&self.contacts);
-        let Some(contact) = contacts.get_mut(&node) else {
-            return false;
-        };
-        let lost = contact.matched.is_some_and(|matched| matched >= *missing);
-        contact.lost |= lost;
+        let contact = contacts.get_mut(&node)?;
+        let lost = contact.matched.filter(|matched| matched >= missing);
+        contact.lost |= lost.is_some();
         lost
+    }
+
+    /// Forgets what a node confirmed, so that it can be repaired.
+    pub(crate) fn forget_matched(&self, node: u64) {
+        if let Some(contact) = lock(&self.contacts).get_mut(&node) {
+            (contact.matched, contact.lost) = (None, false);
+        }
     }
 
     pub(crate) fn contact(&self, node: u64) -> Contact {

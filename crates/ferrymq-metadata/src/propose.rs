@@ -212,7 +212,8 @@ impl Inner {
         let mut outcomes = None;
         let bytes: usize = proposals.iter().map(Bytes::len).sum();
         let is_one_message = bytes <= PEER_MESSAGE_BYTES_MAX / 2;
-        if commands.len() > 1 && is_one_message && proposals.iter().all(is_sound) {
+        let is_together = commands.len() > 1 && self.divergence.problem().is_none();
+        if is_together && is_one_message && proposals.iter().all(is_sound) {
             let time = self.config.propose_timeout;
             outcomes = match self.metrics().current_leader {
                 Some(id) if id == self.config.node => {
@@ -326,6 +327,9 @@ impl Inner {
             if let Err(error) = &metrics.running_state {
                 return Err(stopped_or(in_doubt, error.to_string()));
             }
+            if let Some(problem) = self.divergence.problem() {
+                return Err(stopped_or(in_doubt, problem));
+            }
             let target = asked.take().or(metrics.current_leader);
             let left = deadline.saturating_duration_since(Instant::now());
             let taken = match target {
@@ -378,6 +382,9 @@ impl Inner {
             let metrics = self.metrics();
             if let Err(error) = &metrics.running_state {
                 return Err(ReadError::Stopped(error.to_string()));
+            }
+            if let Some(problem) = self.divergence.problem() {
+                return Err(ReadError::Stopped(problem));
             }
             let target = asked.take().or(metrics.current_leader);
             let left = deadline.saturating_duration_since(Instant::now());

@@ -178,6 +178,14 @@ impl PeerService {
             let reason = "no other node of this cluster has its number";
             return Err(refuse(reason, Some(who)));
         };
+        // A new, empty directory is refused below instead, and so learns how to join.
+        if node.is_excluded()
+            && identity
+                .known(who.node)
+                .is_none_or(|known| known == who.instance)
+        {
+            return Err(removed(who.node));
+        }
         self.inner
             .peers
             .network()
@@ -295,6 +303,10 @@ fn readable(
     };
     match append_from_proto(request) {
         Ok(request) => {
+            // The leader is told why when it opens the next stream.
+            inner
+                .check_leader(request.vote, request.prev_log_id, &request.entries)
+                .ok()?;
             inner.peers.heard_leader();
             Some(request)
         }
@@ -337,6 +349,7 @@ impl RaftService for PeerService {
         request: Request<Streaming<wire::StreamAppendRequest>>,
     ) -> Result<Response<Self::StreamAppendStream>, Status> {
         self.admit(request.metadata(), request.extensions()).await?;
+        self.inner.check_may_follow().map_err(Status::unavailable)?;
         let inner = Arc::clone(&self.inner);
         // What cannot be read ends the stream: the leader sends it again, or tells its operator.
         let requests = request
@@ -359,7 +372,10 @@ impl RaftService for PeerService {
     ) -> Result<Response<wire::VoteResponse>, Status> {
         self.admit(request.metadata(), request.extensions()).await?;
         let request = vote_request(request.into_inner())?;
-        let response = self.inner.raft.vote(request).await.map_err(stopped)?;
+        let response = match self.inner.vote_refusal(&request) {
+            Some(refusal) => refusal,
+            None => self.inner.raft.vote(request).await.map_err(stopped)?,
+        };
         self.introduced(vote_response(&response))
     }
 
@@ -373,7 +389,10 @@ impl RaftService for PeerService {
             .request
             .ok_or_else(|| malformed(&missing("request")))?;
         let request = vote_request(request)?;
-        let response = self.inner.raft.pre_vote(request).await.map_err(stopped)?;
+        let response = match self.inner.vote_refusal(&request) {
+            Some(refusal) => refusal,
+            None => self.inner.raft.pre_vote(request).await.map_err(stopped)?,
+        };
         self.introduced(wire::PreVoteResponse {
             response: Some(vote_response(&response)),
         })
@@ -388,6 +407,11 @@ impl RaftService for PeerService {
 
         self.admit(request.metadata(), request.extensions()).await?;
         let request = request.into_inner();
+        if request.to == self.inner.config.node
+            && let Some(problem) = self.inner.voter_problem()
+        {
+            return Err(Status::unavailable(problem));
+        }
         let request = openraft::raft::TransferLeaderRequest::new(
             vote(request.from).map_err(|e| malformed(&e))?,
             request.to,
@@ -435,11 +459,18 @@ impl RaftService for PeerService {
             }
         };
         let vote = vote(description.vote).map_err(|e| malformed(&e))?;
+        let check = || {
+            self.inner
+                .check_leader(vote, log_id(description.last), &[])
+                .map_err(Status::unavailable)
+        };
+        check()?;
         let stopping = self.inner.stopping.cancelled();
         let snapshot = tokio::select! {
             received = self.receive(&description, parts) => received?,
             () = stopping => return Err(stopped("shutdown")),
         };
+        check()?;
         // Raft takes this for granted.
         let last = snapshot.meta.last_log_id;
         let committed = self.inner.metrics().local_committed;
@@ -455,6 +486,12 @@ impl RaftService for PeerService {
             .install_full_snapshot(vote, snapshot)
             .await
             .map_err(stopped)?;
+        if response.vote == vote {
+            self.inner
+                .note_snapshot(last)
+                .await
+                .map_err(Status::unavailable)?;
+        }
         self.introduced(wire::InstallSnapshotResponse {
             vote: Some(vote_to_proto(&response.vote)),
         })
@@ -549,6 +586,26 @@ impl RaftService for PeerService {
             known_instance: known.map(|i| i.to_vec().into()).unwrap_or_default(),
             command_version: Command::VERSION,
         })
+    }
+
+    async fn get_voter_report(
+        &self,
+        request: Request<wire::GetVoterReportRequest>,
+    ) -> Result<Response<wire::GetVoterReportResponse>, Status> {
+        self.admit(request.metadata(), request.extensions()).await?;
+        self.introduced(self.inner.own_report())
+    }
+
+    async fn report_lost_entry(
+        &self,
+        request: Request<wire::ReportLostEntryRequest>,
+    ) -> Result<Response<wire::ReportLostEntryResponse>, Status> {
+        self.admit(request.metadata(), request.extensions()).await?;
+        let acknowledged = log_id(request.into_inner().acknowledged);
+        let acknowledged = acknowledged.ok_or_else(|| malformed(&missing("acknowledged")))?;
+        let noted = self.inner.note_lost_entry(acknowledged).await;
+        noted.map_err(Status::unavailable)?;
+        self.introduced(wire::ReportLostEntryResponse {})
     }
 
     async fn change_members(

@@ -1,5 +1,6 @@
 //! How a cluster and its nodes are.
 
+use futures::future::join_all;
 use openraft::{Instant as _, RaftMetrics, ServerState};
 
 use crate::config::Member;
@@ -121,7 +122,8 @@ pub(crate) fn known(inner: &Inner, metrics: &RaftMetrics<TypeConfig>) -> Cluster
             .running_state
             .as_ref()
             .err()
-            .map(ToString::to_string),
+            .map(ToString::to_string)
+            .or_else(|| inner.divergence.problem()),
         removed: inner.peers.removed().is_cancelled(),
     }
 }
@@ -135,7 +137,10 @@ fn member_status(
     let id = member.id;
     let is_this_node = id == inner.config.node;
     let replicated = metrics.replication.as_ref().and_then(|r| r.get(&id));
-    let contact = inner.peers.contact(id);
+    let mut contact = inner.peers.contact(id);
+    if is_this_node {
+        contact.problem = inner.voter_problem();
+    }
     let sets = metrics.membership_config.membership().get_joint_config();
     let is_changing = voter && sets.iter().any(|voters| !voters.contains(&id));
     MemberStatus {
@@ -166,8 +171,13 @@ pub(crate) async fn asked(inner: &Inner) -> ClusterStatus {
     let answers = inner
         .probe_all(others.filter(|m| m.id != own).collect())
         .await;
+    let problems = answers.iter().map(|(member, answer)| async move {
+        answer.as_ref().ok()?;
+        inner.voter_problem_of(member).await
+    });
+    let problems = join_all(problems).await;
     let mut status = known(inner, &inner.metrics());
-    for (member, answer) in answers {
+    for ((member, answer), problem) in answers.into_iter().zip(problems) {
         let Some(found) = status.members.iter_mut().find(|m| m.member.id == member.id) else {
             continue;
         };
@@ -175,6 +185,7 @@ pub(crate) async fn asked(inner: &Inner) -> ClusterStatus {
         match answer {
             Ok(answer) => {
                 found.applied_index = answer.applied.map(|a| a.index);
+                found.problem = problem.or(found.problem.take());
             }
             Err(problem) => found.problem = Some(problem),
         }

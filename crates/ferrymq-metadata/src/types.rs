@@ -58,7 +58,33 @@ pub(crate) struct PeerNode {
     pub(crate) stays_learner: bool,
 }
 
+/// No data directory has this instance, so releases that know no forced recovery refuse an excluded node too.
+const EXCLUDED: Instance = [0; 16];
+
 impl PeerNode {
+    /// This node after a forced recovery on another. It stays listed until it is replaced or removed, and is never contacted.
+    pub(crate) fn excluded(&self) -> Self {
+        Self {
+            instance: Some(EXCLUDED),
+            stays_learner: true,
+            ..self.clone()
+        }
+    }
+
+    pub(crate) fn is_excluded(&self) -> bool {
+        self.instance == Some(EXCLUDED)
+    }
+
+    /// Why the node must not be contacted, if it is excluded.
+    pub(crate) fn exclusion(&self) -> Option<String> {
+        self.is_excluded().then(|| {
+            format!(
+                "a forced recovery excluded it; join it again with `ferrymq cluster token --replace {}`",
+                self.name
+            )
+        })
+    }
+
     /// As others see it.
     pub(crate) fn member(&self, id: u64) -> Member {
         Member {

@@ -20,6 +20,7 @@ pub mod dev;
 mod engine_thread;
 mod events;
 mod flusher;
+mod forced_recovery;
 mod handle;
 mod ids;
 mod instances;
@@ -43,11 +44,14 @@ mod store_check;
 pub mod web;
 
 pub use backup::{
-    BackupError, BackupFile, BackupReport, BackupStore, Freshness, ListedBackup, Manifest, list_backups,
-    restore_backup, verify_backup,
+    BackupError, BackupFile, BackupReport, BackupStore, Freshness, ListedBackup, Manifest,
+    list_backups, restore_backup, verify_backup,
 };
 pub use clock::Clock;
-pub use ferrymq_metadata::{JOIN_TOKEN_BYTES_MAX, Joined};
+pub use ferrymq_metadata::{
+    ForcedRecovery, JOIN_TOKEN_BYTES_MAX, Joined, PeerCopy, RecoveryOptions,
+};
+pub use forced_recovery::recover_definitions;
 pub use join::{JoinOptions, init, is_new_node, join};
 pub use queue_manager::StartError;
 pub use reload::request_reload;

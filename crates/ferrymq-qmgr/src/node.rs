@@ -3,7 +3,7 @@
 pub(crate) mod data_directory;
 pub(crate) mod descriptors;
 pub(crate) mod health;
-mod monitor;
+pub(crate) mod monitor;
 pub(crate) mod supervisor;
 
 use std::collections::BTreeMap;

@@ -6,9 +6,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ferrymq_authority::PeerPattern;
-use ferrymq_metadata::{InitializeError, Joined, Member, Metadata, MetadataConfig};
+use ferrymq_metadata::{InitializeError, Joined, Member, Metadata, MetadataConfig, OpenError};
 use ferrymq_proto::{admin_v1, channel_v1};
-use ferrymq_store::RecordLog as _;
+use ferrymq_store::{RecordLog as _, StoreError};
 use ferrymq_transport::{
     CONNECTIONS_PER_ADDRESS_MAX, ListenError, Listener, ListenerHandle, ListenerSecurity,
     ServerLimits, server_builder,
@@ -286,7 +286,7 @@ pub(crate) fn metadata_directory(config: &NodeConfig) -> PathBuf {
 }
 
 /// What this node was told when it joined a cluster, if it did: from then on it has the number that it was given.
-fn joined(config: &mut NodeConfig) -> Result<Option<Joined>, RunError> {
+pub(crate) fn joined(config: &mut NodeConfig) -> Result<Option<Joined>, RunError> {
     let joined = Joined::read(&metadata_directory(config));
     let Some(joined) = joined.map_err(|error| RunError::metadata(&error))? else {
         return Ok(None);
@@ -334,22 +334,59 @@ async fn open_metadata(
     let directory = metadata_directory(config);
     let path = directory.clone();
     let opened = tokio::task::spawn_blocking(move || metadata_store::open(&path)).await;
+    let metadata_config = metadata_config(config, joined);
+    let is_alone = metadata_config.is_alone();
+    let refused = |error: OpenError| open_failure(config, is_alone, &error);
     let (log, state) = opened
         .map_err(|error| RunError::Metadata(error.to_string()))?
-        .map_err(|error| RunError::metadata(&error))?;
+        .map_err(|error| refused(error.into()))?;
     let state = Arc::new(state);
     let copy = CopyDefinitions {
         log: log.syncer(),
         state: Arc::clone(&state),
         directory,
     };
-    let metadata = Metadata::open(metadata_config(config, joined), log, state, network)
+    let metadata = Metadata::open(metadata_config, log, state, network)
         .await
-        .map_err(|error| RunError::metadata(&error))?;
+        .map_err(refused)?;
     Ok((metadata, copy))
 }
 
-fn metadata_config(config: &NodeConfig, joined: Option<Joined>) -> MetadataConfig {
+/// Adds the next step to an error that damaged files can cause.
+fn open_failure(config: &NodeConfig, is_alone: bool, error: &OpenError) -> RunError {
+    let cause = with_causes(error);
+    let may_be_damage = match error {
+        OpenError::Store(StoreError::Rows { message, .. }) => {
+            message.contains("Corruption") || message.contains("No such file")
+        }
+        OpenError::Store(error) => {
+            matches!(
+                error,
+                StoreError::Corrupt { .. } | StoreError::Format { .. }
+            )
+        }
+        OpenError::Raft(_) | OpenError::IdentityMissing { .. } => true,
+        OpenError::Config(_) | OpenError::Io { .. } | OpenError::ForeignDirectory { .. } => false,
+    };
+    if !may_be_damage {
+        return RunError::Metadata(cause);
+    }
+    let rejoin = format!(
+        "move {} aside and join again with `ferrymq cluster token --replace {}` (\"Damaged definitions\" in docs/cluster.md)",
+        metadata_directory(config).display(),
+        config.node.name
+    );
+    // The first node of a cluster that grew by tokens is configured as a standalone one is.
+    RunError::Metadata(if is_alone {
+        format!(
+            "{cause}. If the files are damaged, see \"Lost definitions\" in docs/backup.md; in a cluster, {rejoin}"
+        )
+    } else {
+        format!("{cause}. If the files are damaged, {rejoin}")
+    })
+}
+
+pub(crate) fn metadata_config(config: &NodeConfig, joined: Option<Joined>) -> MetadataConfig {
     let has_joined = joined.is_some();
     let members = if let Some(joined) = joined {
         joined.members

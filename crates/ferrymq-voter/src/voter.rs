@@ -246,6 +246,15 @@ impl<D: Disk> Voter<D> {
         step
     }
 
+    /// Begins a recovery as for a copy: a leader has missed an acknowledged entry, and the record went back with the log.
+    ///
+    /// # Errors
+    /// What the disk says. The recovery has begun all the same.
+    pub fn distrust(&self) -> Result<(), StoreError> {
+        lock(&self.state).recovery = Some(Recovery::new(Cause::Copied, None));
+        self.sync()
+    }
+
     /// Ends a recovery on the operator's word, in a forced recovery.
     pub fn trust(&self) {
         lock(&self.state).recovery = None;

@@ -295,7 +295,7 @@ pub(crate) enum BackupCommand {
         /// The node's data directory (data_dir); it must be empty or not exist
         #[arg(value_name = "DATA_DIR")]
         data_dir: PathBuf,
-        /// Also restore the definitions of a node in a multi-node cluster; safe only if every node is restored from a backup
+        /// Also restore the definitions of a node in a multi-node cluster; then run `cluster recover` to rebuild the cluster from it
         #[arg(long)]
         definitions: bool,
     },

@@ -13,8 +13,8 @@ fn repeated(line: &str) -> String {
     format!("until {line}; do sleep 0.1; done\n")
 }
 
-/// The page's shell blocks. A new one fails both tests until one of them runs it.
-fn blocks() -> [String; 9] {
+/// The page's shell blocks. A new one fails all tests until one of them runs it.
+fn blocks() -> [String; 13] {
     let page = std::fs::read_to_string(shell::repository("docs/high-availability.md"))
         .expect("read the page");
     let blocks = page.split("```sh\n").skip(1).map(|rest| {
@@ -82,6 +82,7 @@ fn the_procedures_keep_a_message_from_conversion_to_forced_recovery() {
         rebuild,
         replace,
         recover,
+        ..,
     ] = blocks();
     let partners = (1..=3).fold(partners, |text, n| {
         text.replace(
@@ -147,6 +148,104 @@ fn the_procedures_keep_a_message_from_conversion_to_forced_recovery() {
         "QM1 is active on node2",
         "over the channel",
         "from the single copy",
+    ] {
+        assert!(out.contains(expected), "{expected}: {out}");
+    }
+}
+
+/// Starts three nodes with replicas, and stores a queue and a message. `serve N` starts a node, and `crash N...` kills nodes.
+const THREE_NODES: &str = r#"
+    # A loopback address of this process, so that no other test takes a port while its node is stopped.
+    host=127.$((128 | $$ >> 16)).$(($$ >> 8 & 255)).$(($$ & 255))
+    ferrymq init c --hosts $host,$host,$host --replicas 3 --port 0
+    serve() { ferrymq serve --config ~/c/node$1/ferrymq.toml >~/$1.out 2>~/$1.log & pid[$1]=$!; }
+    crash() { for n; do kill -9 ${pid[$n]}; wait ${pid[$n]} || true; done; }
+    for n in 1 2 3; do
+        printf '[storage]\nsegment = "8MiB"\njournal = "64MiB"\n' >>c/node$n/ferrymq.toml
+        serve $n
+    done
+    for n in 1 2 3; do eventually "grep listens $n.out"; done
+    . c/admin.env
+    export FERRYMQ_URL=https://$(sed -n 's/^mq = "\(.*\)"/\1/p' c/node1/ferrymq.toml)
+    eventually "ferrymq mqsc QM1 -e 'DEFINE QLOCAL(KEPT) REPLACE'"
+    eventually "ferrymq put KEPT 'before the disaster' --persistent"
+    eventually "rm -rf ~/backup; ferrymq backup create ~/backup -o json | tr -d ' \n' | grep '\"current\":true}$'"
+"#;
+
+/// The blocks of "Two disks lost" for a stopped node1, with `between` before the other nodes join. Then node1 fails too.
+fn rebuild_from_node1(between: &str) -> String {
+    let [.., recover, join, check, _] = blocks();
+    let join_third = join.replace("node2", "node3");
+    format!(
+        r#"
+        cd ~/c/node1
+        {recover}
+        pid[1]=$!
+        eventually "ferrymq mqsc QM1 -e 'DEFINE QLOCAL(LATER) REPLACE'"
+        ferrymq cluster health | grep 'node2.*a forced recovery excluded it'
+        {between}
+        cd ~/c/node2
+        {join}
+        cd ~/c/node3
+        {join_third}
+        {check}
+        eventually "test \$(ferrymq cluster members | grep -cE 'leader|follower') = 3"
+        crash 1
+        export FERRYMQ_URL=https://$(sed -n 's/^mq = "\(.*\)"/\1/p' ferrymq.toml)
+        eventually "ferrymq mqsc QM1 -e 'ALTER QLOCAL(LATER) PUT(DISABLED)'"
+        until ferrymq browse KEPT; do sleep 0.1; done
+        "#
+    )
+}
+
+#[test]
+fn regression_a_cluster_that_lost_two_disks_is_rebuilt_from_the_third() {
+    let old_nodes_return = r#"
+        serve 2; serve 3
+        for n in 2 3; do eventually "grep FMQ9072E ~/$n.log"; done
+        eventually "ferrymq mqsc QM1 -e 'DEFINE QLOCAL(UNDISTURBED) REPLACE'"
+        crash 2 3
+        ferrymq cluster recover --config ~/c/node2/ferrymq.toml --yes 2>&1 | grep 'this node was removed'
+        printf damaged >~/c/node3/data/metadata/state/CURRENT
+        ferrymq serve --config ~/c/node3/ferrymq.toml 2>&1 | grep 'join again with .ferrymq cluster token --replace node3'
+        rm -r ~/c/node[23]/data
+    "#;
+    let script = format!(
+        r#"{THREE_NODES}
+        recover() {{ ferrymq cluster recover --config c/node1/ferrymq.toml "$@" 2>&1; }}
+        recover --yes | grep 'node1 is running; stop it first'
+        crash 2 3
+        eventually "! ferrymq cluster members -o json | grep 'quorum.*true'"
+        # The replicas notice the loss of their majority independently of the definitions.
+        eventually "rm -rf ~/cut-off; test \$(ferrymq backup create ~/cut-off | grep -c 'NOT CONFIRMED CURRENT') = 4"
+        ferrymq backup list ~/cut-off | grep 'NOT CONFIRMED CURRENT'
+        ferrymq backup verify ~/cut-off | grep 'definitions: NOT CONFIRMED CURRENT'
+        crash 1
+        recover | grep 'confirm with --yes'
+        # The procedure repeats it.
+        recover --yes | grep 'node2: not compared'
+        {}"#,
+        rebuild_from_node1(old_nodes_return)
+    );
+    let out = shell::run(&Home::new(), &script);
+    for expected in ["node1: definitions up to log entry", "before the disaster"] {
+        assert!(out.contains(expected), "{expected}: {out}");
+    }
+}
+
+#[test]
+fn regression_one_backup_rebuilds_a_cluster_that_lost_all_disks() {
+    let [.., restore] = blocks();
+    let restore = restore.replace("/backup/2026-12-01", "~/backup");
+    let script = format!(
+        "{THREE_NODES}crash 1 2 3; rm -r c/node?/data; cd c/node1\n{restore}{}",
+        rebuild_from_node1("")
+    );
+    let out = shell::run(&Home::new(), &script);
+    for expected in [
+        "QM3: current",
+        "definitions: current",
+        "before the disaster",
     ] {
         assert!(out.contains(expected), "{expected}: {out}");
     }

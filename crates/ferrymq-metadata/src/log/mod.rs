@@ -5,25 +5,31 @@
 //! become durable in the order in which Raft asked for them. A failed sync ends the log, unless the record log recovers from it.
 
 mod replay;
+mod view;
 mod writer;
 
 use std::collections::BTreeMap;
 use std::fmt::{self, Debug};
 use std::io;
 use std::ops::{Bound, RangeBounds};
+use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use openraft::OptionalSend;
 use openraft::storage::{IOFlushed, LogState, RaftLogReader, RaftLogStorage};
 use tokio::sync::{mpsc, oneshot, watch};
 
+use ferrymq_journal::OsDisk;
 use ferrymq_proto::storage_v1 as pb;
 use ferrymq_store::{RecordLog, StoreError};
+use ferrymq_voter::{Found, LogPoint, OsHost};
 
 use crate::config::{LOG_QUEUE_MAX, PEER_MESSAGE_BYTES_MAX, REPLICATED_ENTRIES_MAX};
 use crate::shortage::Shortage;
 use crate::types::{Entry, LogId, TypeConfig, Vote};
+use crate::voter_recovery::{Voter, log_point};
 
+pub(crate) use view::LogView;
 pub(crate) use writer::LogThread;
 
 /// Level of the records.
@@ -101,6 +107,7 @@ impl Debug for LogStorage {
 pub(crate) struct ReadLog<L> {
     log: L,
     read: replay::Replayed,
+    voter: Option<Arc<Voter>>,
 }
 
 impl<L: RecordLog> ReadLog<L> {
@@ -110,7 +117,40 @@ impl<L: RecordLog> ReadLog<L> {
     /// [`StoreError`]: it cannot be read, or what it holds makes no sense.
     pub(crate) fn read(log: L) -> Result<Self, StoreError> {
         let read = replay::replay(&log)?;
-        Ok(Self { log, read })
+        Ok(Self {
+            log,
+            read,
+            voter: None,
+        })
+    }
+
+    /// Compares the log with the voter's record in `directory`, which the log then keeps up to date. `applied` is the state
+    /// machine's last entry.
+    ///
+    /// # Errors
+    /// [`StoreError`] if the record cannot be read or written.
+    pub(crate) fn open_voter(
+        &mut self,
+        directory: &Path,
+        applied: Option<LogId>,
+    ) -> Result<Arc<Voter>, StoreError> {
+        let contents = &self.read.contents;
+        let found = Found::new(
+            contents.vote.map_or(0, |vote| vote.leader_id.term),
+            contents.last().max(applied).map(log_point),
+            self.log.recovered().cut.is_some(),
+        );
+        let has = |point: LogPoint| {
+            let entry = contents.entries.get(&point.index);
+            entry.is_some_and(|entry| log_point(entry.log_id) == point)
+                || contents
+                    .purged
+                    .max(applied)
+                    .is_some_and(|id| id.index >= point.index)
+        };
+        let host = Arc::new(OsHost::new(directory));
+        let voter = Voter::open(&OsDisk::existing(directory), host, found, has)?;
+        Ok(Arc::clone(self.voter.insert(Arc::new(voter))))
     }
 
     /// Whether nothing was ever written.
@@ -126,12 +166,16 @@ impl<L: RecordLog> ReadLog<L> {
         self,
         shortage: Arc<Shortage>,
     ) -> Result<(LogStorage, LogThread), StoreError> {
-        let Self { mut log, read } = self;
+        let Self {
+            mut log,
+            read,
+            voter,
+        } = self;
         log.start()?;
         let contents = Arc::new(Mutex::new(read.contents.clone()));
         let (jobs, queue) = mpsc::channel(LOG_QUEUE_MAX);
         let (crowded, crowding) = watch::channel(0);
-        let thread = writer::Writer::new(log, read, crowded, shortage).spawn(queue)?;
+        let thread = writer::Writer::new(log, read, voter, crowded, shortage).spawn(queue)?;
         let storage = LogStorage {
             contents,
             jobs: jobs.clone(),
@@ -149,6 +193,10 @@ fn stopped() -> io::Error {
 }
 
 impl LogStorage {
+    pub(crate) fn view(&self) -> LogView {
+        LogView::new(Arc::clone(&self.contents))
+    }
+
     async fn ask(&self, job: Job) -> io::Result<()> {
         self.jobs.send(job).await.map_err(|_| stopped())
     }

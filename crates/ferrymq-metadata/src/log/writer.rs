@@ -24,6 +24,7 @@ use crate::shortage::Shortage;
 use crate::types::{
     Entry, LogId, TypeConfig, Vote, entry_to_proto, log_id_to_proto, vote_to_proto, with_cause,
 };
+use crate::voter_recovery::{Voter, log_point};
 
 /// Writes that share one sync.
 const GATHERED_MAX: usize = 256;
@@ -67,6 +68,8 @@ impl Waiter {
 pub(super) struct Writer<L: RecordLog> {
     log: L,
     sync: L::Sync,
+    /// Absent in the storage conformance suite.
+    voter: Option<Arc<Voter>>,
     /// What is in the log, in the order of the writes; memory that readers see may be ahead.
     contents: Contents,
     /// In which record each entry is.
@@ -85,6 +88,7 @@ impl<L: RecordLog> Writer<L> {
     pub(super) fn new(
         log: L,
         read: Replayed,
+        voter: Option<Arc<Voter>>,
         crowded: watch::Sender<u64>,
         shortage: Arc<Shortage>,
     ) -> Self {
@@ -92,6 +96,7 @@ impl<L: RecordLog> Writer<L> {
             sync: log.syncer(),
             since_moved: log.usage().used,
             log,
+            voter,
             contents: read.contents,
             places: read.places,
             vote_at: read.vote,
@@ -127,6 +132,8 @@ impl<L: RecordLog> Writer<L> {
             }
         }
         let stop = jobs.iter().any(|job| matches!(job, Job::Stop));
+        let votes = jobs.iter().any(|job| matches!(job, Job::Vote { .. }));
+        let last_before = self.contents.last();
         let mut waiting = Vec::new();
         let mut must_sync = false;
         let mut purged = false;
@@ -164,7 +171,8 @@ impl<L: RecordLog> Writer<L> {
         }
         if must_sync && self.failed.is_none() {
             crash_point("raft.before_sync");
-            if let Err(error) = self.shortage.wait_out(|| self.sync.sync()) {
+            let synced = self.shortage.wait_out(|| self.sync.sync());
+            if let Err(error) = synced.and_then(|_| self.note_synced(votes, last_before)) {
                 self.fail(&error);
             }
             crash_point("raft.after_sync");
@@ -180,10 +188,39 @@ impl<L: RecordLog> Writer<L> {
         {
             self.fail(&error);
         }
+        if self.failed.is_none()
+            && queue.is_empty()
+            && let Err(error) = self.tell_voter(Voter::sync)
+        {
+            self.fail(&error);
+        }
         if stop {
             self.end();
         }
         !stop
+    }
+
+    fn tell_voter(
+        &self,
+        note: impl Fn(&Voter) -> Result<(), StoreError>,
+    ) -> Result<(), StoreError> {
+        let voter = self.voter.as_ref();
+        voter.map_or(Ok(()), |voter| self.shortage.wait_out(|| note(voter)))
+    }
+
+    /// Records what the last sync made durable, before it is acknowledged.
+    fn note_synced(&self, has_voted: bool, last_before: Option<LogId>) -> Result<(), StoreError> {
+        if let Some(vote) = self.contents.vote.filter(|_| has_voted) {
+            self.tell_voter(|voter| voter.note_vote(vote.leader_id.term))?;
+        }
+        match self
+            .contents
+            .last()
+            .filter(|last| Some(*last) != last_before)
+        {
+            Some(last) => self.tell_voter(|voter| voter.note_last(log_point(last))),
+            None => Ok(()),
+        }
     }
 
     /// What was written since the last sync that succeeded is not known; nothing more is written. Raft hears of it at its next write.
@@ -195,7 +232,11 @@ impl<L: RecordLog> Writer<L> {
 
     fn end(&mut self) {
         if self.failed.is_none()
-            && let Err(error) = self.sync.sync().and_then(|_| self.sync.sync_guard())
+            && let Err(error) = self
+                .sync
+                .sync()
+                .and_then(|_| self.sync.sync_guard())
+                .and_then(|()| self.tell_voter(Voter::close))
         {
             self.fail(&error);
         }
@@ -278,6 +319,9 @@ impl<L: RecordLog> Writer<L> {
     }
 
     fn truncate(&mut self, from: u64) -> Result<(), StoreError> {
+        let kept = self.contents.entries.range(..from).next_back();
+        let kept = kept.map(|(_, entry)| entry.log_id).or(self.contents.purged);
+        self.tell_voter(|voter| voter.note_truncation(kept.map(log_point)))?;
         self.write(&pb::RaftLogRecord {
             truncated_from: Some(from),
             ..record()

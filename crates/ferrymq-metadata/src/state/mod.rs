@@ -117,6 +117,11 @@ impl StateMachine {
         self.contents.applied.is_none()
     }
 
+    /// The last entry that was applied.
+    pub(crate) fn applied(&self) -> Option<LogId> {
+        self.contents.applied
+    }
+
     /// Ends, with an error, when the row store is let go. To be taken once.
     pub(crate) fn closed(&mut self) -> Option<oneshot::Receiver<Infallible>> {
         self.closed.take()

@@ -21,7 +21,7 @@ const STEP_SHOWN: Duration = Duration::from_secs(60);
 const RETRY_PROBES_MAX: u64 = 256;
 
 /// Exists in the metadata directory of a node that was removed from its cluster.
-pub(super) const REMOVED: &str = "removed";
+pub(crate) const REMOVED: &str = "removed";
 
 #[derive(Debug, Default)]
 struct State {

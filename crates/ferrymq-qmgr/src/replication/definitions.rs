@@ -19,9 +19,10 @@ const SWITCH_WAIT: Duration = Duration::from_secs(3);
 /// Whether this node has the definitions up to `index` within `time`.
 pub(super) async fn wait_for(node: &Node, index: u64, time: Duration) -> bool {
     let mut applied = node.metadata().watch();
+    let is_sound = !node.metadata().has_diverged();
     tokio::select! {
         biased;
-        true = async { applied.wait_for(|a| a.index >= index).await.is_ok() } => true,
+        true = async { applied.wait_for(|a| a.index >= index).await.is_ok() }, if is_sound => true,
         // Definitions that were restored or made again may never reach that index.
         Ok(_) = node.metadata().current() => true,
         _ = timeout(time, node.cancelled()) => false,

@@ -53,6 +53,14 @@ pub(crate) enum ClusterCommand {
         #[arg(value_name = "NODE")]
         node: String,
     },
+    /// Make this stopped node the only voter after a majority of the nodes is lost for good; the others must join again
+    Recover {
+        #[command(flatten)]
+        node: NodeArgs,
+        /// Continue even if a reachable node has later definitions
+        #[arg(long)]
+        discard_later_data: bool,
+    },
     /// Manage the leader, which coordinates definition changes
     #[command(subcommand)]
     Leader(LeaderCommand),
@@ -93,6 +101,7 @@ impl ClusterCommand {
             Self::Init { .. } => "init",
             Self::Join { .. } => "join",
             Self::Leave { .. } => "leave",
+            Self::Recover { .. } => "recover",
             Self::Leader(LeaderCommand::Transfer { .. }) => "leader transfer",
             Self::Snapshot => "snapshot",
         }

@@ -1,6 +1,7 @@
 //! `ferrymq cluster`: who is part of the cluster.
 
 pub(super) mod health;
+mod recover;
 
 use std::fs::File;
 use std::io::{Read as _, Write as _};
@@ -122,6 +123,10 @@ pub(crate) async fn run(
             join(invocation, &config, &token_file, options).await
         }
         ClusterCommand::Leave { node } => leave(invocation, &node).await,
+        ClusterCommand::Recover {
+            node: NodeArgs { config },
+            discard_later_data,
+        } => recover::run(invocation, &config, discard_later_data).await,
         ClusterCommand::Leader(LeaderCommand::Transfer { node }) => {
             let connected = invocation.connect(Retry::No, TIMEOUT_DEFAULT).await?;
             let cluster = connected.client.cluster();

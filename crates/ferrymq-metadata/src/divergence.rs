@@ -1,0 +1,107 @@
+//! Stops a node whose committed definitions contradict the leader's log.
+//!
+//! openraft treats every index up to a follower's commit index as matching, so the comparison is made before Raft sees a request.
+//! Applied definitions cannot be taken back, and local message stores may depend on them. The node therefore has to join again.
+
+use std::fs;
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::OnceLock;
+
+use crate::error::{OpenError, io_error};
+use crate::files;
+use crate::handle::{Inner, Metadata};
+use crate::types::{Entry, LogId, Vote};
+
+/// Holds the problem, so that a restart does not make the node a voter again.
+const FILE: &str = "diverged";
+
+/// Whether this node's definitions have contradicted a leader's.
+#[derive(Debug)]
+pub(crate) struct Divergence {
+    file: PathBuf,
+    problem: OnceLock<String>,
+}
+
+impl Divergence {
+    pub(crate) fn read(directory: &Path) -> Result<Self, OpenError> {
+        let file = directory.join(FILE);
+        let problem = match fs::read(&file) {
+            Ok(text) => {
+                let problem = String::from_utf8_lossy(&text).into_owned();
+                report(&problem);
+                OnceLock::from(problem)
+            }
+            Err(e) if e.kind() == io::ErrorKind::NotFound => OnceLock::new(),
+            Err(e) => return Err(io_error("read", &file, e)),
+        };
+        Ok(Self { file, problem })
+    }
+
+    /// The difference, and the way out.
+    pub(crate) fn problem(&self) -> Option<String> {
+        self.problem.get().cloned()
+    }
+
+    /// Forgets the divergence on disk: a forced recovery has made these definitions the cluster's.
+    pub(crate) fn clear(self) -> Result<(), OpenError> {
+        if self.problem.get().is_none() {
+            return Ok(());
+        }
+        let removed = fs::remove_file(&self.file).and_then(|()| files::sync_directory(&self.file));
+        removed.map_err(|e| io_error("remove", &self.file, e))
+    }
+
+    fn record(&self, problem: &str) {
+        if self.problem.set(problem.to_owned()).is_err() {
+            return;
+        }
+        report(problem);
+        if let Err(error) = files::replace(&self.file, problem.as_bytes()) {
+            tracing::error!(%error, file = %self.file.display(), "cannot record the divergence");
+        }
+    }
+}
+
+fn report(problem: &str) {
+    tracing::error!(
+        id = "FMQ9514E",
+        "this node takes no further part in the cluster's definitions: {problem}"
+    );
+}
+
+impl Metadata {
+    /// Whether this node's definitions have contradicted a leader's. Their index then says nothing about their contents.
+    #[must_use]
+    pub fn has_diverged(&self) -> bool {
+        self.inner.divergence.problem.get().is_some()
+    }
+}
+
+impl Inner {
+    /// Checks that Raft may be given a leader's entries, heartbeat or snapshot. `previous` is the entry before `entries`, or the last
+    /// one of a snapshot.
+    pub(crate) fn check_leader(
+        &self,
+        leader: Vote,
+        previous: Option<LogId>,
+        entries: &[Entry],
+    ) -> Result<(), String> {
+        self.check_may_follow()?;
+        let applied = self.metrics().last_applied;
+        let Some(at) = self
+            .log_view
+            .contradiction(leader, previous, entries, applied)
+        else {
+            return Ok(());
+        };
+        let problem = format!(
+            "its definitions contradict the leader's log at entry {}; stop it, move its `metadata` directory aside, \
+             and join it again with `ferrymq cluster token --replace {}` (\"Damaged definitions\" in docs/cluster.md)",
+            at.index, self.config.node
+        );
+        self.divergence.record(&problem);
+        self.raft.runtime_config().elect(false);
+        Err(problem)
+    }
+}

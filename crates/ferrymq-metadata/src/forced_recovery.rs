@@ -1,0 +1,304 @@
+//! Makes a stopped node the only voter of the definitions, after a majority of the cluster is lost.
+//!
+//! One log entry in a new term holds the new membership, so an interrupted recovery has either happened or not. The other nodes stay
+//! in it as excluded learners: they keep their names for `--replace`, and their old directories are told that they were removed.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::future::join_all;
+use openraft::storage::{RaftLogStorage as _, RaftLogStorageExt as _};
+use openraft::{EntryPayload, Membership, StorageHelper};
+use tokio::task::spawn_blocking;
+use tokio::time::timeout;
+
+use ferrymq_proto::raft_v1 as wire;
+use ferrymq_store::RecordLog;
+use ferrymq_types::Timestamp;
+
+use crate::config::{Member, MetadataConfig, PeerNetwork};
+use crate::error::OpenError;
+use crate::handle::{Opened, OpenedStorage};
+use crate::peers::{Peers, REMOVED};
+use crate::store::StateStore;
+use crate::types::{Entry, LogId, PeerNode, StoredMembership, Vote, log_id_from_proto, with_cause};
+
+/// How long another node may take to answer. Mistaking a slow node for a lost one would discard its definitions.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(8);
+
+/// What a forced recovery may do.
+#[derive(Debug, Clone, Copy, Default)]
+#[non_exhaustive]
+pub struct RecoveryOptions {
+    /// Whether to recover. Default false: only compare the copies.
+    pub is_confirmed: bool,
+    /// Whether to continue although a reachable node has later definitions. Default false.
+    pub discards_later_data: bool,
+}
+
+/// The copy of the definitions that a forced recovery continues from.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ForcedRecovery {
+    /// The index of its last log entry, before the recovery.
+    pub last_index: u64,
+    /// When its newest definition was made or altered, by the proposer's clock.
+    pub last_change: Option<Timestamp>,
+    /// The other nodes, which have to join again.
+    pub others: Vec<PeerCopy>,
+}
+
+/// Another node's copy of the definitions.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct PeerCopy {
+    /// The node's name.
+    pub node: String,
+    /// The index of its last log entry, or why that is unknown.
+    pub last_index: Result<u64, String>,
+    /// Whether it is later than the copy that the recovery continues from.
+    pub is_later: bool,
+}
+
+/// Why the definitions were not recovered.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum ForcedRecoveryError {
+    /// This node's definitions cannot be read or written.
+    #[error(transparent)]
+    Open(#[from] OpenError),
+    /// The log does not list this node.
+    #[error(
+        "this node has not received the cluster's definitions; recover on another node, or restore a backup with --definitions"
+    )]
+    NoDefinitions,
+    /// A running node says that this one was removed or excluded.
+    #[error(
+        "{0} is running, and this node was removed from its cluster; join again with `ferrymq cluster token`"
+    )]
+    Removed(String),
+    /// These nodes, with this one, are a majority.
+    #[error(
+        "a majority of the voting nodes is available ({}), so no forced recovery is needed; start this node. \
+         If they still elect no leader, stop them all and recover on the one with the latest definitions",
+        .0.join(", ")
+    )]
+    Majority(Vec<String>),
+    /// A reachable node has later definitions.
+    #[error(
+        "{node} has later definitions (log entry {theirs}; this node has {own}); stop {node} and recover there, \
+         or discard them with --discard-later-data"
+    )]
+    LaterData {
+        /// The name of the node with the latest definitions.
+        node: String,
+        /// The index of its last entry.
+        theirs: u64,
+        /// The index of this node's last entry.
+        own: u64,
+    },
+}
+
+/// What a node with definitions answered.
+struct Answer {
+    /// It may be a later member at the address of the one that was asked.
+    id: u64,
+    term: u64,
+    last: LogId,
+    voters: BTreeSet<u64>,
+}
+
+/// Makes this node the only voter, with all of its log. `log` and `state` are opened and not started, as for
+/// [`Metadata::open`](crate::Metadata::open). It is safe to interrupt and to repeat.
+///
+/// # Errors
+/// [`ForcedRecoveryError`]. After any but [`ForcedRecoveryError::Open`] the membership is unchanged.
+pub async fn force_recovery<L: RecordLog>(
+    config: MetadataConfig,
+    log: L,
+    state: Arc<dyn StateStore>,
+    network: Arc<dyn PeerNetwork>,
+    options: RecoveryOptions,
+) -> Result<ForcedRecovery, ForcedRecoveryError> {
+    config.validate().map_err(OpenError::from)?;
+    let opened = spawn_blocking(move || Opened::open(&config, log, state)).await;
+    let mut opened = opened.map_err(raft_error)??;
+    let peers = Peers::new(opened.identity, network);
+    let mut result = recover(&mut opened.storage, &peers, options).await;
+    if options.is_confirmed && result.is_ok() {
+        opened.voter.trust();
+        let finished = opened
+            .divergence
+            .clear()
+            .and_then(|()| peers.identity.renew());
+        result = finished.map_err(Into::into).and(result);
+    }
+    opened.storage.thread.stop().await;
+    result
+}
+
+fn raft_error(error: impl std::error::Error) -> OpenError {
+    OpenError::Raft(with_cause(&error))
+}
+
+async fn recover(
+    storage: &mut OpenedStorage,
+    peers: &Peers,
+    options: RecoveryOptions,
+) -> Result<ForcedRecovery, ForcedRecoveryError> {
+    let own = peers.identity.node;
+    // As at a start: in a backup or after a crash, log, snapshot and rows may end at different entries.
+    let mut helper = StorageHelper::new(&mut storage.log, &mut storage.machine).with_id(own);
+    helper.get_initial_state().await.map_err(raft_error)?;
+    let membership = helper.get_membership().await.map_err(raft_error)?;
+    let membership = membership.effective();
+    let (vote, last) = storage.log.view().position();
+    let (Some(last), Some(survivor)) = (last, membership.get_node(&own)) else {
+        return Err(ForcedRecoveryError::NoDefinitions);
+    };
+
+    let others = membership.nodes().filter(|(id, _)| **id != own);
+    let answers = join_all(others.map(|(id, node)| async move {
+        let answer = match node.exclusion() {
+            Some(_) => Err("an earlier forced recovery excluded it".to_owned()),
+            None => ask(peers, &node.member(*id)).await?,
+        };
+        Ok::<_, ForcedRecoveryError>((node.name.clone(), answer))
+    }));
+    let answers = answers.await.into_iter().collect::<Result<Vec<_>, _>>()?;
+    let reached: Vec<(&String, &Answer)> = answers
+        .iter()
+        .filter_map(|(name, answer)| Some((name, answer.as_ref().ok()?)))
+        .collect();
+    check_no_majority((own, survivor), membership, &reached)?;
+    if let Some((node, latest)) = reached.iter().max_by_key(|(_, answer)| answer.last)
+        && latest.last > last
+        && !options.discards_later_data
+    {
+        return Err(ForcedRecoveryError::LaterData {
+            node: (*node).clone(),
+            theirs: latest.last.index,
+            own: last.index,
+        });
+    }
+
+    if options.is_confirmed {
+        let terms = reached.iter().map(|(_, answer)| answer.term);
+        let terms = terms.chain(vote.map(|vote| vote.leader_id.term));
+        let term = terms.fold(last.leader_id.term, u64::max).saturating_add(1);
+        let entry = Entry {
+            log_id: LogId::new_term_index(term, last.index.saturating_add(1)),
+            payload: EntryPayload::Membership(only_voter(own, membership)?),
+        };
+        let log = &mut storage.log;
+        log.save_vote(&Vote::new(term, own))
+            .await
+            .map_err(raft_error)?;
+        log.blocking_append([entry]).await.map_err(raft_error)?;
+    }
+
+    let definitions = Arc::clone(&storage.machine.watch().borrow().definitions);
+    let changes = definitions
+        .queue_managers
+        .values()
+        .flat_map(|q| q.changes.values());
+    let others = answers.into_iter().map(|(node, answer)| PeerCopy {
+        node,
+        is_later: answer.as_ref().is_ok_and(|answer| answer.last > last),
+        last_index: answer.map(|answer| answer.last.index),
+    });
+    Ok(ForcedRecovery {
+        last_index: last.index,
+        last_change: changes
+            .max_by_key(|change| change.index)
+            .map(|change| change.time),
+        others: others.collect(),
+    })
+}
+
+/// The inner error says why the node's definitions are unknown.
+async fn ask(
+    peers: &Peers,
+    member: &Member,
+) -> Result<Result<Answer, String>, ForcedRecoveryError> {
+    let call = timeout(ANSWER_TIMEOUT, async {
+        let mut client = peers.client(member).await?;
+        Ok(client.get_status(wire::GetStatusRequest {}).await)
+    });
+    let status = match call.await {
+        Ok(Ok(Ok(status))) => status.into_inner(),
+        Ok(Ok(Err(status))) if status.metadata().contains_key(REMOVED) => {
+            return Err(ForcedRecoveryError::Removed(member.name.clone()));
+        }
+        Ok(Ok(Err(status))) => return Ok(Err(with_cause(&status))),
+        Ok(Err(problem)) => return Ok(Err(problem)),
+        Err(_) => return Ok(Err("no answer in time".to_owned())),
+    };
+    // A node that knows this one with another directory gives no report, but its status still shows a running cluster.
+    let report = peers.voter_report(member).await.ok();
+    let last = report.and_then(|report| report.last).or(status.applied);
+    let Some(last) = last.as_ref().map(log_id_from_proto) else {
+        return Ok(Err("it has no definitions".to_owned()));
+    };
+    let membership = status.membership.and_then(|stored| stored.membership);
+    let sets = membership.unwrap_or_default().voters;
+    Ok(Ok(Answer {
+        id: status.node_id,
+        term: status.term,
+        last,
+        voters: sets.into_iter().flat_map(|set| set.ids).collect(),
+    }))
+}
+
+fn check_no_majority(
+    (own, survivor): (u64, &PeerNode),
+    membership: &StoredMembership,
+    reached: &[(&String, &Answer)],
+) -> Result<(), ForcedRecoveryError> {
+    let mut others = membership.nodes().filter(|(id, _)| **id != own).peekable();
+    if others.peek().is_some() && others.all(|(_, node)| node.is_excluded()) {
+        // A repetition, which completes an interrupted recovery.
+        return Ok(());
+    }
+    let ids = reached.iter().map(|(_, answer)| answer.id);
+    let available: BTreeSet<u64> = ids.chain([own]).collect();
+    let is_majority =
+        |voters: &BTreeSet<u64>| voters.intersection(&available).count() > voters.len() / 2;
+    // This node's membership may be as old as its backup.
+    if membership
+        .membership()
+        .get_joint_config()
+        .iter()
+        .all(is_majority)
+        || reached
+            .iter()
+            .any(|(_, answer)| is_majority(&answer.voters))
+    {
+        let names = reached
+            .iter()
+            .map(|(name, _)| *name)
+            .chain([&survivor.name]);
+        let names: BTreeSet<String> = names.cloned().collect();
+        return Err(ForcedRecoveryError::Majority(names.into_iter().collect()));
+    }
+    Ok(())
+}
+
+fn only_voter(own: u64, before: &StoredMembership) -> Result<Membership<u64, PeerNode>, OpenError> {
+    let nodes = before.nodes().map(|(id, node)| {
+        let node = if *id == own {
+            // The directory gets a new instance, which the nodes that join learn when they first meet it.
+            PeerNode {
+                instance: None,
+                stays_learner: false,
+                ..node.clone()
+            }
+        } else {
+            node.excluded()
+        };
+        (*id, node)
+    });
+    let nodes: BTreeMap<u64, PeerNode> = nodes.collect();
+    Membership::new(vec![BTreeSet::from([own])], nodes).map_err(raft_error)
+}
