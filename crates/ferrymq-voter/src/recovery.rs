@@ -196,6 +196,10 @@ impl Recovery {
         }
         if self.cause == Cause::PowerCut && 2 * absent.len() < newest.voters.len() {
             self.waited += elapsed;
+            if self.waited >= POWER_CUT_WAIT {
+                // The voters that did report may still have an entry that this one lost.
+                self.lower(newest.last);
+            }
         }
         if self.waited >= POWER_CUT_WAIT && !absent.is_empty() {
             Step::StoppedWaiting(absent)

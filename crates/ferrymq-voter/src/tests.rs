@@ -125,17 +125,19 @@ fn a_copy_is_recognised_however_it_is_put_back() {
 
 #[test]
 fn a_copy_from_the_last_run_is_recognised_by_the_time_of_the_change() {
-    let directory = killed();
-    drop(open_on(
-        directory.path(),
-        1,
-        Duration::from_secs(7200),
-        INTACT,
-    ));
-    assert_eq!(
-        open(directory.path(), 1, INTACT).recovery(),
-        Some(Cause::Copied)
-    );
+    for boot in [1, 2] {
+        let directory = killed();
+        drop(open_on(
+            directory.path(),
+            1,
+            Duration::from_secs(7200),
+            INTACT,
+        ));
+        assert_eq!(
+            open(directory.path(), boot, INTACT).recovery(),
+            Some(Cause::Copied)
+        );
+    }
 }
 
 #[test]
@@ -234,6 +236,16 @@ fn after_a_power_cut_only_a_majority_stops_waiting() {
         Step::StoppedWaiting([3].into())
     );
     assert_eq!(voter.recovery(), None);
+}
+
+#[test]
+fn the_end_of_the_wait_does_not_give_up_an_entry_that_a_running_voter_has() {
+    let (directory, own) = (killed(), report(3, INTACT.last));
+    let voter = open(directory.path(), 2, INTACT);
+    let peer = [(2, report(3, at(3, 11)))];
+    assert_eq!(review(&voter, &own, &peer), Step::Waiting([3].into()));
+    assert_eq!(review(&voter, &own, &peer), Step::CatchingUp);
+    assert!(!voter.may_vote_for(at(3, 10)) && voter.may_vote_for(at(3, 11)));
 }
 
 #[test]

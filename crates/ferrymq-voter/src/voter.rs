@@ -19,6 +19,9 @@ const NEW_FILE_NAME: &str = "voter.state.new";
 /// A file that changed this much later than its record says was written by another program.
 const WRITE_DELAY_MAX: Duration = Duration::from_millis(500);
 
+/// The same after a reboot. A power cut may keep a later change of the inode than of the data, which Linux writes within 35 seconds.
+const WRITE_BACK_DELAY_MAX: Duration = Duration::from_secs(60);
+
 /// What was read from a Raft log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
@@ -237,13 +240,11 @@ impl<D: Disk> Voter<D> {
         };
         let step = recovery.review(own, term, peers, elapsed);
         state.end_recovery_if_complete();
-        if state.recovery.is_none() {
-            return Step::Done;
+        match (step, state.recovery.is_some()) {
+            (Step::StoppedWaiting(_), true) => Step::CatchingUp,
+            (step @ Step::StoppedWaiting(_), false) | (step, true) => step,
+            (_, false) => Step::Done,
         }
-        if let Step::StoppedWaiting(_) = step {
-            state.recovery = None;
-        }
-        step
     }
 
     /// Begins a recovery as for a copy: a leader has missed an acknowledged entry, and the record went back with the log.
@@ -286,12 +287,15 @@ fn read(
         return Ok((Record::default(), Some(Cause::DamagedRecord)));
     };
     let stamp = host.stamp(FILE_NAME)?;
-    // Each run has a new file, so only a copy from the last run can be written back without changing the identity. After a power
-    // cut the time proves nothing: the file system may have stored a later change of the inode than of the data.
+    // Each run has a new file, so only a copy from the last run can be written back without changing the identity.
     let is_same_boot = boot.is_some() && boot == record.boot;
-    let is_overwritten = is_same_boot
-        && !record.is_closed
-        && stamp.changed > Duration::from_millis(record.written) + WRITE_DELAY_MAX;
+    let delay_max = if is_same_boot {
+        WRITE_DELAY_MAX
+    } else {
+        WRITE_BACK_DELAY_MAX
+    };
+    let is_overwritten =
+        !record.is_closed && stamp.changed > Duration::from_millis(record.written) + delay_max;
     let cause = if stamp.identity != record.file || is_overwritten {
         Some(Cause::Copied)
     } else {

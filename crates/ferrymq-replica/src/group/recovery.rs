@@ -28,6 +28,10 @@ impl Replica {
         entries: impl IntoIterator<Item = LogId>,
     ) -> Result<(), Status> {
         let store = &self.local().store;
+        // A replica that forgot its term cannot tell a deposed leader from the current one.
+        if !store.voter().may_follow() {
+            return Err(in_recovery());
+        }
         let (term, committed) = {
             let metrics = self.raft().metrics();
             let metrics = metrics.borrow_watched();
@@ -44,11 +48,7 @@ impl Replica {
                 "it has applied log entry {own}, but the active replica has {other}"
             ));
         }
-        self.check_peer(vote)?;
-        if !store.voter().may_follow() {
-            return Err(in_recovery());
-        }
-        Ok(())
+        self.check_peer(vote)
     }
 
     /// Refuses a vote request that Raft must not see.
