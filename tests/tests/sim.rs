@@ -6,5 +6,6 @@
 mod sim {
     mod faults;
     mod seeds;
+    mod storage;
     mod support;
 }

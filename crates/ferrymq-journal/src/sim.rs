@@ -156,6 +156,14 @@ impl SimDisk {
         })
     }
 
+    /// The number of a file, like an inode number. A rename keeps it, and no other file ever has it.
+    ///
+    /// # Errors
+    /// If there is no such file.
+    pub fn file_id(&self, name: &str) -> io::Result<u64> {
+        self.file(name).map(|file| file.id)
+    }
+
     fn file(&self, name: &str) -> io::Result<SimFile> {
         self.with(|state| {
             let id = *state
@@ -323,7 +331,8 @@ impl DiskFile for SimFile {
                         .checked_sub(growth as u64)
                         .ok_or_else(|| io::Error::from(io::ErrorKind::StorageFull))?;
                 }
-                content.now.resize(end, 0);
+                // `resize` is many times slower in an unoptimised build.
+                content.now.extend_from_slice(&vec![0; growth]);
             }
             content.now[start..end].copy_from_slice(bytes);
             content.dirty.extend(start / BLOCK..end.div_ceil(BLOCK));
@@ -339,7 +348,7 @@ impl DiskFile for SimFile {
                 content.dirty.clear();
                 return Err(io::Error::other("the test asked for it"));
             }
-            content.synced = content.now.clone();
+            content.synced.clone_from(&content.now);
             content.dirty.clear();
             Ok(())
         })

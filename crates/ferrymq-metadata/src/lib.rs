@@ -49,6 +49,8 @@ pub use join::{
     JOIN_TOKEN_BYTES_MAX, JOIN_TOKEN_TIME_MAX, JOIN_TOKENS_MAX, JoinToken, Newcomer, TokenTerms,
     TokenTextError, init, join,
 };
+#[doc(hidden)]
+pub use log::sim;
 pub use membership::VOTERS_MAX;
 pub use propose::Committed;
 pub use service::{PeerServer, PeerService};

@@ -18,6 +18,8 @@ pub use group::{
     MemberStatus, PeerService, Proposer, Replica, ReplicaConfig, ReplicaError, ReplicaServer,
     Replicas, Role, Start, Survey, Transport,
 };
+#[doc(hidden)]
+pub use storage::sim;
 pub use storage::{
     ReplicaOptions, ReplicaReader, ReplicaStore, StoreHealth, StoreKind, StoredReplica, inspect,
 };

@@ -26,6 +26,7 @@ mod reports;
 mod rows;
 mod services;
 mod spoil;
+pub mod storage;
 mod trace;
 mod triggers;
 mod words;

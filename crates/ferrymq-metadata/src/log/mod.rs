@@ -5,6 +5,7 @@
 //! become durable in the order in which Raft asked for them. A failed sync ends the log, unless the record log recovers from it.
 
 mod replay;
+pub mod sim;
 mod view;
 mod writer;
 

@@ -119,7 +119,7 @@ impl<L: RecordLog> Writer<L> {
     }
 
     /// Gathers what waits, makes it durable, answers. False when it is time to end.
-    fn run_once(&mut self, queue: &mut mpsc::Receiver<Job>) -> bool {
+    pub(super) fn run_once(&mut self, queue: &mut mpsc::Receiver<Job>) -> bool {
         let Some(first) = queue.blocking_recv() else {
             self.end();
             return false;

@@ -15,6 +15,7 @@ mod raft_log;
 mod record;
 mod scrub;
 mod shared;
+pub mod sim;
 mod snapshot;
 mod state_file;
 mod state_machine;
