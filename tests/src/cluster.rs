@@ -305,6 +305,12 @@ impl Nodes {
             .id()
     }
 
+    /// The numbers of all nodes.
+    #[must_use]
+    pub fn numbers(&self) -> std::ops::RangeInclusive<usize> {
+        1..=self.nodes.len()
+    }
+
     /// Where node `number` keeps its data.
     #[must_use]
     pub fn data(&self, number: usize) -> PathBuf {

@@ -46,5 +46,6 @@ fn inv_c1_c4_a2_o1_hold_through_faults_of_processes_and_of_the_network() {
 fn inv_c1_c4_f1_hold_for_replicated_queue_managers() {
     let cases = std::env::var("FERRYMQ_CHAOS_CASES").map_or(Cases::Short, Cases::Matching);
     let messages = number("FERRYMQ_CHAOS_MESSAGES", 0).try_into().unwrap();
-    judge(replicated::run(&plan(0), cases, messages));
+    let nodes = number("FERRYMQ_CHAOS_REPLICAS", 3).try_into().unwrap();
+    judge(replicated::run(&plan(0), nodes, cases, messages));
 }

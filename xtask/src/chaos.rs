@@ -34,6 +34,10 @@ pub(crate) fn run(workspace: &Workspace, options: &Options) -> Result<(), Outcom
             .env(
                 "FERRYMQ_CHAOS_MESSAGES",
                 options.messages.unwrap_or(0).to_string(),
+            )
+            .env(
+                "FERRYMQ_CHAOS_REPLICAS",
+                options.replicas.unwrap_or(3).to_string(),
             );
     } else {
         command.args(["--skip", REPLICATED]);

@@ -47,12 +47,12 @@ const COMMANDS: &[(&str, &str)] = &[
     ("fix", "apply rustfmt and clippy --fix to the source files"),
     (
         "sim",
-        "run the simulator: --seeds N [--first S] [--release]",
+        "run the simulator: --seeds N [--first S] [--release] [--storage, only storage faults]",
     ),
     (
         "chaos",
         "test three nodes under faults: [--minutes N] [--seed S] [--binary PATH, with crash points] \
-         [--replicated [--messages N] [--cases TEXT,...]]",
+         [--replicated [--replicas 3|5] [--messages N] [--cases TEXT,...]]",
     ),
     (
         "fuzz",
@@ -88,11 +88,13 @@ struct Options {
     keep: bool,
     story: demo::Story,
     release: bool,
+    storage: bool,
     seeds: Option<u64>,
     first: Option<u64>,
     minutes: Option<u64>,
     seed: Option<u64>,
     replicated: bool,
+    replicas: Option<u64>,
     messages: Option<u64>,
     cases: Option<String>,
     runs: Option<u64>,
@@ -127,11 +129,16 @@ fn parse(command: &str, arguments: &[String]) -> Result<Options, String> {
             ("demo", "deadletter") => options.story = demo::Story::DeadLetters,
             ("demo", "console") => options.story = demo::Story::Console,
             ("sim", "--release") => options.release = true,
+            ("sim", "--storage") => options.storage = true,
             ("sim", "--seeds") => options.seeds = Some(number()?),
             ("sim", "--first") => options.first = Some(number()?),
             ("chaos", "--minutes") => options.minutes = Some(number()?.max(1)),
             ("chaos", "--seed") => options.seed = Some(number()?),
             ("chaos", "--replicated") => options.replicated = true,
+            ("chaos", "--replicas") => match number()? {
+                count @ (3 | 5) => options.replicas = Some(count),
+                count => return Err(format!("--replicas needs 3 or 5, not {count}")),
+            },
             ("chaos", "--messages") => options.messages = Some(number()?),
             ("chaos", "--cases") => {
                 options.cases = Some(
@@ -160,8 +167,10 @@ fn parse(command: &str, arguments: &[String]) -> Result<Options, String> {
             _ => return Err(format!("{command} has no option {argument}")),
         }
     }
-    if !options.replicated && (options.messages.is_some() || options.cases.is_some()) {
-        return Err("--messages and --cases need --replicated".to_owned());
+    if !options.replicated
+        && (options.replicas.or(options.messages).is_some() || options.cases.is_some())
+    {
+        return Err("--replicas, --messages and --cases need --replicated".to_owned());
     }
     Ok(options)
 }
@@ -203,7 +212,13 @@ fn execute(command: &str, options: &Options) -> Result<ExitCode, Outcome> {
         "lint" => lint::run(&workspace)?,
         "tidy" => tidy::check(&workspace)?,
         "fix" => suites::fix(&workspace)?,
-        "sim" => suites::simulate(&workspace, options.seeds, options.first, options.release)?,
+        "sim" => suites::simulate(
+            &workspace,
+            options.seeds,
+            options.first,
+            options.release,
+            options.storage,
+        )?,
         "chaos" => chaos::run(&workspace, options)?,
         "bench" => {
             let binary = match &options.binary {

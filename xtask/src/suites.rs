@@ -110,8 +110,10 @@ pub(crate) fn simulate(
     seeds: Option<u64>,
     first: Option<u64>,
     release: bool,
+    only_storage: bool,
 ) -> Result<(), Outcome> {
     let mut command = workspace.cargo(&["test", "--workspace", "--test", "sim"]);
+    command.args(only_storage.then_some("storage::"));
     if release {
         command.arg("--release");
     }

@@ -8,7 +8,6 @@ use nix::sys::signal::Signal;
 use rand::RngExt as _;
 use rand::rngs::StdRng;
 
-use super::HOSTS;
 use super::relay::{Link, Relay};
 use crate::cluster::{Nodes, binary};
 use crate::power::PoweredDisk;
@@ -77,6 +76,8 @@ pub struct Equipment {
     pub crash_points: Option<PathBuf>,
     /// The disk of each node, if it has one of its own.
     pub disks: Vec<PoweredDisk>,
+    /// The number of nodes.
+    pub nodes: usize,
 }
 
 /// What happens to the network.
@@ -109,10 +110,10 @@ impl ProcessFault {
         equipment: &Equipment,
         pause_max: Duration,
     ) -> Option<Self> {
-        let node = random.random_range(1..=HOSTS);
+        let node = random.random_range(1..=equipment.nodes);
         let some = |random: &mut StdRng| {
             // Sometimes two, or all.
-            let others = (1..=HOSTS).filter(|n| *n != node && random.random_bool(0.3));
+            let others = (1..=equipment.nodes).filter(|n| *n != node && random.random_bool(0.3));
             core::iter::once(node).chain(others).collect()
         };
         let moment = |random: &mut StdRng| {
@@ -268,9 +269,9 @@ impl NetworkFault {
     pub const KINDS: usize = 7;
 
     /// The one of a number below [`NetworkFault::KINDS`].
-    pub fn choose(kind: usize, random: &mut StdRng) -> Self {
-        let one = random.random_range(1..=HOSTS);
-        let other = (one % HOSTS) + 1;
+    pub fn choose(kind: usize, random: &mut StdRng, nodes: usize) -> Self {
+        let one = random.random_range(1..=nodes);
+        let other = (one % nodes) + 1;
         match kind {
             0 => Self::Partition(one, other),
             1 => Self::Isolate(one),
@@ -319,8 +320,8 @@ impl NetworkFault {
             relay.set(super::address(from), super::address(to), link);
         };
         let everywhere = |link: Link| {
-            for from in 0..=HOSTS {
-                for to in (0..=HOSTS).filter(|to| *to != from) {
+            for from in 0..=relay.nodes() {
+                for to in (0..=relay.nodes()).filter(|to| *to != from) {
                     set(from, to, link);
                 }
             }
@@ -331,14 +332,14 @@ impl NetworkFault {
                 set(b, a, cut);
             }
             Self::Isolate(a) => {
-                for other in (0..=HOSTS).filter(|other| *other != a) {
+                for other in (0..=relay.nodes()).filter(|other| *other != a) {
                     set(a, other, cut);
                     set(other, a, cut);
                 }
             }
             Self::OneWay(from, to) => set(from, to, cut),
             Self::NoAnswers(from) => {
-                for to in (0..=HOSTS).filter(|to| *to != from) {
+                for to in (0..=relay.nodes()).filter(|to| *to != from) {
                     set(from, to, cut);
                 }
             }

@@ -71,7 +71,7 @@ type Verdict<T = ()> = Result<T, Box<dyn std::error::Error>>;
 pub struct Plan {
     /// Chooses faults, sizes, moments. Threads and the network are not repeated exactly.
     pub seed: u64,
-    /// How long random faults go on, after one pass through the scenarios.
+    /// How long random faults go on, after one pass through the scenarios. In a replicated run it includes that pass.
     pub time: Duration,
     /// A binary with crash points, if there is one.
     pub crash_points: Option<PathBuf>,
@@ -92,17 +92,20 @@ fn address(number: usize) -> Ipv4Addr {
 /// If nodes cannot be started at all, or do not come to rest when everything is healed.
 pub fn run(plan: &Plan) -> io::Result<Report> {
     let plan = plan.clone();
-    in_network(plan.seed, move |hosts, relay| run_in(plan, hosts, relay))
+    in_network(plan.seed, HOSTS, move |hosts, relay| {
+        run_in(plan, hosts, relay)
+    })
 }
 
 /// Builds the network, and runs `run` on the clients' host.
 fn in_network<F: Future<Output = Report>>(
     seed: u64,
+    nodes: usize,
     run: impl FnOnce(Vec<Namespace>, Relay) -> F + Send + 'static,
 ) -> io::Result<Report> {
     let mut devices = Vec::new();
     let mut hosts = Vec::new();
-    for number in 0..=HOSTS {
+    for number in 0..=nodes {
         let (host, device) = Namespace::create(address(number))?;
         devices.push((host.address(), device));
         hosts.push(host);
@@ -141,7 +144,7 @@ fn is_fast(from: usize, to: usize) -> bool {
 
 /// Gives each node a disk of its own, if the system allows it.
 fn make_disks(nodes: &Nodes, mebibytes: u64) -> Vec<PoweredDisk> {
-    let disks = (1..=HOSTS).map(|number| {
+    let disks = nodes.numbers().map(|number| {
         let image = nodes.data(number).with_extension("ext4");
         PoweredDisk::make(image, &nodes.data(number), mebibytes)
     });
@@ -265,6 +268,7 @@ impl Chaos {
             equipment: Equipment {
                 crash_points: plan.crash_points.clone(),
                 disks,
+                nodes: relay.nodes(),
             },
             process_faults: Deck::new(ProcessFault::KINDS),
             network_faults: Deck::new(NetworkFault::KINDS),
@@ -297,8 +301,8 @@ impl Chaos {
             self.recover(nodes).await;
             return;
         }
-        let network =
-            (which != 0).then(|| NetworkFault::choose(self.network_faults.draw(random), random));
+        let network = (which != 0)
+            .then(|| NetworkFault::choose(self.network_faults.draw(random), random, HOSTS));
         // A short run has time for short pauses only.
         let pause_max = PAUSE_MAX.min(self.plan.time / 6);
         let process = (which != 1).then(|| self.process_faults.draw(random));
@@ -345,7 +349,8 @@ impl Chaos {
 
     /// Waits until messages of every flow arrive again, which takes no longer than [`RECOVERY_MAX`].
     async fn recover(&mut self, nodes: &mut Nodes) {
-        self.recover_on(nodes, &Vec::from_iter(1..=HOSTS)).await;
+        self.recover_on(nodes, &Vec::from_iter(nodes.numbers()))
+            .await;
     }
 
     /// As [`Chaos::recover`], with only the nodes in `up`.

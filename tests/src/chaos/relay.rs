@@ -100,6 +100,7 @@ struct Shared {
 #[derive(Debug)]
 pub struct Relay {
     shared: Arc<Mutex<Shared>>,
+    hosts: usize,
     stop: Option<oneshot::Sender<()>>,
     thread: Option<JoinHandle<()>>,
 }
@@ -127,6 +128,7 @@ impl Relay {
             opened.collect::<io::Result<BTreeMap<_, _>>>()?
         };
         let (stop, stopped) = oneshot::channel();
+        let hosts = devices.len();
         let for_thread = Arc::clone(&shared);
         let thread = std::thread::Builder::new()
             .name("relay".into())
@@ -146,6 +148,7 @@ impl Relay {
             })?;
         Ok(Self {
             shared,
+            hosts,
             stop: Some(stop),
             thread: Some(thread),
         })
@@ -153,6 +156,12 @@ impl Relay {
 
     fn shared(&self) -> MutexGuard<'_, Shared> {
         lock(&self.shared)
+    }
+
+    /// The number of hosts beside that of the clients.
+    #[must_use]
+    pub const fn nodes(&self) -> usize {
+        self.hosts - 1
     }
 
     /// Sets what happens between two hosts, in one direction.

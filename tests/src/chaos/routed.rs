@@ -55,7 +55,7 @@ pub(super) fn write_ccdt(nodes: &Nodes, copies: Copies) -> PathBuf {
         let (addresses, peer) = match copies {
             Copies::Single => (vec![address(number)], format!("CN=QM{number},O=FerryMQ")),
             Copies::Replicated => (
-                (1..=HOSTS).map(address).collect(),
+                nodes.numbers().map(address).collect(),
                 "CN=QM*,O=FerryMQ".to_owned(),
             ),
         };

@@ -7,6 +7,7 @@ use super::cluster::Cluster;
 use super::damage::{self, FileKind};
 use super::definitions::{self, Change};
 use super::failover::{self, Loss};
+use super::rollback::{self, Damage, Target};
 use super::{crashes, followers};
 use crate::chaos::Verdict;
 use crate::chaos::fault::Equipment;
@@ -23,7 +24,9 @@ pub enum Cases {
 impl Cases {
     pub(super) fn select(self) -> Vec<Case> {
         let texts = match &self {
-            Self::Short => "active killed,active paused,active cut off,power loss,wiped disk",
+            Self::Short => {
+                "active killed,active paused,active cut off,power loss,wiped disk,replica: newest record"
+            }
             Self::Matching(texts) => texts,
         };
         let names: Vec<_> = ALL.iter().map(Case::name).collect();
@@ -62,9 +65,11 @@ enum Fault {
     LargestMessage,
     SlowFollower,
     FullFollower,
+    FullLeader,
     WipedDisk,
     WipedStore,
     FlippedBit(FileKind),
+    Rollback(Target, Damage),
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -95,6 +100,7 @@ const ALL: &[Case] = &[
     Case("snapshot install crashes", Fault::InstallCrashes),
     Case("slow follower", Fault::SlowFollower),
     Case("full follower", Fault::FullFollower),
+    Case("full leader", Fault::FullLeader),
     Case("wiped disk", Fault::WipedDisk),
     Case("wiped store", Fault::WipedStore),
     Case("flipped bit: segment", Fault::FlippedBit(FileKind::Segment)),
@@ -118,6 +124,50 @@ const ALL: &[Case] = &[
     ),
     Case("flipped bit: CURRENT", Fault::FlippedBit(FileKind::Current)),
     Case("flipped bit: qmid", Fault::FlippedBit(FileKind::Identity)),
+    Case(
+        "rollback of replica: newest record flipped",
+        Fault::Rollback(Target::Replica, Damage::FlippedBit),
+    ),
+    Case(
+        "rollback of replica: lost write",
+        Fault::Rollback(Target::Replica, Damage::LostWrite),
+    ),
+    Case(
+        "rollback of replica: misdirected write",
+        Fault::Rollback(Target::Replica, Damage::MisdirectedWrite),
+    ),
+    Case(
+        "rollback of replica: older file",
+        Fault::Rollback(Target::Replica, Damage::OlderFile),
+    ),
+    Case(
+        "rollback of replica: older directory",
+        Fault::Rollback(Target::Replica, Damage::OlderDirectory),
+    ),
+    Case(
+        "rollback of definitions: newest record flipped",
+        Fault::Rollback(Target::Definitions, Damage::FlippedBit),
+    ),
+    Case(
+        "rollback of definitions: lost write",
+        Fault::Rollback(Target::Definitions, Damage::LostWrite),
+    ),
+    Case(
+        "rollback of definitions: misdirected write",
+        Fault::Rollback(Target::Definitions, Damage::MisdirectedWrite),
+    ),
+    Case(
+        "rollback of definitions: older file",
+        Fault::Rollback(Target::Definitions, Damage::OlderFile),
+    ),
+    Case(
+        "rollback of definitions: older directory",
+        Fault::Rollback(Target::Definitions, Damage::OlderDirectory),
+    ),
+    Case(
+        "rollback of node: older directory",
+        Fault::Rollback(Target::Node, Damage::OlderDirectory),
+    ),
     Case("failover within a 100 MiB message", Fault::LargestMessage),
 ];
 
@@ -139,7 +189,9 @@ impl Case {
             Fault::FounderCrashes | Fault::LearnerCrashes | Fault::InstallCrashes => {
                 equipment.crash_points.is_some()
             }
-            Fault::PowerLoss | Fault::FullFollower => !equipment.disks.is_empty(),
+            Fault::PowerLoss | Fault::FullFollower | Fault::FullLeader => {
+                !equipment.disks.is_empty()
+            }
             _ => true,
         }
     }
@@ -164,6 +216,10 @@ impl Case {
             Fault::LargestMessage => failover::within_largest_message(cluster, qmgr).boxed_local(),
             Fault::SlowFollower => followers::slow(cluster, qmgr).boxed_local(),
             Fault::FullFollower => followers::full(cluster, qmgr).boxed_local(),
+            Fault::FullLeader => followers::full_leader(cluster, qmgr).boxed_local(),
+            Fault::Rollback(target, damage) => {
+                rollback::inject(cluster, qmgr, target, damage).boxed_local()
+            }
             Fault::WipedDisk => damage::wipe_disk(cluster, qmgr).boxed_local(),
             Fault::WipedStore => damage::wipe_store(cluster, qmgr).boxed_local(),
             Fault::FlippedBit(kind) => damage::flip_bit(cluster, qmgr, kind).boxed_local(),

@@ -38,11 +38,6 @@ pub(super) fn backlog(qmgr: usize) -> impl Iterator<Item = Name> {
     })
 }
 
-/// The two other nodes.
-pub(super) const fn others(node: usize) -> [usize; 2] {
-    [node % HOSTS + 1, (node + 1) % HOSTS + 1]
-}
-
 pub(super) fn ensure(holds: bool, otherwise: impl Into<String>) -> Verdict {
     if holds {
         Ok(())
@@ -58,6 +53,13 @@ pub(super) struct Cluster {
 }
 
 impl Cluster {
+    /// The other nodes, starting with the next one.
+    pub(super) fn others(&self, node: usize) -> Vec<usize> {
+        (node + 1..=*self.nodes.numbers().end())
+            .chain(1..node)
+            .collect()
+    }
+
     /// Waits until messages of every flow arrive.
     pub(super) async fn recover(&mut self) {
         self.chaos.recover(&mut self.nodes).await;
@@ -65,7 +67,8 @@ impl Cluster {
 
     /// As [`Cluster::recover`], while a node is out of service.
     pub(super) async fn recover_without(&mut self, node: usize) {
-        self.chaos.recover_on(&mut self.nodes, &others(node)).await;
+        let up = self.others(node);
+        self.chaos.recover_on(&mut self.nodes, &up).await;
     }
 
     /// An application's connection to the active replica.
@@ -131,12 +134,12 @@ impl Cluster {
         let has_moved = |set: &ReplicaSet| {
             set.quorum && !["", &format!("n{old}")].contains(&set.active_node.as_str())
         };
-        self.wait_status(qmgr, others(old)[0], has_moved)
+        self.wait_status(qmgr, self.others(old)[0], has_moved)
             .await
             .map(drop)
     }
 
-    /// Waits until every node reports three voters that are in sync.
+    /// Waits until every node reports that all voters are in sync.
     pub(super) async fn wait_in_sync(&self, qmgr: usize) -> Verdict {
         let is_whole = |set: &ReplicaSet| {
             set.settled
@@ -145,9 +148,9 @@ impl Cluster {
                     .iter()
                     .filter(|r| r.in_sync && r.problem.is_empty())
                     .count()
-                    == HOSTS
+                    == self.nodes.numbers().count()
         };
-        for node in 1..=HOSTS {
+        for node in self.nodes.numbers() {
             self.wait_status(qmgr, node, is_whole).await?;
         }
         Ok(())
@@ -172,6 +175,15 @@ impl Cluster {
         })
         .await
         .map(drop)
+    }
+
+    /// Moves all queue managers to the node on which `qmgr` is active, and returns that node.
+    pub(super) async fn gather(&self, qmgr: usize) -> Verdict<usize> {
+        let active = self.active(qmgr).await.node;
+        for other in 1..=HOSTS {
+            self.switch(other, active).await?;
+        }
+        Ok(active)
     }
 
     /// Makes a replica active and reads the backlog from it. The load then continues from its copy, which the checker judges.
@@ -219,12 +231,12 @@ impl Cluster {
     }
 
     /// Puts one message exactly once.
-    pub(super) async fn put(&mut self, qmgr: usize, queue: &str, length: usize) -> Verdict {
+    pub(super) async fn put(&mut self, qmgr: usize, queue: &str, length: usize) -> Verdict<Name> {
         let name = self.new_name();
         let put = token_put(queue, name, length);
         eventually(async || Ok(self.client(qmgr).await.put(put.clone()).await?)).await?;
         self.chaos.world.was_put([name], Outcome::Done);
-        Ok(())
+        Ok(name)
     }
 
     /// Lengthens the log. [`Cluster::clear_filler`] must follow.
@@ -260,7 +272,7 @@ impl Cluster {
 
     /// Separates a node from its peers. Clients still reach it.
     pub(super) fn cut_off(&self, node: usize) {
-        for other in others(node) {
+        for other in self.others(node) {
             NetworkFault::Partition(node, other).begin(&self.chaos.relay);
         }
     }

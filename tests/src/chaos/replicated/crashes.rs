@@ -4,10 +4,14 @@ use std::os::unix::process::ExitStatusExt as _;
 
 use rand::RngExt as _;
 
-use super::cluster::{Cluster, ensure, others};
+use super::cluster::{Cluster, ensure};
 use crate::chaos::{Verdict, eventually};
 
-pub(super) const CONVERT: &str = "ALTER QMGR REPLICAS(n1,n2,n3)";
+/// The command that replicates a queue manager on all nodes.
+pub(super) fn conversion(cluster: &Cluster) -> String {
+    let names = Vec::from_iter(cluster.nodes.numbers().map(|node| format!("n{node}")));
+    format!("ALTER QMGR REPLICAS({})", names.join(","))
+}
 
 /// In each list, recovery from one crash leads to the next point.
 const FOUNDER: &[&str] = &[
@@ -49,8 +53,9 @@ async fn convert(
     cluster.nodes.kill(node);
     arm(cluster, node, points[0])?;
     cluster.recover().await;
+    let command = conversion(cluster);
     eventually(
-        async || match cluster.nodes.mqsc(qmgr, qmgr, CONVERT).await {
+        async || match cluster.nodes.mqsc(qmgr, qmgr, &command).await {
             // The crash may come before the answer.
             Err(why) if cluster.nodes.runs(node) => Err(why.into()),
             _ => Ok(()),
@@ -66,7 +71,7 @@ async fn convert(
 
 /// A follower that has rows of its own falls behind the leader's log.
 pub(super) async fn install(cluster: &mut Cluster, qmgr: usize) -> Verdict<bool> {
-    let node = others(cluster.active(qmgr).await.node)[0];
+    let node = cluster.others(cluster.active(qmgr).await.node)[0];
     cluster.nodes.kill(node);
     cluster.overrun_journal(qmgr).await?;
     crash_at_each(cluster, node, INSTALL).await?;

@@ -2,33 +2,36 @@
 
 use std::fs;
 use std::os::unix::fs::FileExt as _;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use rand::RngExt as _;
 use rand::seq::IndexedRandom as _;
 
-use super::cluster::{BACKLOG_MESSAGE_BYTES, Cluster, INSTALLED, backlog, ensure, others};
+use super::cluster::{BACKLOG_MESSAGE_BYTES, Cluster, INSTALLED, backlog, ensure};
 use crate::chaos::{HOSTS, Verdict, eventually};
 
 /// The log id of a replica that is set aside and rebuilt.
 const REBUILT: &str = "FMQ9853W";
 
-fn store(cluster: &Cluster, qmgr: usize, node: usize) -> PathBuf {
+pub(super) fn store(cluster: &Cluster, qmgr: usize, node: usize) -> PathBuf {
     cluster.nodes.data(node).join(format!("qmgrs/QM{qmgr}"))
 }
 
-/// Erases the active node, and lets it rejoin as docs/high-availability.md describes.
-pub(super) async fn wipe_disk(cluster: &mut Cluster, qmgr: usize) -> Verdict<bool> {
-    let node = cluster.active(qmgr).await.node;
-    cluster.nodes.kill(node);
-    let before = cluster.logged(node, INSTALLED)?;
-    for entry in fs::read_dir(cluster.nodes.data(node))? {
+/// Removes all that is in a directory, which may be the root of a file system.
+pub(super) fn empty(directory: &Path) -> Verdict {
+    for entry in fs::read_dir(directory)? {
         match entry?.path() {
             path if path.ends_with("lost+found") => {}
             path if path.is_dir() => fs::remove_dir_all(path)?,
             path => fs::remove_file(path)?,
         }
     }
+    Ok(())
+}
+
+/// Erases a stopped node, and lets it rejoin as docs/high-availability.md describes.
+pub(super) async fn rejoin(cluster: &mut Cluster, node: usize) -> Verdict {
+    empty(&cluster.nodes.data(node))?;
     for line in [
         format!("cluster token --replace n{node} --out n{node}.token"),
         format!("cluster join --config n{node}.toml --token-file n{node}.token"),
@@ -36,7 +39,7 @@ pub(super) async fn wipe_disk(cluster: &mut Cluster, qmgr: usize) -> Verdict<boo
         eventually(async || {
             let output = cluster
                 .nodes
-                .run(others(node)[0], &Vec::from_iter(line.split(' ')));
+                .run(cluster.others(node)[0], &Vec::from_iter(line.split(' ')));
             ensure(
                 output.status.success(),
                 format!("{line}: {}", String::from_utf8_lossy(&output.stderr)),
@@ -46,6 +49,15 @@ pub(super) async fn wipe_disk(cluster: &mut Cluster, qmgr: usize) -> Verdict<boo
     }
     fs::remove_file(cluster.nodes.log(node).with_extension("token"))?;
     cluster.nodes.start(node);
+    Ok(())
+}
+
+/// Erases the active node.
+pub(super) async fn wipe_disk(cluster: &mut Cluster, qmgr: usize) -> Verdict<bool> {
+    let node = cluster.active(qmgr).await.node;
+    cluster.nodes.kill(node);
+    let before = cluster.logged(node, INSTALLED)?;
+    rejoin(cluster, node).await?;
     cluster.settle().await?;
     cluster.serve_from(qmgr, node).await?;
     Ok(cluster.logged(node, INSTALLED)? >= before + HOSTS)

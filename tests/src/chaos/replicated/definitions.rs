@@ -4,7 +4,7 @@ use ferrymq_types::ReasonCode;
 use futures::future::try_join_all;
 
 use super::CHANNELS;
-use super::cluster::{BACKLOG, Cluster, FILLER, PROBE, ensure, others};
+use super::cluster::{BACKLOG, Cluster, FILLER, PROBE, ensure};
 use super::failover::LARGE;
 use super::pipeline::token_put;
 use crate::chaos::history::Outcome;
@@ -55,10 +55,9 @@ fn commands(cluster: &Cluster, qmgr: usize) -> Vec<String> {
         format!("DEFINE CHANNEL(APP.SVRCONN) CHLTYPE(SVRCONN) {TLS} SSLPEER('OU=Applications,O=FerryMQ')"),
     ]);
     if let Some((_, to)) = CHANNELS.iter().find(|(from, _)| *from == qmgr) {
-        let [first, second] = others(*to);
-        let addresses = [*to, first, second]
-            .map(|node| cluster.nodes.connection_name(node))
-            .join(",");
+        let nodes = [*to].into_iter().chain(cluster.others(*to));
+        let addresses =
+            Vec::from_iter(nodes.map(|node| cluster.nodes.connection_name(node))).join(",");
         let common =
             format!("{TLS} SSLPEER('CN=QM*,O=FerryMQ') HBINT(3) BATCHSZ(500) NPMSPEED(NORMAL)");
         commands.extend([
@@ -115,10 +114,10 @@ pub(super) async fn fail_over_after(
             })
             .await?,
         ),
-        Change::Revoke => cluster.put(qmgr, &queue, 0).await?,
+        Change::Revoke => cluster.put(qmgr, &queue, 0).await.map(drop)?,
     }
     let old = cluster.active(qmgr).await.node;
-    cluster.cut_off(others(old)[0]);
+    cluster.cut_off(cluster.others(old)[0]);
     let took_hold = cluster.mqsc(qmgr, &command).await? == old;
     cluster.nodes.kill(old);
     cluster.chaos.relay.heal();

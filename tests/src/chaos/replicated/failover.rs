@@ -6,7 +6,8 @@ use ferrymq_client::{Answer, ClientError};
 use nix::sys::signal::Signal;
 use tokio::time::timeout;
 
-use super::cluster::{BACKLOG, Cluster, PROBE, ensure, others};
+use super::cluster::{BACKLOG, Cluster, PROBE, ensure};
+use super::damage::store;
 use super::pipeline::{id_of, resolve, token_put};
 use crate::chaos::fault::ProcessFault;
 use crate::chaos::history::Outcome;
@@ -24,7 +25,7 @@ pub(super) enum Loss {
     Kill,
     Pause,
     Partition,
-    /// Both followers are paused, so nobody starts a new term meanwhile.
+    /// All followers are paused, so nobody starts a new term meanwhile.
     Majority,
 }
 
@@ -52,7 +53,7 @@ pub(super) async fn lose(cluster: &mut Cluster, qmgr: usize, loss: Loss) -> Verd
         Loss::Pause => cluster.pause(old).await?,
         Loss::Partition => cluster.cut_off(old),
         Loss::Majority => {
-            for node in others(old) {
+            for node in cluster.others(old) {
                 cluster.pause(node).await?;
             }
         }
@@ -76,7 +77,7 @@ pub(super) async fn lose(cluster: &mut Cluster, qmgr: usize, loss: Loss) -> Verd
         Loss::Pause => {}
         Loss::Partition => cluster.chaos.relay.heal(),
         Loss::Majority => {
-            for node in others(old) {
+            for node in cluster.others(old) {
                 cluster.nodes.signal(node, Signal::SIGCONT);
             }
         }
@@ -97,17 +98,19 @@ pub(super) async fn terminate(cluster: &mut Cluster, qmgr: usize) -> Verdict<boo
     Ok(after > before)
 }
 
-/// The former active node stays down at first: the followers' disks alone must have every acknowledged message.
+/// The former active node returns without its replicas: the followers' disks alone must have every acknowledged message. It must
+/// return, because after a power cut the followers wait for it.
 pub(super) async fn power_loss(cluster: &mut Cluster, qmgr: usize) -> Verdict<bool> {
     let old = cluster.active(qmgr).await.node;
-    let unsynced: Vec<_> = (1..=HOSTS)
+    let unsynced: Vec<_> = cluster
+        .nodes
+        .numbers()
         .map(|node| cluster.nodes.data(node).join("unsynced"))
         .collect();
     for path in &unsynced {
         std::fs::write(path, "unsynced")?;
     }
-    let [first, second] = others(old);
-    ProcessFault::PowerLoss(vec![first, second, old])
+    ProcessFault::PowerLoss([cluster.others(old), vec![old]].concat())
         .happen(&mut cluster.nodes, &cluster.chaos.equipment);
     cluster.nodes.kill(old);
     let mut took_hold = true;
@@ -115,7 +118,9 @@ pub(super) async fn power_loss(cluster: &mut Cluster, qmgr: usize) -> Verdict<bo
         took_hold &= std::fs::read(path)? != b"unsynced";
         std::fs::remove_file(path)?;
     }
-    cluster.recover_without(old).await;
+    for qmgr in 1..=HOSTS {
+        std::fs::remove_dir_all(store(cluster, qmgr, old))?;
+    }
     cluster.nodes.start(old);
     Ok(took_hold)
 }
@@ -140,7 +145,7 @@ pub(super) async fn within_message(
         Err(Trouble::Refused(why)) => return Err(why.into()),
     }
     let relay = &cluster.chaos.relay;
-    for node in others(old) {
+    for node in cluster.others(old) {
         relay.set(
             address(old),
             address(node),
@@ -151,7 +156,8 @@ pub(super) async fn within_message(
         );
     }
     is_fenced("commit", session.send_commit(id).await).await?;
-    let took_hold = others(old)
+    let took_hold = cluster
+        .others(old)
         .iter()
         .any(|node| relay.is_cut(address(old), address(*node)));
     cluster.nodes.kill(old);
@@ -192,7 +198,7 @@ async fn consume_large(cluster: &Cluster, qmgr: usize) -> Verdict {
 pub(super) async fn within_largest_message(cluster: &mut Cluster, qmgr: usize) -> Verdict<bool> {
     const LENGTH_MAX: usize = 100 << 20;
     const NAME_BYTES_MAX: usize = 40;
-    for node in 1..=HOSTS {
+    for node in cluster.nodes.numbers() {
         cluster.nodes.kill(node);
         cluster.nodes.set_storage(
             node,

@@ -1,16 +1,19 @@
-//! Chaos runs with three queue managers, each replicated on all three nodes.
+//! Chaos runs with three queue managers, each replicated on all of three or five nodes.
 //!
 //! QM1 and QM2 exchange pipelined messages over channels in both directions, and the Rust and Python clients use all three. The
 //! queue managers start as single copies and are converted under load. Then each case runs once, followed by random faults.
+//! At the end the stores of all nodes are compared.
 
 mod case;
 mod cluster;
+mod comparison;
 mod crashes;
 mod damage;
 mod definitions;
 mod failover;
 mod followers;
 mod pipeline;
+mod rollback;
 
 use std::io;
 use std::sync::Arc;
@@ -46,13 +49,13 @@ const ATTEMPTS: usize = 5;
 ///
 /// # Panics
 /// If no case matches, or the cluster does not recover from a fault.
-pub fn run(plan: &Plan, cases: Cases, messages: usize) -> io::Result<Report> {
+pub fn run(plan: &Plan, nodes: usize, cases: Cases, messages: usize) -> io::Result<Report> {
     let plan = plan.clone();
     let cases = cases.select();
-    in_network(plan.seed, move |hosts, relay| async move {
+    in_network(plan.seed, nodes, move |hosts, relay| async move {
         let nodes = Nodes::prepare_on(hosts.into_iter().map(Some).collect(), true).await;
         let disks = make_disks(&nodes, DISK_MIB);
-        let options = (1..=HOSTS).map(|n| (n, nodes.application(n))).collect();
+        let options = nodes.numbers().map(|n| (n, nodes.application(n))).collect();
         let world = Arc::new(World::new(options, plan.seed).replicated());
         let mut logs = Logs::link(&nodes).expect("link the logs");
         let mut cluster = Cluster {
@@ -69,7 +72,9 @@ pub fn run(plan: &Plan, cases: Cases, messages: usize) -> io::Result<Report> {
         cluster.chaos.drain(&cluster.nodes).await;
         applications.stop_consumers().await;
         let dead_letters = cluster.chaos.dump(&cluster.nodes).await;
-        (1..=HOSTS).for_each(|node| cluster.nodes.kill(node));
+        if let Err(error) = Box::pin(comparison::stop_and_compare(&mut cluster)).await {
+            world.complain(error.to_string());
+        }
         let report = cluster.chaos.report(&dead_letters);
         logs.keep = !report.violations.is_empty();
         report
@@ -83,7 +88,10 @@ async fn exercise(
     messages: usize,
 ) -> Verdict {
     let world = Arc::clone(&cluster.chaos.world);
-    (1..=HOSTS).for_each(|node| cluster.nodes.start(node));
+    cluster
+        .nodes
+        .numbers()
+        .for_each(|node| cluster.nodes.start(node));
     definitions::define_all(cluster).await?;
     let pace = if messages > 0 {
         Pace::FULL
@@ -108,7 +116,7 @@ async fn exercise(
         run_case(cluster, case).await?;
     }
     for qmgr in 1..=HOSTS {
-        cluster.mqsc(qmgr, crashes::CONVERT).await?;
+        cluster.mqsc(qmgr, &crashes::conversion(cluster)).await?;
     }
     cluster.settle().await?;
 
@@ -127,8 +135,7 @@ async fn exercise(
     for case in &repeatable {
         run_case(cluster, case).await?;
     }
-    let end = world.now() + cluster.chaos.plan.time;
-    while world.now() < end || world.history().acknowledged() < messages {
+    while world.now() < cluster.chaos.plan.time || world.history().acknowledged() < messages {
         match repeatable.get(cluster.chaos.random.random_range(0..=2 * repeatable.len())) {
             Some(case) => run_case(cluster, case).await?,
             None => random_faults(cluster).await?,
@@ -189,7 +196,11 @@ async fn random_faults(cluster: &mut Cluster) -> Verdict {
     const PAUSE_MAX: Duration = Duration::from_secs(5);
     let chaos = &mut cluster.chaos;
     let random = &mut chaos.random;
-    let network = NetworkFault::choose(chaos.network_faults.draw(random), random);
+    let network = NetworkFault::choose(
+        chaos.network_faults.draw(random),
+        random,
+        chaos.equipment.nodes,
+    );
     let process = ProcessFault::choose(
         chaos.process_faults.draw(random),
         random,
@@ -218,7 +229,7 @@ struct Logs {
 impl Logs {
     fn link(nodes: &Nodes) -> io::Result<Self> {
         let directory = tempfile::TempDir::with_prefix("ferrymq-chaos-")?;
-        for node in 1..=HOSTS {
+        for node in nodes.numbers() {
             std::fs::File::create(nodes.log(node))?;
             std::fs::hard_link(
                 nodes.log(node),
