@@ -17,7 +17,7 @@ use super::founding::{self, Start};
 use super::link::{Links, Transport};
 use super::replica::{Local, Replica};
 use super::service::{self, ReplicaServer};
-use super::status::{CopyStatus, GroupStatus};
+use super::status::GroupStatus;
 use super::{lock, monitor};
 use crate::ReplicaStore;
 
@@ -165,19 +165,6 @@ impl Replicas {
             }
         }
         best
-    }
-
-    /// The copies of those of `nodes` that run a replica and answer now, by node id.
-    pub async fn copies(&self, qmgr: &str, nodes: &[u64]) -> BTreeMap<u64, CopyStatus> {
-        let mut members = Vec::from_iter(self.get(qmgr).map(|replica| replica.own_status()));
-        let mut answers = self.ask_others(qmgr, nodes);
-        while let Some(answer) = answers.next().await {
-            members.extend(answer.ok().as_ref().map(Answer::own));
-        }
-        let copies = members.into_iter();
-        copies
-            .filter_map(|member| Some((member.node, member.copy?)))
-            .collect()
     }
 
     fn ask_others(
