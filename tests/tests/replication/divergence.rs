@@ -57,7 +57,7 @@ async fn regression_a_message_that_one_disk_has_lost_is_delivered_from_the_other
         // If the machine stalled for a second before the kill, the journal itself proves the damage.
         crate::support::eventually(async || {
             let log = group.log(2).split_off(known);
-            let is_noticed = log.contains("FMQ9804W") || log.contains("FMQ9852E");
+            let is_noticed = log.contains("FMQ9831W") || log.contains("FMQ9852E");
             is_noticed.then_some(()).ok_or(log)
         })
         .await;
@@ -111,7 +111,7 @@ async fn regression_a_replica_that_contradicts_its_leader_is_rebuilt_and_drops_n
     assert_eq!(group.numbers("Q").await, [0, 2, 3, 4, 5, 6, 7, 8, 9]);
     let log = group.log(1);
     assert!(
-        log.contains("FMQ9807E") && log.contains("FMQ9853W"),
+        log.contains("FMQ9834E") && log.contains("FMQ9853W"),
         "{log}"
     );
 }

@@ -94,7 +94,7 @@ async fn pass(replica: &Replica, mut throughout: Followers) -> Result<Followers,
                 if !judge(replica, table, key, digests)
                     && !std::mem::replace(&mut is_undecided, true)
                 {
-                    error!(id = "FMQ9809E", qmgr, %table, ?key, "the replicas store different contents, and too few are in sync to tell which is right; start the others");
+                    error!(id = "FMQ9836E", qmgr, %table, ?key, "the replicas store different contents, and too few are in sync to tell which is right; start the others");
                 }
             } else if range.differences.is_empty() || !suspected.is_empty() {
                 replica.local().contacts.set_disputed(&BTreeSet::new());
@@ -116,7 +116,7 @@ async fn pass(replica: &Replica, mut throughout: Followers) -> Result<Followers,
         .collect();
     if !nodes.is_empty() {
         info!(
-            id = "FMQ9808I",
+            id = "FMQ9835I",
             qmgr,
             nodes = nodes.join(", "),
             rows,

@@ -116,7 +116,7 @@ impl Recovery {
         let Some(cause) = voter.recovery() else {
             if self.logged.take().is_some() {
                 info!(
-                    id = "FMQ9805I",
+                    id = "FMQ9832I",
                     qmgr,
                     "this replica has everything that it may have acknowledged, and votes again"
                 );
@@ -125,7 +125,7 @@ impl Recovery {
         };
         if self.logged.replace(cause).is_none() {
             warn!(
-                id = "FMQ9804W",
+                id = "FMQ9831W",
                 qmgr,
                 "this replica may have lost log entries, because {cause}; it helps to elect no replica that may lack them"
             );
@@ -180,7 +180,7 @@ impl Recovery {
                 self.logged = None;
                 let absent = names(absent);
                 warn!(
-                    id = "FMQ9806W",
+                    id = "FMQ9833W",
                     qmgr,
                     absent,
                     "this replica no longer waits for the absent ones after a power cut; it found no damage, and votes again"

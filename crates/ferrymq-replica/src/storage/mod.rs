@@ -270,7 +270,7 @@ impl ReplicaStore {
     /// Takes effect at once. [`Self::save_divergence`] makes it last.
     pub(crate) fn report_divergence(&self, cause: String) {
         lock(&self.shared.divergence).get_or_insert_with(|| {
-            error!(id = "FMQ9807E", qmgr = %self.shared.name, "this replica differs from the others, and stops until it is rebuilt: {cause}");
+            error!(id = "FMQ9834E", qmgr = %self.shared.name, "this replica differs from the others, and stops until it is rebuilt: {cause}");
             cause
         });
     }
