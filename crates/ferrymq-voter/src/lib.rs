@@ -16,4 +16,4 @@ mod voter;
 pub use host::{FileStamp, Host, OsHost};
 pub use record::FILE_NAME;
 pub use recovery::{Cause, LogPoint, POWER_CUT_WAIT, Report, Step};
-pub use voter::{Found, Voter};
+pub use voter::{Found, SYNC_INTERVAL, Voter};

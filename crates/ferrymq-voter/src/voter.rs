@@ -16,6 +16,10 @@ use crate::{Cause, Host, LogPoint, Report, Step};
 
 const NEW_FILE_NAME: &str = "voter.state.new";
 
+/// Under load, [`Voter::sync`] is due this often. A file system that loses its cache then leaves a record that is not much older than
+/// the time of the file, and is not taken for a copy.
+pub const SYNC_INTERVAL: Duration = Duration::from_millis(250);
+
 /// A file that changed this much later than its record says was written by another program.
 const WRITE_DELAY_MAX: Duration = Duration::from_millis(500);
 
@@ -163,7 +167,7 @@ impl<D: Disk> Voter<D> {
         self.update(true, |record| record.set_last(kept.min(record.last())))
     }
 
-    /// Makes the record durable, if it has changed. Call it when the log is idle.
+    /// Makes the record durable, if it has changed. Call it when the log is idle, and at each [`SYNC_INTERVAL`] while it is not.
     ///
     /// # Errors
     /// What the disk says.

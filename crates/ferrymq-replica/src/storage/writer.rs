@@ -8,6 +8,7 @@ use openraft::storage::IOFlushed;
 use tokio::sync::oneshot;
 
 use ferrymq_store::{LogSync as _, StoreError};
+use ferrymq_voter::SYNC_INTERVAL;
 
 use super::lock;
 use super::maintenance::Request;
@@ -42,6 +43,7 @@ pub(super) fn run(shared: &Shared, writes: &Receiver<Write>) {
         shared,
         saved: (shared.log.committed_end(), 0),
         segments: (0, 0),
+        voter_sync_due: Instant::now(),
     };
     if let Err(error) = writer.run(writes) {
         shared.fail(&error);
@@ -59,6 +61,7 @@ struct Writer<'a> {
     saved: (u64, u64),
     /// The segments that the log occupied and pinned at the last compaction.
     segments: (u64, u64),
+    voter_sync_due: Instant,
 }
 
 impl Writer<'_> {
@@ -75,6 +78,9 @@ impl Writer<'_> {
                 next = writes.try_recv().ok();
             }
             self.append(&entries, callbacks)?;
+            if !entries.is_empty() {
+                self.sync_voter_if_due()?;
+            }
             match next {
                 Some(Write::Stop) => {
                     self.save_progress()?;
@@ -180,6 +186,16 @@ impl Writer<'_> {
             self.segments = measure();
         }
         self.shared.publish_purged();
+        Ok(())
+    }
+
+    fn sync_voter_if_due(&mut self) -> Result<(), StoreError> {
+        let start = Instant::now();
+        if start >= self.voter_sync_due {
+            timed(self.shared, || self.shared.voter.sync())?;
+            // A slow disk spends at most a tenth of its time on it.
+            self.voter_sync_due = start + SYNC_INTERVAL.max(start.elapsed() * 10);
+        }
         Ok(())
     }
 
