@@ -194,7 +194,8 @@ impl Recovery {
         {
             self.lower(leader.last);
         }
-        if self.cause == Cause::PowerCut && 2 * absent.len() < newest.voters.len() {
+        // Half is enough: while a voter is being replaced, both its old and its new store are listed.
+        if self.cause == Cause::PowerCut && 2 * absent.len() <= newest.voters.len() {
             self.waited += elapsed;
             if self.waited >= POWER_CUT_WAIT {
                 // The voters that did report may still have an entry that this one lost.

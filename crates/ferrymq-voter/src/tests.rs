@@ -249,6 +249,18 @@ fn the_end_of_the_wait_does_not_give_up_an_entry_that_a_running_voter_has() {
 }
 
 #[test]
+fn the_wait_after_a_power_cut_also_ends_while_an_absent_voter_is_being_replaced() {
+    let directory = killed();
+    let own = Report::new(3, INTACT.last, false, [1, 2, 3, 4].into());
+    let (voter, peer) = (open(directory.path(), 2, INTACT), [(2, own.clone())]);
+    assert_eq!(review(&voter, &own, &peer), Step::Waiting([3, 4].into()));
+    assert_eq!(
+        review(&voter, &own, &peer),
+        Step::StoppedWaiting([3, 4].into())
+    );
+}
+
+#[test]
 fn an_orderly_stop_is_trusted_after_a_reboot() {
     let directory = killed();
     open(directory.path(), 1, INTACT).close().unwrap();

@@ -344,14 +344,18 @@ impl Group {
     }
 
     /// With all nodes back, the definitions may still wait for a node that refuses to start. The wait after a power cut runs out.
-    /// If a voter has seen damage, only a forced recovery helps: from then on the refused store counts as empty.
+    /// If a voter has seen damage, or two voters were being replaced, only a forced recovery helps. From then on the refused
+    /// store counts as empty.
     pub(super) fn outlast_refusal(&mut self) -> Check {
         if self.kind == GroupKind::Replicas || !self.nodes.iter().any(Node::is_refused) {
             return Ok(());
         }
         let causes = Vec::from_iter(self.nodes.iter().filter_map(|node| node.raft()?.recovery()));
         self.pass(POWER_CUT_WAIT)?;
-        if causes.iter().any(|cause| *cause > Cause::PowerCut) {
+        let replaces_two = |raft: &Raft| raft.report().voters.len() > self.nodes.len() + 1;
+        let is_outnumbered =
+            !causes.is_empty() && self.nodes.iter().filter_map(Node::raft).any(replaces_two);
+        if is_outnumbered || causes.iter().any(|cause| *cause > Cause::PowerCut) {
             self.is_forced = true;
             self.count(Event::Forced);
         }
