@@ -200,6 +200,9 @@ impl Directory {
             };
             let wrong = dice.index(device.read(target)?.len().div_ceil(BLOCK)) * BLOCK;
             overwrite(device, target, wrong, &write.new)?;
+            if (target, wrong) == (name, offset) {
+                return Ok(None);
+            }
             what = format!("{what}, to {wrong} of {target}");
         }
         Ok(Some(what))

@@ -188,6 +188,9 @@ impl Group {
             self.note(|| format!("node {node} stops: {how:?}"));
             self.nodes[node].stop(how, self.dice.seed());
             self.reports.remove(&node);
+        } else {
+            // It was down already, and must not die at its next start.
+            self.nodes[node].directory.disk.end_process(None);
         }
         Ok(())
     }
