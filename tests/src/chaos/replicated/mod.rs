@@ -144,6 +144,10 @@ async fn exercise(
     for case in stage(case::Stage::Last) {
         run_case(cluster, case).await?;
     }
+    // The clients may never have chosen QM3, and the comparison needs rows.
+    for qmgr in 1..=HOSTS {
+        cluster.put(qmgr, cluster::PROBE, 0).await?;
+    }
     Ok(())
 }
 
