@@ -89,7 +89,8 @@ pub(crate) fn known(inner: &Inner, metrics: &RaftMetrics<TypeConfig>) -> Cluster
     let patience = inner.config.election_timeout.saturating_mul(2);
     let has_quorum = if metrics.current_leader == Some(own) {
         let acknowledged = metrics.last_quorum_acked.as_ref();
-        acknowledged.is_some_and(|at| at.elapsed() <= patience)
+        // The only voter gets no acknowledgement while no learner answers.
+        voters == [own] || acknowledged.is_some_and(|at| at.elapsed() <= patience)
     } else {
         metrics.current_leader.is_some() && inner.peers.heard_leader_within(patience)
     };

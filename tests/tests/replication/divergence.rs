@@ -5,7 +5,9 @@ use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use crate::support::Group;
+use ferrymq_tests::command_line::text;
+
+use crate::support::{Group, eventually};
 
 const BLOCK: usize = 4096;
 
@@ -15,13 +17,19 @@ fn store(group: &Group, number: usize) -> PathBuf {
 
 /// Calls `damage` with the segment that holds a message, and the message's offset.
 fn with_message(store: &Path, number: u32, damage: impl Fn(&fs::File, usize)) {
-    let text = format!("message {number}");
+    let body = format!("message {number}");
     let mut found = 0;
-    for entry in fs::read_dir(store.join("journal")).unwrap() {
-        let path = entry.unwrap().path();
-        let bytes = fs::read(&path).unwrap();
-        if let Some(at) = bytes.windows(text.len()).position(|b| b == text.as_bytes()) {
-            damage(&fs::File::options().write(true).open(path).unwrap(), at);
+    for entry in fs::read_dir(store.join("journal")).expect("list the journal") {
+        let path = entry.expect("list the journal").path();
+        let bytes = fs::read(&path).expect("read a file of the journal");
+        if let Some(at) = bytes.windows(body.len()).position(|b| b == body.as_bytes()) {
+            damage(
+                &fs::File::options()
+                    .write(true)
+                    .open(path)
+                    .expect("open the segment"),
+                at,
+            );
             found += 1;
         }
     }
@@ -38,13 +46,13 @@ async fn put_without_node_3(group: &mut Group, numbers: std::ops::Range<u32>) {
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn regression_a_message_that_one_disk_has_lost_is_delivered_from_the_other() {
     let mut group = Group::start().await;
-    let flip = |file: &fs::File, at| file.write_all_at(b"l", at as u64).unwrap();
+    let flip = |file: &fs::File, at: usize| file.write_all_at(b"l", at as u64).unwrap();
     // The lost write takes any later record with it, so nothing in the journal shows that it was there.
-    let zero = |file: &fs::File, at| {
+    let zero = |file: &fs::File, at: usize| {
         let start = at - at % BLOCK;
         file.write_all_at(&[0; 8 * BLOCK], start as u64).unwrap();
     };
-    let damages: [&dyn Fn(&fs::File, usize); 2] = [&flip, &zero];
+    let damages: [fn(&fs::File, usize); 2] = [flip, zero];
     for (number, damage) in (0..).zip(damages) {
         group.switch_to(1).await;
         group.in_sync().await;
@@ -55,12 +63,21 @@ async fn regression_a_message_that_one_disk_has_lost_is_delivered_from_the_other
         group.restart(2);
         group.restart(3);
         // If the machine stalled for a second before the kill, the journal itself proves the damage.
-        crate::support::eventually(async || {
+        eventually(async || {
             let log = group.log(2).split_off(known);
             let is_noticed = log.contains("FMQ9831W") || log.contains("FMQ9852E");
             is_noticed.then_some(()).ok_or(log)
         })
         .await;
+        if group.log(2).split_off(known).contains("FMQ9831W") {
+            eventually(async || {
+                let status = text(&group.nodes.run(3, &["replica", "status"]).stderr);
+                let names_it = status.contains("on n2: it may have lost entries")
+                    && status.contains("waits for n1");
+                names_it.then_some(()).ok_or(status)
+            })
+            .await;
+        }
         group.restart(1);
         assert_eq!(group.numbers("Q").await, Vec::from_iter(0..=number));
     }

@@ -183,6 +183,7 @@ fn rebuild_from_node1(between: &str) -> String {
         pid[1]=$!
         eventually "ferrymq mqsc QM1 -e 'DEFINE QLOCAL(LATER) REPLACE'"
         ferrymq cluster health | grep 'node2.*a forced recovery excluded it'
+        ferrymq cluster members -o json | grep 'quorum.*true'
         {between}
         cd ~/c/node2
         {join}

@@ -85,10 +85,15 @@ pub(crate) fn problems(sets: &[ReplicaSet]) -> Vec<String> {
 
 fn problems_of(set: &ReplicaSet) -> Vec<String> {
     let (name, nodes) = (&set.queue_manager, set.configured_nodes.join(", "));
+    let own_problem = |r: &Replica| format!("the replica of {name} on {}: {}", r.node, r.problem);
     if set.active_node.is_empty() {
-        return vec![format!(
+        let mut problems = vec![format!(
             "{name} has no active replica; it needs a majority of {nodes}"
         )];
+        // A majority may be up, and wait because one of them is in recovery.
+        let running = set.replicas.iter().filter(|r| r.connected);
+        problems.extend(running.filter(|r| !r.problem.is_empty()).map(own_problem));
+        return problems;
     }
     let behind = set.replicas.iter().filter(|replica| !replica.in_sync);
     let mut problems: Vec<_> = behind
@@ -108,8 +113,7 @@ fn problems_of(set: &ReplicaSet) -> Vec<String> {
         .replicas
         .iter()
         .filter(|r| r.in_sync && !r.problem.is_empty());
-    problems
-        .extend(impaired.map(|r| format!("the replica of {name} on {}: {}", r.node, r.problem)));
+    problems.extend(impaired.map(own_problem));
     if problems.is_empty() && (!set.settled || set.replicas.len() > set.configured_nodes.len()) {
         problems.push(format!("{name} is changing its replicas to {nodes}"));
     }
