@@ -103,10 +103,7 @@ fn each_kind_of_loss_has_its_cause_and_outlasts_a_restart() {
 
 #[test]
 fn a_copy_is_recognised_however_it_is_put_back() {
-    let write_in_place = |copy: &Path, file: &Path| fs::copy(copy, file).map(drop);
-    let move_back = |copy: &Path, file: &Path| fs::rename(copy, file);
-    let ways: [&dyn Fn(&Path, &Path) -> io::Result<()>; 2] = [&write_in_place, &move_back];
-    for put_back in ways {
+    for is_written_in_place in [true, false] {
         let directory = killed();
         let (file, copy) = (
             directory.path().join(FILE_NAME),
@@ -115,7 +112,11 @@ fn a_copy_is_recognised_however_it_is_put_back() {
         open(directory.path(), 1, INTACT).close().unwrap();
         fs::copy(&file, &copy).unwrap();
         open(directory.path(), 1, INTACT).close().unwrap();
-        put_back(&copy, &file).unwrap();
+        if is_written_in_place {
+            fs::copy(&copy, &file).unwrap();
+        } else {
+            fs::rename(&copy, &file).unwrap();
+        }
         assert_eq!(
             open(directory.path(), 1, INTACT).recovery(),
             Some(Cause::Copied)

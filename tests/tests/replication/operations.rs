@@ -66,7 +66,7 @@ async fn restore_on_node_2(group: &mut Group) -> Value {
         group.kill(number);
     }
     for number in [1, 2] {
-        fs::remove_dir_all(group.nodes.data(number).join("qmgrs/QM1")).unwrap();
+        fs::remove_dir_all(group.nodes.data(number).join("qmgrs/QM1")).expect("delete the store");
     }
     group.run(2, "backup restore backup data2");
     for number in 1..=3 {

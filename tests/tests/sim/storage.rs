@@ -35,7 +35,7 @@ fn run_seeds(first: u64, count: u64) -> (Counts, Vec<u64>) {
         let seeds = std::iter::repeat_with(|| next.fetch_add(1, Ordering::Relaxed));
         for seed in seeds.take_while(|seed| seed - first < count) {
             let outcome = run(seed, None, false);
-            let (counts, failed) = &mut *found.lock().unwrap();
+            let (counts, failed) = &mut *found.lock().expect("no thread panics with it");
             for (event, count) in outcome.counts {
                 *counts.entry(event).or_default() += count;
             }
@@ -53,7 +53,7 @@ fn run_seeds(first: u64, count: u64) -> (Counts, Vec<u64>) {
             scope.spawn(work);
         }
     });
-    found.into_inner().unwrap()
+    found.into_inner().expect("no thread panics with it")
 }
 
 #[test]
