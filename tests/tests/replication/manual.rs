@@ -162,6 +162,8 @@ const THREE_NODES: &str = r#"
     crash() { for n; do kill -9 ${pid[$n]}; wait ${pid[$n]} || true; done; }
     for n in 1 2 3; do
         printf '[storage]\nsegment = "8MiB"\njournal = "64MiB"\n' >>c/node$n/ferrymq.toml
+        # Nine unoptimised replicas on a busy machine would hold one election after another.
+        sed -i 's/^\[replication\]$/&\nelection_timeout = "1s"/' c/node$n/ferrymq.toml
         serve $n
     done
     for n in 1 2 3; do eventually "grep listens $n.out"; done
