@@ -133,7 +133,7 @@ async fn regression_a_recovery_discards_a_later_copy_only_when_told_to() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn regression_a_node_with_old_definitions_is_not_counted_and_not_switched_to() {
-    let (group, disks) = Group::start_on_slow_disks("400ms").await;
+    let (group, disks) = Group::start_on_slow_disks("1500ms").await;
     eventually(async || group.try_run(1, "cluster leader transfer n1")).await;
     group.switch_to(1).await;
     disks.delay(3, &group.nodes.data(3).join("metadata"), HUNG);
