@@ -52,6 +52,8 @@ const SNAPSHOT_PATIENCE: Duration = Duration::from_secs(60);
 pub(crate) const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long the tasks of Raft may take to let go of the row store after its stop.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(30);
+/// How long a leader may apply none of its committed entries before it hands over.
+const STALL_MAX: Duration = Duration::from_secs(5);
 /// Nodes that are asked at once.
 const PROBED_AT_ONCE: usize = 32;
 
@@ -283,6 +285,7 @@ impl Metadata {
         let mut tasks = inner.tasks.lock().await;
         tasks.spawn(relieve_when_crowded(inner.raft.clone(), crowding));
         tasks.spawn(yield_during_shortage(Arc::clone(inner)));
+        tasks.spawn(yield_when_stalled(Arc::clone(inner)));
         tasks.spawn(Arc::clone(inner).recover_voter());
         tasks.spawn(Arc::clone(inner).promote());
         tasks.spawn(Arc::clone(inner).raise_version());
@@ -537,23 +540,48 @@ impl Metadata {
 async fn yield_during_shortage(inner: Arc<Inner>) {
     let mut waiting = inner.shortage.watch();
     while waiting.wait_for(|causes| !causes.is_empty()).await.is_ok() {
-        let status = status::known(&inner, &inner.metrics());
-        let others = status
-            .members
-            .iter()
-            .filter(|m| m.voter && m.reachable && !m.leader);
-        if status.leader == Some(status.node)
-            && let Some(next) = others.max_by_key(|m| m.matched_index)
-            && inner
-                .raft
-                .trigger()
-                .transfer_leader(next.member.id)
-                .await
-                .is_err()
-        {
+        if !hand_over(&inner).await {
             return;
         }
         tokio::time::sleep(inner.config.election_timeout.saturating_mul(3)).await;
+    }
+}
+
+/// Lets another node lead while this one's disk hangs: the others commit changes, but the leader cannot apply and answer them.
+async fn yield_when_stalled(inner: Arc<Inner>) {
+    let (mut applied, mut progress_at) = (None, Instant::now());
+    loop {
+        tokio::time::sleep(STALL_MAX / 10).await;
+        let metrics = inner.metrics();
+        let leads = metrics.current_leader == Some(inner.config.node);
+        if !leads || metrics.last_applied != applied || applied >= metrics.local_committed {
+            (applied, progress_at) = (metrics.last_applied, Instant::now());
+        } else if progress_at.elapsed() >= STALL_MAX {
+            tracing::warn!(
+                id = "FMQ9515W",
+                "this node has stored no change of the definitions for {STALL_MAX:?}, and lets another lead if there is one; check its disk"
+            );
+            progress_at = Instant::now();
+            if !hand_over(&inner).await {
+                return;
+            }
+        }
+    }
+}
+
+/// If this node leads, asks the most current other voter to take over. Returns false once Raft has stopped.
+async fn hand_over(inner: &Inner) -> bool {
+    let status = status::known(inner, &inner.metrics());
+    let others = status
+        .members
+        .iter()
+        .filter(|m| m.voter && m.reachable && !m.leader);
+    match others.max_by_key(|m| m.matched_index) {
+        Some(next) if status.leader == Some(status.node) => {
+            let trigger = inner.raft.trigger();
+            trigger.transfer_leader(next.member.id).await.is_ok()
+        }
+        _ => true,
     }
 }
 

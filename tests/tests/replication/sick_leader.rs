@@ -93,6 +93,7 @@ async fn regression_a_leader_with_a_slow_disk_hands_over_unless_all_are_slow() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn regression_a_leader_with_a_hung_disk_hands_over_and_names_its_successor() {
     let (group, disks) = Group::start_on_slow_disks("400ms").await;
+    eventually(async || group.try_run(1, "cluster leader transfer n1")).await;
     group.switch_to(1).await;
     disks.delay(1, &group.nodes.data(1), HUNG);
     let count = put_until_handover(&group, 0).await;
@@ -100,5 +101,7 @@ async fn regression_a_leader_with_a_hung_disk_hands_over_and_names_its_successor
         wait_reported(&group, on, 1, "hung").await;
     }
     eventually(async || group.nodes.mqsc(1, 1, "DISPLAY QMSTATUS").await).await;
+    // The node also led the definitions.
+    group.mqsc_on(2, "DEFINE QLOCAL(LATER) REPLACE").await;
     assert_eq!(group.numbers("Q").await, Vec::from_iter(0..count));
 }
