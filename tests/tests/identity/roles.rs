@@ -100,6 +100,8 @@ const TABLE: &[(&str, &str)] = &[
     ("ReplicaService/InstallSnapshot", ""),
     ("ReplicaService/Describe", ""),
     ("ReplicaService/FetchBody", ""),
+    ("ReplicaService/Inspect", ""),
+    ("ReplicaService/DigestRows", ""),
 ];
 
 const OBJECTS: &str = "ALTER QMGR AUTHREC(ENABLED);DEFINE QLOCAL(FAILED);ALTER QLOCAL(Q) BOQNAME(FAILED);\
