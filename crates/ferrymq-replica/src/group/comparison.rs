@@ -36,14 +36,20 @@ type Followers = BTreeMap<u64, u64>;
 
 /// Compares after each takeover, after a replica has come into sync, and once a day.
 pub(super) async fn run(replica: &Replica) -> Infallible {
-    let (mut compared, mut due) = (Followers::new(), Instant::now());
+    // By replica id, the interruptions that it had before the last pass.
+    let (mut compared, mut due) = (BTreeMap::<u64, u64>::new(), Instant::now());
     loop {
         sleep(STEP_PAUSE).await;
-        let now = followers(replica);
+        let (now, contacts) = (followers(replica), &replica.local().contacts);
+        let counts = now.keys().map(|id| (*id, contacts.interruptions(*id)));
+        let mut counts: BTreeMap<u64, u64> = counts.collect();
         compared.retain(|id, _| now.contains_key(id));
-        if !now.is_empty() && (now != compared || Instant::now() >= due) {
+        if !now.is_empty() && (counts != compared || Instant::now() >= due) {
             match pass(replica, now).await {
-                Ok(followers) => (compared, due) = (followers, Instant::now() + PASS_PAUSE),
+                Ok(followers) => {
+                    counts.retain(|id, _| followers.contains_key(id));
+                    (compared, due) = (counts, Instant::now() + PASS_PAUSE);
+                }
                 Err(problem) => debug!(problem, "the comparison of the replicas will start again"),
             }
         }

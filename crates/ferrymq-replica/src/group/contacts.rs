@@ -28,6 +28,8 @@ struct Contact {
     /// Snapshots installed since the replica last was in sync or a transfer failed.
     snapshots: u32,
     problem: Option<String>,
+    /// How often a stream of entries or a snapshot has failed.
+    interruptions: u64,
 }
 
 /// By replica id.
@@ -106,7 +108,15 @@ impl Contacts {
     }
 
     pub(super) fn set_problem(&self, replica: u64, problem: Option<String>) {
-        self.with(replica, |contact| contact.problem = problem);
+        self.with(replica, |contact| {
+            contact.interruptions += u64::from(problem.is_some());
+            contact.problem = problem;
+        });
+    }
+
+    /// Rises with each restart of the replica, even one that is too quick to show in the status.
+    pub(super) fn interruptions(&self, replica: u64) -> u64 {
+        self.with(replica, |contact| contact.interruptions)
     }
 
     pub(super) fn count_snapshot(&self, replica: u64) {
