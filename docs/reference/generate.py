@@ -102,6 +102,8 @@ def config_structs() -> dict[str, list[Field]]:
     for attributes, struct_name, body in struct.findall(source):
         structs[struct_name] = []
         for above, name, rust_type in field.findall(body):
+            if "serde(skip)" in above:
+                continue
             has_default = re.search(r"#\[serde\(.*\bdefault\b", attributes + above)
             inner = re.sub(r"^Option<(.*)>$", r"\1", rust_type)
             doc = " ".join(re.findall(r"/// (.*)", above))

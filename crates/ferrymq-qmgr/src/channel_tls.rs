@@ -1,7 +1,9 @@
 //! Applies a channel's `SSLCIPH` and `CERTLABL` to the TLS handshake, at both ends.
 
 use ferrymq_objects::{Channel, ChannelBase, QueueManager};
-use ferrymq_tls::{ChannelHint, CipherSpec, ClientTls, HandshakeOptions, ServerRule, TlsIdentity};
+use ferrymq_tls::{
+    ChannelHint, CipherSpec, ClientTls, HandshakeOptions, Purpose, ServerRule, TlsIdentity,
+};
 use ferrymq_transport::PeerInfo;
 
 use crate::node::Node;
@@ -104,13 +106,11 @@ pub(crate) fn client(
         CipherSpec::parse(&channel.ssl_cipher).map_err(|error| format!("SSLCIPH: {error}"))?;
     // A cluster sender is derived from the partner's cluster receiver, whose label names the partner's certificate.
     let own_definition = objects.channels.get(&channel.name).map(|own| own.base());
-    let client = match label(objects, own_definition) {
-        Some(label) if !is_default(label) || is_configured(identity, label) => {
-            identity.client_with_label(label, rule)
-        }
-        Some(_) | None => identity.client(rule),
-    };
-    let client = client
+    let label = label(objects, own_definition)
+        .filter(|label| !is_default(label) || is_configured(identity, label));
+    let purpose = Purpose::MessageChannel(channel.name.to_string());
+    let client = identity
+        .client_for(purpose, label, rule)
         .and_then(|client| client.with_cipher_spec(spec))
         .map_err(|error| error.to_string())?;
     Ok(client.for_channel(channel.name.as_str(), ""))

@@ -4,11 +4,12 @@ use std::str::FromStr as _;
 
 use ferrymq_authority::PeerPattern;
 use ferrymq_metadata::{JoinError, JoinToken, Joined, Newcomer};
-use ferrymq_tls::{ClientVerification, ServerRule, TlsIdentity};
+use ferrymq_tls::{ClientVerification, Purpose, ServerRule, TlsIdentity};
 use ferrymq_transport::Target;
 
 use crate::channels::with_causes;
 use crate::config::{NodeConfig, TlsConfig};
+use crate::connections::certificates;
 use crate::network::{CONNECT_TIMEOUT, subject_pattern};
 use crate::queue_manager::has_files;
 use crate::run::{RunError, metadata_directory};
@@ -53,7 +54,7 @@ fn prepared(
         Ok(address) => {
             let identity = TlsIdentity::load_with_options(
                 section.files(),
-                section.options(),
+                certificates::options(config, section),
                 ClientVerification::Required,
             )?;
             Ok((identity, section, address))
@@ -127,7 +128,7 @@ pub async fn join(
     }
     let pattern = PeerPattern::parse(&token.maker.certificate);
     let pattern = pattern.map_err(|e| RunError::Config(format!("the token is malformed: {e}")))?;
-    let tls = identity.client(ServerRule::Name(pattern))?;
+    let tls = identity.client_for(Purpose::Node, None, ServerRule::Name(pattern))?;
     let maker = &token.maker.address;
     let target = maker.parse().map_err(|e| RunError::metadata(&e))?;
     let connection = ferrymq_transport::connect(&[target], Some(&tls), CONNECT_TIMEOUT).await;

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use ferrymq_authority::{PATTERN_LENGTH_MAX, PeerPattern};
 use ferrymq_metadata::{BoxError, Connecting, Member, PeerNetwork};
-use ferrymq_tls::{ClientTls, PeerCertificate, ServerRule};
+use ferrymq_tls::{ClientTls, PeerCertificate, Purpose, ServerRule};
 use ferrymq_transport::{PeerInfo, Target};
 use futures::FutureExt as _;
 use tonic::Extensions;
@@ -98,13 +98,13 @@ impl Network {
             Known::Configured(pattern) => ServerRule::Name(pattern.clone()),
             Known::Host(_) => ServerRule::HostName,
         };
-        Ok((member.address.parse()?, tls.current().client(rule)?))
+        let client = tls.current().client_for(Purpose::Node, None, rule)?;
+        Ok((member.address.parse()?, client))
     }
 
     /// Whether the caller is one of the nodes: for what nodes ask of each other beside Raft.
     pub(crate) fn is_a_node(&self, nodes: &[Member], peer: Option<&PeerInfo>) -> bool {
-        let certificate = peer.and_then(|p| p.certificate.as_ref());
-        certificate.is_some_and(|certificate| {
+        certificate(peer).is_ok_and(|certificate| {
             nodes.iter().any(|node| {
                 self.known(node)
                     .is_ok_and(|known| known.check(certificate).is_ok())
@@ -126,11 +126,13 @@ pub(crate) fn subject_pattern(certificate: &PeerCertificate) -> Result<String, S
         })
 }
 
-fn certificate(extensions: &Extensions) -> Result<&PeerCertificate, String> {
-    extensions
-        .get::<PeerInfo>()
-        .and_then(|peer| peer.certificate.as_deref())
-        .ok_or_else(|| "no certificate".to_owned())
+/// The caller's certificate, if its CA is trusted for nodes.
+fn certificate(peer: Option<&PeerInfo>) -> Result<&PeerCertificate, String> {
+    match peer.and_then(|peer| Some((peer.certificate.as_deref()?, &peer.scope))) {
+        Some((certificate, scope)) if scope.nodes => Ok(certificate),
+        Some(_) => Err(Purpose::Node.refusal()),
+        None => Err("no certificate".to_owned()),
+    }
 }
 
 impl PeerNetwork for Network {
@@ -148,10 +150,10 @@ impl PeerNetwork for Network {
     }
 
     fn admit(&self, member: &Member, extensions: &Extensions) -> Result<(), String> {
-        self.known(member)?.check(certificate(extensions)?)
+        self.known(member)?.check(certificate(extensions.get())?)
     }
 
     fn identify(&self, extensions: &Extensions) -> Result<String, String> {
-        subject_pattern(certificate(extensions)?)
+        subject_pattern(certificate(extensions.get())?)
     }
 }

@@ -157,13 +157,16 @@ pub(crate) fn user_named(name: &str) -> User {
 }
 
 pub(crate) fn is_administrator(patterns: &[PeerPattern], peer: &PeerInfo) -> bool {
-    peer.certificate.as_ref().is_some_and(|certificate| {
-        patterns.iter().any(|pattern| {
-            pattern
-                .matches(&certificate.subject, &certificate.serial)
-                .is_ok()
+    let certificate = peer.certificate.as_ref();
+    certificate
+        .filter(|_| peer.scope.administrators)
+        .is_some_and(|certificate| {
+            patterns.iter().any(|pattern| {
+                pattern
+                    .matches(&certificate.subject, &certificate.serial)
+                    .is_ok()
+            })
         })
-    })
 }
 
 /// The peer's subject, for the operator.

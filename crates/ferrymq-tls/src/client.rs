@@ -8,12 +8,14 @@ use ferrymq_authority::PeerPattern;
 use ferrymq_types::CipherSpec;
 use rustls::ClientConfig;
 use rustls::client::Resumption;
+use rustls::pki_types::CertificateDer;
 
 use crate::error::TlsError;
 use crate::own_certificate::OwnCertificate;
 use crate::password::KeyPassword;
 use crate::protocol::{ChannelHint, HTTP2, VERSIONS, provider};
-use crate::trust::{RevocationPolicy, Trust};
+use crate::scope::{Purpose, TrustScope};
+use crate::trust::{PeerRole, RevocationPolicy, Trust};
 use crate::verifier::ServerVerifier;
 
 /// The files of an application that only opens connections.
@@ -50,6 +52,7 @@ pub struct ClientTls {
     rule: ServerRule,
     trust: Arc<Trust>,
     own: Option<Arc<OwnCertificate>>,
+    purpose: Option<Purpose>,
 }
 
 impl fmt::Debug for ClientTls {
@@ -88,12 +91,13 @@ impl ClientTls {
             .unwrap_or_default();
         let trust = Trust::load(
             &files.authorities,
+            &[],
             password,
             &files.revocation_lists,
             files.revocation,
             chain,
         )?;
-        Self::build(trust, own, rule, None)
+        Self::build(trust, own, rule, None, None)
     }
 
     /// Offers only the protocol versions and cipher suites that `spec` allows. MQSC `SSLCIPH`.
@@ -101,7 +105,8 @@ impl ClientTls {
     /// # Errors
     /// [`TlsError::Request`] if the TLS library has none of these suites.
     pub fn with_cipher_spec(self, spec: CipherSpec) -> Result<Self, TlsError> {
-        let mut restricted = Self::build(self.trust, self.own, self.rule, Some(spec))?;
+        let mut restricted =
+            Self::build(self.trust, self.own, self.rule, self.purpose, Some(spec))?;
         Arc::make_mut(&mut restricted.config)
             .alpn_protocols
             .clone_from(&self.config.alpn_protocols);
@@ -123,6 +128,12 @@ impl ClientTls {
         Arc::clone(&self.config)
     }
 
+    /// What the verified chain of a server is trusted for.
+    #[must_use]
+    pub fn scope_of_server(&self, chain: &[CertificateDer<'_>]) -> TrustScope {
+        self.trust.scope_now(PeerRole::Server, chain)
+    }
+
     /// Which servers it accepts.
     #[must_use]
     pub fn rule(&self) -> &ServerRule {
@@ -133,6 +144,7 @@ impl ClientTls {
         trust: Arc<Trust>,
         own: Option<Arc<OwnCertificate>>,
         rule: ServerRule,
+        purpose: Option<Purpose>,
         spec: Option<CipherSpec>,
     ) -> Result<Self, TlsError> {
         let (check_host, pattern) = match &rule {
@@ -145,6 +157,7 @@ impl ClientTls {
             trust: Arc::clone(&trust),
             check_host,
             pattern,
+            purpose: purpose.clone(),
         };
         let builder = ClientConfig::builder_with_provider(provider(spec))
             .with_protocol_versions(VERSIONS)
@@ -163,6 +176,7 @@ impl ClientTls {
             rule,
             trust,
             own,
+            purpose,
         })
     }
 }

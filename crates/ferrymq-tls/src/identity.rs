@@ -18,6 +18,7 @@ use crate::password::KeyPassword;
 use crate::problems::{self, TlsProblem};
 use crate::protocol::{HTTP1, HTTP2, VERSIONS, provider};
 use crate::revocation::RevocationList;
+use crate::scope::{Purpose, TrustScope};
 use crate::trust::{PeerRole, RevocationPolicy, Trust};
 use crate::verifier::ClientVerifier;
 
@@ -46,6 +47,8 @@ pub struct TlsOptions {
     pub labels: BTreeMap<String, KeyFiles>,
     /// The subject that the other nodes expect of this one.
     pub expected_subject: Option<PeerPattern>,
+    /// Files of authorities that are trusted within a scope only, even if [`TlsFiles::authorities`] has them too.
+    pub scoped_authorities: Vec<(PathBuf, TrustScope)>,
 }
 
 /// Whether a listener accepts peers without a certificate at the handshake.
@@ -110,6 +113,7 @@ impl Source {
         let files = &self.files;
         Trust::load(
             &files.authorities,
+            &self.options.scoped_authorities,
             password.as_ref(),
             &files.revocation_lists,
             files.revocation,
@@ -210,12 +214,7 @@ impl TlsIdentity {
     /// # Errors
     /// [`TlsError::Request`] if the TLS library refuses the configuration.
     pub fn client(&self, rule: ServerRule) -> Result<ClientTls, TlsError> {
-        ClientTls::build(
-            Arc::clone(&self.trust),
-            Some(Arc::clone(&self.own.default)),
-            rule,
-            None,
-        )
+        self.build_client(None, rule, None)
     }
 
     /// As [`client`](Self::client), with a labelled certificate.
@@ -223,10 +222,49 @@ impl TlsIdentity {
     /// # Errors
     /// [`TlsError::Request`] if no certificate has this label.
     pub fn client_with_label(&self, label: &str, rule: ServerRule) -> Result<ClientTls, TlsError> {
-        let own = self.own.labelled.get(label).ok_or_else(|| {
-            TlsError::Request(format!("no certificate has the label {label:?}; add [tls.labels.{label:?}] to the node's configuration or clear CERTLABL"))
-        })?;
-        ClientTls::build(Arc::clone(&self.trust), Some(Arc::clone(own)), rule, None)
+        self.build_client(Some(label), rule, None)
+    }
+
+    /// For a connection to a server whose authority must be trusted for `purpose`. Without a label it presents the default certificate.
+    ///
+    /// # Errors
+    /// As [`client_with_label`](Self::client_with_label).
+    pub fn client_for(
+        &self,
+        purpose: Purpose,
+        label: Option<&str>,
+        rule: ServerRule,
+    ) -> Result<ClientTls, TlsError> {
+        self.build_client(label, rule, Some(purpose))
+    }
+
+    fn build_client(
+        &self,
+        label: Option<&str>,
+        rule: ServerRule,
+        purpose: Option<Purpose>,
+    ) -> Result<ClientTls, TlsError> {
+        let own = match label {
+            None => &self.own.default,
+            Some(label) => self.own.labelled.get(label).ok_or_else(|| {
+                TlsError::Request(format!("no certificate has the label {label:?}; add [tls.labels.{label:?}] to the node's configuration or clear CERTLABL"))
+            })?,
+        };
+        let (trust, own) = (Arc::clone(&self.trust), Arc::clone(own));
+        ClientTls::build(trust, Some(own), rule, purpose, None)
+    }
+
+    /// What a verified chain is trusted for now.
+    #[must_use]
+    pub fn scope_of(&self, role: PeerRole, chain: &[CertificateDer<'_>]) -> TrustScope {
+        self.trust.scope_now(role, chain)
+    }
+
+    /// Whether a scope names this channel, so that its partner may be outside the organisation.
+    #[must_use]
+    pub fn is_partner_channel(&self, channel: &str) -> bool {
+        let scoped = &self.source.options.scoped_authorities;
+        scoped.iter().any(|(_, scope)| scope.names_channel(channel))
     }
 
     /// The node's default certificate.
@@ -254,12 +292,13 @@ impl TlsIdentity {
         unique.into_values().collect()
     }
 
-    /// SHA-256 of each trusted CA certificate.
+    /// SHA-256 of each CA certificate that is trusted for nodes.
     #[must_use]
     pub fn trusted_fingerprints(&self) -> Vec<[u8; 32]> {
         self.trust
             .authorities()
             .iter()
+            .filter(|ca| self.trust.restriction(ca).is_none_or(|scope| scope.nodes))
             .map(|certificate| sha256(&certificate.der))
             .collect()
     }

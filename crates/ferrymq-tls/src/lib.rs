@@ -19,6 +19,7 @@ mod problems;
 mod protocol;
 mod reloader;
 mod revocation;
+mod scope;
 mod trust;
 mod verifier;
 
@@ -41,5 +42,6 @@ pub use problems::{ProblemKind, TlsProblem};
 pub use protocol::ChannelHint;
 pub use reloader::TlsReloader;
 pub use revocation::RevocationList;
+pub use scope::{Purpose, TrustScope};
 pub use trust::{PeerRole, RevocationPolicy, Verdict};
 pub use verifier::{ServerNameMismatch, explain};

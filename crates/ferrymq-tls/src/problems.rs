@@ -12,6 +12,7 @@ use crate::certificate::PeerCertificate;
 use crate::identity::TlsIdentity;
 use crate::own_certificate::OwnCertificate;
 use crate::revocation::RevocationList;
+use crate::scope::Purpose;
 use crate::trust::{PeerRole, Trust, Verdict};
 use crate::verifier::explain;
 
@@ -52,6 +53,8 @@ pub enum ProblemKind {
     OutdatedList,
     /// Connections work, but a certificate or list is due for renewal.
     RenewalDue,
+    /// Several independent authorities can issue administrators, and not all of them were given that scope explicitly.
+    BroadTrust,
 }
 
 impl fmt::Display for TlsProblem {
@@ -103,6 +106,7 @@ pub(crate) fn find(identity: &TlsIdentity, now: UnixTime) -> Vec<TlsProblem> {
     for authority in trust.authorities() {
         add(&source.files.authorities, renewal(authority));
     }
+    add(&source.files.authorities, broad_trust(trust));
     for list in trust.lists() {
         add(
             &list.path,
@@ -110,6 +114,31 @@ pub(crate) fn find(identity: &TlsIdentity, now: UnixTime) -> Vec<TlsProblem> {
         );
     }
     problems
+}
+
+fn broad_trust(trust: &Trust) -> Option<Finding> {
+    let issuers: Vec<&PeerCertificate> = trust
+        .authorities()
+        .iter()
+        .filter(|ca| trust.restriction(ca).is_none_or(|s| s.administrators))
+        .collect();
+    // An issuing CA adds no trust to its root.
+    let is_top = |ca: &&PeerCertificate| {
+        ca.issuer == ca.subject || issuers.iter().all(|other| other.subject != ca.issuer)
+    };
+    let tops: Vec<&PeerCertificate> = issuers.iter().copied().filter(is_top).collect();
+    let unrestricted: Vec<String> = tops
+        .iter()
+        .filter(|ca| trust.restriction(ca).is_none())
+        .map(|ca| ca.subject.to_string())
+        .collect();
+    (tops.len() > 1 && !unrestricted.is_empty()).then(|| {
+        let names = unrestricted.join(" and ");
+        let text = format!(
+            "several CAs can issue administrators, and nothing restricts {names}; unless you are changing the cluster's own CA, add a [[trust]] entry for each CA of a partner or of applications"
+        );
+        (ProblemKind::BroadTrust, text)
+    })
 }
 
 fn is_due(start: Timestamp, end: Timestamp, now: Timestamp) -> bool {
@@ -192,7 +221,10 @@ fn chain(own: &OwnCertificate, trust: &Trust, now: Timestamp) -> Option<Finding>
     };
     let at = now.min(certificate.not_after).max(certificate.not_before);
     let at = UnixTime::since_unix_epoch(Duration::from_millis(at.as_millis()));
-    let strict = trust.verify(role, leaf, intermediates, at).err()?;
+    let Err(strict) = trust.verify(role, leaf, intermediates, at) else {
+        let is_node = trust.scope(role, leaf, intermediates, at).nodes;
+        return (!is_node).then(|| (ProblemKind::Untrusted, Purpose::Node.refusal()));
+    };
     match trust.verify_leniently(role, leaf, intermediates, at) {
         Err(Error::InvalidCertificate(CertificateError::Revoked)) => Some((
             ProblemKind::Revoked,

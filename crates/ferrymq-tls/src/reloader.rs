@@ -57,6 +57,7 @@ impl TlsReloader {
         let (files, options) = (&self.source.files, &self.source.options);
         let mut paths = vec![&files.certificate, &files.key, &files.authorities];
         paths.extend(files.revocation_lists.iter().chain(&options.password_file));
+        paths.extend(options.scoped_authorities.iter().map(|(path, _)| path));
         for label in options.labels.values() {
             paths.extend(
                 [&label.certificate, &label.key]
@@ -108,7 +109,7 @@ impl TlsReloader {
         };
         let known = old.problems();
         for problem in new.problems() {
-            let tolerated = problem.kind == ProblemKind::RenewalDue
+            let tolerated = matches!(problem.kind, ProblemKind::RenewalDue | ProblemKind::BroadTrust)
                 // A list that revokes this node may revoke others too.
                 || (problem.kind == ProblemKind::Revoked && new.own == old.own)
                 || known.iter().any(|old| old.kind == problem.kind && old.path == problem.path);

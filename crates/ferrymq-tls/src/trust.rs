@@ -19,6 +19,7 @@ use crate::files;
 use crate::password::KeyPassword;
 use crate::protocol::provider;
 use crate::revocation::{self, RevocationList};
+use crate::scope::{Scopes, TrustScope};
 
 /// What to do where revocation lists are configured but give no answer. Default: refuse in both cases.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -51,6 +52,7 @@ pub enum PeerRole {
 /// Decides whether a certificate chain is trusted.
 pub(crate) struct Trust {
     authorities: Vec<PeerCertificate>,
+    scopes: Scopes,
     lists: Vec<RevocationList>,
     roots: Arc<RootCertStore>,
     subjects: Vec<rustls::DistinguishedName>,
@@ -71,7 +73,9 @@ impl fmt::Debug for Trust {
 
 impl PartialEq for Trust {
     fn eq(&self, other: &Self) -> bool {
-        self.authorities == other.authorities && self.lists == other.lists
+        self.authorities == other.authorities
+            && self.scopes == other.scopes
+            && self.lists == other.lists
     }
 }
 
@@ -79,12 +83,14 @@ impl Trust {
     /// `own_chain` is not trusted: its intermediate certificates only help to identify the issuers of lists.
     pub(crate) fn load(
         path: &Path,
+        scoped: &[(PathBuf, TrustScope)],
         password: Option<&KeyPassword>,
         lists: &[PathBuf],
         policy: RevocationPolicy,
         own_chain: &[CertificateDer<'static>],
     ) -> Result<Arc<Self>, TlsError> {
-        let certificates = files::load_certificates_with_password(path, password)?;
+        let mut certificates = files::load_certificates_with_password(path, password)?;
+        let scopes = Scopes::load(&mut certificates, scoped, password)?;
         let roots = Arc::new(files::root_store(path, &certificates)?);
         let lists = revocation::load(lists, &[certificates.as_slice(), own_chain].concat())?;
         let build = |ordering: &Vec<&RevocationList>| {
@@ -105,6 +111,7 @@ impl Trust {
                 .iter()
                 .filter_map(|der| PeerCertificate::from_der(der).ok())
                 .collect(),
+            scopes,
             lists,
             subjects: roots.subjects(),
             roots,
@@ -116,6 +123,30 @@ impl Trust {
 
     pub(crate) fn authorities(&self) -> &[PeerCertificate] {
         &self.authorities
+    }
+
+    /// The scope that entries give an authority; `None` if it is trusted for everything.
+    pub(crate) fn restriction(&self, authority: &PeerCertificate) -> Option<&TrustScope> {
+        self.scopes.of_authority(authority)
+    }
+
+    /// What a verified chain is trusted for.
+    pub(crate) fn scope(
+        &self,
+        role: PeerRole,
+        leaf: &CertificateDer<'_>,
+        intermediates: &[CertificateDer<'_>],
+        now: UnixTime,
+    ) -> TrustScope {
+        self.scopes
+            .of_chain(role, (leaf, intermediates), self.algorithms.all, now)
+    }
+
+    pub(crate) fn scope_now(&self, role: PeerRole, chain: &[CertificateDer<'_>]) -> TrustScope {
+        chain
+            .split_first()
+            .map(|(leaf, rest)| self.scope(role, leaf, rest, UnixTime::now()))
+            .unwrap_or_default()
     }
 
     pub(crate) fn lists(&self) -> &[RevocationList] {

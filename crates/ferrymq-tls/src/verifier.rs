@@ -13,6 +13,7 @@ use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
 use rustls::{CertificateError, DigitallySignedStruct, Error, OtherError, SignatureScheme};
 
 use crate::certificate::PeerCertificate;
+use crate::scope::Purpose;
 use crate::trust::{PeerRole, Trust};
 
 /// The server is genuine but not the one that was wanted. Found in the source chain of a failed handshake.
@@ -71,6 +72,7 @@ pub(crate) struct ServerVerifier {
     pub(crate) trust: Arc<Trust>,
     pub(crate) check_host: bool,
     pub(crate) pattern: Option<PeerPattern>,
+    pub(crate) purpose: Option<Purpose>,
 }
 
 impl ServerCertVerifier for ServerVerifier {
@@ -84,6 +86,15 @@ impl ServerCertVerifier for ServerVerifier {
     ) -> Result<ServerCertVerified, Error> {
         self.trust
             .verify(PeerRole::Server, end_entity, intermediates, now)?;
+        if let Some(purpose) = &self.purpose
+            && !self
+                .trust
+                .scope(PeerRole::Server, end_entity, intermediates, now)
+                .allows(purpose)
+        {
+            let cause = Arc::new(std::io::Error::other(purpose.refusal()));
+            return Err(CertificateError::Other(OtherError(cause)).into());
+        }
         if self.check_host {
             verify_server_name(&ParsedCertificate::try_from(end_entity)?, server_name)?;
         }

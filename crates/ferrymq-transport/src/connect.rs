@@ -392,6 +392,7 @@ async fn establish(
                 peer.tls = true;
                 peer.certificate.clone_from(&server.certificate);
                 peer.chain = session.peer_certificates().unwrap_or_default().into();
+                peer.scope = Arc::new(tls.scope_of_server(&peer.chain));
                 (
                     Disconnect::of(&peer),
                     registry.register(PeerRole::Server, peer),

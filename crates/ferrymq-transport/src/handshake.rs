@@ -3,7 +3,7 @@
 use std::io;
 use std::sync::{Arc, LazyLock};
 
-use ferrymq_tls::{ChannelHint, HandshakeOptions, PeerCertificate, TlsReloader};
+use ferrymq_tls::{ChannelHint, HandshakeOptions, PeerCertificate, PeerRole, TlsReloader};
 use rustls::server::Acceptor;
 use tokio::net::TcpStream;
 use tokio::runtime::{Builder, Handle, Runtime};
@@ -103,6 +103,7 @@ impl Handshake {
         {
             let certificate = PeerCertificate::from_der(leaf).map_err(RefusalCause::Certificate)?;
             info.certificate = Some(Arc::new(certificate));
+            info.scope = Arc::new(reloader.current().scope_of(PeerRole::Client, chain));
             info.chain = chain.iter().map(|der| der.clone().into_owned()).collect();
         }
         info.tls = true;

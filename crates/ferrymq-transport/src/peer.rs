@@ -10,7 +10,7 @@ use std::sync::atomic::AtomicUsize;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
-use ferrymq_tls::{CipherSpec, PeerCertificate};
+use ferrymq_tls::{CipherSpec, PeerCertificate, TrustScope};
 use rustls::pki_types::CertificateDer;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::{Instant, Sleep, sleep};
@@ -45,6 +45,8 @@ pub struct PeerInfo {
     /// The certificate and those of intermediate authorities as they were sent, to be judged again after a reload
     /// ([`TlsIdentity::verify_client_again`](ferrymq_tls::TlsIdentity::verify_client_again)).
     pub chain: Arc<[CertificateDer<'static>]>,
+    /// What the certificate was trusted for at the handshake.
+    pub scope: Arc<TrustScope>,
     /// Whether the connection is encrypted. Without it, nothing is known but the address.
     pub tls: bool,
     /// The name of the cipher suite.
@@ -73,6 +75,7 @@ impl PeerInfo {
             local_address,
             certificate: None,
             chain: Arc::new([]),
+            scope: Arc::default(),
             tls: false,
             cipher_suite: None,
             sni: None,

@@ -7,6 +7,7 @@ use ferrymq_transport::{
 };
 use serde::Deserialize;
 
+use super::additions::Additions;
 use super::{ByteSize, Interval};
 
 /// `[limits]`.
@@ -20,6 +21,8 @@ pub struct LimitsSection {
     pub handshake_timeout: Interval,
     /// Memory for the partly received requests of one connection; a request beyond it fails with 2071. Default `256MiB`.
     pub connection_memory: ByteSize,
+    #[serde(skip)]
+    pub(super) additions: Additions,
 }
 
 impl Default for LimitsSection {
@@ -28,6 +31,7 @@ impl Default for LimitsSection {
             connections_per_address: CONNECTIONS_PER_ADDRESS_MAX,
             handshake_timeout: Interval(HANDSHAKE_DEADLINE),
             connection_memory: ByteSize(REQUEST_MEMORY_BYTES_MAX as u64),
+            additions: Additions::default(),
         }
     }
 }

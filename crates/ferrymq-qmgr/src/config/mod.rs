@@ -2,12 +2,14 @@
 //!
 //! Objects are no configuration: they are MQSC, and replicated.
 
+mod additions;
 mod auth;
 mod cluster;
 mod limits;
 mod node;
 mod replication;
 mod tls;
+mod trust;
 mod units;
 
 use std::path::{Path, PathBuf};
@@ -23,6 +25,7 @@ pub use node::{
 };
 pub use replication::ReplicationSection;
 pub use tls::{LabelConfig, TlsConfig};
+pub(crate) use trust::TrustEntry;
 pub use units::{ByteSize, Interval};
 
 /// Why a configuration is refused.

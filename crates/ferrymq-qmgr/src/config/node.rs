@@ -11,9 +11,10 @@ use serde::Deserialize;
 
 use crate::queue_manager::WRITE_SETS_IN_JOURNAL;
 
+use super::additions::Additions;
 use super::{
     AuthConfig, ByteSize, ClusterConfig, ConfigError, Interval, LimitsSection, ReplicationSection,
-    TlsConfig, parse, read,
+    TlsConfig, TrustEntry, parse, read,
 };
 
 /// A node's whole configuration.
@@ -91,6 +92,9 @@ struct NodeFile {
     listen: ListenConfig,
     /// Files are PEM, DER or PKCS#12. Without this table the node is standalone, and listens in plain text on loopback only.
     tls: Option<TlsConfig>,
+    /// CAs that are trusted for some peers only. A CA of `tls.ca` that no entry has is trusted for all.
+    #[serde(default)]
+    trust: Vec<TrustEntry>,
     #[serde(default)]
     auth: AuthConfig,
     /// These settings must be the same on every node.
@@ -279,6 +283,8 @@ impl NodeConfig {
             metrics: file.metrics,
             replication: file.replication,
         };
+        config.limits.additions = Additions { trust: file.trust };
+        config.limits.additions.resolve_paths(base);
         let scripts = config.autoconfig.mqsc.iter_mut();
         for script in scripts.chain(&mut config.autoconfig.first_start) {
             *script = base.join(&*script);
@@ -359,6 +365,7 @@ impl NodeConfig {
             ));
         }
         self.auth.validate()?;
+        self.additions().validate(self)?;
         for pattern in &self.metrics.peers {
             ferrymq_authority::PeerPattern::parse(pattern)
                 .map_err(|error| format!("metrics.peers: {pattern:?}: {error}"))?;

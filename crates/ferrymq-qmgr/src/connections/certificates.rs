@@ -2,9 +2,9 @@
 
 use ferrymq_authority::PeerPattern;
 use ferrymq_metadata::Joined;
-use ferrymq_tls::{ClientVerification, ProblemKind, TlsError, TlsIdentity, TlsProblem};
+use ferrymq_tls::{ClientVerification, ProblemKind, TlsError, TlsIdentity, TlsOptions, TlsProblem};
 
-use crate::config::NodeConfig;
+use crate::config::{NodeConfig, TlsConfig, TrustEntry};
 use crate::run::RunError;
 
 /// The longest chain that webpki builds.
@@ -29,10 +29,18 @@ pub(crate) fn load(
         .iter()
         .map(|peer| (peer.id, &peer.ssl_peer));
     let mut own_patterns = members.chain(peers).filter(|(node, _)| *node == id);
-    let mut options = tls.options();
+    let mut options = options(config, tls);
     options.expected_subject =
         own_patterns.find_map(|(_, pattern)| PeerPattern::parse(pattern).ok());
     TlsIdentity::load_with_options(tls.files(), options, ClientVerification::Optional).map(Some)
+}
+
+/// The options of `[tls]`, with the entries of `[[trust]]`.
+pub(crate) fn options(config: &NodeConfig, tls: &TlsConfig) -> TlsOptions {
+    let mut options = tls.options();
+    let trust = config.additions().trust.iter();
+    options.scoped_authorities = trust.map(TrustEntry::to_scoped_file).collect();
+    options
 }
 
 /// For `serve --check`: returns the warnings, or fails with all problems if one is an error.
@@ -56,7 +64,7 @@ pub(crate) fn check(config: &NodeConfig, joined: Option<&Joined>) -> Result<Vec<
 /// another CA than its clients' certificates.
 pub(crate) fn is_error(problem: &TlsProblem, in_cluster: bool) -> bool {
     match problem.kind {
-        ProblemKind::RenewalDue => false,
+        ProblemKind::RenewalDue | ProblemKind::BroadTrust => false,
         ProblemKind::NotForClients | ProblemKind::Untrusted => in_cluster,
         _ => true,
     }

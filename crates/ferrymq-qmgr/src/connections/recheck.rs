@@ -93,9 +93,14 @@ impl ChainCheck {
                 .as_ref()
                 .is_some_and(|certificate| is_new || certificate.not_after < now)
             {
-                let verify = || identity.verify_open_connection(role, &peer.chain);
-                if let Err(error) = results.entry((role, &peer.chain)).or_insert_with(verify) {
-                    close(peer, &explain(error));
+                let verify = || {
+                    let verified = identity.verify_open_connection(role, &peer.chain);
+                    verified.map(|()| identity.scope_of(role, &peer.chain))
+                };
+                match results.entry((role, &peer.chain)).or_insert_with(verify) {
+                    Ok(scope) if scope.contains(&peer.scope) => {}
+                    Ok(_) => close(peer, "the scope of its certificate's CA was narrowed"),
+                    Err(error) => close(peer, &explain(error)),
                 }
             }
         }

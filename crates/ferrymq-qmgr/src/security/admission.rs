@@ -10,6 +10,7 @@ use ferrymq_objects::{
     ServerConnectionChannel,
 };
 use ferrymq_proto::status::CallError;
+use ferrymq_tls::Purpose;
 use ferrymq_transport::PeerInfo;
 use ferrymq_types::{ChannelName, ReasonCode};
 use tracing::warn;
@@ -32,6 +33,7 @@ pub(super) enum Check {
     },
     CipherSpec,
     CertificateLabel,
+    Trust,
     PeerName,
     Rule(Box<ChannelRule>),
     BlockedUser {
@@ -96,7 +98,7 @@ impl Denial {
             Check::Enforceable { .. } | Check::AuthInfo => ("FMQ9300E", true),
             Check::CipherSpec => ("AMQ9631E", false),
             Check::CertificateLabel => ("AMQ9673E", false),
-            Check::PeerName => ("AMQ9636E", false),
+            Check::Trust | Check::PeerName => ("AMQ9636E", false),
             Check::Rule(_) => ("AMQ9777E", false),
             Check::BlockedUser { .. } => ("AMQ9776E", false),
             Check::CredentialsSent => ("FMQ9301E", true),
@@ -157,6 +159,10 @@ impl Applicant {
     pub(super) fn admit<'a>(&self, objects: &'a QueueManager) -> Result<Admitted<'a>, Denial> {
         let channel = self.find_channel(objects)?;
         if let Some(channel) = channel {
+            check_scope(
+                &self.peer,
+                &Purpose::ClientChannel(channel.base.name.to_string()),
+            )?;
             check_channel(
                 objects,
                 &channel.base,
@@ -335,6 +341,14 @@ pub(super) fn check_channel(
             found.cause,
         )
     })
+}
+
+/// Refuses a certificate whose CA is not trusted for the channel.
+pub(super) fn check_scope(peer: &PeerInfo, purpose: &Purpose) -> Result<(), Denial> {
+    if peer.certificate.is_some() && !peer.scope.allows(purpose) {
+        return Err(Denial::new(Check::Trust, purpose.refusal()));
+    }
+    Ok(())
 }
 
 /// `SSLCIPH`.

@@ -10,7 +10,7 @@ use ferrymq_objects::{
 };
 use ferrymq_proto::admin_v1 as pb;
 use ferrymq_proto::status::CallError;
-use ferrymq_tls::PeerCertificate;
+use ferrymq_tls::{PeerCertificate, PeerRole, TrustScope};
 use ferrymq_transport::PeerInfo;
 use ferrymq_types::{ChannelName, ReasonCode, Timestamp};
 use tokio_util::sync::CancellationToken;
@@ -111,6 +111,10 @@ impl Explanation<'_> {
             .iter()
             .map(|der| der.to_vec().into())
             .collect();
+        peer.scope = Arc::new(match self.node.tls().filter(|_| !peer.chain.is_empty()) {
+            Some(tls) => tls.current().scope_of(PeerRole::Client, &peer.chain),
+            None => TrustScope::everything(),
+        });
         peer.tls = self.node.tls().is_some() || peer.certificate.is_some();
         Ok(Applicant {
             own: Arc::new(Principal::of_peer(&peer, &security.certificate_roles)),
@@ -245,6 +249,7 @@ impl Explanation<'_> {
             Check::ChannelNamed | Check::ChannelDefined => ("channel", format!("DEFINE {channel}")),
             Check::Enforceable { remedy } => ("channel", remedy),
             Check::CipherSpec | Check::CertificateLabel | Check::Role => ("channel", String::new()),
+            Check::Trust => ("certificate", String::new()),
             Check::PeerName => match exact_pattern(&applicant.peer) {
                 Some(pattern) => ("SSLPEER", format!("ALTER {channel} SSLPEER({pattern})")),
                 None => (

@@ -5,11 +5,13 @@ use std::sync::Arc;
 use ferrymq_authority::{Identity, User};
 use ferrymq_objects::{Channel, QueueManager};
 use ferrymq_proto::status::CallError;
+use ferrymq_tls::Purpose;
 use ferrymq_transport::PeerInfo;
 use ferrymq_types::QueueManagerName;
 
 use super::admission::{
     Denial, Mapping, apply_rules, assigned, check_channel, check_cipher_spec, check_label,
+    check_scope,
 };
 use super::{Call, Security, subject};
 use crate::audit::{Action, Actor, Interface, Origin};
@@ -81,6 +83,7 @@ fn admit<'a>(
 ) -> Result<Mapping<'a>, Denial> {
     let base = channel.base();
     check_cipher_spec(base, peer)?;
+    check_scope(peer, &Purpose::MessageChannel(base.name.to_string()))?;
     // A sender has no SSLCAUTH, but it must know who asks it to call back.
     check_channel(
         objects,

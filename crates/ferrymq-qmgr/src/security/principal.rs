@@ -104,12 +104,20 @@ impl Principal {
         };
         let subject = &certificate.subject;
         let units = subject.of_kind(&DnAttributeType::OrganizationalUnit);
-        let granted = certificate_roles
+        let roles: BTreeSet<Role> = certificate_roles
             .iter()
-            .filter(|(pattern, _)| pattern.matches(subject, &certificate.serial).is_ok());
+            .filter(|(pattern, _)| {
+                peer.scope.administrators && pattern.matches(subject, &certificate.serial).is_ok()
+            })
+            .map(|(_, role)| *role)
+            .collect();
+        if roles.is_empty() && !peer.scope.applications {
+            // Its CA does not name users or groups: only an MCAUSER or credentials can.
+            return Self::new("", Mechanism::Assigned);
+        }
         Self {
             groups: units.filter_map(|unit| unit.value.clone()).collect(),
-            roles: granted.map(|(_, role)| *role).collect(),
+            roles,
             ..Self::new(
                 subject.common_name().unwrap_or_default(),
                 Mechanism::Certificate,

@@ -1,0 +1,34 @@
+//! Top-level tables that are newer than the released `NodeConfig`, which can gain no field. They travel in a private field of its
+//! `limits`, so a program that loads a file and runs it gets every setting. A new table needs a field here and in `NodeFile`.
+
+use std::path::Path;
+
+use super::NodeConfig;
+use super::trust::TrustEntry;
+
+/// The tables, as read from the node file.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Additions {
+    pub(crate) trust: Vec<TrustEntry>,
+}
+
+impl Additions {
+    pub(super) fn resolve_paths(&mut self, base: &Path) {
+        for entry in &mut self.trust {
+            entry.ca = base.join(&entry.ca);
+        }
+    }
+
+    pub(super) fn validate(&self, config: &NodeConfig) -> Result<(), String> {
+        if !self.trust.is_empty() && config.tls.is_none() {
+            return Err("[[trust]] needs [tls]; add [tls] or remove the entries".into());
+        }
+        self.trust.iter().try_for_each(TrustEntry::validate)
+    }
+}
+
+impl NodeConfig {
+    pub(crate) const fn additions(&self) -> &Additions {
+        &self.limits.additions
+    }
+}
