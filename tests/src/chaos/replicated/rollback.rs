@@ -86,6 +86,8 @@ pub(super) async fn inject(
         let (log, older) = (directory.join(log), older.path().join(log));
         spoil(&log, &older, &marker, damage, &mut cluster.chaos.random)?;
     }
+    // A later power cut must not turn the copied files into empty ones.
+    nix::unistd::syncfs(fs::File::open(&data)?)?;
     for node in lagging.iter().chain([&victim]) {
         cluster.nodes.start(*node);
     }
