@@ -25,7 +25,9 @@ const ANSWER_WAIT: Duration = Duration::from_secs(4);
 pub(super) enum CopyState {
     Empty,
     Restored,
+    Active,
     Voter,
+    Recovering,
     Learner,
     Damaged,
     Outdated,
@@ -38,7 +40,9 @@ impl CopyState {
         match self {
             Self::Empty => "empty",
             Self::Restored => "restored",
+            Self::Active => "active",
             Self::Voter => "voter",
+            Self::Recovering => "recovering",
             Self::Learner => "learner",
             Self::Damaged => "damaged",
             Self::Outdated => "outdated",
@@ -92,14 +96,19 @@ async fn summary_of_open(
     store: &ReplicaStore,
 ) -> CopySummary {
     let end = Some(end_of(store).await);
-    let replicas = node.replication_status(name).unwrap_or_default().replicas;
-    let votes = replicas
+    let status = node.replication_status(name).unwrap_or_default();
+    let votes = status
+        .replicas
         .iter()
         .any(|r| r.node == node.config().node.name && r.role != ReplicaRole::Learner);
     let state = if store.health().damage.is_some() {
         CopyState::Damaged
     } else if end == CopySummary::EMPTY.end {
         CopyState::Empty
+    } else if status.quorum && status.active.as_ref() == Some(&node.config().node.name) {
+        CopyState::Active
+    } else if votes && store.is_recovering() {
+        CopyState::Recovering
     } else if votes {
         CopyState::Voter
     } else {

@@ -247,7 +247,9 @@ impl ReplicaTask {
         };
         self.duties.stop_engine(node, qmgr).await;
         if let Some(done) = self.duties.recovery.take() {
-            drop(done.send(Err(why.clone())));
+            drop(done.send(Err(format!(
+                "{why}; recover from another node's copy, or restore a backup if none is usable"
+            ))));
         }
         let problem = match setback {
             Setback::Unusable(_) | Setback::Corrupt(_)

@@ -250,6 +250,12 @@ impl ReplicaStore {
         }
     }
 
+    /// Whether it may have lost entries that it acknowledged, and has not caught up yet.
+    #[must_use]
+    pub fn is_recovering(&self) -> bool {
+        self.voter().recovery().is_some()
+    }
+
     /// Follows [`Self::health`].
     #[must_use]
     pub fn watch_health(&self) -> watch::Receiver<StoreHealth> {

@@ -1,6 +1,6 @@
 //! `ferrymq replica`: status and control of replicated queue managers.
 
-mod copies;
+pub(super) mod copies;
 pub(super) mod report;
 
 use std::time::Duration;
@@ -130,7 +130,7 @@ async fn status(
     copies.correct_roles(&mut sets);
     let output = &mut invocation.output;
     if output.is_text() {
-        report::print(output, &sets)?;
+        report::print(output, &sets, &copies.problems(&sets))?;
         return copies.print(output);
     }
     let document = |set| {

@@ -78,7 +78,7 @@ pub(crate) async fn run(invocation: &mut Invocation, args: &StatusArgs) -> Resul
     )?;
     if !sets.is_empty() {
         output.line("")?;
-        report::print(output, &sets)?;
+        report::print(output, &sets, &report::problems(&sets))?;
     }
     output.flush()?;
     // The report of the replicas has explained those without an active node.

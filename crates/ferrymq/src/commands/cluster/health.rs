@@ -3,13 +3,13 @@
 use std::time::Duration;
 
 use ferrymq_client::Client;
-use ferrymq_client::admin_wire::{ListMembersResponse, Member, ReplicaSet};
+use ferrymq_client::admin_wire::{ListMembersResponse, Member};
 use serde::Serialize;
 use tokio::time::{Instant, sleep};
 
 use super::say;
 use crate::commands::TIMEOUT_DEFAULT;
-use crate::commands::replica::report;
+use crate::commands::replica::copies::Copies;
 use crate::failure::Failure;
 use crate::invocation::{Invocation, Retry};
 use crate::output::plural;
@@ -65,9 +65,8 @@ async fn settled_members(client: &Client) -> Result<(ListMembersResponse, u64), 
 }
 
 impl HealthDocument {
-    /// `needed` is the entry of the definitions that every node has had time to apply.
-    fn new(members: &ListMembersResponse, needed: u64, replicas: &[ReplicaSet]) -> Self {
-        let mut problems = report::problems(replicas);
+    /// `needed` is the entry of the definitions that every node has had time to apply. `problems` are those of the replicas.
+    fn new(members: &ListMembersResponse, needed: u64, mut problems: Vec<String>) -> Self {
         if members.removed {
             problems.push(format!(
                 "node {} was removed from the cluster",
@@ -114,7 +113,8 @@ pub(super) async fn run(invocation: &mut Invocation) -> Result<(), Failure> {
     let connected = invocation.connect(Retry::No, TIMEOUT_DEFAULT).await?;
     let (members, needed) = settled_members(&connected.client).await?;
     let replicas = connected.client.replication().list("").await?;
-    let health = HealthDocument::new(&members, needed, &replicas);
+    let copies = Copies::ask(&connected.client, &replicas).await?;
+    let health = HealthDocument::new(&members, needed, copies.problems(&replicas));
     if invocation.output.is_text() {
         for problem in &health.problems {
             invocation.output.line(problem)?;

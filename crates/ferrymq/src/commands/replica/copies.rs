@@ -7,16 +7,17 @@ use ferrymq_client::admin_wire::{ReplicaSet, StoredCopy};
 use futures::future::try_join_all;
 use serde_json::{Value, json};
 
+use super::report;
 use crate::failure::Failure;
 use crate::output::Output;
 
 const HEADING: &[&str] = &["QMGR", "NODE", "COPY", "EPOCH", "POSITION"];
 
 /// By queue manager.
-pub(super) struct Copies(BTreeMap<String, Vec<StoredCopy>>);
+pub(crate) struct Copies(BTreeMap<String, Vec<StoredCopy>>);
 
 impl Copies {
-    pub(super) async fn ask(client: &Client, sets: &[ReplicaSet]) -> Result<Self, Failure> {
+    pub(crate) async fn ask(client: &Client, sets: &[ReplicaSet]) -> Result<Self, Failure> {
         let calls = sets.iter().filter(|set| !set.quorum).map(|set| async move {
             let copies = client.replication().copies(&set.queue_manager).await;
             copies.map(|copies| (set.queue_manager.clone(), copies))
@@ -31,12 +32,35 @@ impl Copies {
     /// A node whose own replica is empty does not know which others vote.
     pub(super) fn correct_roles(&self, sets: &mut [ReplicaSet]) {
         for set in sets {
-            for voter in self.of(set).iter().filter(|copy| copy.state == "voter") {
+            let votes = |copy: &&StoredCopy| {
+                ["active", "voter", "recovering"].contains(&copy.state.as_str())
+            };
+            for voter in self.of(set).iter().filter(votes) {
                 for replica in set.replicas.iter_mut().filter(|r| r.node == voter.node) {
                     "replica".clone_into(&mut replica.role);
                 }
             }
         }
+    }
+
+    /// The problems of the sets, corrected by what the other nodes say about their copies.
+    pub(crate) fn problems(&self, sets: &[ReplicaSet]) -> Vec<String> {
+        let of_set = |set: &ReplicaSet| {
+            let (name, copies) = (&set.queue_manager, self.of(set));
+            if let Some(active) = copies.iter().find(|copy| copy.state == "active") {
+                return vec![format!(
+                    "{name} is active on {0}, but the node that was asked does not hear from it; check the connections from {0} to that node's listen.peer",
+                    active.node
+                )];
+            }
+            if !copies.is_empty() && copies.iter().all(|copy| copy.state == "damaged") {
+                return vec![format!(
+                    "every copy of {name} is damaged, so none can be rebuilt; restore a backup"
+                )];
+            }
+            report::problems(std::slice::from_ref(set))
+        };
+        sets.iter().flat_map(of_set).collect()
     }
 
     pub(super) fn print(&self, output: &mut Output) -> Result<(), Failure> {
@@ -102,5 +126,33 @@ pub(super) fn warning(source: &StoredCopy, other: &StoredCopy) -> Option<String>
         )),
         Some(end) => ((other.epoch, other.position) > (source.epoch, source.position))
             .then(|| format!("the later copy on {node} ({end}) is set aside")),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn problem(states: [&str; 3]) -> String {
+        let copies = (1..).zip(states).map(|(number, state)| StoredCopy {
+            node: format!("node{number}"),
+            state: state.to_owned(),
+            ..StoredCopy::default()
+        });
+        let set = ReplicaSet {
+            queue_manager: "QM1".to_owned(),
+            ..ReplicaSet::default()
+        };
+        let copies = Copies([("QM1".to_owned(), copies.collect())].into());
+        copies.problems(&[set]).join("\n")
+    }
+
+    #[test]
+    fn a_missing_majority_is_explained_by_the_copies() {
+        assert!(problem(["voter", "active", "voter"]).starts_with("QM1 is active on node2, but"));
+        assert!(problem(["damaged"; 3]).ends_with("restore a backup"));
+        assert!(
+            problem(["damaged", "damaged", "unreachable"]).starts_with("QM1 has no active replica")
+        );
     }
 }

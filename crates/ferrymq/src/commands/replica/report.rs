@@ -17,14 +17,18 @@ const HEADING: &[&str] = &[
 ];
 
 /// Prints a row for each replica, and the problems on stderr.
-pub(crate) fn print(output: &mut Output, sets: &[ReplicaSet]) -> Result<(), Failure> {
+pub(crate) fn print(
+    output: &mut Output,
+    sets: &[ReplicaSet],
+    problems: &[String],
+) -> Result<(), Failure> {
     let rows = sets
         .iter()
         .flat_map(|set| set.replicas.iter().map(move |replica| row(set, replica)));
     output.table(HEADING, &rows.collect::<Vec<_>>())?;
     output.flush()?;
-    for problem in problems(sets) {
-        output.remark(&problem);
+    for problem in problems {
+        output.remark(problem);
     }
     Ok(())
 }
