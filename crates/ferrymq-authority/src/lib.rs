@@ -16,6 +16,7 @@ mod parse;
 mod pattern;
 mod rights;
 mod roles;
+mod routes;
 #[cfg(test)]
 mod tests;
 mod unenforceable;
@@ -29,4 +30,5 @@ pub use rights::{
     EVERYBODY, Grant, ObjectName, Refusal, User, check, grants, opened, records_decide, rights,
 };
 pub use roles::{Permission, Role};
+pub use routes::{Addressed, Need, is_named_as_target, is_own_queue_name, needs_of_receiver};
 pub use unenforceable::{Unenforceable, check_channel_enforceable, check_queue_enforceable};

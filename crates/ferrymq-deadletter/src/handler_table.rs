@@ -379,9 +379,11 @@ fn rule(line: usize, pairs: &[(String, String)]) -> Result<HandlerRule, String> 
                     _ => return Err(bad("YES or NO")),
                 }
             }
-            // Moves need no authority of the message's user: with either it goes where the rule says.
-            "PUTAUT" if ["DEF", "CTX"].contains(&value.trim()) => {}
-            "PUTAUT" => return Err(bad("DEF or CTX")),
+            "PUTAUT" if value.trim() == "DEF" => {}
+            "PUTAUT" if value.trim() == "CTX" => {
+                return Err("PUTAUT(CTX) cannot be enforced, because messages move with the authority of the user who runs the table; remove it".to_owned());
+            }
+            "PUTAUT" => return Err(bad("DEF")),
             "RETRY" => {
                 attempts = positive(value.trim()).ok_or_else(|| bad("1 to 999999999"))?;
             }

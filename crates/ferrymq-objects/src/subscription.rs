@@ -180,6 +180,12 @@ impl KeptObject {
         })
     }
 
+    /// Whether only the user `SUBUSER` and administrators may resume this subscription. `VARUSER(FIXED)`.
+    #[must_use]
+    pub fn has_fixed_user(&self) -> bool {
+        keys::VARUSER.text(&self.kept) == "FIXED"
+    }
+
     /// A subscription of an application with these attributes.
     ///
     /// # Errors

@@ -3,17 +3,19 @@
 
 mod access;
 mod allowed_opens;
+mod further_queues;
+mod receiver;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use ferrymq_authority::{
-    ObjectName, Refusal, Unenforceable, User, check_queue_enforceable, opened, records_decide,
+    ObjectName, Refusal, Unenforceable, User, check_queue_enforceable, is_own_queue_name, opened,
+    records_decide,
 };
-use ferrymq_engine::{Failure, Object, Put, Request};
+use ferrymq_engine::Failure;
 use ferrymq_objects::{
-    Authority, AuthorityObject, Enabled, PutAuthority, QUEUE_MANAGER_PROFILE, Queue, QueueManager,
-    ReceiverChannel, TopicTree,
+    Authority, AuthorityObject, Enabled, QUEUE_MANAGER_PROFILE, Queue, QueueManager, TopicTree,
 };
 use ferrymq_types::{
     ApplicationType, CompletionCode, MessageDescriptor, PCF_COMMAND_QUEUE_MANAGER_EVENT,
@@ -25,6 +27,9 @@ use crate::audit::{Action, Actor};
 use crate::handle::QueueManagerHandle;
 pub(crate) use access::{Access, is_dead_letter_queue};
 use allowed_opens::AllowedOpens;
+use further_queues::further_queues;
+pub(crate) use further_queues::retry_destinations;
+pub(crate) use receiver::ReceiverAuthority;
 
 /// Answers that are kept; beyond it all are forgotten and found again.
 const ANSWERS_MAX: usize = 10_000;
@@ -131,7 +136,9 @@ impl Authorities {
         *kind == AuthorityObject::Queue
             && QueueName::new(name).is_ok_and(|name| {
                 let maker = self.makers().get(&name).cloned();
-                maker.is_some_and(|m| m.name == user.name) && !objects.queues.contains_key(&name)
+                maker.is_some_and(|m| m.name == user.name)
+                    && !objects.queues.contains_key(&name)
+                    && !is_own_queue_name(objects, &name)
             })
     }
 
@@ -180,7 +187,8 @@ impl Authorities {
     ) -> Result<(), Refusal> {
         let allows = |name| {
             self.rights(objects, user, name).is_superset(wanted)
-                || self.has_made(objects, user, name)
+                // With CHG, the creator could name any queue as `BOQNAME`.
+                || (!wanted.contains(&Authority::Change) && self.has_made(objects, user, name))
         };
         if names.iter().any(allows) {
             return Ok(());
@@ -251,23 +259,23 @@ impl Asker {
         }
     }
 
-    /// Whether it may put to the queue where the reports that a message requests will go.
+    /// Whether it may put to the queues where the reports of a message go, and where a retry sends it.
     ///
     /// # Errors
     /// 2035 for that queue.
-    pub(crate) fn may_request_reports(
+    pub(crate) fn may_lead_further(
         &self,
         handle: &QueueManagerHandle,
         descriptor: &MessageDescriptor,
+        data: &[u8],
     ) -> Result<(), Failure> {
-        let Some(name) = report_queue(descriptor) else {
-            return Ok(());
-        };
-        self.may_open(handle, &name, &[Authority::Put])
-            .map_err(|failure| Failure {
-                object: Some(name.queue.to_string()),
-                ..failure
-            })
+        further_queues(descriptor, data).try_for_each(|name| {
+            self.may_open(handle, &name, &[Authority::Put])
+                .map_err(|failure| Failure {
+                    object: Some(name.queue.to_string()),
+                    ..failure
+                })
+        })
     }
 
     /// Whether it may do all of `wanted` with an object.
@@ -439,6 +447,15 @@ impl Asker {
             wanted.push(Authority::Display);
         }
         self.check(handle, &names, &wanted)?;
+        // A poison queue holds the messages of its origin, whose profile does not cover its name.
+        if let Some((origin, _)) = name.queue.as_str().split_once(';')
+            && wanted.contains(&Authority::Browse)
+            && !self.access.reads_dead_letters()
+        {
+            let origin = [(AuthorityObject::Queue, origin.to_owned())];
+            self.check(handle, &origin, &[Authority::Browse])
+                .or_else(|_| self.check(handle, &origin, &[Authority::Get]))?;
+        }
         self.check_context(handle, &wanted)
     }
 
@@ -507,17 +524,6 @@ impl Asker {
     }
 }
 
-/// The reply-to queue of a message that requests reports.
-fn report_queue(descriptor: &MessageDescriptor) -> Option<ferrymq_engine::ObjectName> {
-    let (queue, queue_manager) = (
-        &descriptor.reply_to_queue,
-        &descriptor.reply_to_queue_manager,
-    );
-    descriptor.report.wants_any().then(|| {
-        ferrymq_engine::ObjectName::parse(queue.trim_end(), queue_manager.trim_end()).ok()
-    })?
-}
-
 /// Refuses to put or read messages where a security policy protects the queue, under its own name or one that it resolves to.
 pub(crate) fn check_policies(
     objects: &QueueManager,
@@ -539,98 +545,4 @@ pub(crate) fn check_policies(
         .map(|queue| &queue.base().name);
     path.chain([&name.queue])
         .try_for_each(|queue| check_queue_enforceable(objects, queue))
-}
-
-/// With whose authority a receiving channel puts. `MCAUSER`, `PUTAUT`.
-#[derive(Debug)]
-pub(crate) struct ReceiverAuthority {
-    /// The channel's user; a blank one is the queue manager, which may do everything.
-    channel: Asker,
-    /// `PUTAUT(CTX)`: the user that each message names must be allowed to put it too.
-    by_context: bool,
-}
-
-impl ReceiverAuthority {
-    pub(crate) fn new(channel: &ReceiverChannel, user: User) -> Self {
-        let user = User {
-            administrator: user.name.is_empty(),
-            ..user
-        };
-        Self {
-            channel: Asker::new(user, channel.base.name.to_string(), Access::default(), None),
-            by_context: channel.put_authority == PutAuthority::Context,
-        }
-    }
-
-    /// Records refused puts in the audit log under the partner's name.
-    pub(crate) fn audited_as(mut self, partner: Actor) -> Self {
-        self.channel.actor = Some(partner);
-        self
-    }
-
-    /// What may be done of a request: of messages that are put together those before the first one that may not be put. That one is
-    /// asked for by itself next.
-    ///
-    /// # Errors
-    /// 2035 for a message by itself, and the operator knows why.
-    pub(crate) fn admit(
-        &self,
-        handle: &QueueManagerHandle,
-        request: Request,
-    ) -> Result<Request, Failure> {
-        let is_free = self.channel.user.administrator && !self.by_context;
-        if is_free || !records_decide(&handle.objects()) {
-            return Ok(request);
-        }
-        match request {
-            Request::Put(put) => match self.check(handle, &put) {
-                Ok(()) => Ok(Request::Put(put)),
-                Err(refusal) => Err(self.channel.report(handle, Attempt::Open, &refusal)),
-            },
-            Request::PutReceived { begin, mut puts } => {
-                let refused = puts.iter().position(|put| self.check(handle, put).is_err());
-                puts.truncate(refused.unwrap_or(puts.len()));
-                Ok(Request::PutReceived { begin, puts })
-            }
-            other => Ok(other),
-        }
-    }
-
-    fn check(&self, handle: &QueueManagerHandle, put: &Put) -> Result<(), Refusal> {
-        // What the channel dead-letters is the queue manager's to put, whoever may not put it where it was going.
-        let Object::Named(name) = &put.object else {
-            return Ok(());
-        };
-        if !put.header.is_empty() {
-            return Ok(());
-        }
-        let channel = &self.channel;
-        // Messages keep the context that they come with.
-        let wanted = [Authority::Put, Authority::SetAll];
-        channel.check_open(handle, name, &wanted)?;
-        // Reports that go back to another queue manager are checked by its receiver.
-        let reports = report_queue(&put.descriptor).filter(|queue| {
-            queue
-                .queue_manager
-                .as_ref()
-                .is_none_or(|named| named == handle.name())
-        });
-        if let Some(queue) = &reports {
-            channel.check_open(handle, queue, &[Authority::Put])?;
-        }
-        if !self.by_context {
-            return Ok(());
-        }
-        let queue_manager = [(
-            AuthorityObject::QueueManager,
-            QUEUE_MANAGER_PROFILE.to_owned(),
-        )];
-        let for_others = [Authority::AlternateUser];
-        channel.check(handle, &queue_manager, &for_others)?;
-        let user = crate::security::user_named(put.descriptor.user_identifier.trim_end());
-        let user = Asker::new(user, String::new(), Access::default(), None);
-        std::iter::once(name)
-            .chain(&reports)
-            .try_for_each(|queue| user.check_open(handle, queue, &[Authority::Put]))
-    }
 }

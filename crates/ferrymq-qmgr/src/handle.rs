@@ -433,6 +433,22 @@ impl Connection {
         drop(self.handle.shared.jobs.send(Job::Input(input)));
     }
 
+    /// Says whose connection this is, before the requests that follow. A name that `SUBUSER` cannot hold is replaced by its hash.
+    pub(crate) async fn run_as(&self, user: &ferrymq_authority::User) {
+        let name = &user.name;
+        let user_fits = name.len() <= 64 && name.trim() == name && !name.contains(char::is_control);
+        let request = ferrymq_engine::ClientRequest::RunAs {
+            user: if user_fits {
+                name.clone()
+            } else {
+                hex::encode(ring::digest::digest(&ring::digest::SHA256, name.as_bytes()))
+            },
+            administrator: user.administrator,
+        };
+        // The engine applies it at once, so nobody needs the answer. A failure means that the engine has stopped.
+        drop(self.start(Request::Client(request)).await);
+    }
+
     /// As [`Connection::introduce`], for a connection of one call: only if an event may come of it.
     pub(crate) fn introduce_once(&self, application: &str) {
         let events = self.handle.shared.objects.borrow().attributes.events;

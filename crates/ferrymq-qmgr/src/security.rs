@@ -39,7 +39,7 @@ pub(crate) use client::{Client, authorize_client};
 pub(crate) use explain::explain;
 pub(crate) use gateway::accept_forwarded;
 pub use gateway::{Gateway, SignedIn};
-pub(crate) use operations::{AdminRequest, Operation, is_display};
+pub(crate) use operations::{AdminRequest, FoundMessage, Operation, is_display};
 pub(crate) use operator::{authorize_forwarded, authorize_operation, has_role, identify};
 pub(crate) use partner::authorize_partner;
 use tokens::TokenVerifier;

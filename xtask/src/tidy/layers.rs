@@ -76,6 +76,7 @@ const CRATES: &[(&str, Layer, May)] = &[
         May::Use(&[
             "ferrymq-types",
             "ferrymq-objects",
+            "ferrymq-authority",
             "ferrymq-selector",
             "ferrymq-deadletter",
         ]),

@@ -125,6 +125,13 @@ pub enum ClientRequest {
         /// The reply of the get.
         got: Got,
     },
+    /// Say whose connection this is. A connection that does not say so has an administrator's authority. Reply: [`crate::Reply::Done`].
+    RunAs {
+        /// The user, at most 64 bytes.
+        user: String,
+        /// Whether the user may resume the subscriptions of others.
+        administrator: bool,
+    },
 }
 
 /// The answer to a [`ClientRequest`].

@@ -23,6 +23,8 @@ pub(crate) struct Connections {
     handles: BTreeMap<(ConnectionId, HandleId), Handle>,
     /// What applications call themselves.
     applications: BTreeMap<ConnectionId, Box<str>>,
+    /// The users of sessions and receiving channels, and whether they are administrators.
+    users: BTreeMap<ConnectionId, (String, bool)>,
     last_handle: u64,
 }
 
@@ -36,6 +38,21 @@ impl Connections {
         self.applications.get(&connection).map(AsRef::as_ref)
     }
 
+    pub(crate) fn run_as(&mut self, connection: ConnectionId, user: String, administrator: bool) {
+        self.users.insert(connection, (user, administrator));
+    }
+
+    pub(crate) fn user(&self, connection: ConnectionId) -> Option<&str> {
+        self.users.get(&connection).map(|(user, _)| user.as_str())
+    }
+
+    /// Whether the connection is `owner`'s or an administrator's.
+    pub(crate) fn may_act_for(&self, connection: ConnectionId, owner: &str) -> bool {
+        self.users
+            .get(&connection)
+            .is_none_or(|(user, administrator)| *administrator || user == owner)
+    }
+
     pub(crate) fn next_handle(&mut self) -> HandleId {
         self.last_handle = self.last_handle.saturating_add(1);
         HandleId(self.last_handle)
@@ -43,6 +60,7 @@ impl Connections {
 
     pub(crate) fn forget(&mut self, connection: ConnectionId) {
         self.applications.remove(&connection);
+        self.users.remove(&connection);
     }
 
     /// Who has a message in hand, for the record.

@@ -9,6 +9,7 @@ mod arrivals;
 mod last_cause;
 mod origin;
 mod recovery;
+mod refused;
 mod service;
 
 use ferrymq_types::{ObjectId, ReasonCode, Sequence, Timestamp};
@@ -23,6 +24,7 @@ use service::Service;
 
 pub(crate) use arrivals::{death_from_header, embedded_header, record_channel};
 pub(crate) use origin::{Origin, dead_letter_header, origin_of, with_header, without_header};
+pub(crate) use refused::{check_retry, note_refused_user};
 pub(crate) use service::{Act, Verdict, by_rule};
 
 #[derive(Debug, Default)]

@@ -362,7 +362,13 @@ impl Engine {
         if self.channels.is_superseded(connection) {
             return Err(ReasonCode::CHANNEL_SUPERSEDED.into());
         }
-        recognise_dead_letter(&self.catalog, &self.channels, connection, &mut put);
+        recognise_dead_letter(
+            &self.catalog,
+            &self.channels,
+            &self.connections,
+            connection,
+            &mut put,
+        );
         if let Some(to) = self.topics.published_to(&self.catalog, connection, &put)? {
             return publish_handler!(self).publish(step, connection, put, to);
         }
@@ -433,6 +439,13 @@ impl Engine {
             ClientRequest::UnscopedIds => {
                 let ids = ClientReply::UnscopedIds(self.journal.unscoped_outcomes());
                 Ok((Position::ZERO, Reply::Client(ids)))
+            }
+            ClientRequest::RunAs {
+                user,
+                administrator,
+            } => {
+                self.connections.run_as(connection, user, administrator);
+                Ok((Position::ZERO, Reply::Done))
             }
             ClientRequest::Restore { queue, got } => {
                 Ok((move_handler!(self).restore(step, queue, got), Reply::Done))

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use ferrymq_authority::is_own_queue_name;
 use ferrymq_objects::{Attributes, DefinitionType, LocalQueue, ModelQueue, Queue, Usage};
 use ferrymq_types::{
     AttributeValue, Change, ObjectId, Position, QueueName, ReasonCode, Sequence, Timestamp,
@@ -64,6 +65,9 @@ impl ProvisioningHandler<'_> {
             return Err(ReasonCode::STORAGE_MEDIUM_FULL.into());
         }
         let (name, number) = self.dynamic_name(asked)?;
+        if is_own_queue_name(self.catalog.qmgr(), &name) {
+            return Err(Failure::of(ReasonCode::DYNAMIC_Q_NAME_ERROR, &name));
+        }
         let id = ObjectId::new(ID_BIT | number.get());
         let definition = model.queue(id, name.clone(), step.now);
         self.catalog

@@ -31,8 +31,6 @@ const PRIORITY: AttributeForm = AttributeForm::NumberOrWords {
 const PROPERTIES: AttributeForm = words(&["MSGPROP", "COMPAT", "NONE", "RFH2"]);
 
 const LEVELS: NoEffect = NoEffect::new("subscriptions cannot intercept publications");
-const USERS: NoEffect =
-    NoEffect::new("authority on the destination queue controls access to a subscription");
 
 attributes! {
     KeptObject, &[ObjectKind::Kept(KeptKind::Subscription)];
@@ -53,6 +51,6 @@ attributes! {
     SUBSCOPE: words(&["ALL", "QMGR"]) => sparse("ALL");
     SUBUSER: text(64) => sparse("");
     USERDATA: LONG => sparse("");
-    VARUSER: words(&["ANY", "FIXED"]) => ignored("ANY", USERS);
+    VARUSER: words(&["ANY", "FIXED"]) => sparse("ANY");
     WSCHEMA: words(&["TOPIC", "CHAR"]) => sparse("TOPIC");
 }

@@ -38,6 +38,11 @@ impl Access {
         &self.roles
     }
 
+    pub(super) fn reads_dead_letters(&self) -> bool {
+        let mut roles = self.roles.iter();
+        roles.any(|role| role.allows(Permission::ReadDeadLetters))
+    }
+
     pub(super) fn grants(
         &self,
         objects: &QueueManager,

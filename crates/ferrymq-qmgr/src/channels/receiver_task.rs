@@ -65,10 +65,14 @@ pub(crate) async fn converse(initiator: &Arc<ChannelInitiator>, bound: Bound) {
     let (inputs, receiver) = mpsc::unbounded_channel();
     let channel = bound.bind.channel.clone();
     let registration = initiator.register(channel.clone(), inputs, machine.clone());
+    let connection = handle.connect();
+    connection.run_as(bound.authority.user()).await;
+    let tls = initiator.dialer().connections.tls();
+    let is_partner = tls.is_some_and(|tls| tls.current().is_partner_channel(channel.as_str()));
     let conversation = Conversation {
         machine,
-        connection: handle.connect(),
-        authority: bound.authority,
+        connection,
+        authority: bound.authority.of_partner(is_partner),
         frames: bound.frames,
         assembler,
         responses: bound.responses,

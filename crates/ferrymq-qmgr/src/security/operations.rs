@@ -4,6 +4,7 @@ use ferrymq_authority::Permission::{
     self, Administer, Display, ManageDeadLetters, ReadAudit, ReadDeadLetters, ReadMessages,
     ReadSecurity,
 };
+use ferrymq_engine::REMOVED_QUEUE;
 use ferrymq_mqsc::Statement;
 use ferrymq_proto::admin_v1 as pb;
 
@@ -134,6 +135,22 @@ pub(crate) fn is_display(command: &str) -> bool {
     )
 }
 
+/// The queue on which `ReadMessage` has found its message. Reading it needs the same permission as browsing that queue.
+pub(crate) struct FoundMessage {
+    pub(crate) queue_manager: String,
+    pub(crate) queue: String,
+}
+
+impl AdminRequest for FoundMessage {
+    fn operation(&self) -> Operation {
+        Operation {
+            is_audited: false,
+            ..Operation::new("read-message", ReadDeadLetters, &self.queue_manager)
+                .on_messages(&self.queue, Target::Implied)
+        }
+    }
+}
+
 macro_rules! operations {
     ($($request:ident($binding:pat) => $operation:expr;)+) => {
         $(impl AdminRequest for pb::$request {
@@ -226,7 +243,17 @@ fn move_messages(request: &pb::MoveMessagesRequest) -> Operation {
             "to={to} {}",
             selection(request.filter.as_ref(), request.limit)
         ));
+    let reads_content = request
+        .filter
+        .as_ref()
+        .is_some_and(|filter| filter.contains.is_some() || filter.selector.is_some());
     match request.to {
+        // The number of matches would reveal the content of messages that are not dead letters.
+        Some(To::Back(_))
+            if reads_content && matches!(request.queue.as_str(), "" | REMOVED_QUEUE) =>
+        {
+            operation.on_messages(REMOVED_QUEUE, Target::Implied)
+        }
         // The queue manager chooses the dead-letter queues itself.
         Some(To::Origin(_) | To::Back(_)) if request.all_queues && request.queue.is_empty() => {
             operation.on("(all)")

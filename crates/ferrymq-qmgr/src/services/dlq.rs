@@ -20,6 +20,7 @@ use futures::Stream;
 use tonic::{Request, Response, Status};
 
 use crate::handle::Connection;
+use crate::security::FoundMessage;
 use crate::services::admin::{AdminService, Place, passed_on};
 use crate::services::messaging::unexpected;
 use crate::services::{call_error, status};
@@ -69,6 +70,18 @@ macro_rules! here {
     }};
 }
 
+impl DlqService {
+    async fn find_message(
+        &self,
+        request: Request<pb::ReadMessageRequest>,
+    ) -> Result<Response<pb::ReadMessageResponse>, Status> {
+        let (_, request, local) = here!(self, request, read_message, identity);
+        let found = read(&local.handle.connect(), &request.message_id).await;
+        let found = found.map_err(|failure| *status(failure, local.handle.name()))?;
+        Ok(Response::new(found))
+    }
+}
+
 #[tonic::async_trait]
 impl pb::dlq_server::Dlq for DlqService {
     type ListGroupsStream = GroupStream;
@@ -89,10 +102,18 @@ impl pb::dlq_server::Dlq for DlqService {
         &self,
         request: Request<pb::ReadMessageRequest>,
     ) -> Result<Response<pb::ReadMessageResponse>, Status> {
-        let (_, request, local) = here!(self, request, read_message, identity);
-        let found = read(&local.handle.connect(), &request.message_id).await;
-        let found = found.map_err(|failure| *status(failure, local.handle.name()))?;
-        Ok(Response::new(found))
+        let (metadata, extensions) = (request.metadata().clone(), request.extensions().clone());
+        let queue_manager = request.get_ref().queue_manager.clone();
+        let found = self.find_message(request).await?;
+        // Only the node that the caller asked knows the caller's roles, and only now is the queue known.
+        let queue = found.get_ref().queue.clone();
+        let read = FoundMessage {
+            queue_manager,
+            queue,
+        };
+        self.0
+            .admit(&Request::from_parts(metadata, extensions, read))?;
+        Ok(found)
     }
 
     async fn browse_messages(

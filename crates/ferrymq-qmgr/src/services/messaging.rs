@@ -111,9 +111,11 @@ impl Caller {
         self.check_length(message.data.len().saturating_add(properties))
             .map_err(|reason| failed(reason, named))?;
         rfh2::fold(&mut descriptor, &mut message.data).map_err(|reason| failed(reason, named))?;
-        self.client
-            .asker
-            .may_request_reports(self.connection.queue_manager(), &descriptor)?;
+        self.client.asker.may_lead_further(
+            self.connection.queue_manager(),
+            &descriptor,
+            &message.data,
+        )?;
         if fields == convert::ContextFields::None {
             descriptor.user_identifier.clone_from(&self.client.user);
         }
@@ -164,6 +166,17 @@ impl Caller {
         let objects = self.connection.queue_manager().objects();
         QueueName::new(name)
             .is_ok_and(|name| matches!(objects.queues.get(&name), Some(Queue::Model(_))))
+    }
+
+    /// Whether the caller may give a dynamic queue this name. If definitions lead messages there, it needs `GET` on the name.
+    pub(crate) fn may_name_queue(&self, name: &str) -> Result<(), Failure> {
+        let objects = self.connection.queue_manager().objects();
+        match QueueName::new(name) {
+            Ok(name) if ferrymq_authority::is_named_as_target(&objects, &name) => {
+                self.may_open(&ObjectName::local(name), &[Authority::Get])
+            }
+            Ok(_) | Err(_) => Ok(()),
+        }
     }
 
     /// `MAXMSGL` of the channel that the caller uses: 2010 for a message that is longer.

@@ -70,6 +70,10 @@ impl PlanningHandler<'_> {
             .as_ref()
             == Some(&name);
         let local = match self.catalog.qmgr().queues.get(&name) {
+            // An application created it before a definition gave the name to the queue manager.
+            Some(Queue::Local(local)) if local.definition_type.is_temporary() => {
+                return Err(ReasonCode::OBJECT_TYPE_ERROR);
+            }
             Some(Queue::Local(local)) if local.usage == usage || is_dead_letter_queue => {
                 local.clone()
             }

@@ -15,7 +15,7 @@ use ferrymq_types::{
 
 use super::{Moved, Plan, PlanningHandler};
 use crate::api::{Edited, Move, MoveTo, REMOVED_QUEUE, State, Step};
-use crate::dead_letters::{Origin, dead_letter_header, with_header, without_header};
+use crate::dead_letters::{Origin, check_retry, dead_letter_header, with_header, without_header};
 use crate::entry::Entry;
 use crate::handlers::routing::{
     Destination, Report, on_its_way, routing_handler, with_transmission_header,
@@ -107,6 +107,9 @@ impl PlanningHandler<'_> {
                     header: *header,
                     ..order
                 };
+                if moving.origin.queue.as_ref() == Some(queue) {
+                    self.check_return(&moving, plan)?;
+                }
                 self.plan_send(step, moving, (queue, queue_manager.as_ref()), &order, plan)
             }
             MoveTo::Origin => self.plan_to_origin(step, moving, &order, plan),
@@ -132,6 +135,7 @@ impl PlanningHandler<'_> {
             let name = moving.from.clone();
             return self.plan_send(step, moving, (&name, None), order, plan);
         }
+        self.check_return(&moving, plan)?;
         let name = moving.origin.queue.clone();
         let name = name.ok_or(ReasonCode::UNKNOWN_OBJECT_NAME)?;
         let elsewhere = moving.origin.elsewhere.as_deref();
@@ -140,6 +144,15 @@ impl PlanningHandler<'_> {
             .transpose()
             .map_err(|_| ReasonCode::UNKNOWN_REMOTE_Q_MGR)?;
         self.plan_send(step, moving, (&name, queue_manager.as_ref()), order, plan)
+    }
+
+    /// Whether a dead letter may go to its origin although nobody has named that queue.
+    pub(super) fn check_return(&self, moving: &Moving, plan: &mut Plan) -> Result<(), ReasonCode> {
+        check_retry(self.catalog.qmgr(), &moving.row, &moving.origin).inspect_err(|_| {
+            let origin = moving.origin.queue.as_ref();
+            plan.operation
+                .set_target(origin.map(ToString::to_string).unwrap_or_default());
+        })
     }
 
     /// Plans that a delayed message is delivered at once. It keeps its place and its backout count.
@@ -364,6 +377,9 @@ impl PlanningHandler<'_> {
         order: &Order<'_>,
         plan: &mut Plan,
     ) -> Result<(), ReasonCode> {
+        if edited.to.is_none() {
+            self.check_return(&moving, plan)?;
+        }
         // A held or delayed message failed where it is.
         let here =
             Some(&moving.from).filter(|_| !self.queues.is_dead(moving.queue, moving.sequence));

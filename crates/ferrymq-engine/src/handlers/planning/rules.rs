@@ -168,6 +168,7 @@ impl PlanningHandler<'_> {
         order: &Order<'_>,
         plan: &mut Plan,
     ) -> Result<(), ReasonCode> {
+        self.check_return(&moving, plan)?;
         let name = moving.origin.queue.clone();
         let name = name
             .filter(|_| moving.origin.elsewhere.is_none())

@@ -88,7 +88,10 @@ impl Publication {
             PublicationPriority::AsPublished | PublicationPriority::AsQueueDefined => {}
             PublicationPriority::Given(priority) => d.priority = priority,
         }
-        if !terms.user.is_empty() {
+        // `SUBUSER` of an application's subscription is its owner, and the publisher stays the sender.
+        if !terms.user.is_empty()
+            && matches!(subscription.origin, crate::topics::Origin::Command(_))
+        {
             d.user_identifier = terms.user.chars().take(12).collect();
         }
         if let Some(token) = terms.accounting_token {

@@ -19,7 +19,7 @@ use crate::bodies::{Bodies, memory_bytes};
 use crate::catalog::Catalog;
 use crate::channels::Channels;
 use crate::connections::Connections;
-use crate::dead_letters::{DeadLetters, embedded_header, record_channel};
+use crate::dead_letters::{DeadLetters, embedded_header, note_refused_user, record_channel};
 use crate::entry::{ROW_BYTES, new_entry, row_of};
 use crate::handlers::commit::{CommitRecord, commit_handler};
 use crate::handlers::messages::message_handler;
@@ -280,6 +280,7 @@ impl PutHandler<'_> {
 pub(crate) fn recognise_dead_letter(
     catalog: &Catalog,
     channels: &Channels,
+    connections: &Connections,
     connection: ConnectionId,
     put: &mut Put,
 ) {
@@ -305,5 +306,9 @@ pub(crate) fn recognise_dead_letter(
             &catalog.qmgr().attributes.name,
             channel,
         );
+        let record = put.descriptor.failure.as_mut();
+        if let Some(death) = record.and_then(|record| record.current.as_mut()) {
+            note_refused_user(death, connections.user(connection));
+        }
     }
 }

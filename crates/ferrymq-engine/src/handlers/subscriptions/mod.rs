@@ -88,7 +88,7 @@ impl SubscriptionHandler<'_> {
         &mut self,
         step: &mut Step<'_>,
         connection: ConnectionId,
-        wanted: Subscribe,
+        mut wanted: Subscribe,
     ) -> Result<(Position, u64, Subscribed), Failure> {
         self.catalog.check_quiescing(wanted.fail_if_quiescing)?;
         if !wanted.create && !wanted.resume {
@@ -100,10 +100,10 @@ impl SubscriptionHandler<'_> {
         let found = self.topics.number_of(&wanted.name);
         let (number, mut after) = match found {
             Some(number) => {
-                self.check_resumed(number, &wanted)?;
+                self.check_resumed(connection, number, &wanted)?;
                 (number, Position::ZERO)
             }
-            None if wanted.create => self.create_subscription(step, &wanted)?,
+            None if wanted.create => self.create_subscription(step, connection, &mut wanted)?,
             None => return Err(Failure::of(ReasonCode::NO_SUBSCRIPTION, &wanted.name)),
         };
         let opened = self.take_up(step, connection, number);
@@ -135,13 +135,25 @@ impl SubscriptionHandler<'_> {
     }
 
     /// Whether a subscription that is there is the one that is wanted, and free.
-    fn check_resumed(&self, number: u64, wanted: &Subscribe) -> Result<(), Failure> {
+    fn check_resumed(
+        &self,
+        connection: ConnectionId,
+        number: u64,
+        wanted: &Subscribe,
+    ) -> Result<(), Failure> {
         let refused = |reason| Err(Failure::of(reason, &wanted.name));
         let Some(subscription) = self.topics.subscription(number) else {
             return refused(ReasonCode::NO_SUBSCRIPTION);
         };
         if !wanted.resume {
             return refused(ReasonCode::SUB_ALREADY_EXISTS);
+        }
+        if subscription.definition.has_fixed_user()
+            && !self
+                .connections
+                .may_act_for(connection, &subscription.terms.user)
+        {
+            return refused(ReasonCode::NOT_AUTHORIZED);
         }
         if subscription.user.is_some() {
             return refused(ReasonCode::SUBSCRIPTION_IN_USE);
@@ -201,8 +213,17 @@ impl SubscriptionHandler<'_> {
     fn create_subscription(
         &mut self,
         step: &mut Step<'_>,
-        wanted: &Subscribe,
+        connection: ConnectionId,
+        wanted: &mut Subscribe,
     ) -> Result<(u64, Position), Failure> {
+        if let Some(user) = self.connections.user(connection).filter(|_| wanted.durable) {
+            let owner = [
+                ("SUBUSER", AttributeValue::text(user)),
+                ("VARUSER", AttributeValue::Word("FIXED".to_owned())),
+            ];
+            let given = wanted.attributes.iter().map(|(k, v)| (k, v.clone()));
+            wanted.attributes = given.chain(owner).map(|(k, v)| (k.to_owned(), v)).collect();
+        }
         if self.topics.subscription_count() >= SUBSCRIPTIONS_MAX {
             return Err(ReasonCode::LIMIT_EXCEEDED.into());
         }

@@ -10,6 +10,7 @@ use similar::TextDiff;
 
 use super::pages::page;
 use super::{asked, reading};
+use crate::authorities::retry_destinations;
 use crate::handle::Connection;
 use crate::services::messaging::unexpected;
 
@@ -40,6 +41,14 @@ pub(super) async fn run(
     let original = reading::load(connection, item)
         .await?
         .ok_or(ReasonCode::NO_MSG_AVAILABLE)?;
+    // A new dead-letter header in the body would let a later retry put to any queue.
+    let known: Vec<_> = retry_destinations(&original.body).collect();
+    if let Some(new) = retry_destinations(&edited.body).find(|name| !known.contains(name)) {
+        return Err(Failure {
+            reason: ReasonCode::NOT_AUTHORIZED,
+            object: Some(new.queue.to_string()),
+        });
+    }
     let summary = tokio::task::spawn_blocking(move || summarize(&original, &edited));
     operation.edit = summary.await.map_err(|_| unexpected())?;
     operation.id = Some(asked::operation_id()?);

@@ -116,6 +116,7 @@ impl MessagingService {
         caller
             .connection
             .introduce(&caller.client.asker.application);
+        caller.connection.run_as(&caller.client.asker.user).await;
         let peer = request.extensions().get::<PeerInfo>();
         let listed = caller.connection.queue_manager().sessions().list(
             ConnectionStatus {

@@ -100,6 +100,9 @@ fn open(call: &v1::OpenCall, caller: &Caller) -> Result<Request, Failure> {
     }
     let name = object_name(&call.queue, &call.object_queue_manager)?;
     caller.may_open(&name, &wanted(call, input))?;
+    if caller.makes_queue(&call.queue) {
+        caller.may_name_queue(&call.dynamic_queue)?;
+    }
     let options = OpenOptions {
         may_delete: caller.may_delete(&name),
         ..options

@@ -1,0 +1,93 @@
+//! Dead letters that authority records refused (2035). A retry repeats the check of the channel that received them.
+
+use ferrymq_authority::{User, check, needs_of_receiver, records_decide};
+use ferrymq_objects::{PutAuthority, QueueManager};
+use ferrymq_types::{
+    ChannelName, Death, MessageDescriptor, MessageRow, QueueManagerName, ReasonCode,
+};
+
+use super::Origin;
+use super::origin::dead_letter_header;
+use crate::api::ObjectName;
+
+/// Precedes the user in `last_consumer` of such a dead letter, which no application has had.
+const USER: &str = "user ";
+
+/// Records whom the authority records refused. A channel authentication record may have chosen this user, so the definitions do not tell.
+pub(crate) fn note_refused_user(death: &mut Death, user: Option<&str>) {
+    if let Some(user) = user.filter(|_| death.reason == ReasonCode::NOT_AUTHORIZED) {
+        death.last_consumer = format!("{USER}{user}");
+    }
+}
+
+/// Whether a dead letter may go to the queue that it names.
+pub(crate) fn check_retry(
+    objects: &QueueManager,
+    row: &MessageRow,
+    origin: &Origin,
+) -> Result<(), ReasonCode> {
+    if origin.reason != Some(ReasonCode::NOT_AUTHORIZED)
+        || is_allowed_now(objects, row, origin) == Some(true)
+    {
+        Ok(())
+    } else {
+        Err(ReasonCode::NOT_AUTHORIZED)
+    }
+}
+
+/// `None` if the check cannot be repeated, as for a message that another queue manager or an earlier release refused.
+fn is_allowed_now(objects: &QueueManager, row: &MessageRow, origin: &Origin) -> Option<bool> {
+    if !records_decide(objects) {
+        return Some(true);
+    }
+    let descriptor = &row.descriptor;
+    let death = descriptor.failure.as_ref()?.current.as_ref()?;
+    let channel = ChannelName::new(death.by.strip_prefix("channel ")?).ok()?;
+    let by_context =
+        objects.channels.get(&channel)?.receiving()?.put_authority == PutAuthority::Context;
+    let format =
+        dead_letter_header(row).map_or_else(|| descriptor.format.clone(), |header| header.format);
+    if format == MessageDescriptor::FORMAT_DEAD_LETTER_HEADER {
+        // Its body names a further queue, and the engine reads no bodies.
+        return None;
+    }
+    let user = |name: &str| User {
+        name: name.to_owned(),
+        ..User::default()
+    };
+    let mut channel_user = user(death.last_consumer.strip_prefix(USER)?);
+    channel_user.administrator = channel_user.name.is_empty();
+    let message_user = user(descriptor.user_identifier.trim_end());
+    let elsewhere = origin
+        .elsewhere
+        .as_deref()
+        .map(QueueManagerName::new)
+        .transpose()
+        .ok()?;
+    let reports = ObjectName::parse(
+        descriptor.reply_to_queue.trim_end(),
+        descriptor.reply_to_queue_manager.trim_end(),
+    )
+    .ok()
+    .filter(|_| descriptor.report.wants_any());
+    let further: Vec<_> = reports
+        .iter()
+        .map(|name| (&name.queue, name.queue_manager.as_ref()))
+        .collect();
+    let destination = (origin.queue.as_ref()?, elsewhere.as_ref());
+    let needs = needs_of_receiver(objects, destination, &further, by_context);
+    Some(needs.iter().all(|need| {
+        let user = if need.of_message_user {
+            &message_user
+        } else {
+            &channel_user
+        };
+        check(
+            objects,
+            user,
+            &need.objects,
+            &need.authorities.iter().copied().collect(),
+        )
+        .is_ok()
+    }))
+}

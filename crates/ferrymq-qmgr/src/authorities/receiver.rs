@@ -1,0 +1,113 @@
+//! The authority of a receiving channel.
+
+use ferrymq_authority::{Refusal, User, needs_of_receiver, opened, records_decide};
+use ferrymq_engine::{Failure, Object, Put, Request};
+use ferrymq_objects::{AuthorityObject, PutAuthority, ReceiverChannel};
+
+use super::{Access, Asker, Attempt, further_queues};
+use crate::audit::Actor;
+use crate::handle::QueueManagerHandle;
+
+/// With whose authority a receiving channel puts. `MCAUSER`, `PUTAUT`.
+#[derive(Debug)]
+pub(crate) struct ReceiverAuthority {
+    /// The channel's user; a blank one is the queue manager, which may do everything.
+    channel: Asker,
+    /// `PUTAUT(CTX)`: the user that each message names must be allowed to put it too.
+    by_context: bool,
+    /// A `[[trust]]` entry names the channel.
+    is_partner: bool,
+}
+
+impl ReceiverAuthority {
+    pub(crate) fn new(channel: &ReceiverChannel, user: User) -> Self {
+        let user = User {
+            administrator: user.name.is_empty(),
+            ..user
+        };
+        Self {
+            channel: Asker::new(user, channel.base.name.to_string(), Access::default(), None),
+            by_context: channel.put_authority == PutAuthority::Context,
+            is_partner: false,
+        }
+    }
+
+    /// Records refused puts in the audit log under the partner's name.
+    pub(crate) fn audited_as(mut self, partner: Actor) -> Self {
+        self.channel.actor = Some(partner);
+        self
+    }
+
+    /// Checks a partner's messages against the queues of other queue managers too, which trust this one more than the partner.
+    pub(crate) const fn of_partner(mut self, is_partner: bool) -> Self {
+        self.is_partner = is_partner;
+        self
+    }
+
+    pub(crate) fn user(&self) -> &User {
+        &self.channel.user
+    }
+
+    /// What may be done of a request: of messages that are put together those before the first one that may not be put. That one is
+    /// asked for by itself next.
+    ///
+    /// # Errors
+    /// 2035 for a message by itself, and the operator knows why.
+    pub(crate) fn admit(
+        &self,
+        handle: &QueueManagerHandle,
+        request: Request,
+    ) -> Result<Request, Failure> {
+        let is_free = self.channel.user.administrator && !self.by_context;
+        if is_free || !records_decide(&handle.objects()) {
+            return Ok(request);
+        }
+        match request {
+            Request::Put(put) => match self.check(handle, &put) {
+                Ok(()) => Ok(Request::Put(put)),
+                Err(refusal) => Err(self.channel.report(handle, Attempt::Open, &refusal)),
+            },
+            Request::PutReceived { begin, mut puts } => {
+                let refused = puts.iter().position(|put| self.check(handle, put).is_err());
+                puts.truncate(refused.unwrap_or(puts.len()));
+                Ok(Request::PutReceived { begin, puts })
+            }
+            other => Ok(other),
+        }
+    }
+
+    fn check(&self, handle: &QueueManagerHandle, put: &Put) -> Result<(), Refusal> {
+        // What the channel dead-letters is the queue manager's to put, whoever may not put it where it was going.
+        let Object::Named(name) = &put.object else {
+            return Ok(());
+        };
+        if !put.header.is_empty() {
+            return Ok(());
+        }
+        let objects = handle.objects();
+        let further: Vec<_> = further_queues(&put.descriptor, &put.body).collect();
+        let mut further: Vec<_> = further
+            .iter()
+            .map(|name| (&name.queue, name.queue_manager.as_ref()))
+            .collect();
+        if !self.is_partner {
+            // What goes on to another queue manager is checked by its receiver.
+            further.retain(|(queue, queue_manager)| {
+                let names = opened(&objects, queue, *queue_manager);
+                matches!(names.first(), Some((AuthorityObject::Queue, _)))
+            });
+        }
+        let destination = (&name.queue, name.queue_manager.as_ref());
+        let message_user = self.by_context.then(|| {
+            let user = crate::security::user_named(put.descriptor.user_identifier.trim_end());
+            Asker::new(user, String::new(), Access::default(), None)
+        });
+        let needs = needs_of_receiver(&objects, destination, &further, self.by_context);
+        needs.iter().try_for_each(|need| {
+            let asker = message_user.as_ref().filter(|_| need.of_message_user);
+            asker
+                .unwrap_or(&self.channel)
+                .check(handle, &need.objects, need.authorities)
+        })
+    }
+}

@@ -1,0 +1,244 @@
+//! A partner company's channel as docs/security.md adds it, and what the partner's CA cannot do.
+
+use ferrymq_client::{Client, wire};
+use ferrymq_tests::cluster::Nodes;
+use ferrymq_tests::command_line::text;
+use ferrymq_tests::traffic::put_to;
+
+use crate::support::{cli, file, run};
+
+const MANUAL: &str = include_str!("../../../docs/security.md");
+
+/// The first block in a language under the heading of the procedure.
+fn block(language: &str) -> &'static str {
+    let (_, section) = MANUAL
+        .split_once("## Add a partner's channel")
+        .expect("the section");
+    let mut blocks = section.split("```");
+    blocks
+        .find_map(|block| block.strip_prefix(language)?.strip_prefix('\n'))
+        .expect("the block")
+}
+
+fn edit(nodes: &Nodes, name: &str, change: impl FnOnce(String) -> String) {
+    let old = std::fs::read_to_string(file(nodes, name)).expect("read");
+    std::fs::write(file(nodes, name), change(old)).expect("write");
+}
+
+/// The output of a command, and whether it succeeded.
+fn attempt(nodes: &Nodes, arguments: &str) -> (bool, String) {
+    let output = nodes.run(1, &arguments.split_whitespace().collect::<Vec<_>>());
+    (
+        output.status.success(),
+        text(&output.stdout) + &text(&output.stderr),
+    )
+}
+
+fn host(nodes: &Nodes, number: usize) -> String {
+    nodes
+        .connection_name(number)
+        .split('(')
+        .next()
+        .expect("a host")
+        .to_owned()
+}
+
+/// Creates the CA of the bank, with a certificate for each subject. Returns the CA's certificate.
+fn bank_issues(nodes: &Nodes, certificates: &[(&str, &str, usize)]) -> String {
+    cli(nodes, "cert ca CN=Bank-CA,O=Bank --dir bank");
+    for (name, subject, node) in certificates {
+        cli(
+            nodes,
+            &format!(
+                "cert server {subject} --dir bank --out {name} --san {}",
+                host(nodes, *node)
+            ),
+        );
+    }
+    std::fs::copy(file(nodes, "bank/ca.crt"), file(nodes, "bank-ca.crt")).expect("copy");
+    std::fs::read_to_string(file(nodes, "bank-ca.crt")).expect("read")
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_partner_exchanges_messages_and_its_ca_issues_nobody_else() {
+    let mut nodes = Nodes::prepare(2, false).await;
+    let bank_ca = bank_issues(
+        &nodes,
+        &[
+            ("gateway", "CN=gateway,O=Bank", 2),
+            ("false-admin", "CN=admin,O=FerryMQ", 2),
+            ("false-app", "CN=app,OU=Applications,O=FerryMQ", 2),
+        ],
+    );
+    // Node 2 plays the bank. Node 1 starts from the configuration of earlier releases, with both CAs in one file.
+    edit(&nodes, "ca.crt", |own| own + &bank_ca);
+    edit(&nodes, "n2.toml", |config| {
+        config
+            .replace("QM2.crt", "gateway.crt")
+            .replace("QM2.key", "gateway.key")
+    });
+    let (valid, report) = attempt(&nodes, "serve --check --config n1.toml");
+    assert!(
+        valid && report.contains("nothing restricts") && report.contains("CN=Bank-CA"),
+        "{report}"
+    );
+    edit(&nodes, "n1.toml", |config| config + block("toml"));
+    let (valid, report) = attempt(&nodes, "serve --check --config n1.toml");
+    assert!(valid && !report.contains("nothing restricts"), "{report}");
+    for number in [1, 2] {
+        nodes.start(number);
+        nodes.wait_up(number).await;
+    }
+
+    run(&nodes, 1, "DEFINE QLOCAL(DLQ);ALTER QMGR DEADQ(DLQ);DEFINE CHANNEL(APP.SVRCONN) CHLTYPE(SVRCONN);\
+        SET AUTHREC OBJTYPE(QMGR) GROUP('Applications') AUTHADD(CONNECT);DEFINE QLOCAL(QM3) USAGE(XMITQ);\
+        SET AUTHREC PROFILE(DLQ) OBJTYPE(QUEUE) GROUP('Applications') AUTHADD(BROWSE);\
+        DEFINE CHANNEL(QM3.TO.QM1) CHLTYPE(RCVR) SSLCIPH(ANY)").await;
+    let script = block("mqsc").replace("mq.bank.example(1414)", &nodes.connection_name(2));
+    std::fs::write(file(&nodes, "bank.mqsc"), script).unwrap();
+    cli(&nodes, "mqsc -f bank.mqsc");
+    let sender = |channel: &str, queue: &str| {
+        format!(
+            "DEFINE QLOCAL({queue}) USAGE(XMITQ);DEFINE CHANNEL({channel}) CHLTYPE(SDR) XMITQ({queue}) SSLCIPH(ANY) CONNAME('{}');\
+             START CHANNEL({channel});",
+            nodes.connection_name(1)
+        )
+    };
+    let banks = "DEFINE QLOCAL(PAYMENTS);DEFINE CHANNEL(QM1.TO.BANK) CHLTYPE(RCVR) SSLCIPH(ANY);DEFINE QREMOTE(BANK) RQMNAME(QM2);\
+        DEFINE CHANNEL(APP.SVRCONN) CHLTYPE(SVRCONN);";
+    run(
+        &nodes,
+        2,
+        &(sender("BANK.TO.QM1", "QM1") + &sender("QM3.TO.QM1", "OTHER") + banks),
+    )
+    .await;
+
+    cli(&nodes, "put PAYMENTS@BANK order --channel APP.SVRCONN");
+    nodes
+        .wait_for(2, "DISPLAY QLOCAL(PAYMENTS)", "CURDEPTH", "1")
+        .await;
+    let bank = Client::connect(&nodes.application(2)).await.unwrap();
+    for reply_to in ["BANK", "QM3"] {
+        let mut put = put_to("BANK.STATEMENTS", "statement");
+        put.object_queue_manager = "QM1".into();
+        put.message.as_mut().unwrap().descriptor = Some(wire::MessageDescriptor {
+            report: 0x700,
+            reply_to_queue: "PAYMENTS".into(),
+            reply_to_queue_manager: reply_to.into(),
+            ..wire::MessageDescriptor::default()
+        });
+        bank.put(put).await.unwrap();
+    }
+    // The report to the bank is sent. One to another queue manager of ours would carry the bank's data past its authority.
+    nodes
+        .wait_for(2, "DISPLAY QLOCAL(PAYMENTS)", "CURDEPTH", "2")
+        .await;
+    nodes
+        .wait_for(1, "DISPLAY QLOCAL(DLQ)", "CURDEPTH", "1")
+        .await;
+    nodes
+        .wait_for(1, "DISPLAY QLOCAL(BANK.STATEMENTS)", "CURDEPTH", "1")
+        .await;
+
+    nodes
+        .wait_logged(1, "CA is not trusted for channel QM3.TO.QM1")
+        .await;
+    let browse = "browse DLQ --channel APP.SVRCONN";
+    for (own, other, command) in [
+        ("admin", "false-admin", "dump --all"),
+        ("app", "false-app", browse),
+    ] {
+        let with = |name| {
+            attempt(
+                &nodes,
+                &format!("{command} --cert {name}.crt --key {name}.key"),
+            )
+        };
+        let (allowed, refused) = (with(own), with(other));
+        assert!(
+            allowed.0 && !refused.0 && refused.1.contains("2035"),
+            "{allowed:?} {refused:?}"
+        );
+    }
+    let explained = cli(
+        &nodes,
+        "auth explain - --via APP.SVRCONN --client-cert false-app.crt",
+    );
+    assert!(
+        explained.contains("CA is not trusted for channel APP.SVRCONN"),
+        "{explained}"
+    );
+
+    // A sender accepts the bank's certificate only on the bank's channel.
+    let alter = format!(
+        "DEFINE CHANNEL(QM1.TO.QM3) CHLTYPE(SDR) XMITQ(QM3) SSLCIPH(ANY) CONNAME('{}')",
+        nodes.connection_name(2)
+    );
+    run(&nodes, 1, &format!("{alter};START CHANNEL(QM1.TO.QM3)")).await;
+    nodes
+        .wait_logged(1, "CA is not trusted for channel QM1.TO.QM3")
+        .await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_partners_ca_issues_no_node_and_a_narrowed_ca_loses_its_connections() {
+    let mut nodes = Nodes::prepare(1, true).await;
+    bank_issues(
+        &nodes,
+        &[
+            ("false-node", "CN=QM1,O=FerryMQ", 1),
+            ("app2", "CN=app2,OU=Applications,O=FerryMQ", 1),
+        ],
+    );
+    std::fs::copy(
+        file(&nodes, "bank-ca.crt"),
+        file(&nodes, "applications-ca.crt"),
+    )
+    .unwrap();
+    let applications = "[[trust]]\nca = \"applications-ca.crt\"\nissues = [\"applications\"]\n";
+    edit(&nodes, "n1.toml", |config| {
+        config + block("toml") + applications
+    });
+    let nodes = {
+        nodes.start(1);
+        nodes.wait_up(1).await;
+        nodes
+    };
+    run(&nodes, 1, crate::support::OBJECTS).await;
+
+    let cluster = std::fs::read_to_string(file(&nodes, "cluster.toml")).unwrap();
+    let peer = cluster
+        .lines()
+        .find_map(|line| line.strip_prefix("peer = "))
+        .unwrap()
+        .trim_matches('"');
+    let with = |name| {
+        attempt(
+            &nodes,
+            &format!("dump --all --url https://{peer} --cert {name}.crt --key {name}.key"),
+        )
+    };
+    let (allowed, refused) = (with("QM1"), with("false-node"));
+    assert!(
+        allowed.0 && !refused.0 && refused.1.contains("2035"),
+        "{allowed:?} {refused:?}"
+    );
+
+    let caller = crate::support::Caller::connect(&nodes, 1, Some("app2")).await;
+    assert_eq!(caller.put().await, 0);
+    let session = caller.session().await;
+    cli(&nodes, "cert ca CN=New-CA --dir new");
+    std::fs::copy(
+        file(&nodes, "new/ca.crt"),
+        file(&nodes, "applications-ca.crt"),
+    )
+    .unwrap();
+    session.assert_cut_off().await;
+    assert_eq!(
+        crate::support::Caller::connect(&nodes, 1, Some("app2"))
+            .await
+            .put()
+            .await,
+        2035
+    );
+}
