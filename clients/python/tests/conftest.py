@@ -8,7 +8,7 @@ import tempfile
 from pathlib import Path
 
 import pytest
-from harness import Cluster, Proxy
+from harness import Cluster, DevNode, Proxy
 
 _queue_numbers = itertools.count()
 
@@ -125,3 +125,20 @@ def closed_port():
     with socket.socket() as reserved:
         reserved.bind(("127.0.0.1", 0))
         yield reserved.getsockname()[1]
+
+
+@pytest.fixture(scope="session")
+def dev():
+    with tempfile.TemporaryDirectory() as path, contextlib.closing(DevNode(Path(path))) as node:
+        yield node
+
+
+@pytest.fixture
+def local(dev):
+    with dev.connect() as connection:
+        yield connection
+
+
+@pytest.fixture
+def orders(dev):
+    return dev.define()

@@ -1,6 +1,7 @@
 """Real nodes from `ferrymq init`, and a proxy that loses traffic on demand."""
 
 import contextlib
+import itertools
 import json
 import os
 import re
@@ -8,6 +9,7 @@ import shlex
 import signal
 import socket
 import subprocess
+import sys
 import threading
 import time
 from concurrent.futures import Future
@@ -153,7 +155,8 @@ class Cluster:
     def environment(self, name):
         words = shlex.split((self.directory / f"{name}.env").read_text(), comments=True)
         variables = dict(word.split("=", 1) for word in words if "=" in word)
-        return {"PATH": os.environ["PATH"], "HOME": str(self.directory), **variables}
+        inherited = {name: os.environ.get(name, "") for name in ("PATH", "PYTHONPATH")}
+        return {"HOME": str(self.directory), **inherited, **variables}
 
     def connect(self, name="QM1", **options):
         """Connect as the application, with timeouts that suit an overloaded machine."""
@@ -168,7 +171,8 @@ class Cluster:
 class Proxy:
     """Forwards TCP to a port. Losses apply to the connections that are open at that moment."""
 
-    def __init__(self, port, host="127.0.0.1"):
+    def __init__(self, port, host="127.0.0.1", delay=0):
+        self._delay = delay
         self._listener = socket.create_server((host, 0))
         self.port = self._listener.getsockname()[1]
         self.lost_bytes = 0
@@ -195,6 +199,7 @@ class Proxy:
     def _accept(self, port):
         while True:
             client, _ = self._listener.accept()
+            time.sleep(self._delay)
             try:
                 server = socket.create_connection(("127.0.0.1", port))
             except OSError:
@@ -214,3 +219,49 @@ class Proxy:
                     sink.sendall(data)
         if source not in self._muted:
             sink.shutdown(socket.SHUT_RDWR)
+
+
+class DevNode:
+    """`ferrymq dev`: one queue manager without TLS."""
+
+    def __init__(self, directory):
+        self.environment = {"PATH": os.environ["PATH"], "HOME": str(directory)}
+        self.environment["PYTHONPATH"] = os.environ.get("PYTHONPATH", "")
+        command = [BINARY, "dev", "--dir", directory / "data", "--port", "0"]
+        log = directory / "log"
+        with log.open("w") as output:
+            self.process = subprocess.Popen(
+                command, env=self.environment, stdout=output, stderr=output
+            )
+        self.port = int(wait_until(lambda: re.search(r"listens on \S+:(\d+)", log.read_text()))[1])
+        self.url = self.environment["FERRYMQ_URL"] = f"http://127.0.0.1:{self.port}"
+        self.options = {"url": self.url, "connect_timeout": PATIENCE, "heartbeat_timeout": PATIENCE}
+        self._names = (f"TEST.Q{number}" for number in itertools.count())
+
+    def close(self):
+        self.process.kill()
+        self.process.wait()
+
+    frozen = Node.frozen
+
+    def mqsc(self, command):
+        arguments = [BINARY, "mqsc", "-e", command]
+        return subprocess.check_output(arguments, env=self.environment, text=True)
+
+    def define(self, attributes=""):
+        name = next(self._names)
+        self.mqsc(f"DEFINE QLOCAL({name}) DEFPSIST(YES) {attributes}")
+        return name
+
+    def connect(self, **options):
+        return ferrymq.connect(**(self.options | options))
+
+    def python(self, script, *arguments):
+        """Run a program that connects to this node, and return its output."""
+        command = [sys.executable, "-c", script, *arguments]
+        return subprocess.check_output(command, env=self.environment, text=True, timeout=150)
+
+
+def contents(connection, queue):
+    """The text and backout count of each message that a get could take."""
+    return [(message.text, message.backout_count) for message in connection.browse(queue)]

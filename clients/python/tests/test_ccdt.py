@@ -47,7 +47,7 @@ def test_the_error_names_each_address_and_cause(cluster, qm1, table, closed_port
 @pytest.mark.parametrize("scheme", ["http", "https"])
 def test_a_server_that_never_answers_is_given_up(cluster, silent_port, scheme):
     with fails(2538, f"{silent_port}: no answer"):
-        cluster.connect(url=f"{scheme}://127.0.0.1:{silent_port}", heartbeat_timeout=0.2)
+        cluster.connect(url=f"{scheme}://127.0.0.1:{silent_port}", connect_timeout=0.5)
 
 
 def test_environment_precedence(cluster, qm1, qm2, table, monkeypatch):
@@ -142,3 +142,63 @@ def test_a_url_that_hangs_fails_without_showing_its_secrets(silent_port, monkeyp
     with fails(2600, f"{silent_port}/ccdt.json.*timed out") as caught:
         ferrymq.connect(ccdt=f"http://me:secret@127.0.0.1:{silent_port}/ccdt.json?key=secret")
     assert "secret" not in str(caught.value)
+
+
+def test_an_unknown_key_is_only_a_warning(cluster, qm1, table, caplog):
+    ccdt = table(entry(qm1.port) | {"connectionManagement": {"heartInterval": 300}})
+    assert reached(cluster, ccdt) == "QM1"
+    assert "heartInterval: ignored: unknown key; expected heartbeatInterval" in caplog.text
+
+
+def test_a_near_miss_of_a_security_key_makes_only_its_entry_unusable(cluster, qm1, qm2, table):
+    misses = [
+        entry(qm1.port, certificatePeerNme="CN=QM2"),
+        entry(qm1.port, cipherSpec="ANY_TLS13"),
+        entry(qm1.port, SSLPEER="CN=QM2"),
+        entry(qm1.port) | {"certificatePeerName": "CN=QM2"},
+        entry(qm1.port) | {"transmisionSecurity": {}},
+        entry(qm1.port) | {"exits": {"sent": [{"name": "encrypt"}]}},
+    ]
+    assert reached(cluster, table(*misses, entry(qm2.port))) == "QM2"
+    with fails(2278, "certificatePeerNme: unknown key; expected certificatePeerName"):
+        reached(cluster, table(misses[0]))
+
+
+def test_a_file_url_may_be_relative(cluster, qm1, table, monkeypatch):
+    monkeypatch.chdir(table(entry(qm1.port)).parent)
+    assert reached(cluster, "file:my%20ccdt.json") == "QM1"
+    assert reached(cluster, "file://my%20ccdt.json") == "QM1"
+
+
+def test_a_url_is_fetched_through_the_proxy_unless_it_is_excepted(cluster, qm1, monkeypatch):
+    requests = []
+
+    class Handler(http.server.BaseHTTPRequestHandler):
+        """Plays the proxy, and the server behind it."""
+
+        def do_CONNECT(self):
+            requests.append((self.path, self.headers["Proxy-Authorization"]))
+            self.send_response(200)
+            self.end_headers()
+            self.close_connection = False
+
+        def do_GET(self):
+            self.send_response(200)
+            self.end_headers()
+            self.wfile.write(json.dumps({"channel": [entry(qm1.port)]}).encode())
+
+    for name in list(os.environ):
+        if name.lower().endswith("_proxy"):
+            monkeypatch.delenv(name)
+    monkeypatch.setattr(download, "TIMEOUT_SECONDS", PATIENCE)
+    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler) as server:
+        # This spelling reaches the same server, but does not count as loopback.
+        host = f"127.1:{server.server_port}"
+        background(server.serve_forever, 0.01)
+        monkeypatch.setenv("http_proxy", f"http://me:pw@127.0.0.1:{server.server_port}")
+        assert reached(cluster, f"http://{host}/proxied") == "QM1"
+        assert reached(cluster, f"http://127.0.0.1:{server.server_port}/loopback") == "QM1"
+        monkeypatch.setenv("no_proxy", "other,127.*")
+        assert reached(cluster, f"http://{host}/excepted") == "QM1"
+        server.shutdown()
+    assert requests == [(host, "Basic bWU6cHc=")]

@@ -1,11 +1,17 @@
 """docs/applications.md shows the example files, and they work on a cluster from `ferrymq init`."""
 
+import contextlib
+import http.client
 import re
+import signal
+import socket
 import subprocess
 import sys
 
 import pytest
-from harness import PATIENCE, ROOT, wait_until
+from harness import PATIENCE, ROOT, contents, fails, wait_until
+
+from ferrymq import Message
 
 
 @pytest.fixture
@@ -43,3 +49,77 @@ def test_grpcurl_examples(run, qm1):
     assert run("request_reply.sh") == "ANY NEWS?\n"
     assert run("consume.sh") == "order 1001\n"
     assert qm1.status("ORDERS", "CURDEPTH") == "0"
+
+
+EXAMPLES = ROOT / "clients/python/examples"
+
+
+@pytest.fixture
+def start(dev):
+    """Starts Python in the examples' folder, with an empty ORDERS."""
+    dev.mqsc("DEFINE QLOCAL(ORDERS) REPLACE DEFPSIST(YES)")
+    dev.mqsc("CLEAR QLOCAL(ORDERS)")
+    with contextlib.ExitStack() as programs:
+
+        def start_python(*arguments, **options):
+            options |= {"cwd": EXAMPLES, "env": dev.environment, "stdout": subprocess.PIPE}
+            program = subprocess.Popen([sys.executable, *arguments], text=True, **options)
+            programs.enter_context(program)
+            programs.callback(program.terminate)
+            return program
+
+        yield start_python
+
+
+def test_the_readme_shows_the_example_files():
+    page = (EXAMPLES.parent / "README.md").read_text()
+    listings = re.findall(r"\]\(examples/(\S+)\):\n\n```python\n(.*?)```\n", page, re.DOTALL)
+    assert len(listings) == 2
+    for name, code in listings:
+        assert code in (EXAMPLES / name).read_text(), name
+
+
+def test_the_server_survives_a_requester_that_has_gone(start, local):
+    with local.requester() as requester, fails(2033):
+        query = Message("anyone?", properties={"kind": "query"}, expiry=3600)
+        requester.request("ORDERS", query, timeout=0)
+    wait_until(lambda: contents(local, "ORDERS"))
+    assert start("request_reply.py").stdout.read().splitlines()[-1:] == ["ANY NEWS?"]
+    assert contents(local, "ORDERS") == []
+
+
+def test_the_worker_stops_on_sigterm(start, local):
+    texts = [str(number) for number in range(50)]
+    for text in texts:
+        local.put("ORDERS", text)
+    worker = start("worker.py")
+    printed = worker.stdout.readline().split()
+    worker.terminate()
+    printed += worker.stdout.read().split()
+    assert worker.wait() == 0
+    assert [(text, 0) for text in printed] + contents(local, "ORDERS") == [(t, 0) for t in texts]
+
+
+def test_the_thread_pool_handles_each_message_once(start, local):
+    for number in range(20):
+        local.put("ORDERS", str(number))
+    assert sorted(map(int, start("thread_pool.py").stdout.read().split())) == list(range(20))
+    assert contents(local, "ORDERS") == []
+
+
+@pytest.mark.parametrize(
+    "command",
+    ["uvicorn --fd {} fastapi_app:app", "gunicorn --preload -w 2 -b fd://{} gunicorn_app:app"],
+)
+def test_a_web_server_puts_orders_and_stops_on_sigterm(start, local, command):
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        descriptor = listener.fileno()
+        server = start("-m", *command.format(descriptor).split(), pass_fds=[descriptor])
+        client = http.client.HTTPConnection(*listener.getsockname(), timeout=PATIENCE)
+    with contextlib.closing(client):
+        client.request("POST", "/orders", b"order 7")
+        response = client.getresponse()
+        assert response.status == 200
+        assert local.get("ORDERS").message_id.hex().encode() in response.read()
+    server.terminate()
+    assert server.wait(PATIENCE) in (0, -signal.SIGTERM)

@@ -229,3 +229,21 @@ def test_concurrent_requests_across_a_channel_get_their_own_replies(
         assert [reply.result(PATIENCE).text for reply in replies] == ["A", "B", "C"]
         with fails(2033, "no reply"):
             requester.request(queue, "anyone?", timeout=0.1)
+
+
+EBCDIC = [37, 273, 277, 280, 284, 297, 500, 1047, 1140, 1141, 1142, 1144, 1145, 1147, 1148]
+SAMPLES = {ccsid: bytes(range(0x40, 0xBC)) + bytes(range(0xBD, 0xFF)) for ccsid in EBCDIC}
+SAMPLES |= dict.fromkeys([813, 878, 912, 913, 914, 915, 916, 921, 1089, 1168], b"a\xe4\xe7")
+SAMPLES |= dict.fromkeys([*range(5346, 5355), 950, 954, 970, 1363, 1386, 1392, 5488], b"a\xc4\xe1")
+SAMPLES |= {943: b"a\x93\xfa"}
+
+
+def test_text_agrees_with_the_queue_managers_conversion(local, orders):
+    for ccsid, data in SAMPLES.items():
+        local.put(orders, Message(data, ccsid=ccsid, format="MQSTR", persistent=False))
+    texts = [message.text for message in local.browse(orders)]
+    converted = list(local.browse(orders, convert=True))
+    assert [(m.ccsid, m.data.decode()) for m in converted] == [(1208, text) for text in texts]
+    assert local.get(orders, convert=True).ccsid == 1208
+    with local.consume(orders, prefetch=2, convert=True) as consumer:
+        assert next(consumer).message.ccsid == 1208

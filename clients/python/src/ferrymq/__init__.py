@@ -1,5 +1,6 @@
-"""Client for FerryMQ queue managers. Start with `connect`."""
+"""Client for FerryMQ queue managers. Start with `connect`, or `ferrymq.aio.connect` for asyncio."""
 
+from ._job import time_limit
 from .connection import Connection, connect
 from .consumer import Consumer, Delivery, Subscription
 from .errors import (
@@ -10,6 +11,7 @@ from .errors import (
     InDoubtError,
     MQError,
     Reason,
+    TimeLimitError,
 )
 from .message import Message, MessageType
 from .queue import Queue
@@ -33,6 +35,8 @@ __all__ = [
     "Reason",
     "Requester",
     "Subscription",
+    "TimeLimitError",
     "Transaction",
     "connect",
+    "time_limit",
 ]

@@ -2,29 +2,116 @@
 
 from __future__ import annotations
 
-from ._link import Handle, Link
+import contextlib
+from abc import ABC, abstractmethod
+from typing import Generic, TypeVar
+
+from ._link import STALE_SESSION_SECONDS, Link
+from ._retry import Backoff
 from ._session import Session
-from .errors import MQError, Reason
+from ._tasks import Future, Scope, Task, wait
+from .errors import ConnectionLostError, MQError, Reason
+from .message import Message, PropertyValue, from_wire, oneof_value
 from .v1 import messaging_pb2 as pb
+
+_State = TypeVar("_State")
 
 _MQQDT_PERMANENT_DYNAMIC = 2
 _MQQDT_TEMPORARY_DYNAMIC = 3
+_IN_USE = (Reason.OBJECT_IN_USE, Reason.OBJECT_ALREADY_EXISTS, Reason.SUBSCRIPTION_IN_USE)
 
 
-def close_handle(
+def _closed_error() -> MQError:
+    return MQError(Reason.HOBJ_ERROR, "the handle is closed")
+
+
+async def _close_handle(
     session: Session, handle: int, option: pb.CloseOption = pb.CLOSE_OPTION_UNSPECIFIED
 ) -> None:
-    session.call(pb.SessionCall(close=pb.CloseCall(handle=handle, option=option)))
+    await session.call(pb.SessionCall(close=pb.CloseCall(handle=handle, option=option)))
+
+
+class Handle(ABC, Generic[_State]):
+    """An object at the queue manager that is opened again on each new session."""
+
+    pins_queue_manager = False
+
+    def __init__(self, link: Link) -> None:
+        self.link = link
+        self.calls = Scope()
+        # The open is a task of its own, so that an interrupted caller cannot leak the handle.
+        self._opening: tuple[Session, Task[_State]] | None = None
+        self._closing: Future[None] | None = None
+
+    async def open(self) -> None:
+        try:
+            await self.link.settle()
+            await self.link.run(self.restore)
+            self.link.check_open()
+        except BaseException:
+            self.close()
+            raise
+        self.link.register(self)
+
+    async def restore(self, session: Session) -> _State:
+        if self._closing:
+            raise _closed_error()
+        if session.failure:
+            raise ConnectionLostError(session.failure.reason, session.failure.text)
+        if not self._opening or self._opening[0] is not session or self._opening[1].error:
+            self._opening = session, self.link.host.spawn(self._open(session))
+        task = self._opening[1]
+        await wait(task)
+        return task.result()
+
+    async def on(self, session: Session) -> _State:
+        """Return the state on `session`, waiting for the old session to release the object."""
+        backoff = None
+        while True:
+            try:
+                return await self.restore(session)
+            except MQError as error:
+                backoff = backoff or Backoff(STALE_SESSION_SECONDS)
+                if error.reason not in _IN_USE or not await backoff.pause():
+                    raise
+
+    @abstractmethod
+    async def number(self, session: Session) -> int:
+        """The handle number of the queue on `session`."""
+
+    def give_back(self) -> None:
+        """A handle holds no messages."""
+
+    def close(self) -> Future[None]:
+        if not self._closing:
+            self.link.unregister(self)
+            self.calls.stop(_closed_error)
+            self._closing = self.link.clean_up(self._close())
+        return self._closing
+
+    async def _close(self) -> None:
+        if self._opening:
+            session, task = self._opening
+            await wait(task)
+            with contextlib.suppress(ConnectionLostError):
+                if not task.error:
+                    await self._release(session, task.result())
+
+    @abstractmethod
+    async def _open(self, session: Session) -> _State: ...
+
+    @abstractmethod
+    async def _release(self, session: Session, state: _State) -> None: ...
 
 
 class QueueHandle(Handle[pb.OpenAnswer]):
     """An open queue. A dynamic queue keeps its name when it is restored."""
 
     def __init__(self, link: Link, call: pb.OpenCall, *, delete_dynamic: bool = False) -> None:
+        super().__init__(link)
         self._call = call
         self._delete_dynamic = delete_dynamic
         self._definition_type = 0
-        super().__init__(link)
 
     @property
     def name(self) -> str:
@@ -34,58 +121,110 @@ class QueueHandle(Handle[pb.OpenAnswer]):
     def is_temporary(self) -> bool:
         return self._definition_type == _MQQDT_TEMPORARY_DYNAMIC
 
-    def _open(self, session: Session) -> pb.OpenAnswer:
-        call = pb.SessionCall(open=self._call)
+    async def number(self, session: Session) -> int:
+        return (await self.on(session)).handle
+
+    async def inquire(self, names: tuple[str, ...]) -> dict[str, PropertyValue]:
+        async def ask(session: Session) -> pb.SessionAnswer:
+            call = pb.InquireCall(handle=await self.number(session), names=names)
+            return await session.call(pb.SessionCall(inquire=call))
+
+        answer = await self.link.run(ask)
+        return {item.name: oneof_value(item) for item in answer.inquire.attributes}
+
+    async def _open(self, session: Session) -> pb.OpenAnswer:
         try:
-            opened = session.call(call).open
+            opened = (await session.call(pb.SessionCall(open=self._call))).open
         except MQError as error:
             survived = self._definition_type == _MQQDT_PERMANENT_DYNAMIC
             if error.reason != Reason.OBJECT_ALREADY_EXISTS or not survived:
                 raise
+            call = pb.SessionCall(open=self._call)
             call.open.queue = self.name
-            return session.call(call).open
+            return (await session.call(call)).open
         if self._call.dynamic_queue:
             inquire = pb.InquireCall(handle=opened.handle, names=["DefinitionType"])
-            for attribute in session.call(pb.SessionCall(inquire=inquire)).inquire.attributes:
+            answer = await session.call(pb.SessionCall(inquire=inquire))
+            for attribute in answer.inquire.attributes:
                 self._definition_type = attribute.integer
             is_dynamic = self._definition_type >= _MQQDT_PERMANENT_DYNAMIC
             if not is_dynamic or opened.resolved_queue == self._call.queue:
-                close_handle(session, opened.handle)
+                await _close_handle(session, opened.handle)
                 raise MQError(Reason.OPTIONS_ERROR, "not a model queue", self._call.queue)
             self._call.dynamic_queue = opened.resolved_queue
         return opened
 
-    def _release(self) -> None:
+    async def _release(self, session: Session, state: pb.OpenAnswer) -> None:
         if self._delete_dynamic and self._definition_type == _MQQDT_PERMANENT_DYNAMIC:
-            close_handle(self._session, self._state.handle, pb.CLOSE_OPTION_DELETE_PURGE)
+            await _close_handle(session, state.handle, pb.CLOSE_OPTION_DELETE_PURGE)
         else:
-            close_handle(self._session, self._state.handle)
+            await _close_handle(session, state.handle)
+
+
+class Cursor(QueueHandle):
+    """A queue that is open for browse. Its position does not survive a reconnect."""
+
+    def __init__(self, link: Link, queue: str, selector: str, convert: bool) -> None:
+        super().__init__(link, pb.OpenCall(queue=queue, browse=True, selector=selector))
+        self._convert = pb.Conversion() if convert else None
+
+    async def next(self) -> Message | None:
+        if not self._opening:
+            await self.open()
+            self.link.unregister(self)
+        assert self._opening, "set by open"
+        session, opened = self._opening
+        browse = pb.BrowseCall(
+            handle=opened.result().handle,
+            step=pb.BROWSE_STEP_NEXT,
+            properties=pb.PROPERTY_OPTION_IN_DESCRIPTOR,
+            convert=self._convert,
+        )
+        answer = (await session.call(pb.SessionCall(browse=browse))).get
+        return received(self.link, answer) if answer.HasField("message") else None
 
 
 class SubscriptionHandle(Handle[pb.SubscribeAnswer]):
     """A subscription with a managed queue."""
 
     def __init__(self, link: Link, call: pb.SubscribeCall) -> None:
+        super().__init__(link)
         self._call = call
-        self._removed = False
         # Its publications wait at one queue manager: moving on would abandon them.
         self.pins_queue_manager = call.durable
-        super().__init__(link)
 
-    def remove(self) -> None:
-        def remove_on(session: Session) -> None:
-            state = self.on(session)
-            close_handle(session, state.queue_handle)
-            close_handle(session, state.handle, pb.CLOSE_OPTION_REMOVE_SUBSCRIPTION)
+    async def number(self, session: Session) -> int:
+        return (await self.on(session)).queue_handle
 
-        self._link.run(remove_on)
-        self._removed = True
+    async def remove(self) -> None:
+        async def remove_on(session: Session) -> None:
+            state = await self.on(session)
+            # Both at once, so that an interruption cannot separate them.
+            closed = session.submit(pb.SessionCall(close=pb.CloseCall(handle=state.queue_handle)))
+            option = pb.CLOSE_OPTION_REMOVE_SUBSCRIPTION
+            await _close_handle(session, state.handle, option)
+            await session.result(closed)
+
+        await self.link.settle()
+        await self.link.run(remove_on)
+        self._opening = None
         self.close()
 
-    def _open(self, session: Session) -> pb.SubscribeAnswer:
-        return session.call(pb.SessionCall(subscribe=self._call)).subscribe
+    async def _open(self, session: Session) -> pb.SubscribeAnswer:
+        return (await session.call(pb.SessionCall(subscribe=self._call))).subscribe
 
-    def _release(self) -> None:
-        if not self._removed:
-            close_handle(self._session, self._state.queue_handle)
-            close_handle(self._session, self._state.handle)
+    async def _release(self, session: Session, state: pb.SubscribeAnswer) -> None:
+        # An interrupted `remove` has closed the handles already.
+        for handle in (state.queue_handle, state.handle):
+            try:
+                await _close_handle(session, handle)
+            except MQError as error:
+                if error.reason != Reason.HOBJ_ERROR:
+                    raise
+
+
+def received(link: Link, answer: pb.GetResponse | pb.Delivery) -> Message:
+    if answer.reason:
+        message_id = answer.message.descriptor.message_id.hex()
+        link.warn("message %s was received with warning %d", message_id, answer.reason)
+    return from_wire(answer.message)

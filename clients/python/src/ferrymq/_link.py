@@ -1,134 +1,223 @@
-"""Reconnection: replaces a lost session, restores its handles and resolves lost answers."""
+"""The life of a connection: connecting, replacing a lost session, and closing."""
 
 from __future__ import annotations
 
 import contextlib
+import copy
 import logging
-import threading
+import os
 import time
-from abc import ABC, abstractmethod
 from collections.abc import Callable
-from typing import Generic, TypeVar
+from typing import Any, Protocol
 
-from ._connector import Connector
+from ._connector import Connector, locate, reconnect_mode
 from ._endpoint import Reconnect
-from ._retry import Backoff, Deadline, is_transient
-from ._session import Session
+from ._outcome import Inquiry
+from ._retry import Backoff, Deadline, is_transient, uptime
+from ._session import NotSentError, Session
 from ._settings import Settings
-from ._transport import Transport
+from ._tasks import Future, Host, Interrupted, Scope, T, Task, Work, wait
+from ._wire import check_usable
 from .ccdt.selection import required_name
-from .errors import ConnectError, ConnectionLostError, InDoubtError, MQError, Reason
+from .errors import ConnectError, ConnectionLostError, MQError, Reason, TimeLimitError
 from .v1 import messaging_pb2 as pb
 
-_T = TypeVar("_T")
-_State = TypeVar("_State", covariant=True)
-_log = logging.getLogger("ferrymq")
-
+STALE_SESSION_SECONDS = 60.0
+"""A node drops a silent client after 40 s. Until then the old session holds its objects."""
 _FAILOVER_IN_DOUBT_SECONDS = 0.5
 _PINNED_IN_DOUBT_SECONDS = 20.0
-_STALE_SESSION_SECONDS = 60.0
-"""A node drops a silent client after 40 s. Until then the old session holds its objects."""
-_IN_USE = (Reason.OBJECT_IN_USE, Reason.OBJECT_ALREADY_EXISTS, Reason.SUBSCRIPTION_IN_USE)
+_CLOSE_SECONDS = 5.0
+_STABLE_SECONDS = 1.0
+_HURRIED_PAUSE_SECONDS = 0.5
+_STOPPED_BY_OPERATOR = (Reason.CONNECTION_QUIESCING, Reason.CONNECTION_STOPPING)
+
+_log = logging.getLogger("ferrymq")
+
+
+class Resource(Protocol):
+    """Something that a connection restores after a reconnect, and closes with itself."""
+
+    @property
+    def pins_queue_manager(self) -> bool: ...
+
+    async def restore(self, session: Session) -> object: ...
+
+    def give_back(self) -> None:
+        """Return the messages that it holds and the application has not received."""
+
+    def close(self) -> Future[None]: ...
+
+
+def _closed_error() -> MQError:
+    return MQError(Reason.HCONN_ERROR, "the connection is closed")
 
 
 class Link:
-    """The current session of a connection. The first caller to find it lost reconnects."""
+    """The current session of a connection. One task reconnects, and all calls wait for it."""
 
-    def __init__(self, settings: Settings, connector: Connector) -> None:
-        self.settings = settings
-        self._connector = connector
-        self._lock = threading.RLock()  # A signal handler may call close.
-        self._closed = threading.Event()
-        self._handles: list[Handle[object]] = []
-        self._session = Session(connector.connect(Deadline(None)), settings.call_timeout)
+    def __init__(self, host: Host, arguments: dict[str, Any]) -> None:
+        """`arguments` are those of `connect`."""
+        check_usable()
+        self.host = host
+        self.settings = settings = Settings.of(arguments)
+        url, ccdt = arguments["url"] or "", os.fspath(arguments["ccdt"] or "")
+        definitions = locate(url, ccdt, arguments["channel"], settings.tls)
+        self.calls = Scope()
+        self.closed = False
+        self._connector = Connector(host, settings, definitions)
+        self._pid = os.getpid()
+        self._resources: dict[Resource, None] = {}
+        self._cleanups = Scope()
+        self._closing: Task[None] | None = None
+        self._session: Session | None = None
+        self._connected_at = 0.0
+        self._recovery: Task[None] | None = None
+        self._recover_until = Deadline(0)
+        self._pauses = Backoff(None)
+        self._hurry: Future[None] = Future()
+        self._last_attempt: ConnectError | None = None
+
+    @property
+    def inherited(self) -> bool:
+        """Whether this is the copy in a forked child, which must do nothing."""
+        return os.getpid() != self._pid
 
     @property
     def identity(self) -> pb.HandshakeResponse:
-        return self._session.transport.identity
+        return self._current.transport.identity
 
     @property
-    def closed(self) -> bool:
-        return self._closed.is_set()
+    def _current(self) -> Session:
+        assert self._session, "set by open"
+        return self._session
 
-    def run(self, operation: Callable[[Session], _T]) -> _T:
-        """Run an operation that is safe to repeat, again on a new session if this one is lost."""
+    async def open(self) -> None:
+        """Make the first connection."""
+        backoff = Backoff(self.settings.retry_timeout)
+        try:
+            while self._session is None:
+                try:
+                    transport = await self._connector.connect(Deadline(None))
+                    self._adopt(Session(self.host, transport, self.settings.call_timeout))
+                except ConnectError as error:
+                    if not is_transient(error) or not await backoff.pause():
+                        raise
+        except BaseException:
+            self.close()
+            raise
+
+    async def run(self, operation: Callable[[Session], Work[T]], *, cleanup: bool = False) -> T:
+        """Run an operation that is safe to repeat, again on a new session if this one is lost.
+
+        A `cleanup` may use the session while the connection closes.
+        """
         backoff = None
         while True:
-            session = self._current()
+            session = self._current
+            if session.failure or (self.closed and not cleanup):
+                session = await self._reconnected()
             start = time.monotonic()
             try:
-                return operation(session)
+                return await operation(session)
             except ConnectionLostError as error:
-                if backoff is None or time.monotonic() - start > _STALE_SESSION_SECONDS:
-                    backoff = self.backoff(self.settings.reconnect_timeout)
-                elif not is_transient(error) or not backoff.pause():
-                    self._check_open()
+                if backoff is None or time.monotonic() - start > STALE_SESSION_SECONDS:
+                    backoff = Backoff(self.settings.reconnect_timeout)
+                elif not is_transient(error) or not await backoff.pause():
+                    self.check_open()
                     raise
 
-    def backoff(self, seconds: float) -> Backoff:
-        return Backoff(seconds, self._closed)
+    async def make_final(
+        self, session: Session, call: pb.SessionCall, unit_id: bytes, *, persistent: bool = True
+    ) -> pb.PutResponse:
+        """Send a put or commit. `ConnectionLostError` means that it will never take effect."""
+        inquiry = Inquiry(self._connector, session.transport, unit_id, uptime(), persistent)
+        try:
+            return (await session.call(call)).put
+        except NotSentError:
+            raise
+        except Interrupted as interruption:
+            raise inquiry.unanswered() from interruption.error
+        except ConnectionLostError:
+            outcome = await inquiry.resolve(self.host, self._in_doubt_timeout())
+            if outcome.state != pb.UNIT_OF_WORK_STATE_COMMITTED:
+                raise
+            return pb.PutResponse(message_id=outcome.message_id)
 
-    def register(self, handle: Handle[object]) -> None:
-        self._handles.append(handle)
+    def check_open(self) -> None:
+        if self.closed:
+            raise _closed_error()
 
-    def unregister(self, handle: Handle[object]) -> None:
-        self._handles.remove(handle)
+    def register(self, resource: Resource) -> None:
+        self._resources[resource] = None
 
-    def resolve(
-        self,
-        lost: Transport,
-        unit_id: bytes,
-        sent_at: float,
-        backoff: Backoff | None = None,
-        *,
-        persistent: bool = True,
-    ) -> pb.ResolveUnitOfWorkResponse:
-        """Return the final outcome of work whose answer was lost, or raise `InDoubtError`."""
-        backoff = backoff or self.backoff(self._in_doubt_timeout())
-        cause = None
-        while True:
-            try:
-                outcome = self._ask_outcome(lost, unit_id, sent_at, backoff)
-            except MQError as error:
-                if is_transient(error) and backoff.pause():
-                    continue
-                cause, advice = error, "cannot be asked; call resolve() when it is back"
-            else:
-                # A restart forgets non-persistent work, which then reads as backed out.
-                backed_out = persistent and outcome.state == pb.UNIT_OF_WORK_STATE_BACKED_OUT
-                if backed_out or outcome.state == pb.UNIT_OF_WORK_STATE_COMMITTED:
-                    return outcome
-                advice = "has no record of it; check at the receiver before repeating it"
-            break
+    def unregister(self, resource: Resource) -> None:
+        self._resources.pop(resource, None)
 
-        def ask_again(timeout: float) -> bool:
-            # This must work after the exception has closed the connection's `with` block.
-            outcome = self.resolve(
-                lost, unit_id, sent_at, Backoff(timeout, threading.Event()), persistent=persistent
-            )
-            return outcome.state == pb.UNIT_OF_WORK_STATE_COMMITTED
+    def warn(self, text: str, *arguments: object) -> None:
+        self.host.notify(_log.warning, text, *arguments)
 
-        name = lost.identity.queue_manager
-        text = f"unit of work {unit_id.hex()} is in doubt: the answer was lost, and {name} {advice}"
-        raise InDoubtError(text, name, unit_id, ask_again) from cause
+    def clean_up(self, work: Work[T]) -> Task[T]:
+        """Run work that outlives its caller. Closing the connection waits for it."""
+        task = self.host.spawn(work)
+        self._cleanups.add(task)
+        return task
 
-    def close(self) -> None:
-        self._closed.set()
-        with self._lock:
-            try:
-                for handle in self._handles[::-1]:
-                    handle.close()
-            finally:
-                self._session.close()
+    async def settle(self) -> None:
+        """Wait for the running cleanups, so that a get finds the messages that they return."""
+        if running := self._cleanups.running():
+            await _wait_for_all(running, Deadline(_CLOSE_SECONDS))
 
-    def _check_open(self) -> None:
-        if self._closed.is_set():
-            raise MQError(Reason.HCONN_ERROR, "the connection is closed")
+    async def give_back(self) -> None:
+        """Return every message that the application has not seen: the program is ending."""
+        if self._session is None:
+            return
+        for unit in list(self._session.units.values()):
+            if unit.unseen and not unit.is_waiting:
+                unit.discard()
+        deadline = Deadline(_CLOSE_SECONDS)
+        while deadline.remaining():
+            for resource in list(self._resources):
+                resource.give_back()
+            if not self._cleanups.running():
+                break
+            await _wait_for_all(self._cleanups.running(), deadline)
+        with contextlib.suppress(MQError):
+            # Any answer shows that the node has read the calls before it.
+            barrier = self._session.submit(pb.SessionCall(unlock=pb.UnlockCall()))
+            await wait(barrier, timeout=deadline.remaining())
+
+    def close(self, *, failed: bool = False) -> Future[None]:
+        """Begin to close. If the application `failed`, the messages that it has seen count."""
+        if not self._closing:
+            self.closed = True
+            self._closing = self.host.spawn(self._shut_down(failed))
+            self._closing.on_done(self.host.stop)
+        return self._closing
+
+    async def _shut_down(self, failed: bool) -> None:
+        deadline = Deadline(_CLOSE_SECONDS)
+        if self._recovery:
+            self._recovery.cancel(_closed_error())
+        self.calls.stop(_closed_error)
+        if session := self._session:
+            for unit in list(session.units.values()):
+                if unit.unseen or not failed:
+                    unit.discard()
+                elif unit.is_open:
+                    unit.discard(cause="the application failed and closed its connection")
+            for resource in list(self._resources)[::-1]:
+                resource.close()
+            while deadline.remaining() and (
+                busy := self.calls.running() + self._cleanups.running()
+            ):
+                await _wait_for_all(busy, deadline)
+            await session.close(deadline.remaining())
+        self.calls.cancel(_closed_error)
+        self._cleanups.cancel(_closed_error)
 
     def _mode(self) -> Reconnect:
-        default = self._session.transport.channel.reconnect
-        mode = default if default == "disabled" else self.settings.reconnect or default
-        pinned = any(handle.pins_queue_manager for handle in self._handles[:])
+        mode = reconnect_mode(self.settings, self._current.transport.channel)
+        pinned = any(resource.pins_queue_manager for resource in self._resources)
         return "queue_manager" if mode == "yes" and pinned else mode
 
     def _in_doubt_timeout(self) -> float:
@@ -136,101 +225,111 @@ class Link:
             return self.settings.in_doubt_timeout
         # Waiting is free for a connection that has nowhere else to go.
         mode, named = self._mode(), required_name(self.settings.queue_manager)
-        stays = named or self._session.transport.is_replicated
+        stays = named or self._current.transport.is_replicated
         pinned = mode == "queue_manager" or (mode == "yes" and stays)
         return _PINNED_IN_DOUBT_SECONDS if pinned else _FAILOVER_IN_DOUBT_SECONDS
 
-    def _current(self) -> Session:
-        with self._lock:
-            self._check_open()
-            if failure := self._session.failure:
-                if self._mode() in ("no", "disabled"):
-                    raise ConnectionLostError(failure.reason, f"{failure.text}; reconnect is off")
-                _log.warning("lost %s, reconnecting: %s", self.identity.queue_manager, failure)
-                self._session = Session(self._reconnect(), self.settings.call_timeout)
-                _log.info("reconnected to %s", self.identity.queue_manager)
-                for handle in self._handles[:]:
-                    # A handle that cannot be restored now reports why when it is next used.
-                    with contextlib.suppress(MQError):
-                        handle.restore(self._session)
-            return self._session
+    def _adopt(self, session: Session) -> None:
+        self._session, self._connected_at = session, time.monotonic()
+        self._last_attempt = None
+        session.ended.on_done(lambda: self.host.soon(lambda: self._lost(session)))
 
-    def _reconnect(self) -> Transport:
-        backoff = self.backoff(self.settings.reconnect_timeout)
-        while True:
+    def _refusal(self, failure: MQError) -> ConnectionLostError | None:
+        """The error for all further calls, if there is to be no reconnect."""
+        if failure.reason in _STOPPED_BY_OPERATOR:
+            return ConnectionLostError(failure.reason, failure.text)
+        if self._mode() in ("no", "disabled"):
+            return ConnectionLostError(failure.reason, f"{failure.text}; reconnect is off")
+        return None
+
+    def _lost(self, session: Session) -> None:
+        failure = session.failure
+        if self.closed or not failure:
+            return
+        refusal, name = self._refusal(failure), session.transport.identity.queue_manager
+        self.warn("lost %s: %s" if refusal else "lost %s, reconnecting: %s", name, failure)
+        if self.settings.on_disconnect:
+            self.host.notify(self.settings.on_disconnect, copy.copy(failure))
+        if not refusal and is_transient(failure) and session is self._session:
+            self._recover()
+
+    async def _reconnected(self) -> Session:
+        """Wait for a session, for up to `reconnect_timeout` from now."""
+        deadline = Deadline(self.settings.reconnect_timeout)
+        self.check_open()
+        while failure := self._current.failure:
+            if refusal := self._refusal(failure):
+                raise refusal
+            if not deadline.remaining():
+                text = self._unreachable(f"within {self.settings.reconnect_timeout:g} s")
+                attempts = self._last_attempt.attempts if self._last_attempt else ()
+                raise ConnectError(Reason.RECONNECT_TIMED_OUT, text, attempts)
+            recovery = self._recover()
+            self._hurry.set(None)
             try:
-                same = self._mode() == "queue_manager"
-                return self._connector.connect(backoff, self._session.transport, same=same)
+                await wait(recovery, timeout=deadline.remaining(), stoppable=True)
+            except Interrupted as interruption:
+                if isinstance(interruption.error, TimeLimitError):
+                    text = self._unreachable("within the time limit")
+                    interruption.error = TimeLimitError(Reason.RECONNECT_TIMED_OUT, text)
+                raise
+            self.check_open()
+            if error := recovery.error:
+                raise copy.copy(error) if isinstance(error, MQError) else error
+        return self._current
+
+    def _unreachable(self, when: str) -> str:
+        lost = f"{self.identity.queue_manager} at {self._current.transport.address}"
+        return f"lost {lost}, and cannot connect again {when}; nothing was sent"
+
+    def _recover(self) -> Task[None]:
+        self._recover_until = Deadline(self.settings.reconnect_timeout)
+        if not self._recovery or self._recovery.done:
+            self._recovery = self.host.spawn(self._reconnect())
+        return self._recovery
+
+    async def _reconnect(self) -> None:
+        """Try until `reconnect_timeout` after the latest call. Raises a permanent refusal."""
+        if time.monotonic() - self._connected_at > _STABLE_SECONDS:
+            self._pauses = Backoff(None)
+        else:
+            await self._pause()
+        while self._recover_until.remaining():
+            self._hurry = Future()
+            try:
+                lost, same = self._current.transport, self._mode() == "queue_manager"
+                transport = await self._connector.connect(self._recover_until, lost, same=same)
             except ConnectError as error:
+                self._last_attempt = error
                 if not is_transient(error):
+                    self.warn("stopped reconnecting until the next call: %s", error)
                     raise
-                if not backoff.pause():
-                    self._check_open()
-                    text = f"{error.text} within {self.settings.reconnect_timeout:g} s"
-                    raise ConnectError(Reason.RECONNECT_TIMED_OUT, text, error.attempts) from None
+                await self._pause()
+            else:
+                await self._restore(Session(self.host, transport, self.settings.call_timeout))
+                return
 
-    def _ask_outcome(
-        self, lost: Transport, unit_id: bytes, sent_at: float, deadline: Deadline
-    ) -> pb.ResolveUnitOfWorkResponse:
-        with contextlib.closing(self._connector.connect(deadline, lost, same=True)) as transport:
-            request = pb.ResolveUnitOfWorkRequest(
-                unit_of_work_id=unit_id,
-                age_ms=int((uptime() - sent_at) * 1000),
-                queue_manager_id=lost.identity.queue_manager_id,
-            )
-            response, timeout = pb.ResolveUnitOfWorkResponse, self.settings.connect_timeout
-            return transport.call("ResolveUnitOfWork", request, response, timeout)
+    async def _pause(self) -> None:
+        """A new call shortens a long pause, so that it need not wait for a node that is back."""
+        pause = Deadline(self._pauses.next_delay())
+        await wait(timeout=pause.remaining(_HURRIED_PAUSE_SECONDS))
+        await wait(self._hurry, timeout=pause.remaining())
+
+    async def _restore(self, session: Session) -> None:
+        try:
+            for resource in list(self._resources):
+                # A handle that cannot be restored now reports why when it is next used.
+                with contextlib.suppress(MQError):
+                    await resource.restore(session)
+        except Interrupted as interruption:
+            session.fail(interruption.error)
+            raise
+        self._adopt(session)
+        self.host.notify(_log.info, "reconnected to %s", self.identity.queue_manager)
+        if self.settings.on_reconnect:
+            self.host.notify(self.settings.on_reconnect, self.identity.queue_manager)
 
 
-def uptime() -> float:
-    """A steady clock that includes suspend: an age that is too low would misreport an outcome."""
-    return time.clock_gettime(getattr(time, "CLOCK_BOOTTIME", time.CLOCK_MONOTONIC))
-
-
-class Handle(ABC, Generic[_State]):
-    """An object at the queue manager that is opened again on each new session."""
-
-    pins_queue_manager = False
-
-    def __init__(self, link: Link) -> None:
-        self._link = link
-        self._lock = threading.RLock()
-        self._closed = False
-        self._session, self._state = link.run(lambda session: (session, self._open(session)))
-        link.register(self)
-
-    @property
-    def closed(self) -> bool:
-        return self._closed
-
-    def restore(self, session: Session) -> _State:
-        with self._lock:
-            if self._closed:
-                raise MQError(Reason.HOBJ_ERROR, "the handle is closed")
-            if self._session is not session:
-                self._session, self._state = session, self._open(session)
-            return self._state
-
-    def on(self, session: Session) -> _State:
-        """Return the state on `session`, waiting for the old session to release the object."""
-        backoff = self._link.backoff(_STALE_SESSION_SECONDS)
-        while True:
-            try:
-                return self.restore(session)
-            except MQError as error:
-                if error.reason not in _IN_USE or not backoff.pause():
-                    raise
-
-    def close(self) -> None:
-        with self._lock:
-            if not self._closed:
-                self._closed = True
-                self._link.unregister(self)
-                with contextlib.suppress(ConnectionLostError):
-                    self._release()
-
-    @abstractmethod
-    def _open(self, session: Session) -> _State: ...
-
-    @abstractmethod
-    def _release(self) -> None: ...
+async def _wait_for_all(tasks: list[Task[Any]], deadline: Deadline) -> None:
+    for task in tasks:
+        await wait(task, timeout=deadline.remaining())

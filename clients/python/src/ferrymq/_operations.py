@@ -2,56 +2,50 @@
 
 from __future__ import annotations
 
-import logging
-from abc import ABC, abstractmethod
-from collections.abc import Callable
-
-from ._link import Link
-from ._retry import Deadline
-from ._session import Session
-from .message import Message, MessageLike, as_message, milliseconds, padded_id, reply_for, to_wire
-from .queue import Queue, handle_of
-from .v1 import messaging_pb2 as pb
-
-PutBuilder = Callable[[Session], pb.PutCall]
-GetBuilder = Callable[[Session], pb.GetCall]
-"""Calls are built per session, because handle numbers change at a reconnect."""
-
-_log = logging.getLogger("ferrymq")
+from ._base import BaseOperations, handle_of
+from ._driver import Driver
+from ._requests import Get, Put
+from .message import Message, MessageLike
+from .queue import Queue
 
 
-class Operations(ABC):
-    def __init__(self, link: Link) -> None:
-        self._link = link
+class Operations(BaseOperations):
+    _link: Driver
 
     def put(
-        self, queue: str | Queue, message: MessageLike, *, queue_manager: str = "", delay: float = 0
+        self,
+        queue: str | Queue,
+        message: MessageLike,
+        *,
+        queue_manager: str = "",
+        delay: float = 0,
+        timeout: float | None = None,
     ) -> bytes:
         """Put a message and return its message id.
 
         `queue_manager` addresses a queue on another queue manager.
         `delay` hides the message from getters for that many seconds.
+        `timeout` limits the call, reconnecting included, as `time_limit` does.
         """
-        request = _put_request(message, delay)
-        if isinstance(queue, str):
-            request.queue, request.object_queue_manager = queue, queue_manager
-        elif queue_manager:
-            raise ValueError("for an open queue, pass queue_manager to open() instead")
-        handle = handle_of(queue, self._link)
-        return self._put(lambda session: pb.PutCall(put=request, handle=handle(session)))
+        return self._link.run(self._put(queue, message, queue_manager, delay, timeout))
 
     def publish(
-        self, topic: str, message: MessageLike, *, retain: bool = False, delay: float = 0
+        self,
+        topic: str,
+        message: MessageLike,
+        *,
+        retain: bool = False,
+        delay: float = 0,
+        timeout: float | None = None,
     ) -> bytes:
         """Publish to a topic string. With `retain`, later subscribers get the message too."""
-        request = _put_request(message, delay)
-        request.topic_string, request.retain = topic, retain
-        return self._put(lambda _: pb.PutCall(put=request))
+        return self._link.run(self._send(Put(message, delay).to_topic(topic, retain), timeout))
 
-    def reply(self, request: Message, message: MessageLike) -> bytes:
+    def reply(
+        self, request: Message, message: MessageLike, *, timeout: float | None = None
+    ) -> bytes:
         """Put a reply to the request's reply queue, with the correlation id that it expects."""
-        reply = reply_for(request, as_message(message))
-        return self.put(request.reply_to_queue, reply, queue_manager=request.reply_to_queue_manager)
+        return self._link.run(self._send(Put.reply(request, message), timeout))
 
     def get(
         self,
@@ -61,42 +55,12 @@ class Operations(ABC):
         message_id: bytes = b"",
         correlation_id: bytes = b"",
         selector: str = "",
+        convert: bool = False,
     ) -> Message | None:
-        """Get the next matching message, or None after `timeout` seconds (None: no limit)."""
-        request = pb.GetRequest(
-            queue=queue if isinstance(queue, str) else "",
-            message_id=padded_id("message_id", message_id),
-            correlation_id=padded_id("correlation_id", correlation_id),
-            selector=selector,
-            properties=pb.PROPERTY_OPTION_IN_DESCRIPTOR,
-        )
-        handle = handle_of(queue, self._link)
-        deadline = Deadline(timeout)
+        """Get the next matching message, or None after `timeout` seconds (None: no limit).
 
-        def build(session: Session) -> pb.GetCall:
-            request.wait_ms = milliseconds("timeout", deadline.remaining())
-            return pb.GetCall(get=request, handle=handle(session))
-
-        while True:
-            message = self._get(build)
-            if message or not deadline.remaining():
-                return message
-
-    @abstractmethod
-    def _put(self, build: PutBuilder) -> bytes: ...
-
-    @abstractmethod
-    def _get(self, build: GetBuilder) -> Message | None: ...
-
-
-def send_put(session: Session, call: pb.PutCall) -> bytes:
-    answer = session.call(pb.SessionCall(put=call)).put
-    if answer.reason:
-        _log.warning("put to %s succeeded with warning %d", answer.resolved_queue, answer.reason)
-    return answer.message_id
-
-
-def _put_request(message: MessageLike, delay: float) -> pb.PutRequest:
-    return pb.PutRequest(
-        message=to_wire(as_message(message)), delivery_delay_ms=milliseconds("delay", delay)
-    )
+        With `convert`, the queue manager converts text to UTF-8.
+        """
+        source = handle_of(queue, self._link)
+        get = Get(source, timeout, message_id, correlation_id, selector, convert)
+        return self._link.run(self._get(get))

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import math
 import random
-import threading
 import time
 
+from ._tasks import wait
 from .errors import ConnectError, MQError, Reason
 
 _FIRST_DELAY_SECONDS = 0.05
@@ -46,16 +46,24 @@ class Deadline:
 
 
 class Backoff(Deadline):
-    """Exponential delays with jitter, until a deadline or until `stop` is set."""
+    """Exponential delays with jitter, until a deadline."""
 
-    def __init__(self, seconds: float, stop: threading.Event) -> None:
+    def __init__(self, seconds: float | None) -> None:
         super().__init__(seconds)
-        self._stop = stop
         self._delay = _FIRST_DELAY_SECONDS
 
-    def pause(self) -> bool:
-        """Wait before the next attempt. Return False if there is to be none."""
+    def next_delay(self) -> float:
         # The module's shared generator may be seeded alike in every process.
         delay = random.SystemRandom().uniform(self._delay / 2, self._delay)
         self._delay = min(self._delay * 2, _DELAY_SECONDS_MAX)
-        return not self._stop.wait(self.remaining(delay)) and self.remaining() > 0
+        return self.remaining(delay)
+
+    async def pause(self) -> bool:
+        """Wait before the next attempt. Return False if there is to be none."""
+        await wait(timeout=self.next_delay(), stoppable=True)
+        return self.remaining() > 0
+
+
+def uptime() -> float:
+    """A steady clock that includes suspend: an age that is too low would misreport an outcome."""
+    return time.clock_gettime(getattr(time, "CLOCK_BOOTTIME", time.CLOCK_MONOTONIC))

@@ -3,20 +3,28 @@
 from __future__ import annotations
 
 import itertools
-import queue
-import threading
-from collections.abc import Iterator
+import weakref
+from collections import deque
+from collections.abc import Callable
+from typing import TYPE_CHECKING
 
-import grpc
-
+from ._tasks import Future, Host, wait
 from ._transport import Transport
 from .errors import BackedOutError, ConnectionLostError, MQError, Reason
 from .v1 import messaging_pb2 as pb
 
+if TYPE_CHECKING:
+    from ._unit import Unit
+
 _FRAME_BYTES = 128 * 1024
 _CHUNK_BYTES = 256 * 1024
 _CALL_BYTES_MAX = 512 * 1024
-_CLOSE_SECONDS = 5.0
+_FRAME_CALLS_MAX = 64
+_WAITING_GETS_MAX = 160
+"""A node stops reading a session, even its cancellations, once 256 gets are under way. This
+leaves room for one more frame."""
+_LATE_ANSWER_SECONDS = 1.0
+_UNCONFIRMED_END_SECONDS = 0.2
 _FATAL_REASONS = (Reason.CONNECTION_BROKEN, Reason.Q_MGR_STOPPING, Reason.IN_DOUBT, Reason.STOPPING)
 """Answers after which a session is useless, and which leave the outcome of their call open."""
 
@@ -25,157 +33,170 @@ class NotSentError(ConnectionLostError):
     """The session had already ended, so the call certainly had no effect."""
 
 
-class Pending:
-    """The answers to one call."""
+class Pending(Future[pb.SessionAnswer]):
+    """The final answer to one call. A consumer's deliveries go to `deliver` before that."""
 
-    def __init__(self, call_id: int) -> None:
+    def __init__(self, call_id: int, deliver: Callable[[pb.Deliveries], None] | None) -> None:
+        super().__init__()
         self.call_id = call_id
-        self._answers: queue.SimpleQueue[pb.SessionAnswer | MQError] = queue.SimpleQueue()
-
-    def deliver(self, answer: pb.SessionAnswer | MQError) -> None:
-        self._answers.put(answer)
-
-    def next(self, timeout: float | None) -> pb.SessionAnswer | None:
-        """Return the next answer, or None after `timeout`. An error is final and is raised."""
-        try:
-            answer = self._answers.get(timeout=timeout)
-        except queue.Empty:
-            return None
-        if isinstance(answer, MQError):
-            self._answers.put(answer)
-            raise answer
-        return answer
+        self.deliver = deliver
 
 
 class Session:
-    """Owns its transport. Thread-safe."""
+    """Owns its transport."""
 
-    def __init__(self, transport: Transport, call_timeout: float) -> None:
+    def __init__(self, host: Host, transport: Transport, call_timeout: float) -> None:
         self.transport = transport
+        self.failure: MQError | None = None
+        """Why the session ended; None while it is open."""
+        self.ended: Future[None] = Future()
+        self.units: weakref.WeakValueDictionary[bytes, Unit] = weakref.WeakValueDictionary()
+        self._host = host
         self._call_timeout = call_timeout
-        self._lock = threading.Lock()
         self._ids = itertools.count(1)
         self._pending: dict[int, Pending] = {}
-        self._failure: MQError | None = None
-        self._outgoing: queue.SimpleQueue[pb.SessionCall | None] = queue.SimpleQueue()
-        self._responses = transport.stream(self._frames())
-        self._reader = threading.Thread(target=self._read, name="ferrymq-session", daemon=True)
-        self._reader.start()
+        self._waiting_gets: set[int] = set()
+        self._vacancies: deque[Future[None]] = deque()
+        self._outgoing: list[tuple[pb.SessionCall, int]] = []
+        self._stream = transport.stream(self._receive)
+        self._stream.on_done(self._stream_ended)
 
     @property
-    def failure(self) -> MQError | None:
-        """Why the session ended; None while it is open."""
-        return self._failure
+    def crowded(self) -> bool:
+        """Whether no further get may wait at the node."""
+        return len(self._waiting_gets) >= _WAITING_GETS_MAX
 
-    def call(self, call: pb.SessionCall, wait: float = 0.0) -> pb.SessionAnswer:
-        """Send a call that may wait `wait` seconds for a message, and return its answer."""
-        return self.result(self.submit(call), wait)
+    async def wait_for_vacancy(self, timeout: float) -> None:
+        """Wait until a get that waits at the node has ended."""
+        vacancy: Future[None] = Future()
+        self._vacancies.append(vacancy)
+        try:
+            await wait(vacancy, self.ended, timeout=timeout, stoppable=True)
+        finally:
+            if not vacancy.done:
+                self._vacancies.remove(vacancy)
 
-    def submit(self, call: pb.SessionCall) -> Pending:
+    async def call(self, call: pb.SessionCall) -> pb.SessionAnswer:
+        return await self.result(self.submit(call))
+
+    def submit(
+        self, call: pb.SessionCall, deliver: Callable[[pb.Deliveries], None] | None = None
+    ) -> Pending:
+        """Send a call, which the session owns from now on."""
         parts = self._split(call)
-        with self._lock:
-            if self._failure:
-                raise NotSentError(self._failure.reason, self._failure.text)
-            pending = Pending(next(self._ids))
-            self._pending[pending.call_id] = pending
-            for part in parts:
-                part.call_id = pending.call_id
-                self._outgoing.put(part)
+        if self.failure:
+            raise NotSentError(self.failure.reason, self.failure.text)
+        pending = Pending(next(self._ids), deliver)
+        self._pending[pending.call_id] = pending
+        if call.get.get.wait_ms:
+            self._waiting_gets.add(pending.call_id)
+        for part, size in parts:
+            self._send(pending.call_id, part, size)
         return pending
 
     def notify(self, call: pb.SessionCall) -> None:
-        """Send a call without expecting an answer."""
-        with self._lock:
-            call.call_id = next(self._ids)
-            self._outgoing.put(call)
+        """Send a small call without expecting an answer."""
+        if not self.failure:
+            self._send(next(self._ids), call, 0)
 
     def cancel(self, pending: Pending) -> None:
         self.notify(pb.SessionCall(cancel=pb.CancelCall(call_id=pending.call_id)))
 
-    def result(self, pending: Pending, wait: float = 0.0) -> pb.SessionAnswer:
-        try:
-            answer = pending.next(wait + self._call_timeout)
-        except (KeyboardInterrupt, SystemExit):
-            self.cancel(pending)
-            raise
-        if answer is None:
+    async def result(self, pending: Pending, waits: float = 0.0) -> pb.SessionAnswer:
+        """The answer to a call that may wait `waits` seconds for a message."""
+        timeout = waits + self._call_timeout
+        # If Python was busy for that long, the answer may be there and not yet read.
+        late = min(self._call_timeout, _LATE_ANSWER_SECONDS)
+        if not await wait(pending, timeout=timeout, stoppable=waits > 0) and not await wait(
+            pending, timeout=late
+        ):
             text = f"no answer within call_timeout ({self._call_timeout:g} s)"
-            self._fail(MQError(Reason.CONNECTION_BROKEN, text))
-            self.transport.close()
-            raise ConnectionLostError(Reason.CONNECTION_BROKEN, text)
-        return answer
+            self.fail(MQError(Reason.CONNECTION_BROKEN, text))
+        return pending.result()
 
-    def close(self) -> None:
+    async def close(self, timeout: float) -> None:
         """End the stream in order, so that the queue manager does not see a crash."""
-        self._outgoing.put(None)
-        self._reader.join(_CLOSE_SECONDS)
-        self.transport.close()
+        try:
+            if not self.failure:
+                self._flush()
+                self.failure = MQError(Reason.CONNECTION_BROKEN, "the session has ended")
+                self.transport.wire.send(None)
+                if self._host.exiting:
+                    timeout = min(timeout, _UNCONFIRMED_END_SECONDS)
+                await wait(self.ended, timeout=timeout)
+        finally:
+            self.fail(MQError(Reason.CONNECTION_BROKEN, "the session has ended"))
 
-    def _split(self, call: pb.SessionCall) -> list[pb.SessionCall]:
-        """Check the size of a call and cut a large put into chunks. `call` stays reusable."""
+    def fail(self, failure: MQError) -> None:
+        self.failure = self.failure or failure
+        unanswered, self._pending = self._pending, {}
+        self._outgoing.clear()
+        for pending in unanswered.values():
+            pending.fail(ConnectionLostError(failure.reason, failure.text))
+        self.transport.close()
+        self.ended.set(None)
+
+    def _split(self, call: pb.SessionCall) -> list[tuple[pb.SessionCall, int]]:
+        """Check the size of a call and cut a large put into chunks."""
         data = call.put.put.message.data
         limit = self.transport.channel.max_message_length
         if 0 < limit < len(data):
             text = f"the message has {len(data)} bytes; the CCDT's maximumMessageLength is {limit}"
             raise MQError(Reason.DATA_LENGTH_ERROR, text, self.transport.channel.name)
-        head = pb.SessionCall()
-        head.CopyFrom(call)
-        parts = [head]
+        chunks = []
         if len(data) > _CHUNK_BYTES:
-            head.put.put.message.data = b""
-            head.put.data_length = len(data)
-            chunks = (data[at : at + _CHUNK_BYTES] for at in range(0, len(data), _CHUNK_BYTES))
-            parts.extend(pb.SessionCall(chunk=pb.ChunkCall(data=chunk)) for chunk in chunks)
-        if head.ByteSize() > _CALL_BYTES_MAX:
+            call.put.put.message.data = b""
+            call.put.data_length = len(data)
+            chunks = [data[at : at + _CHUNK_BYTES] for at in range(0, len(data), _CHUNK_BYTES)]
+        if (size := call.ByteSize()) > _CALL_BYTES_MAX:
             text = "the properties, names or selector are too long; properties may take 64 KiB"
             raise MQError(Reason.LIMIT_EXCEEDED, text)
-        return parts
+        rest = [(pb.SessionCall(chunk=pb.ChunkCall(data=chunk)), len(chunk)) for chunk in chunks]
+        return [(call, size), *rest]
 
-    def _frames(self) -> Iterator[pb.SessionRequest]:
-        calls, size = [], 0
-        while (call := self._outgoing.get()) is not None:
+    def _send(self, call_id: int, call: pb.SessionCall, size: int) -> None:
+        call.call_id = call_id
+        if not self._outgoing:
+            self._host.soon(self._flush)
+        self._outgoing.append((call, size))
+
+    def _flush(self) -> None:
+        outgoing, self._outgoing = self._outgoing, []
+        calls, total = [], 0
+        for number, (call, size) in enumerate(outgoing, 1):
             calls.append(call)
-            size += call.ByteSize()
-            if size >= _FRAME_BYTES or self._outgoing.empty():
-                yield pb.SessionRequest(calls=calls)
-                calls, size = [], 0
-        if calls:
-            yield pb.SessionRequest(calls=calls)
+            total += size
+            if total >= _FRAME_BYTES or len(calls) == _FRAME_CALLS_MAX or number == len(outgoing):
+                self.transport.wire.send(pb.SessionRequest(calls=calls).SerializeToString())
+                calls, total = [], 0
 
-    def _read(self) -> None:
-        failure = MQError(Reason.CONNECTION_BROKEN, "the session has ended")
-        try:
-            for frame in self._responses:
-                for answer in frame.answers:
-                    self._route(answer)
-                if self._failure:
-                    break
-        except grpc.RpcError as error:
-            failure = self.transport.explain(error)
-        finally:
-            self._fail(failure)
-            self.transport.close()
+    def _receive(self, frame: bytes) -> None:
+        for answer in pb.SessionResponse.FromString(frame).answers:
+            self._route(answer)
 
     def _route(self, answer: pb.SessionAnswer) -> None:
         error = answer.error
         if error.reason in _FATAL_REASONS:
-            self._fail(MQError(Reason.CONNECTION_BROKEN, error.message))
-        with self._lock:
-            pending = self._pending.get(answer.call_id)
-            if pending is None:
-                return
-            if not answer.HasField("deliveries"):
-                del self._pending[answer.call_id]
+            self.fail(MQError(Reason.CONNECTION_BROKEN, error.message))
+        pending = self._pending.get(answer.call_id)
+        if pending is None:
+            return
+        if pending.deliver and answer.HasField("deliveries"):
+            pending.deliver(answer.deliveries)
+            return
+        del self._pending[answer.call_id]
+        if answer.call_id in self._waiting_gets:
+            self._waiting_gets.remove(answer.call_id)
+            if self._vacancies:
+                self._vacancies.popleft().set(None)
         if answer.HasField("error"):
             kind = BackedOutError if error.reason == Reason.BACKED_OUT else MQError
-            pending.deliver(kind(error.reason, error.message, error.object))
+            pending.fail(kind(error.reason, error.message, error.object))
         else:
-            pending.deliver(answer)
+            pending.set(answer)
 
-    def _fail(self, failure: MQError) -> None:
-        with self._lock:
-            self._failure = self._failure or failure
-            for pending in self._pending.values():
-                pending.deliver(ConnectionLostError(failure.reason, failure.text))
-            self._pending.clear()
-            self._outgoing.put(None)
+    def _stream_ended(self) -> None:
+        if self._stream.error and not self.ended.done:
+            self.fail(self.transport.explain(self._stream.error))
+        else:
+            self.fail(MQError(Reason.CONNECTION_BROKEN, "the session has ended"))

@@ -7,10 +7,11 @@ import json
 import math
 import os
 import re
+import sys
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, fields
 from pathlib import Path
-from typing import get_args
+from typing import Any, get_args
 
 from ._endpoint import QUEUE_MANAGER_NAME, Reconnect
 from ._tls import TlsFiles
@@ -20,6 +21,11 @@ Secret = str | Path | Callable[[], str]
 """The secret itself, a file that holds it, or a function that returns it."""
 
 _SECRET_BYTES_MAX = 16 * 1024
+_SPECIAL_TIMEOUTS = (
+    ("reconnect_timeout", math.inf),
+    ("retry_timeout", math.inf),
+    ("retry_timeout", 0),
+)
 
 
 class Credentials:
@@ -65,8 +71,31 @@ class Settings:
     connect_timeout: float
     heartbeat_timeout: float | None
     call_timeout: float
-    reconnect_timeout: float
+    reconnect_timeout: float | None
     in_doubt_timeout: float | None
+    retry_timeout: float | None
+    on_disconnect: Callable[[MQError], object] | None
+    on_reconnect: Callable[[str], object] | None
+
+    @classmethod
+    def of(cls, arguments: dict[str, Any]) -> Settings:
+        """Complete the arguments of `connect` from the environment."""
+        cert, key = arguments["cert"], arguments["key"]
+        key_password = arguments["key_password"] or secret_file("FERRYMQ_KEY_PASSWORD_FILE")
+        completed: dict[str, Any] = arguments | {
+            "queue_manager": setting(arguments["queue_manager"], "FERRYMQ_QMGR").strip(),
+            "application": arguments["application"] or os.path.basename(sys.argv[0]) or "python",
+            "tls": TlsFiles(
+                setting(arguments["ca"], "FERRYMQ_CA"),
+                setting(cert, "FERRYMQ_CERT"),
+                setting(key, "FERRYMQ_KEY") if cert is None else os.fspath(key or ""),
+                read_secret(key_password or ""),
+            ),
+            "credentials": Credentials(
+                arguments["user"], arguments["password"], arguments["token"]
+            ),
+        }
+        return cls(**{field.name: completed[field.name] for field in fields(cls)})
 
     def __post_init__(self) -> None:
         if not QUEUE_MANAGER_NAME.fullmatch(self.queue_manager.removeprefix("*")):
@@ -75,8 +104,12 @@ class Settings:
         if self.reconnect not in (None, *get_args(Reconnect)):
             raise ValueError(f"reconnect must be one of {get_args(Reconnect)}")
         for name, value in vars(self).items():
-            if name.endswith("_timeout") and value is not None and not 0 < value < math.inf:
+            if value is None or (name, value) in _SPECIAL_TIMEOUTS:
+                continue
+            if name.endswith("_timeout") and not 0 < value < math.inf:
                 raise ValueError(f"{name} must be a positive number of seconds, not {value}")
+            if name.startswith("on_") and not callable(value):
+                raise TypeError(f"{name} must be a function, not {type(value).__name__}")
 
 
 def setting(argument: str | os.PathLike[str] | None, variable: str) -> str:

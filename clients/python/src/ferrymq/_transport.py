@@ -2,20 +2,23 @@
 
 from __future__ import annotations
 
+import os
 import re
-import socket
-from collections.abc import Iterator
-from typing import TypeVar
+import urllib.parse
+from collections.abc import Callable
+from typing import Any, TypeVar
 
 import grpc
 from google.protobuf.message import Message as Proto
 from google.rpc.error_details_pb2 import ErrorInfo
 from google.rpc.status_pb2 import Status
 
-from . import _tls
 from ._endpoint import Address, Channel, UnixAddress, is_loopback
+from ._relay import socket_error
 from ._settings import Settings
-from ._tunnel import Tunnel, socket_error
+from ._tasks import Future, Host, wait
+from ._tunnel import Tunnel
+from ._wire import Metadata, Options, Wire
 from .errors import MQError, Reason
 from .v1 import messaging_pb2 as pb
 
@@ -25,7 +28,6 @@ _SERVICE = "/ferrymq.v1.Messaging/"
 _DISCOVERY = "/ferrymq.v1.Discovery/"
 _RECEIVE_BYTES_MAX = 128 * 1024 * 1024
 """Above the largest MAXMSGL (100 MiB), so every message fits in one frame."""
-_UNSENT_BYTES_MAX = 32 * 1024
 _PINGS_PER_TIMEOUT = 4
 _NEVER_MS = 2**31 - 1
 _REASONS = {
@@ -34,58 +36,99 @@ _REASONS = {
     grpc.StatusCode.INVALID_ARGUMENT: Reason.OPTIONS_ERROR,
     grpc.StatusCode.OUT_OF_RANGE: Reason.MSG_TOO_BIG_FOR_Q_MGR,
 }
+_NOT_LISTENING = re.compile("Connection refused|No such file or directory|Permission denied")
 
 
 class Transport:
-    """Connects for queue manager `name` (blank: any), or raises `MQError`."""
+    """grpcio connects to a Unix socket or loopback by itself, and to TLS through a `Tunnel`."""
 
     def __init__(
-        self,
+        self, channel: Channel, address: Address | UnixAddress, metadata: dict[str, str]
+    ) -> None:
+        self.channel = channel
+        self.address = address
+        self.identity = pb.HandshakeResponse()
+        self._metadata = metadata
+        self._tunnel: Tunnel | None = None
+        self._closed: Future[None] = Future()
+        self.wire: Wire
+
+    @classmethod
+    async def open(
+        cls,
+        host: Host,
         settings: Settings,
         channel: Channel,
         address: Address | UnixAddress,
         name: str,
         timeout: float,
         silence_max: float,
-    ) -> None:
-        self.channel = channel
-        self.address = address
-        self._metadata = {
+    ) -> Transport:
+        """Connect for queue manager `name` (blank: any), or raise `MQError`."""
+        metadata = {
             "ferrymq-channel": channel.name,
             "ferrymq-queue-manager": name,
             "ferrymq-app-name": re.sub(r"[^ -~]", "?", settings.application)[:28].strip(),
             "ferrymq-receive-max": str(_RECEIVE_BYTES_MAX),
             "ferrymq-chunks": "false",
-            "authorization": settings.credentials.authorization(),
         }
+
+        def dial() -> Tunnel | None:
+            metadata["authorization"] = settings.credentials.authorization()
+            if isinstance(address, UnixAddress):
+                return None
+            if channel.cipher_spec:
+                return Tunnel(settings.tls, channel, address, name, timeout, silence_max)
+            if not is_loopback(address.host):
+                text = "plain text is for loopback only; use https:// or set a cipherSpecification"
+                raise MQError(Reason.CLIENT_CONN_ERROR, text)
+            return None
+
+        transport = cls(channel, address, metadata)
         try:
-            remote = self._dial(settings.tls, name, min(timeout, silence_max))
-            self._tunnel = Tunnel(remote, silence_max)
+            transport._tunnel = await host.in_thread(
+                dial, lambda late: late.close() if late else None
+            )
         except OSError as error:
             raise socket_error(error, Reason.HOST_NOT_AVAILABLE) from error
-        self._grpc = grpc.insecure_channel(self._tunnel.target, self._options(silence_max))
-        self.identity = pb.HandshakeResponse()
+        transport.wire = host.wire(transport._target(), transport._options(timeout, silence_max))
+        return transport
 
     @property
     def is_replicated(self) -> bool:
         return self.identity.HasField("location")
 
-    def admit(self, timeout: float) -> None:
+    async def admit(self, timeout: float) -> None:
         """Ask the queue manager to admit the client, and set `identity`."""
-        self.identity = self._handshake(timeout)
+        try:
+            request, response = pb.HandshakeRequest(), pb.HandshakeResponse
+            self.identity = await self.call("Handshake", request, response, timeout)
+        except MQError as error:
+            if error.reason != Reason.CONNECTION_BROKEN:
+                raise
+            text = error.text
+            if cause := _NOT_LISTENING.search(text):
+                text = cause[0]
+            elif isinstance(self.address, Address) and not self.channel.cipher_spec:
+                text += "; if this port speaks TLS, use https:// or set a cipherSpecification"
+            raise MQError(Reason.HOST_NOT_AVAILABLE, text) from None
         self._metadata["ferrymq-queue-manager"] = self.identity.queue_manager
+        if self._tunnel:
+            self._tunnel.watch()
 
-    def locate(self, timeout: float, hold: float = 0, min_epoch: int = 0) -> pb.Location | None:
+    async def locate(
+        self, timeout: float, hold: float = 0, min_epoch: int = 0
+    ) -> pb.Location | None:
         """Where the queue manager runs, if it is replicated. A standby waits `hold` seconds."""
         request = pb.LocateRequest(
             queue_manager=self._metadata["ferrymq-queue-manager"],
             wait_ms=int(hold * 1000),
             min_epoch=min_epoch,
         )
-        answer = self.call("Locate", request, pb.LocateResponse, timeout + hold, _DISCOVERY)
+        answer = await self.call("Locate", request, pb.LocateResponse, timeout + hold, _DISCOVERY)
         return answer.location if answer.HasField("location") else None
 
-    def call(
+    async def call(
         self,
         method: str,
         request: Proto,
@@ -93,22 +136,23 @@ class Transport:
         timeout: float,
         service: str = _SERVICE,
     ) -> _Response:
-        rpc = self._grpc.unary_unary(
-            service + method, type(request).SerializeToString, response.FromString
-        )
-        try:
-            return rpc(request, timeout=timeout, metadata=self._headers())
-        except grpc.RpcError as error:
-            raise self.explain(error) from None
+        if not self._closed.done:
+            data = request.SerializeToString()
+            answer = self.wire.call(service + method, data, timeout, self._headers())
+            await wait(answer, self._closed)
+        if self._closed.done:
+            raise MQError(Reason.CONNECTION_BROKEN, "the connection was closed")
+        if answer.error:
+            raise self.explain(answer.error)
+        return response.FromString(answer.result())
 
-    def stream(self, frames: Iterator[pb.SessionRequest]) -> Iterator[pb.SessionResponse]:
-        rpc = self._grpc.stream_stream(
-            _SERVICE + "Session", pb.SessionRequest.SerializeToString, pb.SessionResponse.FromString
-        )
-        return rpc(frames, metadata=self._headers())
+    def stream(self, receive: Callable[[bytes], None]) -> Future[None]:
+        return self.wire.stream(_SERVICE + "Session", self._headers(), receive)
 
-    def explain(self, error: grpc.RpcError) -> MQError:
+    def explain(self, error: BaseException) -> MQError:
         """Translate a gRPC status, using the queue manager's reason code if it has one."""
+        if not isinstance(error, grpc.RpcError):
+            return MQError(Reason.CONNECTION_BROKEN, f"the connection ended: {error!r}")
         text = error.details() or error.code().name
         if info := _error_info(error):
             return MQError(int(info["mqrc"]), info.get("text", text), info.get("object", ""))
@@ -117,72 +161,60 @@ class Transport:
             return MQError(Reason.UNEXPECTED_ERROR, text)
         if error.code() in _REASONS:
             return MQError(_REASONS[error.code()], text)
-        text = text.replace(self._tunnel.target, str(self.address))
-        return self._tunnel.failure or MQError(Reason.CONNECTION_BROKEN, text)
+        if self._tunnel and (failure := self._tunnel.failure):
+            return failure
+        if error.code() == grpc.StatusCode.DEADLINE_EXCEEDED or "ping timeout" in text:
+            return socket_error(TimeoutError(), Reason.CONNECTION_BROKEN)
+        return MQError(Reason.CONNECTION_BROKEN, text.replace(self._target(), str(self.address)))
 
     def close(self) -> None:
-        self._grpc.close()
-        self._tunnel.close()
+        if not self._closed.done:
+            self._closed.set(None)
+            self.wire.close()
+            if self._tunnel:
+                self._tunnel.close()
 
-    def _dial(self, files: _tls.TlsFiles, name: str, timeout: float) -> socket.socket:
-        if isinstance(self.address, UnixAddress):
-            with socket.socket(socket.AF_UNIX) as local:
-                local.settimeout(timeout)
-                local.connect(self.address.path)
-                return local.dup()
-        if self.channel.cipher_spec:
-            context = _tls.channel_context(files, self.channel, name)
-            plain = _connect_tcp(self.address, timeout)
-            return _tls.handshake(context, plain, self.address.host, self.channel)
-        if not is_loopback(self.address.host):
-            text = "plain text is for loopback only; use https:// or set a cipherSpecification"
-            raise MQError(Reason.CLIENT_CONN_ERROR, text)
-        return _connect_tcp(self.address, timeout)
+    def _target(self) -> str:
+        address = UnixAddress(self._tunnel.path) if self._tunnel else self.address
+        if isinstance(address, UnixAddress):
+            return f"unix:{urllib.parse.quote(os.fsencode(address.path))}"
+        if address.host.lower() == "localhost":
+            return f"dns:///{address}"
+        return f"ipv6:{address}" if ":" in address.host else f"ipv4:{address}"
 
-    def _handshake(self, timeout: float) -> pb.HandshakeResponse:
-        try:
-            return self.call("Handshake", pb.HandshakeRequest(), pb.HandshakeResponse, timeout)
-        except MQError as error:
-            if error.reason != Reason.CONNECTION_BROKEN:
-                raise
-            text = error.text
-            if isinstance(self.address, Address) and not self.channel.cipher_spec:
-                text += "; if this port speaks TLS, use https:// or set a cipherSpecification"
-            raise MQError(Reason.HOST_NOT_AVAILABLE, text) from None
-
-    def _headers(self) -> tuple[tuple[str, str], ...]:
+    def _headers(self) -> Metadata:
         return tuple((key, value) for key, value in self._metadata.items() if value)
 
-    def _options(self, silence_max: float) -> list[tuple[str, int | str]]:
+    def _options(self, timeout: float, silence_max: float) -> Options:
+        def milliseconds(seconds: float) -> int:
+            return max(1, min(int(seconds * 1000), _NEVER_MS))
+
         authority = str(self.address) if isinstance(self.address, Address) else "localhost"
-        ping_ms = int(silence_max * 1000 / _PINGS_PER_TIMEOUT)
+        ping = silence_max / _PINGS_PER_TIMEOUT
+        # grpcio sends the pings. The relay judges the silence, because it sees uploads progress.
+        answer_ms = _NEVER_MS if self._tunnel else milliseconds(silence_max - ping)
         return [
             ("grpc.default_authority", authority),
             ("grpc.enable_http_proxy", 0),
             ("grpc.enable_retries", 0),
+            ("grpc.use_local_subchannel_pool", 1),
+            ("grpc.service_config_disable_resolution", 1),
+            # Despite its name, this is grpcio's own limit for connecting.
+            ("grpc.min_reconnect_backoff_ms", milliseconds(timeout + 1)),
             ("grpc.max_receive_message_length", _RECEIVE_BYTES_MAX),
-            # grpcio sends the pings; the tunnel decides when the server is silent.
-            ("grpc.keepalive_time_ms", min(ping_ms, _NEVER_MS)),
-            ("grpc.keepalive_timeout_ms", _NEVER_MS),
-            ("grpc.http2.ping_timeout_ms", _NEVER_MS),
+            ("grpc.keepalive_time_ms", milliseconds(ping)),
+            ("grpc.keepalive_timeout_ms", answer_ms),
+            ("grpc.http2.ping_timeout_ms", answer_ms),
             ("grpc.keepalive_permit_without_calls", 1),
             ("grpc.http2.max_pings_without_data", 0),
         ]
 
 
-def _connect_tcp(address: Address, timeout: float) -> socket.socket:
-    connected = socket.create_connection(address, timeout)
-    connected.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-    if hasattr(socket, "TCP_NOTSENT_LOWAT"):
-        # Keeps an upload out of the kernel's buffer, where the tunnel cannot see its progress.
-        connected.setsockopt(socket.IPPROTO_TCP, socket.TCP_NOTSENT_LOWAT, _UNSENT_BYTES_MAX)
-    return connected
-
-
 def _error_info(error: grpc.RpcError) -> dict[str, str]:
-    for item in error.trailing_metadata() or ():
-        if item.key == "grpc-status-details-bin":
-            for detail in Status.FromString(item.value).details:
+    trailers: Any = error.trailing_metadata()
+    for key, value in trailers or ():
+        if key == "grpc-status-details-bin":
+            for detail in Status.FromString(value).details:
                 info = ErrorInfo()
                 if detail.Unpack(info) and info.domain == "ferrymq.dev":
                     return dict(info.metadata)

@@ -1,125 +1,190 @@
-"""Carries grpcio's bytes over a socket that this library has connected and verified.
+"""The application's end of a TLS connection through the relay (see `_relay`).
 
-grpcio can neither show the server's certificate nor restrict TLS versions, it cannot adopt a
-socket, and it redials by itself. So it connects once to a Unix socket in a private directory,
-and a thread relays between that and the real connection.
+grpcio cannot make a channel's TLS connection: it can neither show the server's certificate, nor
+restrict versions and suites, nor name the channel in ALPN, nor adopt a socket.
 """
 
 from __future__ import annotations
 
+import array
 import contextlib
+import dataclasses
+import logging
 import os
-import select
+import re
 import socket
-import ssl
-import tempfile
+import subprocess
+import sys
 import threading
-import time
 
-from .errors import MQError, Reason
+from . import _relay, _tls
+from ._endpoint import Address, Channel
+from ._retry import Deadline
+from .errors import MQError
 
-_BLOCK_BYTES = 16 * 1024
-"""The size of a TLS record: a read of this size leaves nothing buffered where poll cannot see."""
-_TICK_SECONDS = 0.1
-_WOULD_BLOCK = (BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError)
+_UNSENT_BYTES_MAX = 32 * 1024
+_START_SECONDS = 30.0
+_BOOTSTRAP = """# The TLS relay of the FerryMQ client. It ends with its application.
+import sys, types
+package = sys.modules["ferrymq"] = types.ModuleType("ferrymq")
+package.__path__ = sys.argv[1:]
+from ferrymq._relay import main
+main()
+"""
+"""Skips the package's `__init__`, which would load grpcio."""
 
-
-def socket_error(error: OSError, reason: Reason) -> MQError:
-    if isinstance(error, TimeoutError):
-        return MQError(reason, "no answer in time; the node is frozen or unreachable")
-    if isinstance(error, ssl.SSLEOFError | ssl.SSLZeroReturnError | ssl.SSLSyscallError):
-        return MQError(reason, "the server closed the connection")
-    if isinstance(error, ssl.SSLError):
-        return MQError(Reason.SSL_INITIALIZATION_ERROR, f"TLS failed: {error}")
-    return MQError(reason, error.strerror or str(error))
+_log = logging.getLogger("ferrymq")
 
 
 class Tunnel:
-    """Owns `remote`, and closes it when the server is silent for `silence_max` seconds."""
+    """Connects and verifies the server, or raises `OSError` or `MQError`. This blocks."""
 
-    def __init__(self, remote: socket.socket, silence_max: float) -> None:
-        self._remote = remote
-        self._silence_max = silence_max
-        self._closed = threading.Event()
-        self.failure: MQError | None = None
-        with contextlib.ExitStack() as resources:
-            resources.enter_context(remote)
-            self._directory = tempfile.TemporaryDirectory(prefix="ferrymq-")
-            path = os.path.join(resources.enter_context(self._directory), "s")
-            self._listener = resources.enter_context(socket.socket(socket.AF_UNIX))
-            self._listener.bind(path)
-            self._listener.listen(1)
-            self._resources = resources.pop_all()
-        self.target = f"unix:{path}"
-        threading.Thread(target=self._run, name="ferrymq-tunnel", daemon=True).start()
+    def __init__(
+        self,
+        files: _tls.TlsFiles,
+        channel: Channel,
+        address: Address,
+        queue_manager: str,
+        timeout: float,
+        silence_max: float,
+    ) -> None:
+        # Report unusable files before the node's absence, and by the paths that were given.
+        _tls.channel_context(files, channel, queue_manager)
+        _helper.start()
+        self._failure: MQError | None = None
+        deadline = Deadline(timeout)
+        with contextlib.ExitStack() as cleanup:
+            with _connect_tcp(address, timeout) as plain:
+                self._status, theirs = socket.socketpair()
+                cleanup.callback(self.close)
+                with theirs:
+                    _helper.hand_over(theirs, plain)
+            remaining = deadline.remaining(timeout) or timeout
+            request = _relay.Request(
+                _shareable(files), channel, queue_manager, address.host, remaining, silence_max
+            )
+            self._status.settimeout(remaining + _START_SECONDS)
+            _relay.send(self._status, request)
+            answer = _relay.receive(self._status)
+            if isinstance(answer, MQError):
+                raise answer
+            self.path = str(answer)
+            self._status.setblocking(False)
+            cleanup.pop_all()
+
+    @property
+    def failure(self) -> MQError | None:
+        """Why the relay ended the connection, if it did."""
+        with contextlib.suppress(OSError):
+            if not self._failure and isinstance(error := _relay.receive(self._status), MQError):
+                self._failure = error
+        return self._failure
+
+    def watch(self) -> None:
+        """From now on, end the connection when the server is silent."""
+        with contextlib.suppress(OSError):
+            self._status.send(b"!", _relay.NO_SIGPIPE)
 
     def close(self) -> None:
-        self._closed.set()
+        # A forked process may hold a copy of the descriptor.
+        with self._status, contextlib.suppress(OSError):
+            self._status.shutdown(socket.SHUT_RDWR)
 
-    def _run(self) -> None:
-        # `failure` is set before the sockets close, so it is there when grpcio reports an error.
-        with self._resources:
+
+class _Helper:
+    """The relay process, which all TLS connections of this process share."""
+
+    def __init__(self) -> None:
+        self._lock = threading.Lock()
+        # By effective user: a server may drop its privileges. None if the process cannot start.
+        self._controls: dict[int, socket.socket | None] = {}
+
+    def start(self) -> socket.socket | None:
+        with self._lock:
+            if os.geteuid() not in self._controls:
+                self._controls[os.geteuid()] = _spawn()
+            return self._controls[os.geteuid()]
+
+    def hand_over(self, *sockets: socket.socket) -> None:
+        descriptors = array.array("i", [end.fileno() for end in sockets])
+        rights = [(socket.SOL_SOCKET, socket.SCM_RIGHTS, descriptors)]
+        for last_attempt in (False, True):
+            if (control := self.start()) is None:
+                break
             try:
-                if local := self._accept():
-                    self._relay(self._resources.enter_context(local))
+                control.sendmsg([b"!"], rights, _relay.NO_SIGPIPE)
+                return
             except OSError as error:
-                self.failure = socket_error(error, Reason.CONNECTION_BROKEN)
+                if last_attempt or not (isinstance(error, ConnectionError) or control.fileno() < 0):
+                    raise
+            # The process was killed.
+            with self._lock, control:
+                if self._controls.get(os.geteuid()) is control:
+                    del self._controls[os.geteuid()]
+        copies = [end.dup() for end in sockets]
+        threading.Thread(target=_relay.serve, args=copies, name="ferrymq-tls", daemon=True).start()
 
-    def _accept(self) -> socket.socket | None:
-        with self._directory, self._listener:
-            self._listener.settimeout(_TICK_SECONDS)
-            while not self._closed.is_set():
-                with contextlib.suppress(TimeoutError):
-                    return self._listener.accept()[0]
+    def forget(self) -> None:
+        """In a forked child: the parent's relay must end with the parent."""
+        for control in filter(None, self._controls.values()):
+            control.close()
+        self._lock, self._controls = threading.Lock(), {}
+
+
+_helper = _Helper()
+os.register_at_fork(after_in_child=_helper.forget)
+
+
+def _spawn() -> socket.socket | None:
+    control, theirs = socket.socketpair()
+    try:
+        with theirs:
+            # In a frozen or embedded interpreter, the executable is the application itself.
+            name = os.path.basename(sys.executable or "").lower()
+            if getattr(sys, "frozen", False) or "python" not in name:
+                raise OSError(f"sys.executable is {sys.executable!r}, not a Python interpreter")
+            command = [sys.executable, "-I", "-S", "-c", _BOOTSTRAP, os.path.dirname(__file__)]
+            subprocess.run(
+                command,
+                stdin=theirs.fileno(),
+                stdout=subprocess.DEVNULL,
+                stderr=subprocess.DEVNULL,
+                cwd="/",
+                start_new_session=True,
+                timeout=_START_SECONDS,
+                check=True,
+            )
+        control.settimeout(_START_SECONDS)
+        if control.recv(1):
+            return control
+        raise OSError("the process ended")
+    except (OSError, subprocess.SubprocessError) as error:
+        control.close()
+        cause = error if isinstance(error, OSError) else f"{sys.executable} failed to run it"
+        _log.warning(
+            "cannot start the TLS relay process (%s); using a thread, so a native call that "
+            "holds the GIL for 10 s or more can break the connection",
+            cause,
+        )
         return None
 
-    def _relay(self, local: socket.socket) -> None:
-        inbound, outbound = _Pipe(self._remote, local), _Pipe(local, self._remote)
-        local.setblocking(False)
-        self._remote.setblocking(False)
-        poll = select.poll()
-        silence = 0.0
-        while not self._closed.is_set():
-            start = time.monotonic()
-            poll.register(local, outbound.source_events | inbound.sink_events)
-            poll.register(self._remote, inbound.source_events | outbound.sink_events)
-            ready = dict(poll.poll(_TICK_SECONDS * 1000))
-            received, sent = inbound.pump(ready), outbound.pump(ready)
-            # Pings wait behind an upload, so a server that accepts full blocks counts as alive.
-            if received or sent == _BLOCK_BYTES or self._remote.fileno() in ready:
-                silence = 0.0
-            else:
-                # Time in which this thread could not run is not the server's fault.
-                silence += min(time.monotonic() - start, _TICK_SECONDS)
-            if silence > self._silence_max:
-                raise TimeoutError
+
+def _shareable(files: _tls.TlsFiles) -> _tls.TlsFiles:
+    """Paths that mean the same files in another process."""
+
+    def resolve(path: str) -> str:
+        if os.path.isdir("/proc/self/fd"):
+            path = re.sub(r"^/(proc/self|dev)/fd/", f"/proc/{os.getpid()}/fd/", path)
+        return path if not path or os.path.isabs(path) else os.path.join(os.getcwd(), path)
+
+    paths = {name: resolve(getattr(files, name)) for name in ("ca", "cert", "key")}
+    return dataclasses.replace(files, **paths)
 
 
-class _Pipe:
-    """One direction of the relay. It buffers at most one block."""
-
-    def __init__(self, source: socket.socket, sink: socket.socket) -> None:
-        self._source = source
-        self._sink = sink
-        self._block = b""
-
-    @property
-    def source_events(self) -> int:
-        return 0 if self._block else select.POLLIN
-
-    @property
-    def sink_events(self) -> int:
-        return select.POLLOUT if self._block else 0
-
-    def pump(self, ready: dict[int, int]) -> int:
-        """Move what can be moved without blocking, and return the number of bytes written."""
-        try:
-            if not self._block and self._source.fileno() in ready:
-                self._block = self._source.recv(_BLOCK_BYTES)
-                if not self._block:
-                    raise ConnectionError("the connection was closed")
-            written = self._sink.send(self._block) if self._block else 0
-        except _WOULD_BLOCK:
-            return 0
-        self._block = self._block[written:]
-        return written
+def _connect_tcp(address: Address, timeout: float) -> socket.socket:
+    connected = socket.create_connection(address, timeout)
+    connected.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+    if hasattr(socket, "TCP_NOTSENT_LOWAT"):
+        # Keeps an upload out of the kernel's buffer, where the relay cannot see its progress.
+        connected.setsockopt(socket.IPPROTO_TCP, socket.TCP_NOTSENT_LOWAT, _UNSENT_BYTES_MAX)
+    return connected

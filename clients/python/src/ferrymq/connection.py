@@ -2,27 +2,24 @@
 
 from __future__ import annotations
 
-import contextlib
 import os
-import sys
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 
+from . import _requests
+from ._base import BaseConnection, handle_of, opening
 from ._closing import Closing
-from ._connector import Connector, locate
+from ._driver import Driver
 from ._endpoint import Reconnect
-from ._handles import QueueHandle
-from ._link import Link, uptime
-from ._operations import GetBuilder, Operations, PutBuilder, send_put
-from ._session import NotSentError, Session
-from ._settings import Credentials, Secret, Settings, read_secret, secret_file, setting
-from ._tls import TlsFiles
-from .consumer import PREFETCH_MAX, Consumer, Subscription
-from .errors import BackedOutError, ConnectionLostError, InDoubtError
-from .message import Message, from_wire
-from .queue import Queue, handle_of
+from ._handles import Cursor, QueueHandle
+from ._job import Call, closing
+from ._operations import Operations
+from ._settings import Secret
+from .consumer import Consumer, Subscription
+from .errors import MQError
+from .message import Message
+from .queue import Queue
 from .requester import Requester
-from .transaction import Transaction, new_unit_id
-from .v1 import messaging_pb2 as pb
+from .transaction import Transaction
 
 
 def connect(
@@ -43,10 +40,13 @@ def connect(
     connect_timeout: float = 10.0,
     heartbeat_timeout: float | None = None,
     call_timeout: float = 60.0,
-    reconnect_timeout: float = 1800.0,
+    reconnect_timeout: float | None = 1800.0,
     in_doubt_timeout: float | None = None,
+    retry_timeout: float | None = 0.0,
+    on_disconnect: Callable[[MQError], object] | None = None,
+    on_reconnect: Callable[[str], object] | None = None,
 ) -> Connection:
-    """Connect to a queue manager, trying each address once. Times are in seconds.
+    """Connect to a queue manager. Times are in seconds.
 
     Omitted arguments come from the same environment variables as for the `ferrymq` command.
 
@@ -62,57 +62,39 @@ def connect(
         reconnect: Overrides the CCDT's defaultReconnect, unless that is disabled.
         connect_timeout: For being admitted at one address.
         heartbeat_timeout: How long a node may be silent before it counts as frozen.
-            Default: 2 if there is another address, otherwise 20.
+            Default: 2 if another queue manager or replica can take over, otherwise 20.
         call_timeout: How long a live node may take to answer a call.
-        reconnect_timeout: How long a call keeps trying to reconnect.
+        reconnect_timeout: How long a call keeps trying to reconnect. None: without limit.
         in_doubt_timeout: How long to ask for the outcome of a lost put or commit.
             Default: 20 if only that queue manager can serve the connection, otherwise 0.5.
+        retry_timeout: How long to retry the first connection. 0: try each address once.
+            None: without limit.
+        on_disconnect: Called with the cause when the connection is lost.
+        on_reconnect: Called with the queue manager's name when the connection is restored.
+            Both run on a thread of their own, and may use the connection.
 
     Raises:
         ConnectError: With each address tried and why it failed.
         CcdtError: The table is unreadable or invalid, or has no matching entry.
     """
-    tls = TlsFiles(
-        setting(ca, "FERRYMQ_CA"),
-        setting(cert, "FERRYMQ_CERT"),
-        setting(key, "FERRYMQ_KEY") if cert is None else os.fspath(key or ""),
-        read_secret(key_password or secret_file("FERRYMQ_KEY_PASSWORD_FILE") or ""),
-    )
-    settings = Settings(
-        queue_manager=setting(queue_manager, "FERRYMQ_QMGR").strip(),
-        application=application or os.path.basename(sys.argv[0]) or "python",
-        tls=tls,
-        credentials=Credentials(user, password, token),
-        reconnect=reconnect,
-        connect_timeout=connect_timeout,
-        heartbeat_timeout=heartbeat_timeout,
-        call_timeout=call_timeout,
-        reconnect_timeout=reconnect_timeout,
-        in_doubt_timeout=in_doubt_timeout,
-    )
-    definitions = locate(url or "", os.fspath(ccdt or ""), channel, tls)
-    return Connection(Link(settings, Connector(settings, definitions)))
+    link = Driver(dict(locals()))
+    return link.run(link.opening(), lambda _: Connection(link))
 
 
-class Connection(Operations, Closing):
-    """A connection that reconnects by itself. Thread-safe; do not use it across a fork.
+class Connection(Operations, BaseConnection, Closing):
+    """A connection that reconnects by itself. Thread-safe; a forked child must connect anew.
 
     Each put or get on the connection takes effect once, or raises.
     """
 
-    @property
-    def queue_manager(self) -> str:
-        """The queue manager last connected to. In a group it can change at a reconnect."""
-        return self._link.identity.queue_manager
-
-    @property
-    def user(self) -> str:
-        """The user that the queue manager admitted this connection as."""
-        return self._link.identity.user
+    def __init__(self, link: Driver) -> None:
+        self._link = link
+        self._target = link.autocommit
 
     def transaction(self) -> Transaction:
         """Begin a transaction. Several may be open at once."""
-        return self._link.run(self._begin)
+        link = self._link
+        return link.run(self._begin(), lambda unit: Transaction(link, unit.session, unit.id))
 
     def open(
         self,
@@ -130,17 +112,11 @@ class Connection(Operations, Closing):
 
         For a model queue pass `dynamic_name`, such as `APP.*`: the queue to create and restore.
         """
-        call = pb.OpenCall(
-            queue=queue,
-            object_queue_manager=queue_manager,
-            output=put,
-            inquire=inquire or bool(dynamic_name),
-            selector=selector,
-            dynamic_queue=dynamic_name,
+        call = _requests.open_call(
+            queue, put, get, inquire, exclusive, selector, queue_manager, dynamic_name
         )
-        if get or exclusive:
-            call.input = pb.INPUT_USE_EXCLUSIVE if exclusive else pb.INPUT_USE_AS_QUEUE_DEFINED
-        return Queue(self._link, QueueHandle(self._link, call))
+        handle = QueueHandle(self._link.core, call)
+        return self._link.run(opening(handle), lambda _: Queue(self._link, handle))
 
     def consume(
         self,
@@ -149,20 +125,22 @@ class Connection(Operations, Closing):
         selector: str = "",
         prefetch: int = 1,
         idle_timeout: float | None = None,
+        max_open: int | None = None,
+        convert: bool = False,
     ) -> Consumer:
         """Consume a queue. Iteration ends after `idle_timeout` seconds without a message.
 
-        A `prefetch` above 1 is faster, but lets later messages overtake one that is backed out.
+        A `prefetch` above 1 reads ahead, and lets later messages overtake one that is backed out.
+        `max_open` limits the messages that are locked at once: iteration waits until a delivery
+        has ended. With `convert`, the queue manager converts text to UTF-8.
         """
-        _check_prefetch(prefetch)
-        owned = None
-        if isinstance(queue, str):
-            call = pb.OpenCall(queue=queue, selector=selector, input=pb.INPUT_USE_AS_QUEUE_DEFINED)
-            owned = QueueHandle(self._link, call)
-            queue = Queue(self._link, owned)
-        elif selector:
-            raise ValueError("for an open queue, pass selector to open() instead")
-        return Consumer(self._link, handle_of(queue, self._link), owned, prefetch, idle_timeout)
+        link = self._link
+        handle = _requests.consumer_queue(link.core, handle_of(queue, link), selector)
+        owned = handle if isinstance(queue, str) else None
+        consumer = Consumer(
+            link, handle, owned, prefetch, idle_timeout, max_open=max_open, convert=convert
+        )
+        return link.run(opening(consumer._feed), lambda _: consumer)
 
     def subscribe(
         self,
@@ -173,105 +151,50 @@ class Connection(Operations, Closing):
         retained: bool = True,
         prefetch: int = 1,
         idle_timeout: float | None = None,
+        max_open: int | None = None,
+        convert: bool = False,
     ) -> Subscription:
         """Subscribe to a topic string, which may have the wildcards `#` and `+`.
 
         `durable_name` creates or resumes a durable subscription. While one is open, the connection
         reconnects only to the same queue manager. `retained=False` skips retained publications.
         """
-        _check_prefetch(prefetch)
-        call = pb.SubscribeCall(
-            topic_string=topic,
-            name=durable_name,
-            durable=bool(durable_name),
-            create=True,
-            resume=bool(durable_name),
-            selector=selector,
-            new_publications_only=not retained,
+        call = _requests.subscribe_call(topic, durable_name, selector, retained)
+        subscription = Subscription(
+            self._link, call, prefetch, idle_timeout, max_open=max_open, convert=convert
         )
-        return Subscription(self._link, call, prefetch, idle_timeout)
+        return self._link.run(opening(subscription._feed), lambda _: subscription)
 
     def requester(
         self, reply_queue: str = "", *, model: str = "SYSTEM.DEFAULT.MODEL.QUEUE"
     ) -> Requester:
         """Open `reply_queue`, which requesters may share, or else create one from `model`."""
-        if reply_queue:
-            call = pb.OpenCall(queue=reply_queue, input=pb.INPUT_USE_SHARED)
-        else:
-            use = pb.INPUT_USE_AS_QUEUE_DEFINED
-            call = pb.OpenCall(queue=model, dynamic_queue="AMQ.*", input=use, inquire=True)
-        handle = QueueHandle(self._link, call, delete_dynamic=True)
-        return Requester(self, Queue(self._link, handle), handle.is_temporary)
+        handle = _requests.reply_queue(self._link.core, reply_queue, model)
+        replies = Queue(self._link, handle)
+        return self._link.run(
+            opening(handle), lambda _: Requester(self, replies, handle.is_temporary)
+        )
 
-    def browse(self, queue: str, *, selector: str = "") -> Iterator[Message]:
+    def browse(self, queue: str, *, selector: str = "", convert: bool = False) -> Iterator[Message]:
         """Yield a queue's messages without removing them.
 
         The cursor does not survive a reconnect: iteration raises `ConnectionLostError`.
         """
-        call = pb.OpenCall(queue=queue, browse=True, selector=selector)
-        with contextlib.closing(QueueHandle(self._link, call)) as handle:
-            session, opened = self._link.run(lambda session: (session, handle.on(session)))
-            browse = pb.BrowseCall(
-                handle=opened.handle,
-                step=pb.BROWSE_STEP_NEXT,
-                properties=pb.PROPERTY_OPTION_IN_DESCRIPTOR,
-            )
-            while (answer := session.call(pb.SessionCall(browse=browse)).get).HasField("message"):
-                yield from_wire(answer.message)
+        cursor = Cursor(self._link.core, queue, selector, convert)
+        try:
+            while message := self._link.run(Call(cursor.next)):
+                yield message
+            self._link.close(closing(cursor.close))
+        finally:
+            self._link.post(cursor.close)
 
     def channel_table(self) -> str:
         """Return the cluster's CCDT as JSON, built from its CLNTCONN definitions."""
-        request, timeout = pb.GetChannelTableRequest(), self._link.settings.call_timeout
-        transport = self._link.run(lambda session: session.transport)
-        return transport.call("GetChannelTable", request, pb.GetChannelTableResponse, timeout).json
+        return self._link.run(Call(self._link.autocommit.channel_table))
 
     def close(self) -> None:
-        """Close all handles and disconnect. Open transactions are backed out."""
-        self._link.close()
+        """Close all handles, end the calls that wait, and disconnect. Safe in a signal handler.
 
-    def _begin(self, session: Session) -> Transaction:
-        unit_id = new_unit_id()
-        session.call(pb.SessionCall(begin=pb.BeginCall(unit_of_work_id=unit_id)))
-        return Transaction(self._link, session, unit_id)
-
-    def _put(self, build: PutBuilder) -> bytes:
-        return self._link.run(lambda session: self._put_once(session, build(session)))
-
-    def _put_once(self, session: Session, call: pb.PutCall) -> bytes:
-        """Raises `ConnectionLostError` only if the put is safe to repeat."""
-        unit_id = call.put.unit_of_work_id = new_unit_id()
-        sent_at = uptime()
-        try:
-            return send_put(session, call)
-        except NotSentError:
-            raise
-        except ConnectionLostError:
-            persistent = call.put.message.descriptor.persistence != pb.PERSISTENCE_NON_PERSISTENT
-            outcome = self._link.resolve(session.transport, unit_id, sent_at, persistent=persistent)
-            if outcome.state == pb.UNIT_OF_WORK_STATE_COMMITTED:
-                return outcome.message_id
-            raise
-
-    def _get(self, build: GetBuilder) -> Message | None:
-        return self._link.run(lambda session: self._get_once(session, build))
-
-    def _get_once(self, session: Session, build: GetBuilder) -> Message | None:
-        # Under syncpoint, so that a message whose answer is lost stays on its queue.
-        try:
-            with self._begin(session) as transaction:
-                message = transaction._get(build)
-                if message is None:
-                    transaction.release()
-        except InDoubtError as error:
-            error.message = message
-            raise
-        except BackedOutError as error:
-            if isinstance(error.__cause__, ConnectionLostError):
-                raise error.__cause__ from None
-            raise
-        return message
-
-
-def _check_prefetch(prefetch: int) -> None:
-    if not 1 <= prefetch <= PREFETCH_MAX:
-        raise ValueError(f"prefetch must be from 1 to {PREFETCH_MAX}, not {prefetch}")
+        Open transactions are released. If the caller is handling an exception, they are backed out.
+        """
+        self._link.close(self._close())

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 from collections.abc import Callable, Sequence
 from enum import IntEnum
 from typing import TYPE_CHECKING
@@ -16,6 +17,7 @@ class Reason(IntEnum):
     BACKED_OUT = 2003
     CONNECTION_BROKEN = 2009
     DATA_LENGTH_ERROR = 2010
+    EXPIRY_ERROR = 2013
     GET_INHIBITED = 2016
     HCONN_ERROR = 2018
     HOBJ_ERROR = 2019
@@ -38,6 +40,8 @@ class Reason(IntEnum):
     Q_MGR_STOPPING = 2162
     STORAGE_MEDIUM_FULL = 2192
     UNEXPECTED_ERROR = 2195
+    CONNECTION_QUIESCING = 2202
+    CONNECTION_STOPPING = 2203
     UOW_NOT_AVAILABLE = 2255
     CLIENT_CONN_ERROR = 2278
     KEY_REPOSITORY_ERROR = 2381
@@ -48,6 +52,7 @@ class Reason(IntEnum):
     HOST_NOT_AVAILABLE = 2538
     STANDBY_Q_MGR = 2543
     RECONNECT_QMID_MISMATCH = 2546
+    CALL_INTERRUPTED = 2549
     RECONNECT_TIMED_OUT = 2556
     CCDT_URL_ERROR = 2600
     IN_DOUBT = 9002
@@ -99,6 +104,14 @@ class BackedOutError(MQError):
     """The transaction was backed out (2003). It is safe to repeat it."""
 
 
+class TimeLimitError(MQError):
+    """A call's `timeout` or a `time_limit` has passed. The reason is 2556 without a connection."""
+
+
+class _ArgumentError(MQError, ValueError):
+    """An invalid argument, with the reason code that the queue manager has for it."""
+
+
 class InDoubtError(MQError):
     """The answer to a put or commit was lost, and its queue manager cannot give the outcome (9002).
 
@@ -121,9 +134,17 @@ class InDoubtError(MQError):
         """
         return self._ask(timeout)
 
-    def __reduce__(self) -> tuple[type[MQError], tuple[int, str]]:
-        # Process pools pickle exceptions; the connection behind `resolve` cannot travel.
-        return MQError, (self.reason, self.text)
+    def __reduce__(self) -> tuple[type[InDoubtError], tuple[object, ...], dict[str, object]]:
+        # Process pools pickle exceptions; the credentials behind `resolve` must not travel.
+        identity = (self.text, self.queue_manager, self.unit_of_work_id)
+        state = {name: value for name, value in vars(self).items() if name != "_ask"}
+        return type(self), (*identity, functools.partial(_cannot_resolve, *identity)), state
+
+
+def _cannot_resolve(text: str, queue_manager: str, unit_id: bytes, timeout: float) -> bool:
+    ask = functools.partial(_cannot_resolve, text, queue_manager, unit_id)
+    advice = "this is a copy of the error; call resolve() in the process that raised it"
+    raise InDoubtError(f"{text} ({advice})", queue_manager, unit_id, ask)
 
 
 def printable(text: str) -> str:

@@ -8,13 +8,14 @@ from dataclasses import dataclass, field, replace
 from datetime import datetime, timezone
 from enum import IntEnum
 
-from .errors import MQError, Reason
+from . import _charsets
+from .errors import MQError, Reason, _ArgumentError
 from .v1 import messaging_pb2 as pb
 
 PropertyValue = bool | int | float | str | bytes | None
 
 _ID_BYTES = 24
-_ENCODINGS = {367: "ascii", 819: "latin-1", 923: "iso8859-15", 1208: "utf-8", 5348: "cp1252"}
+_EXPIRY_SECONDS_MAX = (2**32 - 1) // 10
 _UTF16_CCSIDS = (1200, 13488, 17584)
 _MQENC_INTEGER_NORMAL = 0x1
 _PERSISTENCE = {
@@ -83,7 +84,7 @@ class Message:
         if isinstance(self.body, str):
             return self.body
         if self.ccsid not in _UTF16_CCSIDS:
-            return self.body.decode(_ENCODINGS.get(self.ccsid, f"cp{self.ccsid:03}"))
+            return _charsets.decode(self.body, self.ccsid)
         if self.body.startswith((b"\xff\xfe", b"\xfe\xff")):
             return self.body.decode("utf-16")
         big_endian = self.encoding & _MQENC_INTEGER_NORMAL
@@ -107,6 +108,14 @@ def milliseconds(name: str, seconds: float) -> int:
     if not 0 <= seconds < math.inf:
         raise ValueError(f"{name} must be a finite number of seconds, 0 or more, not {seconds}")
     return math.ceil(seconds * 1000)
+
+
+def _tenths(name: str, expiry: float) -> int:
+    """An expiry in the descriptor's unit. The queue manager may enforce a lower maximum."""
+    if not 0 < expiry < _EXPIRY_SECONDS_MAX:
+        text = f"{name} must be more than 0 and less than {_EXPIRY_SECONDS_MAX:.0f} seconds"
+        raise _ArgumentError(Reason.EXPIRY_ERROR, f"{text}, not {expiry}")
+    return math.ceil(milliseconds(name, expiry) / 100)
 
 
 def padded_id(name: str, value: bytes) -> bytes:
@@ -153,7 +162,7 @@ def to_wire(message: Message) -> pb.Message:
         message_type=message.message_type,
         report=message.report,
         feedback=message.feedback,
-        format=message.format or ("MQSTR" if is_text else ""),
+        format=message.format.rstrip(" ") or ("MQSTR" if is_text else ""),
         coded_character_set_id=message.ccsid,
         encoding=message.encoding,
         group_id=padded_id("group_id", message.group_id),
@@ -161,7 +170,7 @@ def to_wire(message: Message) -> pb.Message:
         message_flags=message.flags,
     )
     if message.expiry is not None:
-        descriptor.expiry = math.ceil(milliseconds("expiry", message.expiry) / 100)
+        descriptor.expiry = _tenths("expiry", message.expiry)
     return pb.Message(descriptor=descriptor, data=bytes(message.data))
 
 

@@ -13,6 +13,7 @@ from pathlib import Path
 from .._retry import Deadline
 from .._tls import TlsFiles
 from ..errors import CcdtError, MQError, Reason
+from ._proxy import Handler
 from .schema import SIZE_BYTES_MAX
 from .selection import fnv1a64
 
@@ -43,7 +44,8 @@ def download_error(cause: str) -> CcdtError:
 
 def cache_path(url: str) -> Path:
     """The Rust client and the command line use the same file."""
-    home = os.environ.get("XDG_CACHE_HOME") or os.path.expanduser("~/.cache")
+    home = os.environ.get("XDG_CACHE_HOME", "")
+    home = home if os.path.isabs(home) else os.path.expanduser("~/.cache")
     return Path(home, "ferrymq", "ccdt", f"{fnv1a64(url):016x}.json")
 
 
@@ -71,10 +73,7 @@ def _opener(url: str, tls: TlsFiles) -> urllib.request.OpenerDirector:
     context = tls.context()
     context.load_default_certs()
     opener = urllib.request.OpenerDirector()
-    # Without a handler for it, an https URL cannot be redirected to plain HTTP.
-    if url.lower().startswith("http:"):
-        opener.add_handler(urllib.request.HTTPHandler())
-    opener.add_handler(urllib.request.HTTPSHandler(context=context))
+    opener.add_handler(Handler(context, https_only=url.lower().startswith("https:")))
     opener.add_handler(urllib.request.HTTPRedirectHandler())
     opener.add_handler(urllib.request.HTTPErrorProcessor())
     opener.add_handler(urllib.request.HTTPDefaultErrorHandler())

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import difflib
+import functools
 import json
 from typing import Any
 
@@ -50,10 +51,20 @@ _CHANNEL = {
 }
 _CONTAINERS: dict[type, str] = {tuple: "an object", list: "an array"}
 _TABLE = {"$schema": str, "channel": [_CHANNEL]}
+_SECURITY_KEYS = ("transmissionSecurity", "cipherSpecification", "certificatePeerName", "exits")
+_MQSC_SECURITY_KEYS = {"sslciph": "cipherSpecification", "sslpeer": "certificatePeerName"}
+_NEAR_MISS_RATIO = 0.75
+_ABBREVIATION_LENGTH_MIN = 6
+
+_Unknown = list[tuple[str, str, bool]]
+"""The path of each unknown key, the advice, and whether it is a near miss of a security key."""
 
 
-def load(data: bytes) -> Any:
-    """Return the checked document, without nulls, with trimmed strings and standard spellings."""
+def load(data: bytes, unknown: _Unknown | None = None) -> Any:
+    """Return the checked document, without nulls, with trimmed strings and standard spellings.
+
+    Unknown keys are appended to `unknown`. Without that list they are errors.
+    """
     if len(data) > SIZE_BYTES_MAX:
         raise CcdtError(f"the table is larger than {SIZE_BYTES_MAX // 2**20} MiB")
     if data.startswith(b"AMQR"):
@@ -76,18 +87,20 @@ def load(data: bytes) -> Any:
         ) from None
     except (RecursionError, ValueError):
         raise CcdtError("the JSON is nested too deeply or has too long a number") from None
-    return _check(document, _TABLE, "$")
+    return _check(document, _TABLE, "$", unknown)
 
 
-def _check(value: object, schema: object, path: str) -> object:
+def _check(value: object, schema: object, path: str, unknown: _Unknown | None) -> object:
     match schema:
         case dict():
             if isinstance(value, tuple):
-                return _check_members(value, schema, path)
+                return _check_members(value, schema, path, unknown)
             expected = "an object"
         case list():
             if isinstance(value, list):
-                return [_check(item, schema[0], f"{path}[{i}]") for i, item in enumerate(value)]
+                return [
+                    _check(item, schema[0], f"{path}[{i}]", unknown) for i, item in enumerate(value)
+                ]
             expected = "an array"
         case range():
             if type(value) is int and value in schema:
@@ -107,15 +120,36 @@ def _check(value: object, schema: object, path: str) -> object:
 
 
 def _check_members(
-    members: tuple[tuple[str, object], ...], schema: dict[str, object], path: str
+    members: tuple[tuple[str, object], ...],
+    schema: dict[str, object],
+    path: str,
+    unknown: _Unknown | None,
 ) -> dict[str, object]:
     checked = {}
     for key, value in members:
         member_path = f"{path}.{key[:60]}"
         if key not in schema:
-            known = difflib.get_close_matches(key[:60], schema, 1) or schema
-            raise CcdtError(f"unknown key; expected {' or '.join(known)}", member_path)
+            advice, is_security = _advice(key[:60], tuple(schema))
+            if unknown is None:
+                raise CcdtError(advice, member_path)
+            # Any key below `exits` may stand for an exit that the channel relies on.
+            unknown.append((member_path, advice, is_security or ".exits." in member_path))
+            continue
         if key in checked:
             raise CcdtError("duplicate key; remove one of them", member_path)
-        checked[key] = None if value is None else _check(value, schema[key], member_path)
+        checked[key] = None if value is None else _check(value, schema[key], member_path, unknown)
     return {key: value for key, value in checked.items() if value is not None}
+
+
+@functools.lru_cache(maxsize=256)
+def _advice(key: str, known: tuple[str, ...]) -> tuple[str, bool]:
+    """Say what to write instead, and whether that is a security key."""
+    names = {name.lower(): name for name in (*known, *_SECURITY_KEYS)} | _MQSC_SECURITY_KEYS
+    close = difflib.get_close_matches(key.lower(), names, 1, _NEAR_MISS_RATIO)
+    if not close and len(key) >= _ABBREVIATION_LENGTH_MIN:
+        close = [name for name in names if key.lower() in name]
+    meant = [names[name] for name in close]
+    security = [name for name in meant if name in _SECURITY_KEYS]
+    if security and security[0] not in known:
+        return f"unknown key; {security[0]} belongs elsewhere in the entry", True
+    return f"unknown key; expected {' or '.join(meant or known)}", bool(security)

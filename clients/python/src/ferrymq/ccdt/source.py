@@ -36,22 +36,24 @@ class Source(ABC):
 
     def __init__(self, name: str) -> None:
         self._name = printable(name)
-        self._lock = threading.Lock()
+        self._refresh_lock = threading.Lock()
+        self._selector_lock = threading.Lock()  # Never held during I/O: event loops take it.
         self._data: bytes | None = None
         self._selector = Selector([], "", 0)
         self._last_error = ""
 
     def order(self, queue_manager: str) -> Iterator[Channel]:
-        with self._lock:
-            try:
+        try:
+            with self._refresh_lock:
                 self._refresh_or_keep()
+            with self._selector_lock:
                 return self._selector.order(queue_manager)
-            except CcdtError as error:
-                error.object_name = self._name
-                raise
+        except CcdtError as error:
+            error.object_name = self._name
+            raise
 
     def report_failure(self, channel: Channel) -> None:
-        with self._lock:
+        with self._selector_lock:
             self._selector.report_failure(channel)
 
     @abstractmethod
@@ -72,7 +74,7 @@ class Source(ABC):
         """Use this content, and return whether it is new."""
         if data == self._data:
             return False
-        table = parse(data)
+        table = parse(data, strict=False)
         self._data = data
         self._selector = Selector(table.channels, socket.gethostname(), secrets.randbits(64))
         for warning in table.warnings[:_WARNINGS_SHOWN_MAX]:
@@ -137,11 +139,11 @@ class _UrlSource(Source):
 
 def shared_source(location: str, tls: TlsFiles) -> Source:
     """The process-wide source for a path or URL, so that its connections share their affinity."""
-    if re.match(r"(?i)https?://", location):
+    if re.match(r"(?i)https?:", location):
         return _source(location, tls)
-    if file_url := re.fullmatch(r"(?i)file:(?://(?:localhost)?)?(/(?!/).*)", location):
-        location = urllib.parse.unquote(file_url[1])
-    elif "://" in location:
+    if file_url := re.fullmatch(r"(?is)file:(?://localhost(?=/)|//)?(.*)", location):
+        location = urllib.parse.unquote(file_url[1], errors="surrogateescape")
+    elif location.partition(":")[2].startswith("//"):
         text = f"unsupported URL {redacted(location)}; use a path, file:///, http:// or https://"
         raise CcdtError(text, reason=Reason.CCDT_URL_ERROR)
     return _source(os.path.abspath(location), None)

@@ -39,12 +39,27 @@ class Table:
     warnings: list[Finding]
 
 
-def parse(data: bytes) -> Table:
-    """Parse a table, or raise `CcdtError` with the JSON path or the line."""
+def parse(data: bytes, *, strict: bool = True) -> Table:
+    """Parse a table, or raise `CcdtError` with the JSON path or the line.
+
+    Unless `strict`, an unknown key is a warning, and a near miss of a security key makes its entry
+    unusable.
+    """
+    unknown: list[tuple[str, str, bool]] = []
+    document = schema.load(data, None if strict else unknown)
+    if unknown and "channel" not in document:
+        raise CcdtError(unknown[0][1], unknown[0][0])
     table = Table([], [])
-    for index, entry in enumerate(_required(schema.load(data), "channel", "$")):
+    near_misses: dict[str, list[Finding]] = {}
+    for path, advice, is_security in unknown:
+        if is_security and path.startswith("$.channel["):
+            near_misses.setdefault(path[: path.index("]") + 1], []).append(Finding(path, advice))
+        else:
+            table.warnings.append(Finding(path, f"ignored: {advice}"))
+    for index, entry in enumerate(_required(document, "channel", "$")):
         path = f"$.channel[{index}]"
         obstacles = [Finding(f"{path}.{key}", text) for key, text in _obstacles(entry, path)]
+        obstacles += near_misses.get(path, [])
         table.channels.append(_channel(entry, path, "; ".join(map(str, obstacles))))
         table.warnings.extend(obstacles)
         for (section, key), advice in _NO_EFFECT.items():

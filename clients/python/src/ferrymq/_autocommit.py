@@ -1,0 +1,236 @@
+"""Calls outside a transaction: each takes effect once, or raises."""
+
+from __future__ import annotations
+
+import logging
+import os
+from dataclasses import replace
+
+from ._handles import QueueHandle, received
+from ._link import Link
+from ._requests import Destination, Get, Put, put_result
+from ._retry import Deadline
+from ._session import Session
+from ._tasks import Future, Interrupted, Task, wait
+from ._unit import Unit, new_unit_id
+from .errors import (
+    BackedOutError,
+    ConnectionLostError,
+    InDoubtError,
+    MQError,
+    Reason,
+    TimeLimitError,
+)
+from .message import (
+    MQRO_PASS_CORREL_ID,
+    MQRO_PASS_DISCARD_AND_EXPIRY,
+    Message,
+    MessageLike,
+    MessageType,
+    _tenths,
+    as_message,
+)
+from .v1 import messaging_pb2 as pb
+
+_KEEP_SECONDS = 0.5
+_log = logging.getLogger("ferrymq")
+
+
+class Autocommit:
+    """The puts and gets of a connection.
+
+    A get that is interrupted after its commit was sent has removed a message that nobody has seen.
+    The next equal get returns it. If none comes in time, the message is put back on its queue.
+    """
+
+    pins_queue_manager = False
+
+    def __init__(self, link: Link) -> None:
+        self._link = link
+        self._kept: dict[Get, bool] = {}
+        """Gets with an unseen message, and whether it can be put back."""
+        link.register(self)
+
+    async def put(self, put: Put, *, cleanup: bool = False) -> bytes:
+        async def put_on(session: Session) -> pb.PutResponse:
+            call = await put.call(session)
+            unit_id = call.put.put.unit_of_work_id = new_unit_id()
+            return await self._link.make_final(session, call, unit_id, persistent=put.persistent)
+
+        return put_result(self._link, await self._link.run(put_on, cleanup=cleanup))
+
+    async def get(self, get: Get) -> Message | None:
+        await self._link.settle()
+        for kept in self._kept:
+            if kept.queue == get.queue and kept.request == get.request:
+                del self._kept[kept]
+                get.taken = kept.taken
+                break
+        else:
+            get.taken = await self._link.run(lambda session: self._get_on(session, get))
+        return received(self._link, get.taken) if get.taken else None
+
+    def undo(self, get: Get | None = None) -> None:
+        """The application did not receive the result of a put, or of `get`."""
+        if get and get.taken:
+            self._kept[get] = True
+            if self._link.closed:
+                self._return(get)
+            else:
+                self._link.host.later(_KEEP_SECONDS, lambda: self._return(get))
+
+    async def channel_table(self) -> str:
+        async def ask(session: Session) -> pb.GetChannelTableResponse:
+            request, response = pb.GetChannelTableRequest(), pb.GetChannelTableResponse
+            timeout = self._link.settings.call_timeout
+            return await session.transport.call("GetChannelTable", request, response, timeout)
+
+        return (await self._link.run(ask)).json
+
+    async def restore(self, session: Session) -> None:
+        """Nothing of it lives at the node."""
+
+    def give_back(self) -> None:
+        for get in list(self._kept):
+            self._return(get)
+
+    def close(self) -> Future[None]:
+        self._kept = dict.fromkeys(self._kept, True)
+        self.give_back()
+        return self._link.clean_up(self._link.settle())
+
+    async def _get_on(self, session: Session, get: Get) -> pb.GetResponse | None:
+        # Under syncpoint, so that a message whose answer is lost stays on its queue.
+        call = await get.call(session)
+        unit = Unit(self._link, session, unseen=True)
+        try:
+            with unit.discarded_on_error():
+                taken = await unit.take(call, get.deadline)
+            if taken is None:
+                unit.discard()
+                return None
+            await self._commit(unit, get, taken)
+        except BackedOutError as error:
+            self._link.check_open()
+            if isinstance(error.__cause__, ConnectionLostError):
+                raise error.__cause__ from None
+            raise
+        return taken
+
+    async def _commit(self, unit: Unit, get: Get, taken: pb.GetResponse) -> None:
+        commit = self._link.host.spawn(unit.commit())
+        self._link.calls.add(commit)
+        try:
+            await wait(commit)
+        except Interrupted:
+            self._link.clean_up(self._keep_if_committed(commit, get, taken))
+            raise
+        if isinstance(commit.error, InDoubtError):
+            commit.error.message = received(self._link, taken)
+        commit.result()
+
+    async def _keep_if_committed(self, commit: Task[None], get: Get, taken: pb.GetResponse) -> None:
+        try:
+            await wait(commit)
+        finally:
+            if not commit.done or isinstance(commit.error, InDoubtError):
+                _report(get, taken, "may have removed", commit.error or "no answer came")
+        if not commit.error:
+            get.taken = taken
+            self.undo(get)
+
+    def _return(self, get: Get) -> None:
+        if self._kept.get(get):
+            del self._kept[get]
+            self._link.clean_up(self._put_back(get))
+
+    async def _put_back(self, get: Get) -> None:
+        assert get.taken, "checked by undo"
+        message = pb.Message()
+        message.CopyFrom(get.taken.message)
+        message.descriptor.ClearField("failure")
+        try:
+            await self.put(Put(message).to_queue(_name(get.queue)), cleanup=True)
+        except (MQError, Interrupted) as error:
+            cause = error.error if isinstance(error, Interrupted) else error
+            if self._link.closed or isinstance(error, InDoubtError):
+                _report(get, get.taken, "removed", f"it could not be put back: {cause}")
+            else:
+                self._kept[get] = False
+                text = "an interrupted get removed a message from %s; the next get returns it: %s"
+                self._link.warn(text, _name(get.queue), cause)
+
+
+def _name(queue: Destination) -> str:
+    return queue if isinstance(queue, str) else queue.name
+
+
+def _report(get: Get, taken: pb.GetResponse, verb: str, cause: object) -> None:
+    # Logged on this thread, because the program may be about to exit.
+    message_id = taken.message.descriptor.message_id.hex()
+    _log.error(
+        "an interrupted get %s message %s from %s: %s", verb, message_id, _name(get.queue), cause
+    )
+
+
+class Exchange:
+    """One request and its reply."""
+
+    def __init__(self, calls: Autocommit, replies: QueueHandle, timeout: float) -> None:
+        self._calls = calls
+        self._replies = replies
+        self._timeout = timeout
+        self._deadline = Deadline(timeout)
+        self._get: Get | None = None
+
+    async def run(
+        self, queue: Destination, message: MessageLike, queue_manager: str, temporary: bool
+    ) -> Message:
+        request = self._request(as_message(message), temporary)
+        subject = "the request"
+        try:
+            message_id = await self._calls.put(Put(request).to_queue(queue, queue_manager))
+        except InDoubtError as error:
+            if not self._timed_out(error.__cause__):
+                raise
+        else:
+            subject = f"request {message_id.hex()}"
+            expected = (
+                request.correlation_id if request.report & MQRO_PASS_CORREL_ID else message_id
+            )
+            self._get = Get(self._replies, None, correlation_id=expected)
+            self._get.deadline = self._deadline
+            try:
+                if reply := await self._calls.get(self._get):
+                    return reply
+            except Interrupted as interruption:
+                if isinstance(interruption.error, TimeLimitError):
+                    text = f"no reply to {subject} within the time limit"
+                    interruption.error = TimeLimitError(Reason.CALL_INTERRUPTED, text)
+                if not self._timed_out(interruption.error):
+                    raise
+        text = f"no reply to {subject} within {self._timeout:g} s"
+        raise MQError(Reason.NO_MSG_AVAILABLE, text, self._replies.name)
+
+    def undo(self) -> None:
+        self._calls.undo(self._get)
+
+    def _timed_out(self, error: BaseException | None) -> bool:
+        return isinstance(error, TimeLimitError) and not self._deadline.remaining()
+
+    def _request(self, message: Message, temporary: bool) -> Message:
+        request = replace(
+            message,
+            message_type=MessageType.REQUEST,
+            reply_to_queue=self._replies.name,
+            reply_to_queue_manager="",
+        )
+        if request.expiry is None:
+            _tenths("timeout, which is also the request's expiry,", self._timeout)
+            report = request.report | MQRO_PASS_DISCARD_AND_EXPIRY
+            request = replace(request, expiry=self._timeout, report=report)
+        if request.persistent is None and temporary:
+            request = replace(request, persistent=False)
+        if request.report & MQRO_PASS_CORREL_ID and not any(request.correlation_id):
+            request = replace(request, correlation_id=os.urandom(24))
+        return request

@@ -1,0 +1,71 @@
+"""Runs the calls of the synchronous interface on their connection's thread."""
+
+from __future__ import annotations
+
+import atexit
+import contextlib
+import sys
+import weakref
+from collections.abc import Callable
+from typing import Any, TypeVar, overload
+
+from ._base import BaseDriver
+from ._job import Call, Job
+from ._link import Link
+from ._tasks import T
+from ._thread_host import Latch, ThreadHost
+from .errors import MQError, Reason
+
+_Wrapped = TypeVar("_Wrapped")
+
+_drivers: weakref.WeakSet[Driver] = weakref.WeakSet()
+
+
+class Driver(BaseDriver):
+    """The caller only posts a job and waits, so an exception can interrupt nothing else."""
+
+    def __init__(self, arguments: dict[str, Any]) -> None:
+        self._host = ThreadHost()
+        super().__init__(Link(self._host, arguments))
+        self._host.start()
+        _drivers.add(self)
+
+    @overload
+    def run(self, call: Call[T]) -> T: ...
+
+    @overload
+    def run(self, call: Call[T], wrap: Callable[[T], _Wrapped]) -> _Wrapped: ...
+
+    def run(self, call: Call[T], wrap: Callable[[T], Any] | None = None) -> Any:
+        """Callers return the result at once: an interruption after this could not undo it."""
+        if self._host.is_current or sys.is_finalizing():
+            raise MQError(Reason.HCONN_ERROR, "a finalizer cannot wait for this connection")
+        latch = Latch()
+        job = Job(self.core, call, latch.open)
+        try:
+            self._host.post(job.start)
+            latch.wait()
+            if job.succeeded:
+                return wrap(job.result()) if wrap else job.result()
+        except BaseException:
+            self._host.post(job.abandon)
+            raise
+        return job.result()
+
+    def close(self, call: Call[None]) -> None:
+        """Like `run`, but harmless in a forked child and in a finalizer."""
+        if self.core.inherited or sys.is_finalizing():
+            return
+        if self._host.is_current:
+            self._host.post(Job(self.core, call, lambda: None).start)
+        else:
+            self.run(call)
+
+
+@atexit.register
+def _give_back() -> None:
+    # Connections stay open, because an exit handler that runs later may use them.
+    for driver in list(_drivers):
+        if not driver.core.closed:
+            with contextlib.suppress(MQError):
+                driver.close(Call(driver.core.give_back))

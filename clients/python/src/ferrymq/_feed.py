@@ -1,0 +1,289 @@
+"""A consumer: hands out messages, each in a unit of work of its own."""
+
+from __future__ import annotations
+
+import contextlib
+from collections import deque
+from typing import Any, NamedTuple
+
+from ._handles import Handle, received
+from ._link import Link
+from ._requests import get_request
+from ._retry import Deadline
+from ._session import Session
+from ._tasks import Future, Interrupted, Scope, wait
+from ._unit import Unit
+from .errors import BackedOutError, MQError, Reason
+from .message import Message
+from .v1 import messaging_pb2 as pb
+
+PREFETCH_MAX = 10_000
+
+
+class Received(NamedTuple):
+    unit: Unit
+    message: Message
+
+
+def _closed_error() -> MQError:
+    return MQError(Reason.HOBJ_ERROR, "the consumer is closed")
+
+
+class Feed:
+    """With a prefetch of 1 it uses waiting gets, so it holds nothing between two receives."""
+
+    pins_queue_manager = False
+
+    def __init__(
+        self,
+        link: Link,
+        queue: Handle[Any],
+        owned: Handle[Any] | None,
+        prefetch: int,
+        max_open: int | None,
+        convert: bool,
+    ) -> None:
+        if not 1 <= prefetch <= PREFETCH_MAX:
+            raise ValueError(f"prefetch must be from 1 to {PREFETCH_MAX}, not {prefetch}")
+        if max_open is not None and not max_open >= 1:
+            raise ValueError(f"max_open must be 1 or more, or None, not {max_open}")
+        self.calls = Scope()
+        self._link = link
+        self.queue = queue
+        self._owned = owned
+        self._prefetch = prefetch
+        self._max_open = max_open
+        self._request = get_request(convert)
+        self._stream: _Stream | None = None
+        self._open: set[Unit] = set()
+        self._room: Future[None] = Future()
+        self._receiving = 0
+        self._dropped: list[Unit] = []
+        self._looping = False
+        self._orphaned = False
+        self._stopped = False
+        self._closing: Future[None] | None = None
+
+    async def open(self) -> None:
+        self._link.check_open()
+        if self._owned:
+            await self._owned.open()
+        self._link.register(self)
+
+    async def receive(
+        self, timeout: float | None, *, iterating: bool, loop: bool
+    ) -> Received | None:
+        """Return None only if the queue had no message for `timeout`, or once closed."""
+        Deadline(timeout)
+        self._looping |= loop
+        try:
+            await self._wait_for_room(Deadline(None if iterating else timeout))
+            self._receiving += 1
+            try:
+                return await self._receive(timeout)
+            finally:
+                self._receiving -= 1
+                self._make_room()
+        except (MQError, Interrupted):
+            self.give_back()
+            if self._stopped or self._link.closed:
+                return None
+            raise
+
+    def undo(self, result: Received | None) -> None:
+        """The application did not receive the result of `receive`."""
+        if result:
+            result.unit.discard()
+        self.give_back()
+
+    def drop(self, unit: Unit, *, managed: bool) -> None:
+        """The application no longer refers to a delivery. `managed`: it was in a `with` block."""
+        if not unit.is_open:
+            return
+        if self._looping and not (managed or unit.unseen or self._max_open):
+            # Released now, the same message would come again, and the loop would never end.
+            if not self._dropped:
+                self._link.warn("a delivery was not ended; it stays locked until its loop ends")
+            self._dropped.append(unit)
+        else:
+            unit.discard()
+
+    def end_loop(self) -> None:
+        self._looping = False
+        self.give_back()
+        while self._dropped:
+            self._dropped.pop().discard()
+
+    def orphan(self) -> None:
+        """The application no longer refers to the consumer. Close it after its last delivery."""
+        self._orphaned = True
+        self.end_loop()
+        self._make_room()
+
+    def give_back(self) -> None:
+        if stream := self._stream:
+            self._stream = None
+            self._link.clean_up(stream.cancel())
+
+    async def restore(self, session: Session) -> None:
+        """The next receive starts again."""
+
+    def stop(self) -> None:
+        """End the calls that wait, and refuse further ones."""
+        self._stopped = True
+        self._link.unregister(self)
+        self.calls.stop(_closed_error)
+        self.end_loop()
+
+    def close(self) -> Future[None]:
+        if not self._closing:
+            closing: Future[None] = Future()
+            self._closing = closing
+            self.stop()
+            task = self._link.clean_up(self._close())
+            task.on_done(lambda: closing.fail(task.error) if task.error else closing.set(None))
+        return self._closing
+
+    async def _close(self) -> None:
+        await self._link.settle()
+        if self._owned:
+            await wait(closing := self._owned.close())
+            closing.result()
+
+    async def _receive(self, timeout: float | None) -> Received | None:
+        await self._link.settle()
+        while not self._stopped:
+            # The idle timeout of a unit of work returns prefetched messages to the queue.
+            with contextlib.suppress(BackedOutError):
+                return await self._link.run(lambda session: self._next(session, timeout))
+            self.give_back()
+        return None
+
+    async def _wait_for_room(self, deadline: Deadline) -> None:
+        while self._max_open and len(self._open) + self._receiving >= self._max_open:
+            self._link.check_open()
+            if self._stopped or not deadline.remaining():
+                text = f"max_open ({self._max_open}) deliveries are open; end one first"
+                raise MQError(Reason.LIMIT_EXCEEDED, text)
+            if self._room.done:
+                self._room = Future()
+            await wait(self._room, timeout=deadline.remaining(), stoppable=True)
+
+    def _make_room(self) -> None:
+        self._room.set(None)
+        if self._orphaned and not self._open:
+            self.close()
+
+    async def _next(self, session: Session, timeout: float | None) -> Received | None:
+        handle = await self.queue.number(session)
+        # Time without a session does not count.
+        deadline = Deadline(timeout)
+        prefetches = self._prefetch > 1 or session.crowded or self._stream
+        if prefetches and (stream := await self._prefetched(session, handle, deadline)):
+            unit = Unit(self._link, session, unseen=True)
+            with unit.discarded_on_error():
+                return self._hand_out(unit, await stream.move_next_to(unit))
+        # Only a get can tell that there is no message.
+        unit = Unit(self._link, session, unseen=True)
+        with unit.discarded_on_error():
+            if taken := await unit.take(pb.GetCall(get=self._request, handle=handle), deadline):
+                return self._hand_out(unit, taken)
+        unit.discard()
+        return None
+
+    async def _prefetched(
+        self, session: Session, handle: int, deadline: Deadline
+    ) -> _Stream | None:
+        """Return the stream once it has a message. At the deadline, end it and return None."""
+        credit = self._prefetch
+        if self._max_open:
+            credit = min(credit, self._max_open - len(self._open))
+        while True:
+            if self._stream and self._stream.session is not session:
+                self._stream = None
+            if not self._stream:
+                if not deadline.remaining():
+                    return None
+                self._stream = _Stream(session, self._request, handle, credit)
+            stream = self._stream
+            if await stream.has_message(credit, deadline):
+                return stream
+            if not deadline.remaining():
+                self.give_back()
+                await self._link.settle()
+                return None
+
+    def _hand_out(self, unit: Unit, taken: pb.GetResponse | pb.Delivery) -> Received:
+        if self._stopped:
+            raise _closed_error()
+        unit.check_usable()
+        result = Received(unit, received(self._link, taken))
+        self._open.add(unit)
+        unit.over.on_done(lambda: self._ended(unit))
+        return result
+
+    def _ended(self, unit: Unit) -> None:
+        self._open.discard(unit)
+        # Later, so that the commit is sent before any close or further get.
+        self._link.host.soon(self._make_room)
+
+
+class _Stream:
+    """One consume call, and the messages that it has prefetched."""
+
+    def __init__(self, session: Session, request: pb.GetRequest, handle: int, credit: int) -> None:
+        self.session = session
+        self._buffer: deque[pb.Delivery] = deque()
+        self._arrived: Future[None] = Future()
+        self._held = credit
+        """Messages in the buffer, on their way, or allowed to be sent."""
+        self._shown = 0
+        self._cancelled = False
+        consume = pb.ConsumeCall(
+            get=request, handle=handle, mode=pb.CONSUME_MODE_SETTLE, credit=credit, tells_shown=True
+        )
+        self._call = session.submit(pb.SessionCall(consume=consume), self._deliver)
+
+    async def has_message(self, credit: int, deadline: Deadline) -> bool:
+        if credit > self._held:
+            more = pb.CreditCall(consumer=self._call.call_id, credit=credit - self._held)
+            self.session.notify(pb.SessionCall(credit=more))
+            self._held = credit
+        if not self._buffer:
+            if self._arrived.done:
+                self._arrived = Future()
+            await wait(self._arrived, self._call, timeout=deadline.remaining(), stoppable=True)
+        if self._cancelled:
+            return False
+        if self._call.done and not self._buffer:
+            self._call.result()
+        return bool(self._buffer)
+
+    async def move_next_to(self, unit: Unit) -> pb.Delivery:
+        """Move a message to its own unit of work, so that a crash counts against it alone."""
+        delivery, consumer = self._buffer.popleft(), self._call.call_id
+        self._held -= 1
+        self._shown += 1
+        join = pb.SettleCall(
+            consumer=consumer,
+            deliveries=[delivery.delivery],
+            settlement=pb.SETTLEMENT_JOIN,
+            unit_of_work_id=unit.id,
+        )
+        shown = pb.CreditCall(consumer=consumer, shown=self._shown)
+        self.session.notify(pb.SessionCall(credit=shown))
+        joined = self.session.submit(pb.SessionCall(settle=join))
+        await unit.begun()
+        await self.session.result(joined)
+        return delivery
+
+    async def cancel(self) -> None:
+        self._cancelled = True
+        self.session.cancel(self._call)
+        # The call ends with an error, after the deliveries that were on their way.
+        with contextlib.suppress(MQError):
+            await self.session.result(self._call)
+
+    def _deliver(self, deliveries: pb.Deliveries) -> None:
+        self._buffer.extend(deliveries.deliveries)
+        self._arrived.set(None)

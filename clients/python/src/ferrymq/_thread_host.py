@@ -1,0 +1,161 @@
+"""The background thread of a synchronous connection. Python runs no signal handler in it."""
+
+from __future__ import annotations
+
+import contextlib
+import functools
+import logging
+import math
+import queue
+import sys
+import threading
+import time
+from collections import deque
+from collections.abc import Callable
+
+from grpc._cython import cygrpc  # type: ignore[attr-defined]
+
+from ._tasks import Callback, Host, T, Task, Timer, Work
+from ._wire import Options, ThreadWire, Wire
+from .errors import MQError, Reason
+
+_SLEEP_SECONDS_MAX = 3600.0
+_SIGNAL_CHECK_SECONDS = 0.5
+_log = logging.getLogger("ferrymq")
+
+
+class _Timer:
+    def __init__(self, timers: dict[_Timer, Callback], due: float) -> None:
+        self._timers = timers
+        self.due = due
+
+    def cancel(self) -> None:
+        self._timers.pop(self, None)
+
+
+class ThreadHost(Host):
+    def __init__(self) -> None:
+        _check_gevent()
+        self._ready: queue.SimpleQueue[Callback] = queue.SimpleQueue()
+        self._timers: dict[_Timer, Callback] = {}
+        self._next_due = math.inf
+        self._stopping = False
+        self._stopped = False
+        self._notices: deque[Callback] = deque()
+        self._notifying = threading.Lock()
+        self._ident: int | None = None
+
+    def start(self) -> None:
+        threading.Thread(target=self._run, name="ferrymq", daemon=True).start()
+
+    @property
+    def is_current(self) -> bool:
+        """Whether the caller runs on this thread, as a finalizer can."""
+        return threading.get_ident() == self._ident
+
+    def post(self, callback: Callback) -> None:
+        self._ready.put(callback)
+        if self._stopped:
+            self._drain()
+
+    def later(self, seconds: float, callback: Callback) -> Timer:
+        timer = _Timer(self._timers, time.monotonic() + seconds)
+        self._timers[timer] = callback
+        self._next_due = min(self._next_due, timer.due)
+        return timer
+
+    def notify(self, function: Callable[..., object], *arguments: object) -> None:
+        self._notices.append(functools.partial(function, *arguments))
+        if self._notifying.acquire(blocking=False):
+            try:
+                threading.Thread(target=self._tell, name="ferrymq-callback", daemon=True).start()
+            except RuntimeError:  # The interpreter is exiting.
+                self._notifying.release()
+
+    def wire(self, target: str, options: Options) -> Wire:
+        return ThreadWire(self, target, options)
+
+    def stop(self) -> None:
+        self._stopping = True
+
+    def _run(self) -> None:
+        self._ident = threading.get_ident()
+        while not self._stopping:
+            delay = self._next_due - time.monotonic()
+            if delay <= 0:
+                self._fire_timers()
+                continue
+            with contextlib.suppress(queue.Empty):
+                _guarded(self._ready.get(timeout=min(delay, _SLEEP_SECONDS_MAX)))
+        self._ident, self._stopped = None, True
+        self._drain()
+
+    def _fire_timers(self) -> None:
+        now = time.monotonic()
+        for timer in [timer for timer in self._timers if timer.due <= now]:
+            if callback := self._timers.pop(timer, None):
+                _guarded(callback)
+        self._next_due = min((timer.due for timer in self._timers), default=math.inf)
+
+    def _drain(self) -> None:
+        """Calls on a closed connection never wait, so their callers can run them."""
+        with contextlib.suppress(queue.Empty):
+            while True:
+                self._ready.get_nowait()()
+
+    def _tell(self) -> None:
+        while True:
+            try:
+                while self._notices:
+                    _guarded(self._notices.popleft())
+            finally:
+                self._notifying.release()
+            if not self._notices or not self._notifying.acquire(blocking=False):
+                return
+
+
+def _guarded(callback: Callback) -> None:
+    try:
+        callback()
+    except Exception:
+        _log.exception("a callback failed")
+
+
+class Latch:
+    """Lets one thread wait for another. An exception from a signal handler cannot corrupt it."""
+
+    def __init__(self) -> None:
+        self._lock = threading.Lock()
+        self._lock.acquire()
+        self.open = self._lock.release
+
+    def wait(self) -> None:
+        # A signal that another thread receives does not wake this one.
+        while not self._lock.acquire(timeout=_SIGNAL_CHECK_SECONDS):
+            pass
+
+
+def run_alone(start: Callable[[Host], Work[T]]) -> T:
+    """Run protocol logic that belongs to no connection, and wait for its result."""
+    host, latch = ThreadHost(), Latch()
+    task = Task(host, start(host))
+    task.on_done(host.stop)
+    task.on_done(latch.open)
+    host.post(task.start)
+    try:
+        host.start()
+        latch.wait()
+    finally:
+        host.post(task.cancel)
+    return task.result()
+
+
+def _check_gevent() -> None:
+    monkey = sys.modules.get("gevent.monkey")
+    patched = monkey and monkey.is_module_patched("threading")
+    if patched and not getattr(cygrpc, "g_gevent_activated", True):
+        text = (
+            "gevent has patched threading, which blocks grpcio; call "
+            "grpc.experimental.gevent.init_gevent() after gevent.monkey.patch_all()"
+        )
+        raise MQError(Reason.CLIENT_CONN_ERROR, text)

@@ -1,0 +1,113 @@
+"""A gRPC channel as the protocol logic sees it, and its implementation on grpcio's threads."""
+
+from __future__ import annotations
+
+import functools
+import os
+import queue
+import threading
+from abc import ABC, abstractmethod
+from collections.abc import Callable, Iterator
+
+import grpc
+
+from ._tasks import Future, Host
+from .errors import MQError, Reason
+
+Options = list[tuple[str, int | str]]
+Metadata = tuple[tuple[str, str], ...]
+
+_aio_users: set[int] = set()
+
+
+def note_aio_use() -> None:
+    _aio_users.add(os.getpid())
+
+
+def check_usable() -> None:
+    """grpcio hangs or aborts in a process that was forked after `grpc.aio` had started."""
+    if _aio_users - {os.getpid()}:
+        text = (
+            "the parent process used ferrymq.aio before the fork, so grpcio cannot run here; "
+            "connect only after the fork, or start this process with the spawn method"
+        )
+        raise MQError(Reason.CLIENT_CONN_ERROR, text)
+
+
+class Wire(ABC):
+    """Carries serialized messages. A failed RPC fails its future with `grpc.RpcError`."""
+
+    @abstractmethod
+    def call(
+        self, method: str, request: bytes, timeout: float, metadata: Metadata
+    ) -> Future[bytes]: ...
+
+    @abstractmethod
+    def stream(
+        self, method: str, metadata: Metadata, receive: Callable[[bytes], None]
+    ) -> Future[None]:
+        """Start the channel's only stream. The result is its end."""
+
+    @abstractmethod
+    def send(self, frame: bytes | None) -> None:
+        """Send on the stream; None ends the requests."""
+
+    @abstractmethod
+    def close(self) -> None: ...
+
+
+class ThreadWire(Wire):
+    def __init__(self, host: Host, target: str, options: Options) -> None:
+        self._host = host
+        self._channel = grpc.insecure_channel(target, options)
+        self._outgoing: queue.SimpleQueue[bytes | None] = queue.SimpleQueue()
+        # grpcio cancels a call that nobody refers to.
+        self._calls: set[grpc.Future[bytes]] = set()
+
+    def call(
+        self, method: str, request: bytes, timeout: float, metadata: Metadata
+    ) -> Future[bytes]:
+        result: Future[bytes] = Future()
+        rpc: grpc.UnaryUnaryMultiCallable[bytes, bytes] = self._channel.unary_unary(method)
+        call = rpc.future(request, timeout=timeout, metadata=metadata)
+        self._calls.add(call)
+
+        def finish() -> None:
+            self._calls.discard(call)
+            try:
+                result.set(call.result())
+            except grpc.RpcError as error:
+                result.fail(error)
+
+        call.add_done_callback(lambda _: self._host.post(finish))
+        return result
+
+    def stream(
+        self, method: str, metadata: Metadata, receive: Callable[[bytes], None]
+    ) -> Future[None]:
+        ended: Future[None] = Future()
+        rpc: grpc.StreamStreamMultiCallable[bytes, bytes] = self._channel.stream_stream(method)
+        frames: Iterator[bytes] = rpc(self._requests(), metadata=metadata)
+
+        def read() -> None:
+            try:
+                for frame in frames:
+                    self._host.post(functools.partial(receive, frame))
+            except (grpc.RpcError, ValueError) as error:  # ValueError: the channel is closed.
+                self._host.post(functools.partial(ended.fail, error))
+            else:
+                self._host.post(functools.partial(ended.set, None))
+
+        threading.Thread(target=read, name="ferrymq-session", daemon=True).start()
+        return ended
+
+    def send(self, frame: bytes | None) -> None:
+        self._outgoing.put(frame)
+
+    def close(self) -> None:
+        self._channel.close()
+        self._outgoing.put(None)
+
+    def _requests(self) -> Iterator[bytes]:
+        while (frame := self._outgoing.get()) is not None:
+            yield frame

@@ -1,0 +1,142 @@
+"""Runs the protocol logic on the application's event loop."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import inspect
+import logging
+from collections import deque
+from collections.abc import Awaitable, Callable
+from typing import Any
+
+from .._base import BaseDriver
+from .._job import Call, Job
+from .._link import Link
+from .._outcome import Inquiry
+from .._tasks import Callback, Host, T, Timer
+from .._wire import Options, Wire
+from ..errors import InDoubtError, MQError, Reason
+from ._wire import AioWire
+
+_log = logging.getLogger("ferrymq")
+_tasks: set[asyncio.Task[None]] = set()
+"""An event loop does not keep its tasks alive."""
+
+
+class LoopHost(Host):
+    def __init__(self) -> None:
+        self.loop = asyncio.get_running_loop()
+        self.stopped: asyncio.Future[None] = self.loop.create_future()
+        self._posted: deque[Callback] = deque()
+
+    def post(self, callback: Callback) -> None:
+        self._posted.append(callback)
+        with contextlib.suppress(RuntimeError):  # The loop is closed.
+            self.loop.call_soon_threadsafe(self.run_posted)
+
+    def run_posted(self) -> None:
+        while self._posted:
+            self._posted.popleft()()
+
+    def soon(self, callback: Callback) -> None:
+        self.loop.call_soon(callback)
+
+    def later(self, seconds: float, callback: Callback) -> Timer:
+        return self.loop.call_later(seconds, callback)
+
+    def notify(self, function: Callable[..., object], *arguments: object) -> None:
+        def call() -> None:
+            try:
+                if inspect.isawaitable(result := function(*arguments)):
+                    self.start(_logging_failure(result))
+            except Exception:
+                _log.exception("a callback failed")
+
+        self.soon(call)
+
+    def wire(self, target: str, options: Options) -> Wire:
+        return AioWire(target, options)
+
+    def stop(self) -> None:
+        _resolve(self.stopped)
+
+    def start(self, work: Any) -> None:
+        task = self.loop.create_task(work, name="ferrymq")
+        _tasks.add(task)
+        task.add_done_callback(_tasks.discard)
+
+
+async def _logging_failure(result: Awaitable[object]) -> None:
+    try:
+        await result
+    except Exception:
+        _log.exception("a callback failed")
+
+
+def _resolve(future: asyncio.Future[None]) -> None:
+    if not future.done():
+        future.set_result(None)
+
+
+async def _run(link: Link, host: LoopHost, call: Call[T]) -> T:
+    finished: asyncio.Future[None] = host.loop.create_future()
+    job = Job(link, call, lambda: _resolve(finished))
+    if asyncio.get_running_loop() is not host.loop:
+        text = "this connection belongs to another event loop; connect in this one"
+        raise MQError(Reason.HCONN_ERROR, text)
+    # What finalizers have posted comes first: a dropped consumer may hold the queue.
+    host.run_posted()
+    try:
+        job.start()
+        await finished
+    except GeneratorExit:
+        host.post(job.abandon)
+        raise
+    except BaseException:
+        job.abandon()
+        raise
+    return job.result()
+
+
+async def _watch_for_exit(link: Link, host: LoopHost) -> None:
+    """`asyncio.run` cancels this task when it ends, and waits for it."""
+    try:
+        await asyncio.shield(host.stopped)
+    except asyncio.CancelledError:
+        host.exiting = True
+        # The other cancelled tasks go first, so that their receives are undone.
+        await asyncio.sleep(0)
+        await _run(link, host, Call(link.give_back, None))
+        if link.closed:
+            await asyncio.shield(host.stopped)
+        raise
+
+
+class Driver(BaseDriver):
+    def __init__(self, arguments: dict[str, Any]) -> None:
+        self._host = LoopHost()
+        super().__init__(Link(self._host, arguments))
+        self._host.start(_watch_for_exit(self.core, self._host))
+
+    async def run(self, call: Call[T]) -> T:
+        """Callers return the result without yielding: a cancellation could not undo it."""
+        return await _run(self.core, self._host, call)
+
+    async def close(self, call: Call[None]) -> None:
+        if not self.core.inherited:
+            await self.run(call)
+
+
+async def resolve(error: InDoubtError, timeout: float = 30.0) -> bool:
+    """`InDoubtError.resolve` without blocking the event loop."""
+    if not isinstance(error._ask, Inquiry):
+        return error.resolve(timeout)
+    host = LoopHost()
+    task = host.spawn(error._ask.committed(host, timeout))
+    task.on_done(host.stop)
+    try:
+        await host.stopped
+    finally:
+        task.cancel()
+    return task.result()

@@ -1,0 +1,124 @@
+"""Time limits, heartbeats, the limit on open deliveries, retries and callbacks."""
+
+import contextlib
+import pickle
+import re
+import time
+from queue import SimpleQueue
+
+import pytest
+from harness import PATIENCE, Proxy, background, contents, fails, wait_until
+
+import ferrymq
+
+
+def test_an_outage_ends_no_loop_and_bounds_each_call_by_its_own_limit(cluster, qm1, define):
+    queue, target, events = define(), define(), SimpleQueue()
+    callbacks = {"on_disconnect": events.put, "on_reconnect": events.put}
+    with cluster.connect(reconnect_timeout=None, **callbacks) as connection:
+        for text in "ab":
+            connection.put(queue, text)
+        requester, opened = connection.requester(), connection.open(target, put=True)
+        consumer = connection.consume(queue, idle_timeout=0)
+        qm1.stop()
+        assert events.get(timeout=PATIENCE).reason == 2009
+        drained = background(lambda: [delivery.message.text for delivery in consumer])
+        patient = background(connection.put, target, "patient")
+        closed = background(connection.put, opened, "closed")
+        for call in [
+            lambda: connection.put(target, "put", timeout=0),
+            lambda: connection.publish("topic", "publish", timeout=0.05),
+            lambda: requester.request(target, "request", timeout=0.05),
+        ]:
+            with fails(2556, "nothing was sent"):
+                call()
+        with fails(2556), ferrymq.time_limit(0.05):
+            connection.transaction()
+        opened.close()
+        assert closed.exception(PATIENCE).reason == 2019
+        first = background(cluster.connect, retry_timeout=None)
+        qm1.restart()
+        first.result(PATIENCE).close()
+        assert events.get(timeout=PATIENCE) == "QM1"
+        assert drained.result(PATIENCE) == ["a", "b"]
+        patient.result(PATIENCE)
+    assert qm1.texts(target) == ["patient"]
+
+
+@pytest.mark.parametrize("prefetch", [1, 5])
+def test_a_timeout_of_zero_returns_what_is_there(local, orders, prefetch):
+    local.put(orders, "x")
+    with local.consume(orders, prefetch=prefetch) as consumer:
+        consumer.receive(0).commit()
+        assert consumer.receive(0) is None
+
+
+def test_a_put_that_outlasts_its_limit_is_in_doubt_also_when_pickled(dev, local, orders):
+    with dev.frozen(), fails(9002) as caught:
+        local.put(orders, "x", timeout=0)
+    doubt, copy = caught.value, pickle.loads(pickle.dumps(caught.value))
+    assert doubt.resolve(PATIENCE) == bool(contents(local, orders))
+    assert (type(copy), copy.queue_manager) == (ferrymq.InDoubtError, "QM1")
+    assert (copy.unit_of_work_id, str(copy)) == (doubt.unit_of_work_id, str(doubt))
+    with fails(9002, "process that raised it"):
+        copy.resolve()
+
+
+def test_a_named_queue_manager_may_pause_although_it_has_two_addresses(dev, orders, closed_port):
+    url = f"{dev.url},127.0.0.1:{closed_port}"
+    with ferrymq.connect("QM1", url=url) as connection, connection.transaction() as transaction:
+        transaction.put(orders, "x")
+        with dev.frozen():
+            time.sleep(3)  # The fault: longer than the short heartbeat.
+
+
+def test_a_frozen_node_without_tls_is_noticed(dev):
+    events = SimpleQueue()
+    with dev.connect(heartbeat_timeout=1, on_disconnect=events.put), dev.frozen():
+        assert events.get(timeout=PATIENCE).reason == 2009
+
+
+def test_a_slow_address_has_the_whole_connect_timeout(cluster, qm1, closed_port):
+    with contextlib.closing(Proxy(qm1.port, delay=2.5)) as slow:
+        url = f"https://127.0.0.1:{slow.port},127.0.0.1:{closed_port}"
+        with cluster.connect("", url=url, heartbeat_timeout=None) as connection:
+            assert connection.queue_manager == "QM1"
+
+
+def test_a_silent_address_does_not_hold_up_the_next(dev, silent_port):
+    url = f"http://127.0.0.1:{silent_port},127.0.0.1:{dev.port}"
+    with dev.connect(url=url, connect_timeout=3600, heartbeat_timeout=0.2) as connection:
+        assert connection.queue_manager == "QM1"
+
+
+def test_stop_conn_is_final(dev, orders):
+    with dev.connect(application="stopped") as connection:
+        connection.put(orders, "before")
+        listing = dev.mqsc("DISPLAY CONN(*) WHERE(APPLTAG EQ 'stopped')")
+        dev.mqsc("STOP CONN({})".format(re.search(r"\bCONN\((\w+)\)", listing)[1]))
+        with fails(2203, "STOP CONN"):
+            wait_until(lambda: not connection.put(orders, "after"))
+        with fails(2203):
+            connection.get(orders)
+
+
+@pytest.mark.parametrize("prefetch", [1, 4])
+def test_max_open_limits_the_locked_messages(local, orders, prefetch):
+    for text in "abcde":
+        local.put(orders, text)
+    with local.consume(orders, prefetch=prefetch, max_open=2, idle_timeout=PATIENCE) as consumer:
+        first, second = next(consumer), next(consumer)
+        with fails(9004, "max_open"):
+            consumer.receive(0.05)
+        third = background(next, consumer)
+        assert len(contents(local, orders)) == 3
+        first.commit()
+        assert (second.message.text, third.result(PATIENCE).message.text) == ("b", "c")
+        assert len(contents(local, orders)) == 2
+
+
+def test_an_invalid_expiry_names_its_argument(local, orders):
+    with fails(2013, "expiry must be more than 0"):
+        local.put(orders, ferrymq.Message("x", expiry=0))
+    with local.requester() as requester, fails(2013, "timeout.* must be more than 0"):
+        requester.request(orders, "x", timeout=0)
