@@ -1,8 +1,8 @@
 """Futures and tasks for the protocol logic, which both interfaces share.
 
-All protocol logic runs on one thread, which a `Host` provides: a background thread for the
-synchronous interface, or the application's asyncio loop. It therefore needs no locks. It does not
-use asyncio's tasks: `asyncio.run` cancels those before they have released their messages, and a
+All protocol logic runs one step at a time where its `Host` says: on background threads for the
+synchronous interface, or on the application's asyncio loop. It therefore needs no locks. It does
+not use asyncio's tasks: `asyncio.run` cancels those before they have released their messages, and a
 running asyncio loop is visible to every greenlet of a gevent program.
 """
 

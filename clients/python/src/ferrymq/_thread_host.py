@@ -37,6 +37,9 @@ class ThreadHost(Host):
     def __init__(self) -> None:
         _check_gevent()
         self._ready: queue.SimpleQueue[Callback] = queue.SimpleQueue()
+        self._soon: deque[Callback] = deque()
+        self._turn = threading.Lock()
+        """Held by the thread that runs protocol logic: this one, or the session's reader."""
         self._timers: dict[_Timer, Callback] = {}
         self._next_due = math.inf
         self._stopping = False
@@ -50,7 +53,7 @@ class ThreadHost(Host):
 
     @property
     def is_current(self) -> bool:
-        """Whether the caller runs on this thread, as a finalizer can."""
+        """Whether the caller has interrupted the protocol logic, as a finalizer can."""
         return threading.get_ident() == self._ident
 
     def post(self, callback: Callback) -> None:
@@ -58,10 +61,27 @@ class ThreadHost(Host):
         if self._stopped:
             self._drain()
 
+    def soon(self, callback: Callback) -> None:
+        if self._stopped:
+            self.post(callback)
+        else:
+            self._soon.append(callback)
+
+    def run_now(self, callback: Callback) -> None:
+        """Like `post`, without a change of thread. Only for threads of this library."""
+        with self._turn:
+            self._ident = threading.get_ident()
+            _guarded(callback)
+            while self._soon:
+                _guarded(self._soon.popleft())
+            self._ident = None
+
     def later(self, seconds: float, callback: Callback) -> Timer:
         timer = _Timer(self._timers, time.monotonic() + seconds)
         self._timers[timer] = callback
-        self._next_due = min(self._next_due, timer.due)
+        if timer.due < self._next_due:
+            self._next_due = timer.due
+            self._wake()
         return timer
 
     def notify(self, function: Callable[..., object], *arguments: object) -> None:
@@ -73,21 +93,25 @@ class ThreadHost(Host):
                 self._notifying.release()
 
     def wire(self, target: str, options: Options) -> Wire:
-        return ThreadWire(self, target, options)
+        return ThreadWire(self, self.run_now, target, options)
 
     def stop(self) -> None:
         self._stopping = True
+        self._wake()
+
+    def _wake(self) -> None:
+        self._ready.put(lambda: None)
 
     def _run(self) -> None:
-        self._ident = threading.get_ident()
         while not self._stopping:
             delay = self._next_due - time.monotonic()
             if delay <= 0:
-                self._fire_timers()
+                self.run_now(self._fire_timers)
                 continue
             with contextlib.suppress(queue.Empty):
-                _guarded(self._ready.get(timeout=min(delay, _SLEEP_SECONDS_MAX)))
-        self._ident, self._stopped = None, True
+                self.run_now(self._ready.get(timeout=min(delay, _SLEEP_SECONDS_MAX)))
+        with self._turn:
+            self._stopped = True
         self._drain()
 
     def _fire_timers(self) -> None:

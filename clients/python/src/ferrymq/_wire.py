@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterator
 
 import grpc
 
-from ._tasks import Future, Host
+from ._tasks import Callback, Future, Host
 from .errors import MQError, Reason
 
 Options = list[tuple[str, int | str]]
@@ -57,7 +57,10 @@ class Wire(ABC):
 
 
 class ThreadWire(Wire):
-    def __init__(self, host: Host, target: str, options: Options) -> None:
+    def __init__(
+        self, host: Host, run_now: Callable[[Callback], None], target: str, options: Options
+    ) -> None:
+        self._run_now = run_now
         self._host = host
         self._channel = grpc.insecure_channel(target, options)
         self._outgoing: queue.SimpleQueue[bytes | None] = queue.SimpleQueue()
@@ -92,7 +95,7 @@ class ThreadWire(Wire):
         def read() -> None:
             try:
                 for frame in frames:
-                    self._host.post(functools.partial(receive, frame))
+                    self._run_now(functools.partial(receive, frame))
             except (grpc.RpcError, ValueError) as error:  # ValueError: the channel is closed.
                 self._host.post(functools.partial(ended.fail, error))
             else:
