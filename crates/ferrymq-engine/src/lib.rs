@@ -47,7 +47,7 @@ pub use api::{
     Resolution, Ruling, ScopedId, SenderClaim, SenderState, Settlement, Source, Subscribe,
     Subscribed, SubscriptionStatus, TopicName, TopicStatus, Transmission,
 };
-pub use engine::{Engine, EngineBuilder};
+pub use engine::{Engine, EngineBuilder, PutAdmission};
 pub use ferrymq_types::MoveExpiry;
 pub use handlers::queue_admin::SETTABLE;
 pub use handlers::routing::{REPORT_DATA_LENGTH, report_about};

@@ -6,7 +6,9 @@
 mod commit;
 mod condition;
 mod engine_clock;
+mod engine_memory;
 mod group_commit;
+mod large_reads;
 mod local_commit;
 mod reads;
 mod sync_delay;
@@ -25,20 +27,23 @@ use ferrymq_store::{QueueManagerStore, ReplyGate};
 use ferrymq_store_rocksdb::{ManagedStore, RocksRows, UpkeepTask};
 use ferrymq_types::{Position, QueueManagerName, ReasonCode, WriteSet};
 use rustc_hash::FxHashMap;
-use tokio::sync::{mpsc, oneshot, watch};
+use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot, watch};
 use tokio::time::{Instant, Sleep, sleep_until};
 use tracing::{debug, error, warn};
 
 use crate::answers::Answers;
 use crate::handle::{AnswerTo, Asking, CopyStore, Job, QueueManagerHandle, ReadMessage, stopping};
-use crate::queue_manager::{SPILL_WINDOW, saved_messages};
+use crate::memory::Room;
+use crate::queue_manager::saved_messages;
 use crate::replication::Note;
 use crate::spill::{self, Order, Spill};
 
 use commit::{Commit, Progress};
 pub(crate) use condition::Condition;
 pub(crate) use engine_clock::EngineClock;
+use engine_memory::EngineMemory;
 pub(crate) use group_commit::GroupCommit;
+use large_reads::LargeReads;
 use local_commit::LocalCommit;
 use reads::{MessageReader, Read};
 
@@ -73,6 +78,7 @@ pub(crate) struct Parts {
     pub(crate) note: Note,
     /// Where non-persistent messages are that do not fit in memory.
     pub(crate) spill: Arc<Spill>,
+    pub(crate) room: Arc<Room>,
 }
 
 /// Where the engine's write sets go.
@@ -120,6 +126,7 @@ pub(crate) fn start(
             Backing::Single(_, copy) => Some(copy),
             Backing::Group(_) => None,
         },
+        parts.room.clone(),
     );
     let orders = spill::start(
         parts.spill.clone(),
@@ -131,6 +138,8 @@ pub(crate) fn start(
         jobs: jobs.downgrade(),
     };
     let mut thread = EngineThread {
+        memory: EngineMemory::new(parts.room.clone(), &parts.engine),
+        large_reads: LargeReads::new(parts.room.memory().clone()),
         parts,
         background,
         reader,
@@ -195,10 +204,13 @@ enum Held {
     Event(Event),
     /// See [`QueueManagerHandle::confirm`].
     Confirmation(oneshot::Sender<()>),
+    /// See [`Room::reserve`].
+    InFlight(OwnedSemaphorePermit),
 }
 
 struct EngineThread {
     parts: Parts,
+    memory: EngineMemory,
     background: Background,
     reader: MessageReader,
     objects: watch::Sender<Arc<QueueManager>>,
@@ -211,6 +223,7 @@ struct EngineThread {
     write_sets: Vec<WriteSet>,
     /// What is to be read, each once readers see that position.
     reads: VecDeque<(Position, Read)>,
+    large_reads: LargeReads,
     /// To the thread that writes non-persistent messages aside.
     orders: std::sync::mpsc::Sender<Order>,
     /// Milliseconds that a put is slowed: by the journal, and by what is being written aside.
@@ -415,7 +428,9 @@ impl EngineThread {
                 requests,
                 permit,
             } => {
-                drop(permit);
+                let (bytes, in_flight) = permit.map_or((0, None), |p| (p.put_bytes, p.in_flight));
+                self.memory.admit(&mut self.parts.engine, bytes);
+                let before = self.parts.engine.position();
                 let mut asked = Vec::with_capacity(requests.len());
                 for Asking {
                     id,
@@ -431,6 +446,10 @@ impl EngineThread {
                     connection,
                     requests: asked,
                 });
+                let position = self.parts.engine.position();
+                if let Some(permit) = in_flight.filter(|_| position > before) {
+                    self.hold(position, Held::InFlight(permit));
+                }
             }
             Job::Input(input) => {
                 let cancelled = if let Input::Cancelled { id } = input {
@@ -485,6 +504,8 @@ impl EngineThread {
             .step(self.parts.clock.now(), input, &mut effects);
         self.perform(&mut effects);
         self.effects = effects;
+        self.memory
+            .note_uncommitted(self.parts.engine.unit_of_work_bytes());
     }
 
     fn perform(&mut self, effects: &mut Vec<Effect>) {
@@ -492,6 +513,9 @@ impl EngineThread {
             match effect {
                 Effect::Write(write_set) => self.write_sets.push(write_set),
                 Effect::Reply { id, after, reply } => {
+                    if let Err(failure) = &reply {
+                        self.memory.note_failure(failure);
+                    }
                     // No answer means that the caller cancelled.
                     if let Some(answer) = self.answers.remove(&id) {
                         self.hold(after, Held::Answer(answer, reply));
@@ -530,11 +554,23 @@ impl EngineThread {
 
     fn read(&mut self, readable: Position) {
         let due = self.reads.partition_point(|(after, _)| *after <= readable);
-        let due = self.reads.drain(..due).map(|(_, read)| read);
+        let due = (self.reads.drain(..due))
+            .filter_map(|(_, read)| self.large_reads.keep_if_large(&self.parts.engine, read));
         for read in reads::combined(due) {
             let reader = self.reader.clone();
             self.background
                 .spawn(move || reader.perform(read).into_iter().map(Job::Input));
+        }
+        if let Some((large, mut reservation)) = self.large_reads.next_batch() {
+            let reader = self.reader.clone();
+            self.background.spawn(move || {
+                let reads = reads::combined(large.into_iter()).into_iter();
+                let inputs = reads.flat_map(move |read| reader.perform(read));
+                inputs.map(move |mut input| {
+                    large_reads::count_body(&mut reservation, &mut input);
+                    Job::Input(input)
+                })
+            });
         }
     }
 
@@ -550,6 +586,7 @@ impl EngineThread {
             // A failure means that nobody waits for it any more.
             Held::Event(event) => drop(self.parts.events.send(event)),
             Held::Confirmation(answer) => answer.send(()).unwrap_or(()),
+            Held::InFlight(permit) => drop(permit),
         }
     }
 
@@ -620,6 +657,8 @@ impl EngineThread {
             self.review_at = now + REVIEW_INTERVAL;
             commit.report(&self.parts.condition);
             self.parts.clock.shifts().save();
+            let is_replicated = matches!(commit, Commit::Group(_));
+            self.memory.review(&mut self.parts.engine, is_replicated);
         }
         if changed {
             self.step(Input::SpaceChanged { puts_allowed });
@@ -641,7 +680,7 @@ impl EngineThread {
         #[allow(clippy::cast_precision_loss, reason = "a pace, not a sum")]
         let delay = match backlog {
             0 => 0,
-            backlog => delay_ms(backlog as f64 / SPILL_WINDOW as f64 - 0.25),
+            backlog => delay_ms(backlog as f64 / self.memory.spill_pace_bytes() as f64 - 0.25),
         };
         if delay != self.put_delays.1 {
             self.put_delays.1 = delay;

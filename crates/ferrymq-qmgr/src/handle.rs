@@ -20,6 +20,7 @@ use crate::authorities::Authorities;
 use crate::clock::Clock;
 use crate::engine_thread::Conversion;
 use crate::instances::Instances;
+use crate::memory::{Room, put_bytes};
 use crate::sessions::Sessions;
 
 /// Requests that wait for the engine; beyond it callers wait (limit L3).
@@ -32,8 +33,8 @@ pub(crate) enum Job {
     Ask {
         connection: ConnectionId,
         requests: Vec<Asking>,
-        /// Given back when the requests reach the engine; none for what a session asks by itself, once for each consumer.
-        permit: Option<OwnedSemaphorePermit>,
+        /// None for what a session asks by itself, once for each consumer.
+        permit: Option<Permit>,
     },
     /// An input without an answer.
     Input(Input),
@@ -60,6 +61,16 @@ pub(crate) enum Job {
     Stop,
 }
 
+/// Lets requests be sent to the engine.
+#[derive(Debug)]
+pub(crate) struct Permit {
+    /// Given back when the requests reach the engine.
+    _requests: OwnedSemaphorePermit,
+    pub(crate) put_bytes: u64,
+    /// Given back when their puts are durable.
+    pub(crate) in_flight: Option<OwnedSemaphorePermit>,
+}
+
 /// A request on its way.
 #[derive(Debug)]
 pub(crate) struct Asking {
@@ -84,6 +95,7 @@ struct Shared {
     /// of them than of connections and requests, and requests need a permit.
     jobs: mpsc::UnboundedSender<Job>,
     permits: Arc<Semaphore>,
+    room: Arc<Room>,
     next_request: AtomicU64,
     next_connection: AtomicU64,
     objects: watch::Receiver<Arc<QueueManager>>,
@@ -145,12 +157,14 @@ impl QueueManagerHandle {
         clock: Clock,
         reader: ReadMessage,
         copy: Option<&CopyStore>,
+        room: Arc<Room>,
     ) -> Self {
         Self {
             shared: Arc::new(Shared {
                 name,
                 jobs,
                 permits: Arc::new(Semaphore::new(REQUESTS_MAX)),
+                room,
                 next_request: AtomicU64::new(1),
                 next_connection: AtomicU64::new(1),
                 objects,
@@ -166,6 +180,11 @@ impl QueueManagerHandle {
                 ended: CancellationToken::new(),
             }),
         }
+    }
+
+    /// Its memory for new messages.
+    pub(crate) fn room(&self) -> &Room {
+        &self.shared.room
     }
 
     /// Who uses its server-connection channels.
@@ -388,8 +407,8 @@ impl Connection {
     ) -> Result<Vec<(Asked, Answering)>, Failure> {
         let shared = &self.handle.shared;
         let count = u32::try_from(requests.len()).unwrap_or(u32::MAX);
-        let is_put = |r: &Request| matches!(r, Request::Put(_) | Request::PutReceived { .. });
-        let permit = self.ready_for(count, requests.iter().any(is_put)).await?;
+        let bytes = requests.iter().map(put_bytes).sum();
+        let permit = self.ready_for(count, bytes).await?;
         let first = shared.request_ids(count.into());
         let (mut asking, mut started) = (Vec::new(), Vec::new());
         for (request, id) in requests.into_iter().zip(first.0..) {
@@ -462,25 +481,26 @@ impl Connection {
         self.handle.shared.request_ids(count)
     }
 
-    /// Waits until the engine can be asked so much, puts among it or not.
-    pub(crate) async fn ready_for(
-        &self,
-        requests: u32,
-        puts: bool,
-    ) -> Result<OwnedSemaphorePermit, Failure> {
+    /// Waits until the engine can be asked so many requests, which put so many bytes.
+    pub(crate) async fn ready_for(&self, requests: u32, put_bytes: u64) -> Result<Permit, Failure> {
         let shared = &self.handle.shared;
         let delay_ms = shared.put_delay_ms.load(Ordering::Relaxed);
-        if delay_ms > 0 && puts {
+        if delay_ms > 0 && put_bytes > 0 {
             tokio::time::sleep(Duration::from_millis(delay_ms)).await;
         }
-        shared.permit(requests).await
+        let in_flight = shared.room.reserve(put_bytes).await;
+        Ok(Permit {
+            _requests: shared.permit(requests).await?,
+            put_bytes,
+            in_flight,
+        })
     }
 
     /// Sends requests, in order after those sent before.
     pub(crate) fn send(
         &self,
         requests: Vec<Asking>,
-        permit: Option<OwnedSemaphorePermit>,
+        permit: Option<Permit>,
     ) -> Result<(), Failure> {
         let job = Job::Ask {
             connection: self.id,

@@ -27,6 +27,7 @@ mod instances;
 mod join;
 mod known_stores;
 pub mod logging;
+mod memory;
 mod metadata_store;
 mod metrics;
 mod network;
@@ -53,6 +54,7 @@ pub use ferrymq_metadata::{
 };
 pub use forced_recovery::recover_definitions;
 pub use join::{JoinOptions, init, is_new_node, join};
+pub use memory::set_memory_trim;
 pub use queue_manager::StartError;
 pub use reload::request_reload;
 pub use run::{Ready, RunError, check, check_with_warnings, run, run_with_web};

@@ -32,6 +32,7 @@ use crate::connections::Connections;
 use crate::engine_thread::Condition;
 use crate::handle::QueueManagerHandle;
 use crate::ids;
+use crate::memory::Memory;
 use crate::metadata_store::CopyDefinitions;
 use crate::replication::{Registry, placement};
 use crate::run::RunError;
@@ -77,6 +78,7 @@ pub(crate) struct Node {
     /// It had been removed from its cluster before this start.
     was_removed: bool,
     listener_limits: ListenerLimits,
+    memory: Arc<Memory>,
     observations: Observations,
     replication: Registry,
     replicas: Replicas,
@@ -107,6 +109,7 @@ impl Node {
                 .join(monitor::REMOVED)
                 .exists(),
             replicas: Replicas::of_cluster(&metadata),
+            memory: Memory::new(&config),
             config,
             clock,
             metadata,
@@ -222,6 +225,10 @@ impl Node {
 
     pub(crate) fn listener_limits(&self) -> &ListenerLimits {
         &self.listener_limits
+    }
+
+    pub(crate) fn memory(&self) -> &Arc<Memory> {
+        &self.memory
     }
 
     pub(crate) fn observations(&self) -> &Observations {

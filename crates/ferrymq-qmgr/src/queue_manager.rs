@@ -29,6 +29,7 @@ use crate::engine_thread::{
 };
 use crate::handle::{CopyStore, QueueManagerHandle};
 use crate::known_stores::KnownStores;
+use crate::memory::{Memory, Room, Sizes};
 use crate::node::{data_directory, descriptors};
 use crate::replication::Note;
 use crate::spill::Spill;
@@ -69,7 +70,7 @@ pub enum StartError {
 pub(crate) const WRITE_SETS_IN_JOURNAL: u64 = 4;
 
 /// Bytes of non-persistent messages that may be on their way to the disk: 64 MiB.
-pub(crate) const SPILL_WINDOW: u64 = 64 * 1024 * 1024;
+const SPILL_WINDOW: u64 = 64 * 1024 * 1024;
 
 /// The directory of a queue manager: its name with what file systems treat specially written as `%` and two digits.
 #[must_use]
@@ -266,7 +267,7 @@ pub(crate) fn start(
     objects: Arc<QueueManager>,
     applied: &AppliedDefinitions,
     takeover: Option<Takeover>,
-    config: &NodeConfig,
+    (config, memory): (&NodeConfig, Arc<Memory>),
     clock: Clock,
     events: Events,
     runtime: tokio::runtime::Handle,
@@ -324,6 +325,7 @@ pub(crate) fn start(
         events,
         note,
         spill: Arc::new(spill),
+        room: Room::new(memory),
     };
     let (handle, end) = engine_thread::start(parts, backing, runtime)
         .map_err(|source| StartError::Thread { name, source })?;
@@ -421,7 +423,7 @@ pub(crate) fn replica_options(config: &NodeConfig) -> ReplicaOptions {
 fn rocks_options(config: &NodeConfig) -> RocksOptions {
     RocksOptions {
         open_files_max: descriptors::row_store_files(config),
-        ..RocksOptions::DEFAULTS
+        ..Sizes::of(config).row_store()
     }
 }
 

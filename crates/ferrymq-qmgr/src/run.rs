@@ -33,12 +33,13 @@ use crate::services::channel::ChannelService;
 use crate::services::cluster::ClusterService;
 use crate::services::discovery::DiscoveryService;
 use crate::services::dlq::DlqService;
+use crate::services::load_balancer;
 use crate::services::messaging::bindings;
 use crate::services::messaging::routes::{application_routes, messaging_routes};
 use crate::services::monitor::MonitorService;
 use crate::services::replication::ReplicationService;
 use crate::web::{WebApp, WebListener};
-use crate::{autoconfig, channel_tls, commands, data_permissions, metadata_store, metrics};
+use crate::{autoconfig, channel_tls, commands, data_permissions, memory, metadata_store, metrics};
 
 /// Why a node does not run, or ended.
 #[derive(Debug, thiserror::Error)]
@@ -103,7 +104,7 @@ fn patterns(texts: &[String]) -> Result<Vec<PeerPattern>, RunError> {
     patterns.collect()
 }
 
-/// Checks a configuration as far as that is possible without running it: files, certificates, addresses.
+/// Checks a configuration as far as that is possible without running it: files, certificates, addresses. It writes nothing.
 ///
 /// # Errors
 /// What is wrong, naming key or file.
@@ -120,7 +121,7 @@ pub fn check_with_warnings(config: &NodeConfig) -> Result<Vec<String>, RunError>
         Joined::read(&metadata_directory(config)).map_err(|error| RunError::metadata(&error))?;
     Security::check(config).map_err(RunError::Config)?;
     let mut warnings = certificates::check(config, joined.as_ref())?;
-    create_data_directory(config)?;
+    warnings.extend(data_directory::check_without_writing(config)?);
     let peer = (!config.cluster.peers.is_empty()).then_some(("listen.peer", config.listen.peer));
     for (key, address) in [("listen.mq", config.listen.mq)].into_iter().chain(peer) {
         // Bound and let go of again; plain or not was checked with the configuration.
@@ -241,6 +242,7 @@ pub(crate) async fn run_with(
     );
     connections::supervise(&node);
     node.tasks().spawn(security::maintain(node.clone()));
+    node.tasks().spawn(memory::watch(node.clone()));
     node.listener_limits()
         .watch("listen.mq", mq.stats(), budget);
     let owner = node.clone();
@@ -439,7 +441,9 @@ async fn serve(
     on_ready: impl FnOnce() + Send,
 ) -> Result<(), RunError> {
     let bindings = bindings::bind(node)?;
-    let peer = peer.map(|listener| listener.start(router(node, peer_routes(node))));
+    // Replicas bound what they send ahead, and rely on windows that are larger.
+    let peer_limits = ServerLimits::default();
+    let peer = peer.map(|listener| listener.start(router(node, &peer_limits, peer_routes(node))));
     if peer.is_some() {
         match node.metadata().bootstrap().await {
             // A removed node starts, so that it can be drained.
@@ -460,8 +464,9 @@ async fn serve(
         Some(web) => Some(web.start(node, routes.clone()).await?),
         None => None,
     };
-    let mq = mq.start(router(node, routes));
-    let bindings = bindings.map(|(listener, routes)| listener.start(router(node, routes)));
+    let limits = node.memory().sizes().server_limits();
+    let mq = mq.start(router(node, &limits, load_balancer::apply(node, routes)));
+    let bindings = bindings.map(|(listener, routes)| listener.start(router(node, &limits, routes)));
     info!(id = "FMQ9043I", mq = %mq.local_addr(), "the node is ready");
     node.set_serving(true);
     on_ready();
@@ -490,8 +495,9 @@ async fn stop_listener(listener: Option<ListenerHandle>) {
     }
 }
 
-fn router(node: &Node, routes: Routes) -> tonic::transport::server::Router {
-    server_builder(&ServerLimits::default()).add_routes(node.connections().limit_memory(routes))
+fn router(node: &Node, limits: &ServerLimits, routes: Routes) -> tonic::transport::server::Router {
+    let memory = node.memory().clone();
+    server_builder(limits).add_routes(node.connections().limit_memory(routes, memory))
 }
 
 fn peer_routes(node: &Arc<Node>) -> Routes {

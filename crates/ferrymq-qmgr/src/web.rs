@@ -3,13 +3,15 @@
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 
-use ferrymq_transport::{Listener, ListenerHandle, ListenerSecurity, ServerLimits, server_builder};
+use ferrymq_transport::{Listener, ListenerHandle, ListenerSecurity, server_builder};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use tonic::service::Routes;
 use tracing::info;
 
 use crate::config::NodeConfig;
+use crate::connections::certificates;
+use crate::memory::requests::gate_http;
 use crate::node::Node;
 use crate::run::RunError;
 use crate::security::Gateway;
@@ -53,7 +55,7 @@ impl WebNode {
         self.node.tasks()
     }
 
-    /// Whether `listen.https_hosts` or the node's current certificate has this host name or IP address.
+    /// Whether `listen.https_hosts` or one of the node's current certificates has this host name or IP address.
     #[must_use]
     pub fn has_host_name(&self, host: &str) -> bool {
         self.config()
@@ -64,7 +66,7 @@ impl WebNode {
             || self
                 .node
                 .tls()
-                .is_some_and(|tls| tls.current().certificate().is_for_host(host))
+                .is_some_and(|tls| certificates::is_for_host(&tls.current(), host))
     }
 }
 
@@ -159,9 +161,9 @@ impl<'a> WebListener<'a> {
             .await?;
         info!(id = "FMQ9700I", %address, tls, "the console and the REST API are listening");
         Ok(listener.start(
-            server_builder(&ServerLimits::default())
+            server_builder(&node.memory().sizes().server_limits())
                 .accept_http1(true)
-                .add_routes(routes),
+                .add_routes(gate_http(node.memory().clone(), routes)),
         ))
     }
 }

@@ -39,12 +39,12 @@ impl Handshake {
         }
     }
 
-    /// Completes `info` with what the peer proves about itself.
+    /// Completes `info` with what the peer proves about itself. `None` if it left before its first byte, as a TCP health check does.
     pub(crate) async fn run(
         &self,
         accepted: Accepted,
         info: &mut PeerInfo,
-    ) -> Result<Box<dyn Stream>, RefusalCause> {
+    ) -> Result<Option<Box<dyn Stream>>, RefusalCause> {
         let tcp = match accepted {
             Accepted::Tcp(tcp) => tcp,
             #[cfg(unix)]
@@ -55,22 +55,23 @@ impl Handshake {
                     gid: peer.gid(),
                     pid: peer.pid(),
                 });
-                return Ok(Box::new(stream));
+                return Ok(Some(Box::new(stream)));
             }
         };
         tcp.set_nodelay(true).map_err(RefusalCause::Io)?;
         info.local_address = tcp.local_addr().ok();
         let ListenerSecurity::Tls(reloader) = &self.security else {
-            return Ok(Box::new(tcp));
+            return Ok(Some(Box::new(tcp)));
         };
-        if self.accepts_plain_text {
-            let mut first = [0];
-            tcp.peek(&mut first).await.map_err(RefusalCause::Io)?;
-            if first != [TLS_FIRST_BYTE] {
-                return Ok(Box::new(tcp));
-            }
+        let mut first = [0];
+        // Some load balancers end their check with a reset.
+        if !matches!(tcp.peek(&mut first).await, Ok(1)) {
+            return Ok(None);
         }
-        self.tls(tcp, reloader, info).await
+        if self.accepts_plain_text && first != [TLS_FIRST_BYTE] {
+            return Ok(Some(Box::new(tcp)));
+        }
+        self.tls(tcp, reloader, info).await.map(Some)
     }
 
     async fn tls(

@@ -24,4 +24,4 @@ pub use listener::{
 };
 pub use peer::{OsCredentials, PeerInfo, PeerIo};
 pub use registry::{ConnectionRegistry, OpenConnection};
-pub use request_memory::limit_request_memory;
+pub use request_memory::{MemoryGate, gate_request_memory, limit_request_memory};

@@ -472,7 +472,9 @@ async fn establish(
     let deadline = shared.limits.handshake_deadline;
     let mut info = PeerInfo::new(address, None, shared.cut.child_token());
     let stream = match timeout(deadline, shared.handshake.run(accepted, &mut info)).await {
-        Ok(shaken) => shaken.map_err(refused)?,
+        Ok(Ok(Some(stream))) => stream,
+        Ok(Ok(None)) => return Ok(()),
+        Ok(Err(cause)) => return Err(refused(cause)),
         Err(_) => return Err(refused(RefusalCause::HandshakeTimeout(deadline))),
     };
     let registration = shared.registry.register(PeerRole::Client, info.clone());

@@ -21,11 +21,31 @@ use crate::peer::PeerInfo;
 /// A gRPC message begins with a compression flag and a 32-bit length.
 const PREFIX_BYTES: usize = 5;
 
+/// A connection's incomplete messages need no approval up to this size, which is enough to get and commit.
+const UNGATED_BYTES: usize = 64 * 1024;
+
+/// Told the number of bytes that have just arrived. Its error fails the request.
+pub type MemoryGate = Arc<dyn Fn(usize) -> Result<(), Status> + Send + Sync>;
+
 /// Fails a request with `refusal` once the incomplete messages of its connection exceed `bytes_max`. Other requests continue.
 pub fn limit_request_memory<B>(
     request: http::Request<B>,
     bytes_max: usize,
     refusal: fn(usize) -> Status,
+) -> http::Request<Body>
+where
+    B: http_body::Body<Data = Bytes> + Send + 'static,
+    B::Error: Into<tower::BoxError>,
+{
+    gate_request_memory(request, bytes_max, refusal, None)
+}
+
+/// As [`limit_request_memory`]. While the connection has more than 64 KiB of incomplete messages, `gate` must approve all that arrives.
+pub fn gate_request_memory<B>(
+    request: http::Request<B>,
+    bytes_max: usize,
+    refusal: fn(usize) -> Status,
+    gate: Option<MemoryGate>,
 ) -> http::Request<Body>
 where
     B: http_body::Body<Data = Bytes> + Send + 'static,
@@ -43,6 +63,7 @@ where
             connection_bytes,
             bytes_max,
             refusal,
+            gate,
         })
     })
 }
@@ -92,6 +113,7 @@ struct LimitedBody {
     connection_bytes: Arc<AtomicUsize>,
     bytes_max: usize,
     refusal: fn(usize) -> Status,
+    gate: Option<MemoryGate>,
 }
 
 impl http_body::Body for LimitedBody {
@@ -125,6 +147,12 @@ impl http_body::Body for LimitedBody {
             // A message that the rest of this frame completes is not refused.
             if total > this.bytes_max && this.unread.is_empty() {
                 return Poll::Ready(Some(Err((this.refusal)(this.bytes_max))));
+            }
+            if let Some(gate) = &this.gate
+                && total > UNGATED_BYTES
+                && this.unread.is_empty()
+            {
+                gate(added)?;
             }
         }
         Poll::Ready(Some(Ok(Frame::data(data))))

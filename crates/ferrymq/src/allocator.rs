@@ -20,21 +20,26 @@ unsafe extern "C" {
     safe fn malloc_trim(pad: usize) -> std::ffi::c_int;
 }
 
+fn trim() {
+    // The thread needs a heap of its own to collect from.
+    drop(std::hint::black_box(Box::new(0_u8)));
+    mi_collect(true);
+    #[cfg(all(target_os = "linux", target_env = "gnu"))]
+    malloc_trim(0);
+}
+
 /// Returns freed memory regularly until the process ends. Both allocators do so only as a side effect of further calls, which an
 /// idle node does not make.
 pub(crate) fn trim_regularly() {
-    let trim = || loop {
+    ferrymq_qmgr::set_memory_trim(trim);
+    let repeat = || loop {
         std::thread::sleep(TRIM_INTERVAL);
-        // The thread needs a heap of its own to collect from.
-        drop(std::hint::black_box(Box::new(0_u8)));
-        mi_collect(true);
-        #[cfg(all(target_os = "linux", target_env = "gnu"))]
-        malloc_trim(0);
+        trim();
     };
     // Without the thread, freed memory is still reused.
     drop(
         std::thread::Builder::new()
             .name("memory-trim".to_owned())
-            .spawn::<_, ()>(trim),
+            .spawn::<_, ()>(repeat),
     );
 }

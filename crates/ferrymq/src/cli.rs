@@ -317,7 +317,7 @@ pub(crate) struct ServeArgs {
         default_value = "/etc/ferrymq/ferrymq.toml"
     )]
     pub(crate) config: PathBuf,
-    /// Check the configuration, its files and its ports, then exit
+    /// Check the configuration, its files and its ports, then exit; writes nothing
     #[arg(long)]
     pub(crate) check: bool,
     /// If this file exists and the data directory is empty, first join the cluster with the token in it

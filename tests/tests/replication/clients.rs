@@ -15,6 +15,10 @@ use crate::channels::start_flows;
 use crate::site::{FAULTS, Site, eventually};
 
 fn start_python(site: &Site, node: usize) -> Option<Child> {
+    start_python_with(&site.url(node), |command| site.identify(command, "app"))
+}
+
+pub(crate) fn start_python_with(url: &str, identify: impl FnOnce(&mut Command)) -> Option<Child> {
     let Some(python) = std::env::var_os("FERRYMQ_PYTHON") else {
         skipped_as(
             "replication: Python client",
@@ -27,9 +31,9 @@ fn start_python(site: &Site, node: usize) -> Option<Child> {
         "-c",
         include_str!("../../../clients/python/tests/failover_client.py"),
     ]);
-    site.identify(&mut command, "app");
+    identify(&mut command);
     command
-        .env("FERRYMQ_URL", site.url(node))
+        .env("FERRYMQ_URL", url)
         .env("FERRYMQ_CHANNEL", "APP.SVRCONN");
     command.stdin(Stdio::piped()).stdout(Stdio::piped());
     Some(
@@ -40,7 +44,7 @@ fn start_python(site: &Site, node: usize) -> Option<Child> {
     )
 }
 
-async fn advance(python: Option<&mut Child>) {
+pub(crate) async fn advance(python: Option<&mut Child>) {
     let Some(python) = python else { return };
     python
         .stdin

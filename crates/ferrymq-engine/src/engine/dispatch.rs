@@ -5,8 +5,8 @@ use std::sync::Arc;
 use ferrymq_objects::QueueManager;
 use ferrymq_types::{Position, ReasonCode, Sequence};
 
-use super::Engine;
 use super::receiver::Discard;
+use super::{Engine, PutAdmission};
 use crate::api::{
     Answer, BackOutCause, ClientReply, ClientRequest, ConnectionId, DeadLetterReply,
     DeadLetterRequest, Failure, Put, Reply, Request, RequestId, Settlement, Step,
@@ -74,6 +74,8 @@ impl Engine {
                         ReasonCode::PUT_INHIBITED,
                         &self.catalog.qmgr().attributes.name,
                     ))
+                } else if let Err(reason) = self.check_admission(connection, &put) {
+                    Err(reason.into())
                 } else {
                     self.put(step, connection, *put)
                 };
@@ -491,6 +493,9 @@ impl Engine {
             DeadLetterRequest::State(queue, sequence) => at_once(Answer::State(
                 status_handler!(self).message_state(queue, sequence),
             )),
+            DeadLetterRequest::Import { .. } if self.admission != PutAdmission::All => {
+                at_once(Answer::Imported(0, Some(ReasonCode::STORAGE_NOT_AVAILABLE)))
+            }
             DeadLetterRequest::Import {
                 queue,
                 messages,

@@ -1,5 +1,6 @@
 //! The engine owns the components, and dispatches each input to a component or a handler.
 
+mod admission;
 mod delivery;
 mod dispatch;
 mod receiver;
@@ -35,6 +36,7 @@ use crate::routes::Routes;
 use crate::topics::Topics;
 use crate::transactions::Transactions;
 
+pub use admission::PutAdmission;
 pub use recovery::EngineBuilder;
 
 /// A queue manager that decides. Fed with inputs by one caller, which performs the effects in their order.
@@ -55,6 +57,7 @@ pub struct Engine {
     dead_letters: DeadLetters,
     events: Events,
     requests: Requests,
+    admission: PutAdmission,
 }
 
 impl Engine {
@@ -73,6 +76,7 @@ impl Engine {
             dead_letters: DeadLetters::default(),
             events: Events::default(),
             requests: Requests::default(),
+            admission: PutAdmission::default(),
         }
     }
 
@@ -213,9 +217,8 @@ impl Engine {
     /// Dead-letter counts and the terms of the conservation check.
     #[must_use]
     pub fn dead_letter_statistics(&self) -> DeadLetterStatistics {
-        let on_queues = self.queues.iter().map(QueueState::depth).sum();
         self.journal
-            .statistics(on_queues, self.queues.dead_totals())
+            .statistics(self.message_count(), self.queues.dead_totals())
     }
 
     /// The non-persistent messages that a clean stop keeps: those of `NPMCLASS(HIGH)` queues, unless a channel may have sent them.

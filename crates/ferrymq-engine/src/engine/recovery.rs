@@ -61,9 +61,7 @@ impl EngineBuilder {
 
     /// Sets limits other than the default ones.
     pub fn limits(&mut self, limits: Limits) {
-        self.engine.catalog.set_limits(limits);
-        self.engine.journal.set_limits(limits);
-        self.engine.bodies.set_limits(limits);
+        self.engine.set_limits(limits);
     }
 
     /// A persistent message, how often it was shown without a commit (0 if there is no such row), which is its backout count now

@@ -1,6 +1,6 @@
 //! Runs one incoming conversation: performs the effects of its machine, in their order, and adds nothing.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -9,6 +9,7 @@ use ferrymq_channel::{
     Answer, AskId, Bind, ChannelState, Close, CloseReason, Event, ReceiverConfig, ReceiverEffect,
     ReceiverFrame, ReceiverInput, ReceiverMca, ReceiverTimer, SenderFrame,
 };
+use ferrymq_engine::Request;
 use ferrymq_objects::ReceiverChannel;
 use ferrymq_proto::channel_v1 as pb;
 use ferrymq_types::Timestamp;
@@ -32,6 +33,9 @@ const GATHER_BYTES_MAX: usize = 1024 * 1024;
 
 /// How long a frame may wait for the sender to read.
 const SEND_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// How often a request that waits for memory is looked at.
+const MEMORY_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// A partner that has bound to a channel that it may use, and its stream.
 pub(crate) struct Bound {
@@ -112,6 +116,10 @@ struct Running {
     timers: BTreeMap<ReceiverTimer, tokio::time::Instant>,
     answers: FuturesUnordered<Answering>,
     asked: BTreeMap<AskId, Asked>,
+    /// Requests in their order, the first of which waits for memory. No frames are read meanwhile, so the sender waits too.
+    held: VecDeque<(AskId, Request)>,
+    /// A stop does not wait for memory.
+    is_stopping: bool,
     connected: bool,
     /// How the connection ended, behind the frames that were handed in.
     ended: Option<ReceiverInput>,
@@ -130,6 +138,8 @@ async fn run(
         timers: BTreeMap::new(),
         answers: FuturesUnordered::new(),
         asked: BTreeMap::new(),
+        held: VecDeque::new(),
+        is_stopping: false,
         connected: true,
         ended: None,
         in_order: false,
@@ -156,6 +166,11 @@ async fn run(
     }
 }
 
+/// As a function, so that no timer is made unless it is awaited.
+async fn memory_poll() {
+    tokio::time::sleep(MEMORY_POLL_INTERVAL).await;
+}
+
 impl Running {
     async fn next(&mut self) -> ReceiverInput {
         if let Some(ended) = self.ended.take() {
@@ -176,9 +191,15 @@ impl Running {
                 }
             };
             let machine = &self.conversation.machine;
-            let reading = self.connected && machine.with(|m| m.wants_frames());
+            let is_held = !self.held.is_empty();
+            let reading = self.connected && !is_held && machine.with(|m| m.wants_frames());
             tokio::select! {
-                Some(input) = self.conversation.inputs.recv() => return input,
+                Some(input) = self.conversation.inputs.recv() => {
+                    self.is_stopping = true;
+                    self.send_requests().await;
+                    return input;
+                }
+                () = memory_poll(), if is_held => self.send_requests().await,
                 Some((ask, result)) = self.answers.next(), if !self.answers.is_empty() => {
                     if let Some(asked) = self.asked.remove(&ask) {
                         asked.answered();
@@ -253,6 +274,38 @@ impl Running {
         }
     }
 
+    fn waits_for_memory(&self, request: &Request) -> bool {
+        let may_wait =
+            self.connected && !self.is_stopping && !self.conversation.responses.is_closed();
+        let room = self.conversation.connection.queue_manager().room();
+        may_wait && room.holds_back(request)
+    }
+
+    /// Sends the held requests to the queue manager, up to the first that waits for memory.
+    async fn send_requests(&mut self) {
+        while (self.held.front()).is_some_and(|(_, request)| !self.waits_for_memory(request))
+            && let Some((ask, request)) = self.held.pop_front()
+        {
+            let connection = &self.conversation.connection;
+            let queue_manager = connection.queue_manager();
+            let started = match self.conversation.authority.admit(queue_manager, request) {
+                Ok(request) => connection.start(request).await,
+                Err(failure) => Err(failure),
+            };
+            match started {
+                Ok((asked, answer)) => {
+                    self.asked.insert(ask, asked);
+                    let answer = async move { (ask, answer.await.unwrap_or(Err(stopping()))) };
+                    self.answers.push(answer.boxed());
+                }
+                Err(failure) => {
+                    self.answers
+                        .push(async move { (ask, Err(failure)) }.boxed());
+                }
+            }
+        }
+    }
+
     async fn perform(&mut self, effect: ReceiverEffect) {
         match effect {
             ReceiverEffect::Send(frame) => {
@@ -278,23 +331,8 @@ impl Running {
             }
             ReceiverEffect::Disconnect => self.connected = false,
             ReceiverEffect::Ask { ask, request } => {
-                let connection = &self.conversation.connection;
-                let queue_manager = connection.queue_manager();
-                let started = match self.conversation.authority.admit(queue_manager, request) {
-                    Ok(request) => connection.start(request).await,
-                    Err(failure) => Err(failure),
-                };
-                match started {
-                    Ok((asked, answer)) => {
-                        self.asked.insert(ask, asked);
-                        let answer = async move { (ask, answer.await.unwrap_or(Err(stopping()))) };
-                        self.answers.push(answer.boxed());
-                    }
-                    Err(failure) => {
-                        self.answers
-                            .push(async move { (ask, Err(failure)) }.boxed());
-                    }
-                }
+                self.held.push_back((ask, request));
+                self.send_requests().await;
             }
             ReceiverEffect::SetTimer { timer, at } => {
                 let clock = self.conversation.connection.queue_manager().clock();

@@ -1,5 +1,6 @@
 //! The address at which other queue managers reach this node.
 
+use ferrymq_transport::Target;
 use ferrymq_types::QueueManagerName;
 
 use crate::node::Node;
@@ -19,8 +20,12 @@ pub(super) fn of_queue_manager(node: &Node, name: &QueueManagerName) -> String {
 }
 
 impl Node {
-    /// As a `CONNAME`: the address of `listen.mq`; if that is a wildcard, the host by which the cluster knows the node, or its host name.
+    /// As a `CONNAME`: `advertise.address`, or the address of `listen.mq`; if that is a wildcard, the host by which the cluster knows
+    /// the node, or its host name.
     pub(crate) fn client_address(&self) -> String {
+        if let Some(Target { host, port }) = self.config().additions().advertise.address() {
+            return format!("{host}({port})");
+        }
         let listener = self.config().listen.mq;
         let known_host = || {
             let members = self.metadata().nodes();

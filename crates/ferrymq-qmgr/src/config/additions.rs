@@ -4,12 +4,14 @@
 use std::path::Path;
 
 use super::NodeConfig;
+use super::advertise::AdvertiseSection;
 use super::trust::TrustEntry;
 
 /// The tables, as read from the node file.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Additions {
     pub(crate) trust: Vec<TrustEntry>,
+    pub(crate) advertise: AdvertiseSection,
 }
 
 impl Additions {
@@ -23,6 +25,7 @@ impl Additions {
         if !self.trust.is_empty() && config.tls.is_none() {
             return Err("[[trust]] needs [tls]; add [tls] or remove the entries".into());
         }
+        self.advertise.validate()?;
         self.trust.iter().try_for_each(TrustEntry::validate)
     }
 }

@@ -1,4 +1,4 @@
-//! `[limits]`: the resources that one client may take.
+//! `[limits]`: the resources that the node and each client may take.
 
 use std::time::Duration;
 
@@ -23,6 +23,9 @@ pub struct LimitsSection {
     pub connection_memory: ByteSize,
     #[serde(skip)]
     pub(super) additions: Additions,
+    /// The node's memory, at least `256MiB`. Caches are sized from it, and puts fail with 2071 at 70%. The limit of its container or
+    /// service applies if that is lower. Default: that limit, or the machine's memory.
+    pub memory: Option<ByteSize>,
 }
 
 impl Default for LimitsSection {
@@ -32,6 +35,7 @@ impl Default for LimitsSection {
             handshake_timeout: Interval(HANDSHAKE_DEADLINE),
             connection_memory: ByteSize(REQUEST_MEMORY_BYTES_MAX as u64),
             additions: Additions::default(),
+            memory: None,
         }
     }
 }
@@ -47,6 +51,9 @@ impl LimitsSection {
             .contains(&self.handshake_timeout.0)
         {
             return Err("limits.handshake_timeout must be between 100ms and 10m".into());
+        }
+        if self.memory.is_some_and(|memory| memory.0 < 256 << 20) {
+            return Err("limits.memory must be at least 256MiB".into());
         }
         if self.connection_memory.0 < max_message.0.saturating_add(1 << 20) {
             return Err(

@@ -3,6 +3,7 @@
 //! Objects are no configuration: they are MQSC, and replicated.
 
 mod additions;
+mod advertise;
 mod auth;
 mod cluster;
 mod limits;

@@ -12,6 +12,7 @@ use serde::Deserialize;
 use crate::queue_manager::WRITE_SETS_IN_JOURNAL;
 
 use super::additions::Additions;
+use super::advertise::AdvertiseSection;
 use super::{
     AuthConfig, ByteSize, ClusterConfig, ConfigError, Interval, LimitsSection, ReplicationSection,
     TlsConfig, TrustEntry, parse, read,
@@ -90,6 +91,9 @@ struct NodeFile {
     node: NodeSection,
     #[serde(default)]
     listen: ListenConfig,
+    /// For clients outside the cluster's network. The node's certificate must have these hosts.
+    #[serde(default)]
+    advertise: AdvertiseSection,
     /// Files are PEM, DER or PKCS#12. Without this table the node is standalone, and listens in plain text on loopback only.
     tls: Option<TlsConfig>,
     /// CAs that are trusted for some peers only. A CA of `tls.ca` that no entry has is trusted for all.
@@ -155,7 +159,7 @@ pub struct ListenConfig {
     pub metrics: Option<SocketAddr>,
     /// The console and the REST API, with the certificate of `[tls]`; without `[tls]`, plain HTTP on loopback. Not opened unless it is given.
     pub https: Option<SocketAddr>,
-    /// Host names or IP addresses of the console besides those in the node's certificate, such as a proxy's.
+    /// Host names or IP addresses of the console besides those in the node's certificates, such as a proxy's.
     pub https_hosts: Vec<String>,
 }
 
@@ -283,7 +287,10 @@ impl NodeConfig {
             metrics: file.metrics,
             replication: file.replication,
         };
-        config.limits.additions = Additions { trust: file.trust };
+        config.limits.additions = Additions {
+            trust: file.trust,
+            advertise: file.advertise,
+        };
         config.limits.additions.resolve_paths(base);
         let scripts = config.autoconfig.mqsc.iter_mut();
         for script in scripts.chain(&mut config.autoconfig.first_start) {

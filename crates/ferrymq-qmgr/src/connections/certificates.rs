@@ -53,11 +53,25 @@ pub(crate) fn check(config: &NodeConfig, joined: Option<&Joined>) -> Result<Vec<
     if config.auth.admin_peers.is_empty() {
         texts.push("auth.admin_peers is empty, so it makes no certificate an administrator; add the subject of an administrator's certificate".to_owned());
     }
+    for (key, target) in config.additions().advertise.targets() {
+        if !is_for_host(&identity, &target.host) {
+            texts.push(format!(
+                "{key}: no certificate of this node is for {}, so clients refuse it there; add the host to the certificate",
+                target.host
+            ));
+        }
+    }
     let in_cluster = joined.is_some() || config.cluster.peers.len() > 1;
     if problems.iter().any(|problem| is_error(problem, in_cluster)) {
         return Err(RunError::Config(texts.join(". Also, ")));
     }
     Ok(texts)
+}
+
+/// Whether the node's default certificate or a labelled one has this host name or IP address.
+pub(crate) fn is_for_host(identity: &TlsIdentity, host: &str) -> bool {
+    let mut labelled = identity.labelled_certificates();
+    identity.certificate().is_for_host(host) || labelled.any(|(_, one)| one.is_for_host(host))
 }
 
 /// Whether a problem is an error rather than a warning. A node outside a cluster may rightly have a server-only certificate, from

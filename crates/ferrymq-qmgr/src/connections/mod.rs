@@ -11,7 +11,7 @@ use ferrymq_proto::status::CallError;
 use ferrymq_tls::{ClientTls, TlsIdentity, TlsReloader};
 use ferrymq_transport::{
     ConnectError, Connection, ConnectionRegistry, Listener, ListenerSecurity, ListenerStats,
-    ServerLimits, Target, limit_request_memory,
+    ServerLimits, Target, gate_request_memory,
 };
 use ferrymq_types::ReasonCode;
 use tonic::Status;
@@ -19,8 +19,10 @@ use tonic::service::Routes;
 use tower::util::MapRequestLayer;
 
 use crate::config::LimitsSection;
+use crate::memory::{self, Memory};
 use crate::node::Node;
 use crate::reload::{self, TlsWatcher};
+use crate::services::messaging::routes::is_messaging;
 
 /// State shared by all listeners and outgoing connections of a node.
 #[derive(Debug)]
@@ -95,11 +97,13 @@ impl Connections {
         Connection::open_registered(&target, tls, timeout, &self.registry).await
     }
 
-    /// Applies `limits.connection_memory` to gRPC services.
-    pub(crate) fn limit_memory(&self, routes: Routes) -> Routes {
+    /// Applies `limits.connection_memory` to gRPC services, and the node's memory limit to the calls of applications.
+    pub(crate) fn limit_memory(&self, routes: Routes, memory: Arc<Memory>) -> Routes {
+        let gate = memory::requests::grpc_gate(memory);
         let bytes_max = usize::try_from(self.limits.connection_memory.0).unwrap_or(usize::MAX);
         let limit = move |request: axum::extract::Request| {
-            limit_request_memory(request, bytes_max, out_of_memory)
+            let gate = is_messaging(request.uri()).then(|| gate.clone());
+            gate_request_memory(request, bytes_max, out_of_memory, gate)
         };
         routes
             .into_axum_router()

@@ -22,6 +22,16 @@ const EXPIRY: Metric = Metric {
     kind: Kind::Gauge,
     help: "When a certificate of the node or of a CA expires, in seconds since 1970",
 };
+const LIFETIME: Metric = Metric {
+    name: "tls_certificate_lifetime_seconds",
+    kind: Kind::Gauge,
+    help: "The length of a certificate's validity period",
+};
+const LIST_LIFETIME: Metric = Metric {
+    name: "tls_crl_lifetime_seconds",
+    kind: Kind::Gauge,
+    help: "The time from the issue of a revocation list until it becomes outdated",
+};
 const NEXT_UPDATE: Metric = Metric {
     name: "tls_crl_expiry_timestamp_seconds",
     kind: Kind::Gauge,
@@ -72,32 +82,34 @@ pub(super) fn read(connections: &Connections, reading: &mut Reading) {
                 ("label", label.to_owned()),
                 ("subject", certificate.subject.to_string()),
             ],
-            certificate.not_after,
+            (certificate.not_after, certificate.not_before),
         )
     });
-    add_earliest(reading, EXPIRY, certificates);
+    add_earliest(reading, [EXPIRY, LIFETIME], certificates);
     let lists = identity.revocation_lists().iter();
     add_earliest(
         reading,
-        NEXT_UPDATE,
+        [NEXT_UPDATE, LIST_LIFETIME],
         lists.filter_map(|list| {
-            Some((vec![("issuer", list.issuer.to_string())], list.next_update?))
+            let dates = (list.next_update?, list.this_update);
+            Some((vec![("issuer", list.issuer.to_string())], dates))
         }),
     );
 }
 
-/// A re-keyed CA has the same labels twice, and a series may appear only once.
+/// A re-keyed CA has the same labels twice, and a series may appear only once. The dates are the end and the start.
 fn add_earliest(
     reading: &mut Reading,
-    metric: Metric,
-    dates: impl Iterator<Item = (Labels, Timestamp)>,
+    [expiry, lifetime]: [Metric; 2],
+    dates: impl Iterator<Item = (Labels, (Timestamp, Timestamp))>,
 ) {
     let mut earliest = BTreeMap::new();
     for (labels, date) in dates {
         let entry = earliest.entry(labels).or_insert(date);
         *entry = date.min(*entry);
     }
-    for (labels, date) in earliest {
-        reading.add(metric, labels, (date.as_millis() / 1000) as f64);
+    for (labels, (end, start)) in earliest {
+        reading.add(lifetime, labels.clone(), end.since(start).as_secs_f64());
+        reading.add(expiry, labels, (end.as_millis() / 1000) as f64);
     }
 }

@@ -27,6 +27,21 @@ const DISK_FREE: Metric = Metric {
     kind: Kind::Gauge,
     help: "Free space on the file system of the data directory",
 };
+const MEMORY_LIMIT: Metric = Metric {
+    name: "memory_limit_bytes",
+    kind: Kind::Gauge,
+    help: "The memory that the node may use",
+};
+const MEMORY_USED: Metric = Metric {
+    name: "memory_used_bytes",
+    kind: Kind::Gauge,
+    help: "The memory that the node uses, without cached files",
+};
+const MEMORY_REFUSED: Metric = Metric {
+    name: "memory_refused_puts",
+    kind: Kind::Counter,
+    help: "Puts refused with 2071 to stay inside the memory limit",
+};
 const LOG_DROPPED: Metric = Metric {
     name: "log_dropped_lines",
     kind: Kind::Counter,
@@ -56,6 +71,15 @@ pub(super) fn read(node: &Node, reading: &mut Reading) {
     }
     if let Some(bytes) = OsDisk::existing(&node.config().node.data_dir).free_bytes() {
         reading.add(DISK_FREE, Vec::new(), bytes as f64);
+    }
+    let memory = node.memory();
+    for (metric, value) in [
+        (MEMORY_LIMIT, memory.limit()),
+        (MEMORY_USED, memory.used()),
+        (MEMORY_REFUSED, memory.refused_puts()),
+    ] {
+        #[allow(clippy::cast_precision_loss, reason = "metrics are floating-point")]
+        reading.add(metric, Vec::new(), value as f64);
     }
     reading.add(LOG_DROPPED, Vec::new(), logging::dropped_lines() as f64);
 }

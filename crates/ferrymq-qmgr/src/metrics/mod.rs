@@ -99,12 +99,16 @@ async fn started(State(node): State<Arc<Node>>) -> Response {
 }
 
 /// Whether clients can be sent here. Who leads the cluster does not matter, and a node alone goes on with its messages.
-/// Checks named by `exclude` parameters are shown, and do not count.
+/// Checks named by `exclude` parameters are shown, and do not count. `require=replicas` adds the check of the first sync.
 async fn ready(
     State(node): State<Arc<Node>>,
     Query(query): Query<Vec<(String, String)>>,
 ) -> Response {
-    let checks = crate::node::health::checks(&node).into_iter().map(|found| {
+    let mut checks = crate::node::health::checks(&node);
+    if query.contains(&("require".to_owned(), "replicas".to_owned())) {
+        checks.push(crate::node::health::first_sync(&node));
+    }
+    let checks = checks.into_iter().map(|found| {
         let is_excluded = query
             .iter()
             .any(|(key, name)| key == "exclude" && name == found.name);

@@ -1,11 +1,14 @@
 //! Checks of a data directory as a whole: missing or partial state is not taken for a new node.
 
 use std::fs::{File, TryLockError};
+use std::io;
 use std::path::Path;
 
 use ferrymq_store::{Finding, StoreError};
+use nix::unistd::{AccessFlags, access};
 
 use crate::config::NodeConfig;
+use crate::known_stores::KnownStores;
 use crate::queue_manager::{has_files, has_store};
 use crate::run::{RunError, metadata_directory};
 
@@ -51,6 +54,36 @@ pub(crate) fn check(config: &NodeConfig) -> Result<(), RunError> {
     check_may_create(config, &metadata).map_err(|error| RunError::metadata(&error))
 }
 
+/// For `serve --check`, which may run as another user than the node. Returns a warning for each store that is missing.
+pub(crate) fn check_without_writing(config: &NodeConfig) -> Result<Vec<String>, RunError> {
+    let data_dir = &config.node.data_dir;
+    check_writable(data_dir).map_err(|source| RunError::DataDirectory {
+        path: data_dir.clone(),
+        source,
+    })?;
+    check(config)?;
+    let known = KnownStores::read(data_dir).map_err(|error| RunError::metadata(&error))?;
+    let missing = known.all_missing(&data_dir.join("qmgrs")).into_iter();
+    Ok(missing
+        .map(|(_, Finding { file, what, .. })| format!("{file}: {what}"))
+        .collect())
+}
+
+/// Whether this user can write to a directory, or create it.
+fn check_writable(directory: &Path) -> io::Result<()> {
+    for path in std::path::absolute(directory)?.ancestors() {
+        match path.metadata() {
+            Ok(found) if found.is_dir() => {
+                return Ok(access(path, AccessFlags::W_OK | AccessFlags::X_OK)?);
+            }
+            Ok(_) => return Err(io::ErrorKind::NotADirectory.into()),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => {}
+            Err(error) => return Err(error),
+        }
+    }
+    Ok(())
+}
+
 /// Whether a running node holds the lock of this data directory's metadata log.
 pub(crate) fn is_in_use(config: &NodeConfig) -> bool {
     File::open(metadata_directory(config).join("log/LOCK"))
@@ -66,6 +99,6 @@ pub(crate) fn check_may_create(config: &NodeConfig, directory: &Path) -> Result<
     Err(StoreError::io(
         "open",
         directory.display(),
-        std::io::Error::new(std::io::ErrorKind::NotFound, why),
+        io::Error::new(io::ErrorKind::NotFound, why),
     ))
 }

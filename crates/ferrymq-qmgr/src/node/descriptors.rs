@@ -26,7 +26,7 @@ static LIMIT: LazyLock<u64> = LazyLock::new(|| {
 });
 
 /// The stores to plan for. Replicas need no entry in `node.qmgrs`, so the directories count too.
-fn stores(config: &NodeConfig) -> u64 {
+pub(crate) fn stores(config: &NodeConfig) -> u64 {
     let existing = std::fs::read_dir(config.node.data_dir.join("qmgrs")).map_or(0, Iterator::count);
     let configured = config.node.qmgrs.len() * config.replication.nodes.len().max(1);
     existing.max(configured).max(1) as u64

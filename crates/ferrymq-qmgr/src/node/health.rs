@@ -10,6 +10,7 @@ use tonic_health::server::HealthReporter;
 use super::Node;
 use crate::engine_thread::Condition;
 use crate::logging;
+use crate::replication::ReplicaRole;
 
 /// How often the gRPC health service is brought up to date.
 const REPORT_INTERVAL: Duration = Duration::from_millis(250);
@@ -64,6 +65,8 @@ pub(crate) fn checks(node: &Node) -> Vec<HealthCheck> {
         vital("connections", node.listener_limits.problem()),
         advisory("definition changes", node.metadata.shortage()),
         advisory("integrity", of_stores(Condition::damage)),
+        // Consumers must reach the node to free its memory.
+        advisory("memory", node.memory.problem()),
         advisory("log", logging::problem()),
         advisory("clock", node.observations.clock_step()),
     ];
@@ -79,6 +82,41 @@ pub(crate) fn checks(node: &Node) -> Vec<HealthCheck> {
     checks
 }
 
+/// Fails from the start of the node until all its replicas are in sync. Later trouble does not count: it would make the pods of
+/// a cluster unready together.
+pub(crate) fn first_sync(node: &Node) -> HealthCheck {
+    let own = &node.config.node.name;
+    let is_in_sync = |name: &QueueManagerName| {
+        node.replication_status(name).is_some_and(|status| {
+            let mut voters = status
+                .replicas
+                .iter()
+                .filter(|r| r.role != ReplicaRole::Learner);
+            status.quorum && voters.any(|replica| replica.node == *own && replica.in_sync)
+        })
+    };
+    let serves = node.serves();
+    let definitions = node.metadata.definitions();
+    let all = definitions.queue_managers.iter();
+    let behind: Vec<_> = all
+        .filter(|(name, q)| q.attributes.replicas().contains(own) && !is_in_sync(name))
+        .map(|(name, _)| name.as_str())
+        .collect();
+    let problem = if node.observations.latch_in_sync(serves && behind.is_empty()) {
+        None
+    } else if serves {
+        let names = behind.join(", ");
+        Some(format!("not in sync since the node started: {names}"))
+    } else {
+        Some("starting or stopping".to_owned())
+    };
+    HealthCheck {
+        name: "first sync",
+        problem,
+        is_vital: true,
+    }
+}
+
 /// Keeps the gRPC health service current until the node is to end. Then every name becomes `NOT_SERVING`, and watchers' streams end.
 pub(crate) async fn report_until_shutdown(node: &Node, reporter: &mut HealthReporter) {
     let service = |name: QueueManagerName, status| (format!("qmgr/{name}"), (Some(name), status));
@@ -92,6 +130,8 @@ pub(crate) async fn report_until_shutdown(node: &Node, reporter: &mut HealthRepo
             .map(|name| service(name, ServingStatus::Serving)),
     );
     while !node.shutdown.is_cancelled() {
+        // So that the result does not depend on when a probe asks.
+        first_sync(node);
         for (name, state) in node
             .replicated()
             .into_iter()

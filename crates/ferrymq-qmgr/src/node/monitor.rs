@@ -27,6 +27,7 @@ pub(crate) const REMOVED: &str = "removed";
 struct State {
     clock_step: Option<(i64, Instant)>,
     members: Vec<(String, bool)>,
+    was_in_sync: bool,
 }
 
 /// The latest observations.
@@ -45,6 +46,13 @@ impl Observations {
             .clock_step
             .filter(|(_, at)| at.elapsed() < STEP_SHOWN)?;
         Some(format!("the system clock stepped by {:+} s", millis / 1000))
+    }
+
+    /// Whether the node's replicas are in sync now, or have been since it started.
+    pub(super) fn latch_in_sync(&self, is_in_sync: bool) -> bool {
+        let mut state = self.state();
+        state.was_in_sync |= is_in_sync;
+        state.was_in_sync
     }
 
     /// The name of each member, and whether it answers.

@@ -34,11 +34,12 @@ pub(crate) async fn start(
     let objects = objects
         .ok_or_else(|| RunError::Metadata(format!("queue manager {name} is not defined")))?;
     let (events, received) = queue_manager::events();
-    let (config, clock) = (node.config.clone(), node.clock);
+    let (config, memory, clock) = (node.config.clone(), node.memory.clone(), node.clock);
     let runtime = tokio::runtime::Handle::current();
     // Opening reads the whole journal: not on a thread of the runtime.
     let started = tokio::task::spawn_blocking(move || {
-        queue_manager::start(objects, &applied, takeover, &config, clock, events, runtime)
+        let of_node = (&config, memory);
+        queue_manager::start(objects, &applied, takeover, of_node, clock, events, runtime)
     });
     let Started {
         handle,

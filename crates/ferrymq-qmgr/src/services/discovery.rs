@@ -13,6 +13,7 @@ use tokio::time::{Instant, sleep_until};
 use tonic::{Request, Response, Status};
 
 use super::channel::Wish;
+use super::load_balancer::{Balanced, connect_again, single_copy_location};
 use crate::node::Node;
 
 const WAIT_MAX: Duration = Duration::from_secs(30);
@@ -47,12 +48,20 @@ impl Discovery for DiscoveryService {
         &self,
         request: Request<v1::LocateRequest>,
     ) -> Result<Response<v1::LocateResponse>, Status> {
+        let is_balanced = request.extensions().get::<Balanced>().is_some();
         let (node, request) = (&self.0, request.get_ref());
         let name = self.queue_manager(request);
-        let current = || location(node, name.as_ref()?);
+        let current = || {
+            let name = name.as_ref()?;
+            location(node, name)
+                .or_else(|| is_balanced.then(|| single_copy_location(node, name))?)
+        };
         let deadline = Instant::now() + WAIT_MAX.min(Duration::from_millis(request.wait_ms.into()));
         let mut changes = node.role_changes();
         while current().is_some_and(|now| !now.active || now.epoch < request.min_epoch) {
+            if let Some(name) = name.as_ref().filter(|_| is_balanced && request.wait_ms > 0) {
+                return Err(connect_again(name).to_descriptive_status());
+            }
             tokio::select! {
                 Ok(()) = changes.changed() => {}
                 () = sleep_until(deadline) => break,

@@ -40,7 +40,7 @@ use unit_ids::UnitIds;
 const WAIT_MAX: Duration = Duration::from_secs(12 * 3600);
 
 /// Metadata key of the queue manager that a client means.
-const QUEUE_MANAGER_KEY: &str = "ferrymq-queue-manager";
+pub(super) const QUEUE_MANAGER_KEY: &str = "ferrymq-queue-manager";
 
 /// What a connection to a queue manager is asked on behalf of a client.
 #[derive(Debug)]

@@ -6,6 +6,7 @@ pub(crate) mod channel;
 pub(crate) mod cluster;
 pub(crate) mod discovery;
 pub(crate) mod dlq;
+pub(crate) mod load_balancer;
 mod message_token;
 pub(crate) mod messaging;
 pub(crate) mod monitor;

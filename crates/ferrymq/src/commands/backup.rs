@@ -132,6 +132,7 @@ pub(crate) async fn run(
             data_dir,
             definitions,
         } => {
+            super::data_owner::warn_if_root(invocation, &data_dir);
             let report = restore_backup(&directory, &data_dir, definitions)?;
             say(invocation, &directory, &report, Some(&data_dir))
         }

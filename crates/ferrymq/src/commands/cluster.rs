@@ -99,6 +99,7 @@ pub(crate) async fn run(
             address,
         } => {
             let node = NodeConfig::load(&config)?;
+            super::data_owner::warn_if_root(invocation, &node.node.data_dir);
             let first = ferrymq_qmgr::init(&node, address)?;
             if node.auth.admin_peers.is_empty() {
                 invocation.output.remark(
@@ -257,6 +258,7 @@ async fn join(
 ) -> Result<(), Failure> {
     let node = NodeConfig::load(config)?;
     let token = read_token(token_file).await?;
+    super::data_owner::warn_if_root(invocation, &node.node.data_dir);
     let joined = ferrymq_qmgr::join(&node, &token, options).await?;
     say_who(invocation, &node, config, &joined)
 }

@@ -11,6 +11,7 @@ mod channel;
 mod cluster;
 mod config;
 mod context;
+mod data_owner;
 mod dev;
 mod dlq;
 mod dump;

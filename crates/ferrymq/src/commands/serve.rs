@@ -73,6 +73,7 @@ pub(crate) async fn run(invocation: &mut Invocation, args: ServeArgs) -> Result<
             })
         };
     }
+    super::data_owner::warn_if_root(invocation, &config.node.data_dir);
     if let Some(file) = args.join_token_file.as_deref().filter(|file| file.exists())
         && ferrymq_qmgr::is_new_node(&config)
     {

@@ -7,11 +7,16 @@ use std::time::{Duration, Instant};
 
 use axum::extract::{Request, State};
 use axum::middleware::map_request_with_state;
+use axum::response::Response;
+use bytes::Bytes;
 use ferrymq_authority::User;
+use ferrymq_proto::status::CallError;
 use ferrymq_transport::{CONNECTIONS_MAX, Listener, PeerInfo, ServerLimits};
+use ferrymq_types::ReasonCode;
 use nix::unistd::{self, Group, Uid};
 use tokio::sync::Mutex;
 use tonic::service::Routes;
+use tonic::{Code, Status};
 use tracing::warn;
 
 use super::routes::application_routes;
@@ -19,6 +24,9 @@ use crate::node::{Node, descriptors::Budget};
 use crate::{RunError, security};
 
 const KEY: &str = "listen.bindings";
+
+/// `MQRC_FUNCTION_NOT_SUPPORTED`.
+const FUNCTION_NOT_SUPPORTED: ReasonCode = ReasonCode::new(2298);
 
 /// The node's user and the socket's group may connect.
 const SOCKET_MODE: u32 = 0o660;
@@ -52,8 +60,22 @@ pub(crate) fn bind(node: &Arc<Node>) -> Result<Option<(Listener, Routes)>, RunEr
     let layer = map_request_with_state(Arc::new(OsUsers::default()), identify);
     let routes = security::guard(node, routes)
         .into_axum_router()
-        .route_layer(layer);
+        .route_layer(layer)
+        .fallback(async || not_served());
     Ok(Some((listener, routes.into())))
+}
+
+/// The status stays `UNIMPLEMENTED`, which clients expect for an optional call.
+fn not_served() -> Response {
+    let error = CallError {
+        text: format!(
+            "{KEY} serves applications only; for administration connect to the address of listen.mq"
+        ),
+        ..CallError::new(FUNCTION_NOT_SUPPORTED, None, None)
+    };
+    let status = error.to_status();
+    let details = Bytes::copy_from_slice(status.details());
+    Status::with_details(Code::Unimplemented, status.message(), details).into_http()
 }
 
 /// Adds the caller's [`User`] to a request. Admission refuses a bindings request without one.

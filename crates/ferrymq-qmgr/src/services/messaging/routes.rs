@@ -15,6 +15,11 @@ use crate::node::Node;
 /// Bytes of a request beside the data of its message.
 const ENVELOPE_BYTES: usize = 64 * 1024;
 
+/// Whether a request is for the service of applications.
+pub(crate) fn is_messaging(uri: &http::Uri) -> bool {
+    uri.path().starts_with("/ferrymq.v1.Messaging/")
+}
+
 pub(crate) fn messaging_routes(node: &Arc<Node>) -> Routes {
     let request_max = usize::try_from(node.config().storage.max_message.0)
         .unwrap_or(usize::MAX)

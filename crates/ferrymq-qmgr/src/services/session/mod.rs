@@ -26,6 +26,7 @@ use tonic::Status;
 use crate::answers::{Answers, CallTag, CallUnit, Kind};
 use crate::commands;
 use crate::handle::{AnswerTo, Asking};
+use crate::memory::put_bytes;
 use crate::node::Node;
 use crate::services::attributes;
 use crate::services::messaging::{Caller, routes, unexpected, validation};
@@ -283,21 +284,21 @@ impl Session {
         while left.peek().is_some() {
             let mut requests = Vec::with_capacity(left.len());
             let mut weights: u32 = 0;
-            let mut puts = false;
+            let mut bytes = 0;
             while let Some(next) = left.next_if(|next| {
                 weights == 0
                     || weights.saturating_add(weight(next.kind))
                         <= u32::try_from(CALLS_MAX).unwrap_or(u32::MAX)
             }) {
                 weights = weights.saturating_add(weight(next.kind));
-                puts |= matches!(next.kind, Kind::Put | Kind::BriefPut);
+                bytes += put_bytes(&next.request);
                 requests.push(next);
             }
             let permits = self.permits.acquire_many(weights).await;
             permits.map_err(|_| crate::handle::stopping())?.forget();
             let count = u32::try_from(requests.len()).unwrap_or(u32::MAX);
             let connection = &self.caller.connection;
-            let permit = connection.ready_for(count, puts).await?;
+            let permit = connection.ready_for(count, bytes).await?;
             let first = connection.request_ids(u64::from(count));
             let asking = self.under_way(first, requests);
             connection.send(asking, Some(permit))?;

@@ -1,24 +1,18 @@
 //! Messages that arrive in chunks: each is gathered in one piece, while other calls go on.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, LazyLock};
 
 use bytes::{Bytes, BytesMut};
 use ferrymq_engine::Failure;
 use ferrymq_proto::v1::{self, session_call};
 use ferrymq_types::ReasonCode;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::sync::OwnedSemaphorePermit;
 
 use super::failure;
 use crate::services::messaging::Caller;
 
 /// Messages of one session that arrive in chunks at once.
 const UPLOADS_MAX: usize = 64;
-
-/// Kibibytes of all messages of the node that arrive in chunks at once: 1 GiB. Beyond: 2071.
-const UPLOAD_KIB_MAX: usize = 1024 * 1024;
-
-static ROOM: LazyLock<Arc<Semaphore>> = LazyLock::new(|| Arc::new(Semaphore::new(UPLOAD_KIB_MAX)));
 
 /// A message that arrives.
 #[derive(Debug)]
@@ -46,10 +40,7 @@ impl Uploads {
     pub(super) fn begin(&mut self, call_id: u64, put: v1::PutCall, caller: &Caller) -> Complete {
         let length = put.data_length as usize;
         let objects = caller.connection.queue_manager().objects();
-        let room = || {
-            let kib = u32::try_from(length.div_ceil(1024)).ok()?;
-            ROOM.clone().try_acquire_many_owned(kib).ok()
-        };
+        let memory = caller.connection.queue_manager().room().memory();
         let inline = put
             .put
             .as_ref()
@@ -67,7 +58,11 @@ impl Uploads {
         } else {
             None
         };
-        let (upload, answer) = match (refusal, room()) {
+        let room = match refusal {
+            None => memory.reserve_upload(put.data_length.into()),
+            Some(_) => None,
+        };
+        let (upload, answer) = match (refusal, room) {
             (None, Some(room)) => (
                 Upload::Gathering {
                     put: Box::new(put),

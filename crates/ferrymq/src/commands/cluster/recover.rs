@@ -72,6 +72,7 @@ pub(super) async fn run(
     discard_later_data: bool,
 ) -> Result<(), Failure> {
     let config = NodeConfig::load(config_file)?;
+    crate::commands::data_owner::warn_if_root(invocation, &config.node.data_dir);
     let node = config.node.name.clone();
     let mut options = RecoveryOptions::default();
     options.is_confirmed = invocation.options.yes;

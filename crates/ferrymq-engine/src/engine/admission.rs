@@ -1,0 +1,79 @@
+//! Refuses the puts of applications while the node is short of memory.
+
+use ferrymq_types::{ObjectId, ReasonCode, Sequence};
+
+use super::Engine;
+use crate::api::{ConnectionId, Put};
+use crate::limits::Limits;
+use crate::queues::QueueState;
+
+/// The puts of applications that an engine accepts. The others fail with 2071, as do imports.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+#[non_exhaustive]
+pub enum PutAdmission {
+    /// All.
+    #[default]
+    All,
+    /// Those in a unit of work that has got a message, so that an application which forwards or replies can drain its queue.
+    AfterGet,
+    /// None.
+    None,
+}
+
+impl Engine {
+    /// Applies to the following steps. Receiving channels are exempt: their runtime delays them instead.
+    pub const fn admit_puts(&mut self, admission: PutAdmission) {
+        self.admission = admission;
+    }
+
+    /// The limits in force.
+    #[must_use]
+    pub const fn limits(&self) -> Limits {
+        *self.catalog.limits()
+    }
+
+    /// Replaces the limits, and shrinks the cache to its new size.
+    pub fn set_limits(&mut self, limits: Limits) {
+        self.catalog.set_limits(limits);
+        self.journal.set_limits(limits);
+        self.bodies.set_limits(limits);
+        self.bodies.trim();
+    }
+
+    /// The number of messages on all queues.
+    #[must_use]
+    pub fn message_count(&self) -> u64 {
+        self.queues.iter().map(QueueState::depth).sum()
+    }
+
+    /// The length of a queued message, in bytes.
+    #[must_use]
+    pub fn message_length(&self, queue: ObjectId, sequence: Sequence) -> Option<u32> {
+        Some(self.queues.entry(queue, sequence)?.length)
+    }
+
+    pub(super) fn check_admission(
+        &self,
+        connection: ConnectionId,
+        put: &Put,
+    ) -> Result<(), ReasonCode> {
+        let unit = || self.transactions.get(put.syncpoint?);
+        let is_admitted = match self.admission {
+            PutAdmission::All => true,
+            PutAdmission::AfterGet => unit().is_some_and(|unit| !unit.gets.is_empty()),
+            PutAdmission::None => false,
+        };
+        // A repeated put stores nothing, and must get its first answer.
+        let is_repeated = || put.token.and_then(|id| self.journal.outcome(id)).is_some();
+        let is_channel = || {
+            let mut receivers = self.channels.receivers();
+            receivers.any(|receiver| receiver.bound == Some(connection))
+                || self.channels.is_superseded(connection)
+        };
+        if is_admitted || is_repeated() || is_channel() {
+            Ok(())
+        } else {
+            Err(ReasonCode::STORAGE_NOT_AVAILABLE)
+        }
+    }
+}

@@ -1,0 +1,265 @@
+//! Keeps a node inside its memory limit.
+//!
+//! [`Sizes`] bounds the caches. The rest grows with the load, so the node measures its use and stops new messages in steps, by
+//! [`Pressure`]. Gets, commits and administration are never refused.
+
+pub(crate) mod requests;
+mod room;
+mod sizes;
+mod system;
+
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
+use std::sync::{Arc, OnceLock};
+use std::time::{Duration, Instant};
+
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tracing::{info, warn};
+
+use crate::config::NodeConfig;
+use crate::node::{Node, descriptors};
+use crate::services::discovery::present;
+
+pub(crate) use room::{Room, put_bytes};
+pub(crate) use sizes::Sizes;
+
+const MIB: u64 = 1024 * 1024;
+
+/// The percentages of the limit at which [`Pressure`] rises.
+const REFUSE_PERCENT: u64 = 70;
+const HOLD_PERCENT: u64 = 77;
+const CRITICAL_PERCENT: u64 = 85;
+
+const SAMPLE_INTERVAL: Duration = Duration::from_millis(100);
+
+/// A shortage is over when nothing has been refused for this long.
+const CALM_AFTER: Duration = Duration::from_secs(5);
+
+static TRIM: OnceLock<fn()> = OnceLock::new();
+
+/// Sets the function that makes the process's allocator return freed memory. A node calls it while it nears its memory limit.
+pub fn set_memory_trim(trim: fn()) {
+    TRIM.get_or_init(|| trim);
+}
+
+/// The lower of `limits.memory` and the system's limit.
+fn limit(config: &NodeConfig) -> u64 {
+    let configured = config.limits.memory.map(|size| size.0);
+    let limits = configured.into_iter().chain(*system::LIMIT);
+    limits.min().unwrap_or(u64::MAX)
+}
+
+/// How short memory is. Each step includes those before it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Pressure {
+    None,
+    /// Applications can put only in a unit of work that has got a message.
+    RefusePuts,
+    /// Receiving channels begin no batch. This comes later, so that two full nodes can still empty their transmission queues.
+    HoldChannels,
+    /// Nothing is put, and long requests are cut off while they arrive.
+    Critical,
+}
+
+impl Pressure {
+    fn at(percent: u64) -> Self {
+        match percent {
+            0..REFUSE_PERCENT => Self::None,
+            REFUSE_PERCENT..HOLD_PERCENT => Self::RefusePuts,
+            HOLD_PERCENT..CRITICAL_PERCENT => Self::HoldChannels,
+            _ => Self::Critical,
+        }
+    }
+}
+
+/// The memory of a node.
+#[derive(Debug)]
+pub(crate) struct Memory {
+    limit: u64,
+    stores: AtomicU64,
+    /// As last measured.
+    used: AtomicU64,
+    /// The bytes that have arrived since then.
+    arrived: AtomicU64,
+    /// The bytes of open units of work. Their commits need more memory, and cannot be refused.
+    uncommitted: AtomicU64,
+    /// See [`ReadBytes`].
+    read: AtomicU64,
+    /// In KiB.
+    uploads: Arc<Semaphore>,
+    refused_puts: AtomicU64,
+    /// A message was refused or held back since the last look of [`watch`].
+    has_stopped_message: AtomicBool,
+    is_short: AtomicBool,
+}
+
+fn kibibytes(bytes: u64) -> u32 {
+    u32::try_from(bytes.div_ceil(1024)).unwrap_or(u32::MAX)
+}
+
+impl Memory {
+    pub(crate) fn new(config: &NodeConfig) -> Arc<Self> {
+        let uploads = kibibytes(Sizes::of(config).upload_bytes());
+        Arc::new(Self {
+            limit: limit(config),
+            stores: descriptors::stores(config).into(),
+            used: system::used().unwrap_or(0).into(),
+            arrived: 0.into(),
+            uncommitted: 0.into(),
+            read: 0.into(),
+            uploads: Arc::new(Semaphore::new(uploads as usize)),
+            refused_puts: 0.into(),
+            has_stopped_message: false.into(),
+            is_short: false.into(),
+        })
+    }
+
+    pub(crate) fn limit(&self) -> u64 {
+        self.limit
+    }
+
+    pub(crate) fn used(&self) -> u64 {
+        self.used.load(Relaxed)
+    }
+
+    pub(crate) fn refused_puts(&self) -> u64 {
+        self.refused_puts.load(Relaxed)
+    }
+
+    pub(crate) fn sizes(&self) -> Sizes {
+        Sizes::new(self.limit, self.stores.load(Relaxed))
+    }
+
+    fn measure(&self) {
+        self.arrived.store(0, Relaxed);
+        if let Some(used) = system::used() {
+            self.used.store(used, Relaxed);
+        }
+    }
+
+    /// Counts bytes that have arrived, so that a flood is noticed between two regular measurements.
+    pub(crate) fn note_arrival(&self, bytes: u64) {
+        if self.arrived.fetch_add(bytes, Relaxed) + bytes > self.limit / 256 {
+            self.measure();
+        }
+    }
+
+    pub(crate) fn note_refused_put(&self) {
+        self.refused_puts.fetch_add(1, Relaxed);
+        self.has_stopped_message.store(true, Relaxed);
+    }
+
+    /// An engine's open units of work have changed in size.
+    pub(crate) fn note_uncommitted(&self, before: u64, now: u64) {
+        // The addition wraps around for a decrease.
+        self.uncommitted
+            .fetch_add(now.wrapping_sub(before), Relaxed);
+    }
+
+    /// The percentage of the limit in use once `bytes` more are stored, which copies them about twice.
+    fn percent(&self, bytes: u64) -> u64 {
+        let to_store = self.uncommitted.load(Relaxed) + bytes;
+        (self.used() + 2 * to_store) / (self.limit / 100).max(1)
+    }
+
+    pub(crate) fn pressure(&self) -> Pressure {
+        Pressure::at(self.percent(0))
+    }
+
+    /// Reserves memory for a message that arrives in chunks. The engine decides on the put when it is complete.
+    pub(crate) fn reserve_upload(&self, bytes: u64) -> Option<OwnedSemaphorePermit> {
+        let has_room = Pressure::at(self.percent(bytes / 2)) < Pressure::Critical;
+        let permit = self
+            .uploads
+            .clone()
+            .try_acquire_many_owned(kibibytes(bytes));
+        let permit = permit.ok().filter(|_| has_room);
+        if permit.is_none() {
+            self.note_refused_put();
+        }
+        permit
+    }
+
+    /// Whether another large message may be read, after `bytes` that are not counted yet.
+    pub(crate) fn may_read(&self, bytes: u64) -> bool {
+        let read = self.read.load(Relaxed) + bytes;
+        read < self.limit / 16 || Pressure::at(self.percent(read)) == Pressure::None
+    }
+
+    pub(crate) fn count_read(self: &Arc<Self>, bytes: u64) -> ReadBytes {
+        self.read.fetch_add(bytes, Relaxed);
+        let memory = self.clone();
+        ReadBytes { memory, bytes }
+    }
+
+    /// For readiness.
+    pub(crate) fn problem(&self) -> Option<String> {
+        self.is_short.load(Relaxed).then(|| self.shortage())
+    }
+
+    fn shortage(&self) -> String {
+        format!(
+            "puts are refused with 2071 for lack of memory: {} MiB of {} MiB are in use, and a replicated queue manager may hold {} messages; drain the queues or raise the limit",
+            self.used() / MIB,
+            self.limit / MIB,
+            self.sizes().replicated_messages(),
+        )
+    }
+}
+
+/// Counts large messages from the start of their read until they have been sent or dropped.
+#[derive(Debug)]
+pub(crate) struct ReadBytes {
+    memory: Arc<Memory>,
+    bytes: u64,
+}
+
+impl ReadBytes {
+    /// Moves up to `bytes` into a count of their own.
+    pub(crate) fn split(&mut self, bytes: u64) -> Self {
+        let (memory, bytes) = (self.memory.clone(), bytes.min(self.bytes));
+        self.bytes -= bytes;
+        Self { memory, bytes }
+    }
+}
+
+impl Drop for ReadBytes {
+    fn drop(&mut self) {
+        self.memory.read.fetch_sub(self.bytes, Relaxed);
+    }
+}
+
+/// Measures the node's memory and reports shortages, until the node ends.
+pub(crate) async fn watch(node: Arc<Node>) {
+    let memory = node.memory();
+    info!(
+        id = "FMQ9520I",
+        limit_mib = memory.limit / MIB,
+        "caches are sized for the node's memory limit"
+    );
+    let planned = memory.stores.load(Relaxed);
+    let mut last_short = None;
+    while tokio::time::timeout(SAMPLE_INTERVAL, node.cancelled())
+        .await
+        .is_err()
+    {
+        // Memory that is free but not returned would count as used.
+        if memory.percent(0) >= REFUSE_PERCENT - 10
+            && let Some(trim) = TRIM.get()
+        {
+            drop(tokio::task::spawn_blocking(*trim).await);
+        }
+        memory.measure();
+        // Replicas can be added while the node runs.
+        let stores = present(&node).len() as u64;
+        memory.stores.store(stores.max(planned), Relaxed);
+        if memory.has_stopped_message.swap(false, Relaxed) || memory.pressure() > Pressure::None {
+            last_short = Some(Instant::now());
+        }
+        let is_short = last_short.is_some_and(|at| at.elapsed() < CALM_AFTER);
+        match (memory.is_short.swap(is_short, Relaxed), is_short) {
+            (false, true) => warn!(id = "FMQ9521W", "{}", memory.shortage()),
+            (true, false) => info!(id = "FMQ9522I", "the node has memory for puts again"),
+            (false, false) | (true, true) => {}
+        }
+    }
+}

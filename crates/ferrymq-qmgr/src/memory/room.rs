@@ -1,0 +1,102 @@
+//! The memory that one queue manager has for new messages.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+
+use ferrymq_engine::{DeadLetterRequest, Put, Request};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+
+use super::{Memory, Pressure, REFUSE_PERCENT, kibibytes};
+
+/// The memory of a put beside its data, roughly.
+const PUT_OVERHEAD_BYTES: u64 = 512;
+
+/// The bytes that a request brings to a queue manager; 0 unless it puts.
+pub(crate) fn put_bytes(request: &Request) -> u64 {
+    let bytes = |put: &Put| {
+        let length = put.header.len() + put.body.len() + put.descriptor.properties.length();
+        length as u64 + PUT_OVERHEAD_BYTES
+    };
+    match request {
+        Request::Put(put) => bytes(put),
+        Request::PutReceived { puts, .. } => puts.iter().map(bytes).sum(),
+        Request::DeadLetters(request) => match &**request {
+            DeadLetterRequest::Import { messages, .. } => messages
+                .iter()
+                .map(|message| message.data_length() as u64 + PUT_OVERHEAD_BYTES)
+                .sum(),
+            _ => 0,
+        },
+        _ => 0,
+    }
+}
+
+/// Shared by the thread of a queue manager and its handles.
+#[derive(Debug)]
+pub(crate) struct Room {
+    memory: Arc<Memory>,
+    /// In KiB.
+    in_flight: Arc<Semaphore>,
+    in_flight_max: u32,
+    /// The message count of a replicated queue manager, scaled so that its maximum has the pressure that refuses puts.
+    depth_percent: AtomicU64,
+}
+
+impl Room {
+    pub(crate) fn new(memory: Arc<Memory>) -> Arc<Self> {
+        let in_flight_max = kibibytes(memory.sizes().in_flight_bytes());
+        Arc::new(Self {
+            memory,
+            in_flight: Arc::new(Semaphore::new(in_flight_max as usize)),
+            in_flight_max,
+            depth_percent: 0.into(),
+        })
+    }
+
+    pub(crate) fn memory(&self) -> &Arc<Memory> {
+        &self.memory
+    }
+
+    /// Waits until earlier puts are durable, if too many are not. A message above the limit goes alone.
+    pub(crate) async fn reserve(&self, bytes: u64) -> Option<OwnedSemaphorePermit> {
+        if bytes == 0 {
+            return None;
+        }
+        self.memory.note_arrival(bytes);
+        let permits = kibibytes(bytes).min(self.in_flight_max);
+        let permit = self.in_flight.clone().acquire_many_owned(permits).await;
+        permit.ok()
+    }
+
+    pub(crate) fn set_replicated_messages(&self, count: u64) {
+        let percent = count * REFUSE_PERCENT / self.memory.sizes().replicated_messages();
+        self.depth_percent.store(percent, Relaxed);
+    }
+
+    /// The pressure once `bytes` more are stored.
+    pub(crate) fn pressure(&self, bytes: u64) -> Pressure {
+        let depth = self.depth_percent.load(Relaxed);
+        Pressure::at(self.memory.percent(bytes).max(depth))
+    }
+
+    /// Whether this request of a receiving channel must wait. A batch that has begun goes on, because its commit frees memory.
+    pub(crate) fn holds_back(&self, request: &Request) -> bool {
+        let is_in_batch = match request {
+            Request::Begin { .. } => false,
+            Request::Put(put) => put.syncpoint.is_some(),
+            Request::PutReceived { begin, puts } => {
+                begin.is_none() && puts.iter().any(|put| put.syncpoint.is_some())
+            }
+            _ => return false,
+        };
+        let holds = match self.pressure(0) {
+            Pressure::None | Pressure::RefusePuts => false,
+            Pressure::HoldChannels => !is_in_batch,
+            Pressure::Critical => true,
+        };
+        if holds {
+            self.memory.has_stopped_message.store(true, Relaxed);
+        }
+        holds
+    }
+}
