@@ -13,20 +13,21 @@ x-node: &node
   <<: *ferrymq
   restart: unless-stopped
   stop_grace_period: 2m
+  mem_limit: ${FERRYMQ_MEMORY:-1g}
   ulimits:
     nofile: 65536
 
 services:
   mq1:
     <<: *node
-    volumes: ["./cluster/node1:/etc/ferrymq:ro", "mq1:/var/lib/ferrymq"]
+    volumes: ["./cluster/node1:/etc/ferrymq:ro", "mq1:/var/lib/ferrymq", "./cluster/backup:/backup"]
     ports: ["127.0.0.1:9443:9443"]
   mq2:
     <<: *node
-    volumes: ["./cluster/node2:/etc/ferrymq:ro", "mq2:/var/lib/ferrymq"]
+    volumes: ["./cluster/node2:/etc/ferrymq:ro", "mq2:/var/lib/ferrymq", "./cluster/backup:/backup"]
   mq3:
     <<: *node
-    volumes: ["./cluster/node3:/etc/ferrymq:ro", "mq3:/var/lib/ferrymq"]
+    volumes: ["./cluster/node3:/etc/ferrymq:ro", "mq3:/var/lib/ferrymq", "./cluster/backup:/backup"]
 
   # The command line, as an administrator: docker compose run --rm cli status
   cli:

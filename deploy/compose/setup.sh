@@ -9,6 +9,7 @@ for config in cluster/node?/ferrymq.toml; do
     printf '\n[metrics]\npeers = ["OU=Monitoring,O=FerryMQ"]\n' >>"$config"
 done
 mkdir -p cluster/prometheus/data cluster/admin
+mkdir -m 700 cluster/backup
 ferrymq cert client CN=prometheus,OU=Monitoring,O=FerryMQ --dir cluster/certs --out cluster/prometheus/client >/dev/null
 cp cluster/certs/ca.crt cluster/prometheus
 cp -p cluster/certs/ca.crt cluster/certs/admin.* cluster/admin
@@ -17,7 +18,7 @@ cp -p cluster/certs/ca.crt cluster/certs/admin.* cluster/admin
 owner=$(id -u)
 if [ "$owner" -eq 0 ]; then
     owner=10001
-    chown -R "$owner" cluster/node? cluster/prometheus cluster/admin
+    chown -R "$owner" cluster/node? cluster/prometheus cluster/admin cluster/backup
 fi
 umask 077
 printf 'OWNER=%s\nGRAFANA_PASSWORD=%s\n' "$owner" "$(head -c 18 /dev/urandom | base64)" >.env

@@ -132,17 +132,51 @@ groups:
         annotations:
           summary: "{{ $labels.node }} has less than 2 GiB free. Drain its queues or add space."
 
+      - alert: FerryMQMemoryLow
+        expr: ferrymq_memory_used_bytes > 0.6 * ferrymq_memory_limit_bytes
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.node }} uses over 60% of its memory limit, and refuses puts at 70%. Drain its queues or raise the limit."
+
+      - alert: FerryMQMemoryRefusesPuts
+        expr: increase(ferrymq_memory_refused_puts_total[5m]) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.node }} has refused puts for lack of memory. Drain its queues or raise the limit."
+
+      # Short-lived certificates and lists alert in the last quarter and the last tenth of their lifetime.
       - alert: FerryMQCertificateExpiresIn30Days
-        expr: ferrymq_tls_certificate_expiry_timestamp_seconds - time() < 30 * 86400
+        expr: >-
+          ferrymq_tls_certificate_expiry_timestamp_seconds - time() < 30 * 86400
+          unless ferrymq_tls_certificate_expiry_timestamp_seconds - time() > ferrymq_tls_certificate_lifetime_seconds / 4
         labels: {severity: warning}
         annotations:
           summary: "Renew {{ $labels.subject }} on {{ $labels.node }}."
 
       - alert: FerryMQCertificateExpiresIn7Days
-        expr: ferrymq_tls_certificate_expiry_timestamp_seconds - time() < 7 * 86400
+        expr: >-
+          ferrymq_tls_certificate_expiry_timestamp_seconds - time() < 7 * 86400
+          unless ferrymq_tls_certificate_expiry_timestamp_seconds - time() > ferrymq_tls_certificate_lifetime_seconds / 10
         labels: {severity: critical}
         annotations:
           summary: "Renew {{ $labels.subject }} on {{ $labels.node }}."
+
+      - alert: FerryMQRevocationListDue
+        expr: >-
+          ferrymq_tls_crl_expiry_timestamp_seconds - time() < 30 * 86400
+          unless ferrymq_tls_crl_expiry_timestamp_seconds - time() > ferrymq_tls_crl_lifetime_seconds / 4
+        labels: {severity: warning}
+        annotations:
+          summary: "Fetch the current revocation list of {{ $labels.issuer }} for {{ $labels.node }}."
+
+      - alert: FerryMQRevocationListExpiring
+        expr: >-
+          ferrymq_tls_crl_expiry_timestamp_seconds - time() < 7 * 86400
+          unless ferrymq_tls_crl_expiry_timestamp_seconds - time() > ferrymq_tls_crl_lifetime_seconds / 10
+        labels: {severity: critical}
+        annotations:
+          summary: "The revocation list of {{ $labels.issuer }} on {{ $labels.node }} is nearly outdated. The node then refuses new connections."
 
       - alert: FerryMQTlsReloadFailed
         expr: ferrymq_tls_reload_failed == 1

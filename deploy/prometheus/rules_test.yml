@@ -246,3 +246,59 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, qmgr: "QM1"}
             exp_annotations: {summary: "QM1 changed its active replica more than five times in 15 minutes. Check disks, network and CPU."}
+
+  # A certificate with a lifetime of 160 hours.
+  - interval: 1h
+    input_series:
+      - {series: 'ferrymq_tls_certificate_expiry_timestamp_seconds{node="node1",subject="CN=QM1"}', values: 576000x160}
+      - {series: 'ferrymq_tls_certificate_lifetime_seconds{node="node1",subject="CN=QM1"}', values: 576000x160}
+    alert_rule_test:
+      - {alertname: FerryMQCertificateExpiresIn30Days, eval_time: 119h, exp_alerts: []}
+      - alertname: FerryMQCertificateExpiresIn30Days
+        eval_time: 120h
+        exp_alerts:
+          - exp_labels: {severity: warning, node: "node1", subject: "CN=QM1"}
+            exp_annotations: {summary: "Renew CN=QM1 on node1."}
+      - {alertname: FerryMQCertificateExpiresIn7Days, eval_time: 143h, exp_alerts: []}
+      - alertname: FerryMQCertificateExpiresIn7Days
+        eval_time: 144h
+        exp_alerts:
+          - exp_labels: {severity: critical, node: "node1", subject: "CN=QM1"}
+            exp_annotations: {summary: "Renew CN=QM1 on node1."}
+
+  - interval: 1m
+    input_series:
+      - {series: 'ferrymq_tls_crl_expiry_timestamp_seconds{node="node1",issuer="CN=CA"}', values: 3000x60}
+      - {series: 'ferrymq_tls_crl_lifetime_seconds{node="node1",issuer="CN=CA"}', values: 3000x60}
+    alert_rule_test:
+      - {alertname: FerryMQRevocationListDue, eval_time: 37m, exp_alerts: []}
+      - alertname: FerryMQRevocationListDue
+        eval_time: 38m
+        exp_alerts:
+          - exp_labels: {severity: warning, node: "node1", issuer: "CN=CA"}
+            exp_annotations: {summary: "Fetch the current revocation list of CN=CA for node1."}
+      - {alertname: FerryMQRevocationListExpiring, eval_time: 44m, exp_alerts: []}
+      - alertname: FerryMQRevocationListExpiring
+        eval_time: 45m
+        exp_alerts:
+          - exp_labels: {severity: critical, node: "node1", issuer: "CN=CA"}
+            exp_annotations: {summary: "The revocation list of CN=CA on node1 is nearly outdated. The node then refuses new connections."}
+
+  - interval: 1m
+    input_series:
+      - {series: 'ferrymq_memory_used_bytes{node="node1"}', values: 60x9 61x30}
+      - {series: 'ferrymq_memory_limit_bytes{node="node1"}', values: 100x40}
+      - {series: 'ferrymq_memory_refused_puts_total{node="node1"}', values: 0x9 1x30}
+    alert_rule_test:
+      - {alertname: FerryMQMemoryLow, eval_time: 19m, exp_alerts: []}
+      - alertname: FerryMQMemoryLow
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: warning, node: "node1"}
+            exp_annotations: {summary: "node1 uses over 60% of its memory limit, and refuses puts at 70%. Drain its queues or raise the limit."}
+      - {alertname: FerryMQMemoryRefusesPuts, eval_time: 9m, exp_alerts: []}
+      - alertname: FerryMQMemoryRefusesPuts
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: critical, node: "node1"}
+            exp_annotations: {summary: "node1 has refused puts for lack of memory. Drain its queues or raise the limit."}

@@ -119,26 +119,47 @@ pub(crate) fn ensure() -> Result<(), Outcome> {
 /// As [`ensure`], for the programs that tests run.
 pub(crate) fn ensure_test_tools(workspace: &mut Workspace) -> Result<(), Outcome> {
     install(TEST_NEEDS)?;
-    // Debian does not package grpcurl. If it cannot be installed, its tests are listed as skipped.
-    let tools = workspace.target.join("tools/grpcurl");
-    if on_path("grpcurl").is_none()
-        && !tools.join("bin/grpcurl").is_file()
-        && let Some(conda) = ["micromamba", "mamba", "conda"]
-            .into_iter()
-            .find_map(on_path)
-    {
-        workspace.step(
-            Command::new(conda)
-                .args(["create", "-qy", "-c", "conda-forge", "grpcurl", "-p"])
-                .arg(&tools),
-        )?;
-    }
+    // If one of these cannot be installed, its tests are listed as skipped.
     let mut path = env::var_os("PATH").unwrap_or_default();
+    // Debian does not package them.
+    for (program, package) in [("grpcurl", "grpcurl"), ("helm", "kubernetes-helm")] {
+        let tools = workspace.target.join("tools").join(program);
+        if on_path(program).is_none()
+            && !tools.join("bin").join(program).is_file()
+            && let Some(conda) = ["micromamba", "mamba", "conda"]
+                .into_iter()
+                .find_map(on_path)
+        {
+            workspace.step(
+                Command::new(conda)
+                    .args(["create", "-qy", "-c", "conda-forge", package, "-p"])
+                    .arg(&tools),
+            )?;
+        }
+        path.push(":");
+        path.push(tools.join("bin"));
+    }
+    let tools = workspace.target.join("tools/promtool");
+    if on_path("promtool").is_none()
+        && !tools.join("usr/bin/promtool").is_file()
+        && on_path("apt-get").is_some()
+    {
+        let mut unpack = Command::new("sh");
+        if (workspace.step(unpack.args(["-ec", UNPACK_PROMTOOL]).arg(&tools))).is_err() {
+            eprintln!("xtask: continuing without promtool");
+        }
+    }
     path.push(":");
-    path.push(tools.join("bin"));
+    path.push(tools.join("usr/bin"));
     workspace.set(vec![("PATH", path)]);
     Ok(())
 }
+
+/// Unpacks promtool into `$0`. conda-forge lacks it, and Debian 12 has it in a package whose installation would start a server.
+const UNPACK_PROMTOOL: &str = r#"mkdir -p "$0" && cd "$0"
+download() { apt-get -q download promtool || apt-get -q download prometheus; }
+download || { apt-get -q update && download; }
+dpkg-deb -x ./*.deb . && rm ./*.deb"#;
 
 fn install(needs: &[Need]) -> Result<(), Outcome> {
     let missing: Vec<&Need> = needs.iter().filter(|need| !(need.present)()).collect();

@@ -12,6 +12,14 @@ replicas: 1
 tls:
   # A Secret with ca.crt, and nodeN.crt and nodeN.key for each node. Default: RELEASE-tls.
   secret: ""
+  # Instead, one Secret with tls.crt and tls.key for each pod, as cert-manager writes them. ca.crt then comes from `secret` if that is
+  # set, and otherwise from the first of these.
+  podSecrets: []
+  crl:
+    # Revocation lists, as keys of the ConfigMap. The nodes reload them when it changes.
+    files: []
+    # Default: RELEASE-crl.
+    configMap: ""
   # SSLPEER patterns. In nodePeer, %d is the node's number.
   nodePeer: CN=QM%d,OU=Nodes,O=FerryMQ
   adminPeers: ["OU=Administrators,O=FerryMQ"]
@@ -21,8 +29,43 @@ mqsc:
   # A ConfigMap with QMn.mqsc for each queue manager, applied at its first start. Default: RELEASE-mqsc.
   configMap: ""
 
-# TOML sections to add to every node's configuration, such as [storage] or [log].
+# TOML tables for every node's configuration. They are merged with the generated tables, and their keys take precedence.
 extraConfig: ""
+
+console:
+  # Further host names of the console that are not in the nodes' certificates.
+  hosts: []
+  # An Ingress for the console and REST, if `host` is set. The annotations that ingress-nginx needs are included.
+  ingress:
+    host: ""
+    className: ""
+    tlsSecret: ""
+    annotations: {}
+
+# Services for applications outside Kubernetes. The nodes' certificates must have these host names.
+external:
+  # The name of one load balancer for all pods, RELEASE-external.
+  host: ""
+  # Instead or in addition, the name of one load balancer for each pod, RELEASE-N-external.
+  podHosts: []
+  port: 1414
+  # ClusterIP is for a TCP proxy of your own.
+  type: LoadBalancer
+  annotations: {}
+  sourceRanges: []
+  # Also send the clients of `host` to unready pods, to drain one whose disk is full.
+  includeUnready: false
+
+backup:
+  # A volume that all pods mount at /backup, such as {persistentVolumeClaim: {claimName: mq-backup}} with ReadWriteMany.
+  volume: {}
+
+# For `helm template` only: a Job that runs `ferrymq ARGS` on the volumes of a stopped pod. See docs/deployment.md.
+maintenance:
+  pod: ""
+  args: []
+  # Also create the pod's volume claim.
+  newVolume: false
 
 # Each pod's volume holds the messages of `replicas` queue managers.
 storage:
@@ -31,6 +74,8 @@ storage:
 
 resources:
   requests: {cpu: 500m, memory: 1Gi}
+# Without resources.limits.memory, make the memory request the limit. A node sizes its caches from its limit.
+limitMemory: true
 
 podSecurityContext:
   runAsNonRoot: true
@@ -42,3 +87,9 @@ podSecurityContext:
 
 nodeSelector: {}
 tolerations: []
+# With more than one replica, the chart adds a rule that keeps the pods on different Kubernetes nodes.
+affinity: {}
+priorityClassName: ""
+podAnnotations: {}
+extraVolumes: []
+extraVolumeMounts: []

@@ -4,6 +4,7 @@ use std::fs;
 use std::os::unix::net::UnixDatagram;
 
 use ferrymq_tests::command_line::{Home, json};
+use ferrymq_tests::skip::skipped;
 
 use crate::shell::{self, repository};
 
@@ -46,6 +47,8 @@ fn dashboards_and_alerts_use_metrics_that_a_node_exports() {
     let script = r#"
         ferrymq init c --nodes 2 --port 0
         printf '[replication]\nnodes = ["node2"]\n' >>c/node2/ferrymq.toml
+        revocation_list c/certs >c/node2/ca.crl
+        sed -i 's/^\[tls\]/&\ncrl = ["ca.crl"]/' c/node2/ferrymq.toml
         for n in 1 2; do ferrymq serve --config c/node$n/ferrymq.toml >$n.out & done
         eventually 'grep metrics 1.out && grep metrics 2.out'
         . c/app.env
@@ -77,6 +80,7 @@ fn dashboards_and_alerts_use_metrics_that_a_node_exports() {
     for metric in metrics_in(&queries) {
         sample(metric);
     }
+    assert!(sample("ferrymq_tls_crl_lifetime_seconds").ends_with(" 86400.0"));
 }
 
 #[test]
@@ -111,6 +115,7 @@ fn a_configuration_is_checked_while_its_node_runs() {
 fn the_compose_setup_writes_valid_configurations() {
     let script = format!(
         "cp '{}' . && ./setup.sh
+        test -d cluster/backup
         for config in cluster/node?/ferrymq.toml; do
             grep 0.0.0.0:9157 $config
             grep /var/lib/ferrymq/data $config
@@ -121,4 +126,83 @@ fn the_compose_setup_writes_valid_configurations() {
     );
     let out = shell::run(&Home::new(), &script);
     assert_eq!(out.matches("is valid").count(), 3);
+}
+
+#[test]
+fn the_check_writes_nothing_and_reports_missing_data() {
+    let script = r#"
+        printf 'node = { name = "n", data_dir = "state/data", qmgrs = ["Q"] }\nlisten.mq = "127.0.0.1:0"\n' >n.toml
+        check() { ferrymq serve --check --config "$1" 2>&1 || echo "status $?"; }
+        check n.toml
+        test ! -e state
+        sed 's,state/data,n.toml/data,' n.toml >file.toml
+        check file.toml
+        mkdir -p state/data
+        echo Q >state/data/known-stores
+        check n.toml
+        echo 'storage.require_existing = true' >>n.toml
+        check n.toml
+    "#;
+    let out = shell::run(&Home::new(), script);
+    for part in [
+        "n.toml is valid",
+        "Not a directory",
+        "qmgrs/Q: it is missing or empty",
+        "storage.require_existing is set",
+    ] {
+        assert!(out.contains(part), "{part}: {out}");
+    }
+    assert!(out.ends_with("status 1\n"), "{out}");
+}
+
+#[test]
+fn root_is_warned_before_it_writes_to_the_data_directory_of_another_user() {
+    if !nix::unistd::Uid::effective().is_root() {
+        return skipped("it needs root");
+    }
+    let script = r#"
+        ferrymq init c --nodes 1 --port 0 >/dev/null
+        sed -i '/^id =/d; /cluster.peers/,$d' c/node1/ferrymq.toml
+        chown 10001 c/node1
+        ferrymq backup restore missing c/node1/data 2>&1 || true
+        ferrymq cluster init --config c/node1/ferrymq.toml 2>&1
+    "#;
+    let out = shell::run(&Home::new(), script);
+    assert_eq!(out.matches("run: chown -R ").count(), 2, "{out}");
+}
+
+#[test]
+fn a_node_works_behind_a_load_balancer_and_explains_its_socket() {
+    let script = r#"
+        ferrymq init c --nodes 1 --port 0 >/dev/null
+        ferrymq cert server CN=web --san console.example.com --dir c/certs --out c/node1/web >/dev/null
+        sed -i 's/^\[listen\]/&\nbindings = "socket"/' c/node1/ferrymq.toml
+        printf '[tls.labels.web]\ncert = "web.crt"\nkey = "web.key"\n' >>c/node1/ferrymq.toml
+        ferrymq serve --config c/node1/ferrymq.toml >out 2>log &
+        eventually 'grep console: out'
+
+        web=$(sed -n 's,console: https://\([^/]*\).*,\1,p' out)
+        for host in console.example.com other.example.com; do
+            curl -sk -o /dev/null -w "$host %{http_code}\n" --connect-to "::$web" "https://$host/api/v1/queues"
+        done
+
+        ferrymq mqsc --url "unix:$PWD/c/node1/socket" -m QM1 -e 'PING QMGR' 2>&1 || true
+
+        # A TCP health check, and then a real failure.
+        mq=/dev/tcp/$(sed -n 's,.*listens on \(.*\):,\1/,p' out)
+        : <"$mq"
+        echo 'this is not TLS' >"$mq"
+        eventually 'grep FMQ9420W log'
+        kill $!; wait $!
+        echo "refusals: $(grep -c FMQ9420W log)"
+    "#;
+    let out = shell::run(&Home::new(), script);
+    for part in [
+        "console.example.com 401",
+        "other.example.com 403",
+        "for administration connect to the address of listen.mq",
+        "refusals: 1",
+    ] {
+        assert!(out.contains(part), "{part}: {out}");
+    }
 }

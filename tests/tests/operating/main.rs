@@ -5,6 +5,8 @@ mod compatibility;
 mod deployment;
 mod files;
 mod first_hour;
+mod helm;
 mod impersonation;
 mod manual;
+mod memory;
 mod shell;

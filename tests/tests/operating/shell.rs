@@ -10,9 +10,16 @@ use ferrymq_tests::command_line::Home;
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
 
-/// `eventually CONDITION` repeats a command until it succeeds; the script's time limit bounds it.
-const PRELUDE: &str =
-    "set -ex\neventually() { until eval \"$1\" >/dev/null 2>&1; do sleep 0.1; done; }\n";
+/// `eventually CONDITION` repeats a command until it succeeds; the script's time limit bounds it. `revocation_list DIRECTORY` prints
+/// an empty list of the CA there, valid for a day.
+const PRELUDE: &str = r#"set -ex
+eventually() { until eval "$1" >/dev/null 2>&1; do sleep 0.1; done; }
+revocation_list() (
+    cd "$1" && : >index && echo 01 >number
+    printf '[ca]\ndefault_ca = own\n[own]\ndatabase = index\ndefault_md = sha256\ncrlnumber = number\n' >ca.cnf
+    openssl ca -config ca.cnf -gencrl -crldays 1 -cert ca.crt -keyfile ca.key
+)
+"#;
 
 pub(crate) fn repository(path: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(path)

@@ -1,4 +1,4 @@
-# Gives each pod a DNS name. There is no load balancer: clients choose a queue manager with the CCDT.
+# Gives each pod a DNS name. Clients inside Kubernetes choose a queue manager with the CCDT.
 apiVersion: v1
 kind: Service
 metadata:

@@ -28,22 +28,23 @@ spec:
       labels: {{ include "ferrymq.labels" . }}
       annotations:
         checksum/config: {{ include (print .Template.BasePath "/configmap.yaml") . | sha256sum }}
+        {{- range $key, $value := .Values.podAnnotations }}
+        {{ quote $key }}: {{ quote $value }}
+        {{- end }}
     spec:
-      automountServiceAccountToken: false
-      enableServiceLinks: false
+      {{- include "ferrymq.pod" . | nindent 6 }}
       terminationGracePeriodSeconds: 120
-      securityContext: {{ toJson .Values.podSecurityContext }}
-      imagePullSecrets: {{ toJson .Values.imagePullSecrets }}
-      nodeSelector: {{ toJson .Values.nodeSelector }}
-      tolerations: {{ toJson .Values.tolerations }}
+      {{- $affinity := deepCopy (.Values.affinity | default dict) }}
       {{- if gt (int .Values.replicas) 1 }}
-      # Two replicas on one machine would be lost together.
-      affinity:
-        podAntiAffinity:
-          requiredDuringSchedulingIgnoredDuringExecution:
-            - topologyKey: kubernetes.io/hostname
-              labelSelector:
-                matchLabels: {{ include "ferrymq.labels" . }}
+        {{- /* Two replicas on one machine would be lost together. */}}
+        {{- $key := "requiredDuringSchedulingIgnoredDuringExecution" }}
+        {{- $labels := include "ferrymq.labels" . | fromYaml }}
+        {{- $term := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" (dict "matchLabels" $labels) }}
+        {{- $apart := $affinity.podAntiAffinity | default dict }}
+        {{- $_ := set $affinity "podAntiAffinity" (set $apart $key (append (get $apart $key | default list) $term)) }}
+      {{- end }}
+      {{- with $affinity }}
+      affinity: {{ toJson . }}
       {{- end }}
       topologySpreadConstraints:
         - maxSkew: 1
@@ -53,7 +54,7 @@ spec:
             matchLabels: {{ include "ferrymq.labels" . }}
       containers:
         - name: ferrymq
-          image: {{ required "set image to the image built from deploy/docker" .Values.image | quote }}
+          {{- include "ferrymq.container" . | nindent 10 }}
           command: [ferrymq, serve, --config, "/etc/ferrymq/config/$(POD_NAME).toml"]
           args: [--join-token-file, "/etc/ferrymq/join/$(POD_NAME)"]
           env:
@@ -75,45 +76,14 @@ spec:
             httpGet: {path: /livez, port: metrics}
             timeoutSeconds: 5
             failureThreshold: 6
+          # A rollout or an eviction must not stop the next pod before this one's replicas have caught up.
           readinessProbe:
-            httpGet: {path: /readyz, port: metrics}
+            httpGet: {path: "/readyz?require=replicas", port: metrics}
             timeoutSeconds: 5
-          resources: {{ toJson .Values.resources }}
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
-          volumeMounts:
-            - {name: data, mountPath: /var/lib/ferrymq}
-            - {name: tmp, mountPath: /tmp}
-            - {name: config, mountPath: /etc/ferrymq/config, readOnly: true}
-            - {name: mqsc, mountPath: /etc/ferrymq/mqsc, readOnly: true}
-            - {name: tls, mountPath: /etc/ferrymq/tls, readOnly: true}
-            - {name: join, mountPath: /etc/ferrymq/join, readOnly: true}
       volumes:
-        # Exists only while a lost volume is replaced.
-        - name: join
-          secret: {secretName: {{ .Release.Name }}-join, optional: true, defaultMode: 0440}
-        - name: tmp
-          emptyDir: {}
-        - name: config
-          configMap:
-            name: {{ .Release.Name }}-config
-        - name: mqsc
-          configMap:
-            name: {{ .Values.mqsc.configMap | default (printf "%s-mqsc" .Release.Name) | quote }}
-        - name: tls
-          secret:
-            secretName: {{ .Values.tls.secret | default (printf "%s-tls" .Release.Name) | quote }}
-            defaultMode: 0440
+        {{- include "ferrymq.volumes" . | nindent 8 }}
   volumeClaimTemplates:
     - metadata:
         name: data
       spec:
-        accessModes: [ReadWriteOnce]
-        {{- with .Values.storage.className }}
-        storageClassName: {{ quote . }}
-        {{- end }}
-        resources:
-          requests:
-            storage: {{ .Values.storage.size | quote }}
+        {{- include "ferrymq.claim" . | nindent 8 }}

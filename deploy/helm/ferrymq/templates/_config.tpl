@@ -1,0 +1,106 @@
+{{/*
+Merges the TOML texts `generated` and `extra`: a table that both have appears once, and a key of `extra` replaces the generated one.
+It works on lines, because older versions of Helm cannot parse TOML. Each generated key has one line.
+*/}}
+{{- define "ferrymq.mergeConfig" -}}
+{{- $header := `^\s*\[\[?\s*["']?[A-Za-z_][^=,\[\]]*\]\]?\s*(#.*)?$` -}}
+{{- $generated := splitList "\n" .generated -}}
+{{- /* The lines of `extra` by generated table. "top" precedes the first table, and "end" has all other tables. */ -}}
+{{- $extra := dict "top" list "end" list -}}
+{{- $table := "top" -}}
+{{- range splitList "\n" (.extra | replace "\r" "" | trimPrefix "\ufeff") -}}
+  {{- $isMerged := false -}}
+  {{- if regexMatch $header . -}}
+    {{- $table = regexReplaceAll `#.*|[\s"']` . "" -}}
+    {{- $isMerged = and (has $table $generated) (not (hasPrefix "[[" $table)) -}}
+    {{- $table = ternary $table "end" $isMerged -}}
+  {{- end -}}
+  {{- if and (not $isMerged) (trim .) -}}
+    {{- $_ := set $extra $table (append (get $extra $table | default list) .) -}}
+  {{- end -}}
+{{- end -}}
+{{- $lines := $extra.top -}}
+{{- $added := list -}}
+{{- range $generated -}}
+  {{- if hasPrefix "[" . -}}
+    {{- $added = get $extra . | default list -}}
+    {{- $lines = concat $lines (list .) $added -}}
+  {{- else if not (regexMatch (printf `(?m)^\s*["']?%s["']?\s*=` (regexFind `^\w*` .)) (join "\n" $added)) -}}
+    {{- $lines = append $lines . -}}
+  {{- end -}}
+{{- end -}}
+{{- concat $lines $extra.end | join "\n" -}}
+{{- end }}
+
+{{/* The generated configuration of pod number `pod`. */}}
+{{- define "ferrymq.config" -}}
+{{- $n := add1 .pod -}}
+{{- $pods := until (int .Values.nodes) -}}
+{{- $console := .Values.console | default dict -}}
+{{- $external := .Values.external | default dict -}}
+[node]
+name = "node{{ $n }}"
+id = {{ $n }}
+data_dir = "/var/lib/ferrymq/data"
+qmgrs = ["QM{{ $n }}"]
+
+[listen]
+mq = "0.0.0.0:1414"
+peer = "0.0.0.0:9414"
+metrics = "0.0.0.0:9157"
+https = "0.0.0.0:9443"
+{{- with append ($console.hosts | default list) ($console.ingress).host | compact | uniq }}
+https_hosts = {{ toJson . }}
+{{- end }}
+{{- if or $external.host $external.podHosts }}
+
+[advertise]
+{{- with $external.podHosts }}
+address = "{{ index . $.pod }}:{{ $external.port | default 1414 }}"
+{{- end }}
+{{- with $external.host }}
+load_balancers = ["{{ . }}:{{ $external.port | default 1414 }}"]
+{{- end }}
+{{- end }}
+
+[tls]
+cert = "/etc/ferrymq/tls/node{{ $n }}.crt"
+key = "/etc/ferrymq/tls/node{{ $n }}.key"
+ca = "/etc/ferrymq/tls/ca.crt"
+{{- with (.Values.tls.crl).files }}
+{{- $paths := list }}
+{{- range . }}
+  {{- $paths = append $paths (printf "/etc/ferrymq/crl/%s" .) }}
+{{- end }}
+crl = {{ toJson $paths }}
+{{- end }}
+
+[auth]
+admin_peers = {{ toJson .Values.tls.adminPeers }}
+
+[metrics]
+peers = {{ toJson .Values.tls.metricsPeers }}
+
+[autoconfig]
+first_start = ["/etc/ferrymq/mqsc/QM{{ $n }}.mqsc"]
+{{- if gt (int .Values.replicas) 1 }}
+{{- $names := list }}
+{{- range until (int .Values.replicas) }}
+  {{- $names = append $names (printf "node%d" (add1 (mod (add $n . -1) (len $pods)))) }}
+{{- end }}
+
+[replication]
+nodes = {{ toJson $names }}
+{{- end }}
+
+[cluster]
+name = "{{ .Release.Name }}"
+{{- range $pods }}
+
+[[cluster.peers]]
+id = {{ add1 . }}
+name = "node{{ add1 . }}"
+peer = "{{ $.Release.Name }}-{{ . }}.{{ $.Release.Name }}.{{ $.Release.Namespace }}.svc:9414"
+ssl_peer = {{ $.Values.tls.nodePeer | replace "%d" (toString (add1 .)) | toJson }}
+{{- end }}
+{{- end }}

@@ -1,0 +1,35 @@
+{{- $external := .Values.external | default dict }}
+{{- /* The name of each Service, and its pod; all pods if that is empty. */}}
+{{- $services := dict }}
+{{- if $external.host }}
+  {{- $_ := set $services (printf "%s-external" .Release.Name) "" }}
+{{- end }}
+{{- range $n, $host := $external.podHosts }}
+  {{- $pod := printf "%s-%d" $.Release.Name $n }}
+  {{- $_ := set $services (printf "%s-external" $pod) $pod }}
+{{- end }}
+{{- range $name, $pod := $services }}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ $name }}
+  labels: {{ include "ferrymq.labels" $ }}
+  annotations: {{ $external.annotations | default dict | toJson }}
+spec:
+  type: {{ $external.type | default "LoadBalancer" }}
+  {{- with $external.sourceRanges }}
+  loadBalancerSourceRanges: {{ toJson . }}
+  {{- end }}
+  {{- if $pod }}
+  publishNotReadyAddresses: true
+  selector: {statefulset.kubernetes.io/pod-name: {{ $pod }}}
+  {{- else }}
+  # A client connects again until it reaches the pod of its queue manager.
+  sessionAffinity: None
+  publishNotReadyAddresses: {{ $external.includeUnready | default false }}
+  selector: {{ include "ferrymq.labels" $ }}
+  {{- end }}
+  ports:
+    - {name: mq, port: {{ $external.port | default 1414 }}, targetPort: mq}
+{{- end }}
