@@ -1,5 +1,6 @@
 //! Patterns for network addresses: `192.0.2.*`, `10.1-8.*.7`, `2001:db8:*`.
 
+use core::cmp::Reverse;
 use core::fmt;
 use std::net::{IpAddr, Ipv6Addr};
 
@@ -113,8 +114,41 @@ impl AddressPattern {
         }
     }
 
-    /// How exact it is; the higher the more. Exact over pattern, then fewer `*`, then more that is said of the parts.
-    pub(crate) fn rank(&self) -> (u8, usize, usize) {
+    /// The width of each part, from the left: the greater value is the narrower pattern. Empty for `*`.
+    pub(crate) fn narrowness(&self) -> Vec<Reverse<u16>> {
+        let widest = self.expansions().pop().unwrap_or_default();
+        let width = |(first, last): (u16, u16)| Reverse(last.saturating_sub(first));
+        widest.into_iter().map(width).collect()
+    }
+
+    /// Whether some address matches both patterns.
+    pub(crate) fn overlaps(&self, other: &Self) -> bool {
+        if self.kind == Kind::Any || other.kind == Kind::Any {
+            return true;
+        }
+        let intersect = |a: &Ranges, b: &Ranges| {
+            a.len() == b.len() && a.iter().zip(b).all(|(a, b)| a.0 <= b.1 && b.0 <= a.1)
+        };
+        let others = other.expansions();
+        let expansions = self.expansions();
+        expansions
+            .iter()
+            .any(|a| others.iter().any(|b| intersect(a, b)))
+    }
+
+    /// Every way to spread the `*`s over the parts of an address. In the last one, the first `*` takes all spare parts.
+    fn expansions(&self) -> Vec<Ranges> {
+        match &self.kind {
+            Kind::Any => Vec::new(),
+            Kind::One(IpAddr::V4(v4)) => vec![v4.octets().map(|n| (n.into(), n.into())).to_vec()],
+            Kind::One(IpAddr::V6(v6)) => vec![v6.segments().map(|n| (n, n)).to_vec()],
+            Kind::Parts { v6: false, parts } => expand(parts, 4, 255),
+            Kind::Parts { v6: true, parts } => expand(parts, 8, u16::MAX),
+        }
+    }
+
+    /// The rank in earlier releases: exact over pattern, then fewer `*`, then more parts.
+    pub(crate) fn former_rank(&self) -> (u8, usize, usize) {
         match &self.kind {
             Kind::Any => (0, 0, 0),
             Kind::One(_) => (2, 0, 0),
@@ -131,6 +165,25 @@ impl AddressPattern {
             }
         }
     }
+}
+
+/// The first and last number of each part of an address.
+type Ranges = Vec<(u16, u16)>;
+
+fn expand(parts: &[Part], count: usize, max: u16) -> Vec<Ranges> {
+    let Some((part, rest)) = parts.split_first() else {
+        return Vec::from_iter((count == 0).then(Vec::new));
+    };
+    let (range, taken_max) = match *part {
+        Part::Range(first, last) => ((first, last), count.min(1)),
+        Part::Any => ((0, max), count),
+    };
+    let mut all = Vec::new();
+    for taken in 1..=taken_max {
+        let tails = expand(rest, count.saturating_sub(taken), max).into_iter();
+        all.extend(tails.map(|tail| [vec![range; taken], tail].concat()));
+    }
+    all
 }
 
 /// Whether parts cover all numbers, a `*` one or more of them. At most eight of each, so that trying is cheap.

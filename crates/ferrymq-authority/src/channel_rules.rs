@@ -3,14 +3,18 @@
 use std::net::IpAddr;
 
 use ferrymq_objects::{ChannelRule, ChannelRuleType, QueueManager, UserSource};
-use ferrymq_types::{DistinguishedName, Glob};
+use ferrymq_types::{ChannelName, DistinguishedName, Glob};
 
 use crate::address::AddressPattern;
 use crate::client_authentication::PeerCertificateNames;
 use crate::pattern::PeerPattern;
+use crate::precedence::{Matcher, Rank, profile_rank, strictness};
 
 /// Every administrator of the node, in `USERLIST`.
 const ADMINISTRATORS: &str = "*MQADMIN";
+
+/// The profile whose records apply to messaging through REST and the console. Generic profiles do not cover it.
+pub const REST_PROFILE: &str = "SYSTEM.REST";
 
 /// Who wants to start an inbound channel. It has passed the channel's own SSLPEER and SSLCAUTH.
 #[derive(Debug, Clone, Copy)]
@@ -43,58 +47,8 @@ pub struct Admission<'a> {
     pub user: Option<&'a str>,
     /// The record that maps it, if one does.
     pub mapped_by: Option<&'a ChannelRule>,
-    /// Records with WARN(YES) that would have refused it.
+    /// Records with WARN(YES) that would have decided.
     pub warned: Vec<&'a ChannelRule>,
-}
-
-/// How well a record fits a channel: exact over pattern, then the longer beginning without a `*`.
-fn profile_rank(profile: &str) -> (usize, usize) {
-    let plain = profile.chars().filter(|c| *c != '*').count();
-    (profile.find('*').unwrap_or(usize::MAX), plain)
-}
-
-/// How exactly a record recognises a partner: the kind of identity, how much is said of it, the address. `None`: not at all.
-type Rank = ((usize, usize), u8, (usize, usize), (u8, usize, usize));
-
-fn rank(rule: &ChannelRule, applicant: &Applicant<'_>) -> Option<Rank> {
-    let address = if rule.address.is_empty() {
-        (0, 0, 0)
-    } else {
-        let pattern = AddressPattern::parse(&rule.address).ok()?;
-        if !pattern.matches(applicant.address) {
-            return None;
-        }
-        // Above a record that says nothing of the address.
-        let (kind, any, said) = pattern.rank();
-        (kind.saturating_add(1), any, said)
-    };
-    let (identity, said) = match (rule.rule_type, applicant.identity) {
-        (ChannelRuleType::PeerName, _) => {
-            let certificate = applicant.certificate?;
-            let pattern = PeerPattern::parse(&rule.peer_name).ok()?;
-            pattern
-                .matches(certificate.subject, certificate.serial)
-                .ok()?;
-            let issuer = PeerPattern::parse_attribute(&rule.issuer_name).ok()?;
-            if let Some(issuer) = &issuer {
-                issuer.matches(applicant.issuer?, &[]).ok()?;
-            }
-            let (elements, exact) = pattern.rank();
-            let issued = issuer.map_or(0, |i| i.rank().0);
-            (3, (elements.saturating_add(issued), exact))
-        }
-        (ChannelRuleType::ClientUser, Identity::Client(user)) => {
-            (rule.client_user == user).then_some((2, (1, 0)))?
-        }
-        (ChannelRuleType::QueueManager, Identity::QueueManager(name)) => Glob::Asterisk
-            .matches(&rule.queue_manager, name)
-            .then_some((2, profile_rank(&rule.queue_manager)))?,
-        (ChannelRuleType::Address, _) => (1, (0, 0)),
-        (ChannelRuleType::ClientUser, Identity::QueueManager(_))
-        | (ChannelRuleType::QueueManager, Identity::Client(_))
-        | (ChannelRuleType::BlockAddress | ChannelRuleType::BlockUser, _) => return None,
-    };
-    Some((profile_rank(&rule.profile), identity, said, address))
 }
 
 fn rules(queue_manager: &QueueManager) -> impl Iterator<Item = &ChannelRule> {
@@ -106,11 +60,60 @@ fn rules(queue_manager: &QueueManager) -> impl Iterator<Item = &ChannelRule> {
     all.into_iter().flatten()
 }
 
-/// Applies `BLOCKADDR` and the one record that fits best among those that map.
+/// The records whose profile covers a channel, except for `BLOCKADDR`.
+fn rules_of<'a>(
+    queue_manager: &'a QueueManager,
+    channel: &str,
+) -> impl Iterator<Item = &'a ChannelRule> {
+    // A real channel of that name must not escape the generic profiles.
+    let is_rest = channel == REST_PROFILE
+        && ChannelName::new(channel).is_ok_and(|name| !queue_manager.channels.contains_key(&name));
+    rules(queue_manager).filter(move |rule| {
+        rule.profile == channel || (!is_rest && Glob::Asterisk.matches(&rule.profile, channel))
+    })
+}
+
+fn blocking_address<'a>(
+    queue_manager: &'a QueueManager,
+    applicant: &Applicant<'_>,
+) -> impl Iterator<Item = &'a ChannelRule> {
+    // An entry that cannot be parsed blocks every address.
+    let blocks = |text: &String| {
+        let pattern = AddressPattern::parse(text).ok();
+        pattern.is_none_or(|pattern| pattern.matches(applicant.address))
+    };
+    rules(queue_manager).filter(move |rule| {
+        rule.rule_type == ChannelRuleType::BlockAddress
+            && Glob::Asterisk.matches(&rule.profile, applicant.channel)
+            && rule.addresses.iter().any(blocks)
+    })
+}
+
+/// The mapping record that decides, and the warning records that would decide in its place.
+fn best_mapping<'a>(
+    queue_manager: &'a QueueManager,
+    applicant: &Applicant<'_>,
+) -> (Option<&'a ChannelRule>, Vec<&'a ChannelRule>) {
+    let matching = rules_of(queue_manager, applicant.channel)
+        .filter_map(Matcher::new)
+        .filter(|matcher| matcher.matches(applicant))
+        .map(|matcher| (matcher.rank(), matcher.rule));
+    let (warning, enforced): (Vec<(Rank, _)>, Vec<_>) = matching.partition(|(_, rule)| rule.warn);
+    let best = enforced
+        .iter()
+        .max_by_key(|(rank, rule)| (rank, strictness(rule)));
+    let warning = warning
+        .into_iter()
+        .filter(|(rank, _)| best.is_none_or(|(best, _)| rank >= best));
+    (
+        best.map(|(_, rule)| *rule),
+        warning.map(|(_, rule)| rule).collect(),
+    )
+}
+
+/// Applies `BLOCKADDR`, then the most specific mapping record with `WARN(NO)`. Without one, the partner is admitted unchanged.
 ///
-/// Of several the most specific one counts, compared in this order: the profile (exact over pattern, then the longer beginning
-/// without `*`), what it recognises (a certificate's name over a user or queue manager over an address), how much it says of that, and
-/// the address. Without any that fits a partner is let through as it is.
+/// The result does not depend on the order in which the records were set: see [`takes_precedence`](crate::takes_precedence).
 ///
 /// Source: IBM MQ, "Channel authentication records", and the order that its page on precedence gives.
 ///
@@ -120,64 +123,82 @@ pub fn admit<'a>(
     queue_manager: &'a QueueManager,
     applicant: &Applicant<'_>,
 ) -> Result<Admission<'a>, &'a ChannelRule> {
-    let mut admission = Admission {
-        user: None,
-        mapped_by: None,
-        warned: Vec::new(),
-    };
-    for rule in rules(queue_manager).filter(|r| r.rule_type == ChannelRuleType::BlockAddress) {
-        let blocks = |text: &String| {
-            // What cannot be read blocks: it was meant to.
-            AddressPattern::parse(text).is_ok_and(|p| p.matches(applicant.address))
-                || AddressPattern::parse(text).is_err()
-        };
-        if Glob::Asterisk.matches(&rule.profile, applicant.channel)
-            && rule.addresses.iter().any(blocks)
-        {
-            if !rule.warn {
-                return Err(rule);
-            }
-            admission.warned.push(rule);
+    let mut warned = Vec::new();
+    for rule in blocking_address(queue_manager, applicant) {
+        if !rule.warn {
+            return Err(rule);
         }
+        warned.push(rule);
     }
-    let fitting = rules(queue_manager)
-        .filter(|r| r.rule_type.is_map())
-        .filter(|r| Glob::Asterisk.matches(&r.profile, applicant.channel))
-        .filter_map(|r| Some((rank(r, applicant)?, r)));
-    let Some((_, best)) = fitting.max_by_key(|(rank, _)| *rank) else {
-        return Ok(admission);
+    let (best, warning) = best_mapping(queue_manager, applicant);
+    warned.extend(warning);
+    let user = match best.map(|rule| (rule, rule.user_source)) {
+        Some((rule, UserSource::NoAccess)) => return Err(rule),
+        Some((rule, UserSource::Map)) => Some(rule.mca_user.as_str()),
+        Some((_, UserSource::Channel)) | None => None,
     };
-    admission.mapped_by = Some(best);
-    match best.user_source {
-        UserSource::Map => admission.user = Some(&best.mca_user),
-        UserSource::Channel => {}
-        UserSource::NoAccess if best.warn => admission.warned.push(best),
-        UserSource::NoAccess => return Err(best),
-    }
-    Ok(admission)
+    Ok(Admission {
+        user,
+        mapped_by: best,
+        warned,
+    })
 }
 
-/// Applies `BLOCKUSER`, last, to the user that a partner has become: the record with the most specific profile alone counts.
+/// As [`Admission::warned`], also for a partner that is refused.
+#[must_use]
+pub fn warning_rules<'a>(
+    queue_manager: &'a QueueManager,
+    applicant: &Applicant<'_>,
+) -> Vec<&'a ChannelRule> {
+    let addresses = blocking_address(queue_manager, applicant).filter(|rule| rule.warn);
+    addresses
+        .chain(best_mapping(queue_manager, applicant).1)
+        .collect()
+}
+
+/// Applies `BLOCKUSER`, last, to the user that a partner has become. Of the records with `WARN(NO)`, only the one with the most specific
+/// profile applies; if several are equally specific, all of them do.
 ///
 /// # Errors
-/// The record that refuses the user; whether it only warns says its `warn`.
+/// The record that refuses the user. If none does, a record with `warn` that would.
 pub fn check_user<'a>(
     queue_manager: &'a QueueManager,
     channel: &str,
     user: &str,
     administrator: bool,
 ) -> Result<(), &'a ChannelRule> {
-    let fitting = rules(queue_manager)
-        .filter(|r| r.rule_type == ChannelRuleType::BlockUser)
-        .filter(|r| Glob::Asterisk.matches(&r.profile, channel));
-    let Some(best) = fitting.max_by_key(|r| profile_rank(&r.profile)) else {
-        return Ok(());
+    let lists: Vec<_> = rules_of(queue_manager, channel)
+        .filter(|rule| rule.rule_type == ChannelRuleType::BlockUser)
+        .collect();
+    let enforced = lists.iter().filter(|rule| !rule.warn);
+    let best = enforced.map(|rule| profile_rank(&rule.profile)).max();
+    let names_user = |entry: &String| entry == user || (administrator && entry == ADMINISTRATORS);
+    let blocking = lists.into_iter().filter(|rule| {
+        Some(profile_rank(&rule.profile)) >= best && rule.users.iter().any(names_user)
+    });
+    blocking.min_by_key(|rule| rule.warn).map_or(Ok(()), Err)
+}
+
+/// A record in MQSC syntax: its profile, type, patterns and result. The entries of a list are left out.
+#[must_use]
+pub fn describe_rule(rule: &ChannelRule) -> String {
+    let quoted = |keyword: &str, text: &str| {
+        (!text.is_empty()).then(|| format!("{keyword}('{}')", text.replace('\'', "''")))
     };
-    let blocked = best
-        .users
-        .iter()
-        .any(|u| u == user || (administrator && u == ADMINISTRATORS));
-    if blocked { Err(best) } else { Ok(()) }
+    let source = format!("USERSRC({})", rule.user_source.type_word());
+    let clauses = [
+        quoted("CHLAUTH", &rule.profile),
+        Some(format!("TYPE({})", rule.rule_type.type_word())),
+        quoted("SSLPEER", &rule.peer_name),
+        quoted("SSLCERTI", &rule.issuer_name),
+        quoted("CLNTUSER", &rule.client_user),
+        quoted("QMNAME", &rule.queue_manager),
+        quoted("ADDRESS", &rule.address),
+        rule.rule_type.is_map().then_some(source),
+        quoted("MCAUSER", &rule.mca_user),
+        rule.warn.then(|| "WARN(YES)".to_owned()),
+    ];
+    clauses.into_iter().flatten().collect::<Vec<_>>().join(" ")
 }
 
 /// What is wrong with the texts of a record that a command gives, in words; `None` if nothing is.

@@ -14,6 +14,8 @@ mod channel_rules;
 mod client_authentication;
 mod parse;
 mod pattern;
+mod precedence;
+mod review;
 mod rights;
 mod roles;
 mod routes;
@@ -22,10 +24,15 @@ mod tests;
 mod unenforceable;
 
 pub use address::{AddressPattern, AddressPatternError};
-pub use channel_rules::{Admission, Applicant, Identity, admit, check_rule_texts, check_user};
+pub use channel_rules::{
+    Admission, Applicant, Identity, REST_PROFILE, admit, check_rule_texts, check_user,
+    describe_rule, warning_rules,
+};
 pub use client_authentication::{PeerCertificateNames, PeerRefusal, check_peer};
 pub use parse::{PATTERN_LENGTH_MAX, PatternError, PatternErrorKind, parse_distinguished_name};
 pub use pattern::{MismatchKind, PeerMismatch, PeerPattern, serial_text};
+pub use precedence::takes_precedence;
+pub use review::{check_rule_change, review_records};
 pub use rights::{
     EVERYBODY, Grant, ObjectName, Refusal, User, check, grants, opened, records_decide, rights,
 };

@@ -1,6 +1,8 @@
 //! A parsed peer pattern and its comparison with a certificate's names.
 
+use core::cmp::Reverse;
 use core::fmt;
+use std::collections::BTreeMap;
 
 use ferrymq_types::{DistinguishedName, DnAttribute, DnAttributeType, ReasonCode};
 
@@ -39,7 +41,25 @@ impl ValuePattern {
             }
         }
     }
+
+    /// Whether some value matches both patterns.
+    fn overlaps(&self, other: &Self) -> bool {
+        let shorter_matches = || self.matches(&other.text) || other.matches(&self.text);
+        match [self, other].map(|value| (value.open_start, value.open_end)) {
+            [(false, false), _] => other.matches(&self.text),
+            [_, (false, false)] => self.matches(&other.text),
+            [(false, true), (false, true)] | [(true, false), (true, false)] => shorter_matches(),
+            _ => true,
+        }
+    }
 }
+
+/// An attribute type, and for `OU` and `DC` the level. Types sort in the order of their precedence.
+type Slot = (DnAttributeType, usize);
+
+/// For each attribute in the order of precedence: the length of its literal text, and its ends without `*`. The greater value is the
+/// more specific pattern.
+pub(crate) type Specificity = Vec<(Reverse<Slot>, usize, u8)>;
 
 impl fmt::Display for ValuePattern {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -171,8 +191,35 @@ impl PeerPattern {
         (pattern.matches(name, &[]).is_ok() && !name.is_empty()).then_some(pattern)
     }
 
-    /// How much it says: elements, and those of them without `*`.
-    pub(crate) fn rank(&self) -> (usize, usize) {
+    fn slots(&self) -> BTreeMap<Slot, &ValuePattern> {
+        let mut slots = BTreeMap::new();
+        for (kind, value) in &self.elements {
+            let level = slots.keys().filter(|(seen, _)| seen == kind).count();
+            slots.insert((kind.clone(), level), value);
+        }
+        slots
+    }
+
+    pub(crate) fn specificity(&self) -> Specificity {
+        let of_slot = |(slot, value): (Slot, &ValuePattern)| {
+            let closed = u8::from(!value.open_start).saturating_add(u8::from(!value.open_end));
+            // A lone `*` has no text, so it has no closed end either.
+            let closed = if value.text.is_empty() { 0 } else { closed };
+            (Reverse(slot), value.text.len(), closed)
+        };
+        self.slots().into_iter().map(of_slot).collect()
+    }
+
+    /// Whether some name matches both patterns.
+    pub(crate) fn overlaps(&self, other: &Self) -> bool {
+        let others = other.slots();
+        self.slots()
+            .iter()
+            .all(|(slot, value)| others.get(slot).is_none_or(|other| value.overlaps(other)))
+    }
+
+    /// The rank in earlier releases: elements, and those of them without `*`.
+    pub(crate) fn former_rank(&self) -> (usize, usize) {
         let exact =
             |(_, value): &&(DnAttributeType, ValuePattern)| !value.open_start && !value.open_end;
         (

@@ -127,9 +127,15 @@ pub fn rights(
     grants.iter().flat_map(|g| g.authorities).copied().collect()
 }
 
-/// Which of two profiles that cover a name says more of it: `Greater` is the first. From left to right a character says more than `?`, that
-/// more than `*`, and that more than `**`.
-fn specificity(one: &str, other: &str) -> Ordering {
+/// Which of two profiles that cover a name is more specific: `Greater` is the first. From left to right, a character beats `?`, which
+/// beats the end of the profile, then `*`, then `**`.
+pub(crate) fn specificity(one: &str, other: &str) -> Ordering {
+    const END: u8 = 3;
+    ranks(one).chain([END]).cmp(ranks(other).chain([END]))
+}
+
+/// The order in earlier releases, in which `ORDERS*` beat `ORDERS`.
+pub(crate) fn former_specificity(one: &str, other: &str) -> Ordering {
     ranks(one).cmp(ranks(other))
 }
 
@@ -139,8 +145,8 @@ fn ranks(profile: &str) -> impl Iterator<Item = u8> {
         Some(match rest.next()? {
             b'*' if rest.next_if_eq(&b'*').is_some() => 1,
             b'*' => 2,
-            b'?' => 3,
-            _ => 4,
+            b'?' => 4,
+            _ => 5,
         })
     })
 }

@@ -149,7 +149,7 @@ pub struct ChannelRule {
     pub mca_user: String,
     /// `CHCKCLNT`.
     pub check_client: CheckClient,
-    /// `WARN(YES)`: who would be refused is let through, and the operator is told.
+    /// `WARN(YES)`: the record logs its matches and changes no decision.
     pub warn: bool,
     /// `DESCR`, at most 64 characters.
     pub description: String,
@@ -539,6 +539,7 @@ pub(crate) fn change_rules(
                     if sets_description {
                         rule.description = given.description;
                     }
+                    // New commands with another WARN are refused before they are proposed. Logged ones keep this effect.
                     rule.warn |= given.warn;
                     rule.altered = given.altered;
                     rule

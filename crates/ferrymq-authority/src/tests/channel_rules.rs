@@ -9,15 +9,17 @@ use ferrymq_objects::{
 use ferrymq_types::{DistinguishedName, QueueManagerId, QueueManagerName, Timestamp};
 
 use super::{SERIAL, name};
-use crate::{AddressPattern, Applicant, Identity, PeerCertificateNames, admit, check_user};
+use crate::{
+    AddressPattern, Applicant, Identity, PeerCertificateNames, admit, check_user, review_records,
+};
 
-struct Bench {
+pub(super) struct Bench {
     definitions: Definitions,
     index: u64,
 }
 
 impl Bench {
-    fn new() -> Self {
+    pub(super) fn new() -> Self {
         let mut bench = Self {
             definitions: Definitions::new(),
             index: 0,
@@ -27,7 +29,7 @@ impl Bench {
         bench
     }
 
-    fn apply(&mut self, action: Action) {
+    pub(super) fn apply(&mut self, action: Action) {
         self.index += 1;
         let mut request = [0; 16];
         request[..8].copy_from_slice(&self.index.to_be_bytes());
@@ -59,7 +61,7 @@ impl Bench {
         });
     }
 
-    fn qm1(&self) -> &QueueManager {
+    pub(super) fn qm1(&self) -> &QueueManager {
         &self.definitions.queue_managers[&QueueManagerName::new("QM1").unwrap()]
     }
 
@@ -335,4 +337,38 @@ fn chlauth_disabled_looks_at_no_record() {
     qmgr.attributes.channel_authentication = Enabled::No;
     assert!(admit(&qmgr, &ann).is_ok());
     assert!(check_user(&qmgr, "A.B", "ann", false).is_ok());
+}
+
+#[test]
+fn stored_records_that_cannot_be_ordered_refuse_and_are_reported() {
+    let subject = name(&[("CN", "ann")]);
+    let block = [("SSLPEER", "CN=a*"), ("USERSRC", "NOACCESS")];
+    let allow = [("SSLPEER", "CN=*n"), ("USERSRC", "CHANNEL")];
+    for records in [[block, allow], [allow, block]] {
+        let mut bench = Bench::new();
+        for record in records {
+            bench.set("A.B", ChannelRuleType::PeerName, &record);
+        }
+        assert_eq!(bench.admitted(&client("A.B", "192.0.2.1", &subject)), "!");
+        let warnings = review_records(bench.qm1());
+        let expected = "SSLPEER('CN=a*') USERSRC(NOACCESS) cannot be ordered against";
+        assert!(
+            matches!(&warnings[..], [only] if only.contains(expected)),
+            "{warnings:?}"
+        );
+    }
+}
+
+#[test]
+fn a_serial_number_takes_precedence_over_every_other_attribute() {
+    let mut bench = Bench::new();
+    let subject = name(&[("O", "Ferry"), ("CN", "ann")]);
+    let block = [
+        ("SSLPEER", "SERIALNUMBER=78:40:26:54:E5:D4:80:E4"),
+        ("USERSRC", "NOACCESS"),
+    ];
+    bench.set("*", ChannelRuleType::PeerName, &block);
+    let allow = [("SSLPEER", "CN=ann,O=Ferry"), ("USERSRC", "CHANNEL")];
+    bench.set("*", ChannelRuleType::PeerName, &allow);
+    assert_eq!(bench.admitted(&client("A.B", "192.0.2.1", &subject)), "!");
 }

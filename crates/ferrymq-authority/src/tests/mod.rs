@@ -6,6 +6,7 @@
 mod channel_rules;
 mod client_authentication;
 mod matching;
+mod model;
 mod parsing;
 mod rights;
 mod second_matcher;
