@@ -1,5 +1,7 @@
 //! What is wrong with the text of a command, where, and what was probably meant.
 
+use crate::secrets::Secrets;
+
 /// A command that cannot be understood.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{message}{}{}", word_part(word), suggestion_part(suggestion.as_deref()))]
@@ -61,7 +63,9 @@ impl SyntaxError {
     /// The part of the command with the wrong word, and carets under that word. `None` if no word is wrong.
     #[must_use]
     pub fn pointer(&self, command: &str) -> Option<(String, String)> {
-        let before = self.segment(command);
+        let secrets = Secrets::of(command);
+        let before = secrets.hide(command, 0..self.segment(command).len());
+        let command = secrets.hide(command, 0..command.len());
         // Its value may stand behind it.
         let begin = before
             .to_ascii_uppercase()

@@ -72,7 +72,7 @@ impl Rehearsal {
                 return judged(unreadable.line, Verdict::Wrong, why);
             }
         };
-        if let Err(answer) = statement.check_values() {
+        if let Err(answer) = statement.check_against(self.queue_manager()) {
             return judged(command.line, Verdict::Wrong, answer.lines);
         }
         if let Some(action) = statement.action()

@@ -32,7 +32,7 @@ pub fn parse(command: &str) -> Result<Statement, SyntaxError> {
     parse_command(command).map_err(|error| error.without_secrets(command))
 }
 
-fn parse_command(command: &str) -> Result<Statement, SyntaxError> {
+pub(crate) fn parse_command(command: &str) -> Result<Statement, SyntaxError> {
     let clauses = lex(command)?;
     let mut rest = Clauses {
         clauses: clauses.into_iter(),

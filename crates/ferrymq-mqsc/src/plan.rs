@@ -108,7 +108,7 @@ pub fn propose(before: &Rehearsal, script: &[ScriptCommand], prune: bool) -> Pro
             }
             Ok(statement) => {
                 named.extend(Subject::of(statement));
-                if let Err(answer) = statement.check_values() {
+                if let Err(answer) = statement.check_against(after.queue_manager()) {
                     proposal
                         .wrong
                         .push(at(command.line, answer.lines.join(" ")));

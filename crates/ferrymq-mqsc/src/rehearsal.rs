@@ -35,6 +35,18 @@ pub struct ScriptCommand {
 const SUMMARY_LENGTH_MAX: usize = 60;
 
 impl ScriptCommand {
+    /// A text that means the same as the command, or `None` if it cannot be read. Hiding a password can change a value in `text`.
+    #[must_use]
+    pub fn runnable_text(&self) -> Option<String> {
+        let statement = self.statement.as_ref().ok()?;
+        let is_same = parse(&self.text).as_ref() == Ok(statement);
+        Some(if is_same {
+            self.text.clone()
+        } else {
+            statement.to_string()
+        })
+    }
+
     /// As much of it as tells it from others, on one line.
     #[must_use]
     pub fn summary(&self) -> String {

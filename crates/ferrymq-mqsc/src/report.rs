@@ -6,7 +6,7 @@ use ferrymq_types::{ReasonCode, mqrccf};
 use crate::SyntaxError;
 use crate::display::{DisplayedObject, clean};
 use crate::script::ScriptError;
-use crate::secrets::{SecretMask, without_secrets};
+use crate::secrets::{SecretMask, Secrets};
 use crate::statement::{AuthorityQuery, Display, DisplayNoun, RightsQuery};
 
 /// The answer to one command.
@@ -317,7 +317,7 @@ impl Answer {
     pub fn syntax(command: &str, error: &SyntaxError) -> Self {
         Self::unreadable(vec![
             SYNTAX_ERROR.to_owned(),
-            clean(&without_secrets(error.segment(command)).0),
+            clean(&Secrets::of(command).hide(command, 0..error.segment(command).len())),
             clean(&full_stop(&error.to_string())),
             String::new(),
         ])

@@ -19,5 +19,6 @@ pub fn risks(queue_manager: &QueueManager) -> Vec<String> {
             }
         }
     }
+    risks.extend(ferrymq_authority::review_records(queue_manager));
     risks
 }

@@ -2,6 +2,8 @@
 //!
 //! Source: IBM MQ, "MQSC input file syntax", "Building command scripts".
 
+use crate::secrets::{HIDDEN, Secrets, begins_command};
+
 /// Characters of a line.
 pub const LINE_LENGTH_MAX: usize = 2048;
 
@@ -75,6 +77,8 @@ pub struct ScriptReader {
     pending: Option<Pending>,
     started: u64,
     lines: u64,
+    /// The last command ended inside a password, so the text up to the next verb may be the rest of it.
+    in_secret: bool,
 }
 
 #[derive(Debug)]
@@ -112,11 +116,15 @@ impl Pending {
     }
 
     /// Adds the command to what the line was, if there is one.
-    fn finish(self, fed: &mut FedLine) {
+    fn finish(self, fed: &mut FedLine, in_secret: &mut bool) {
         let command = match self.refused {
             Some(error) => Err(error),
             None if self.text.trim_matches(is_blank).is_empty() => return,
-            None => Ok(self.text),
+            None if *in_secret && !begins_command(&self.text) => Ok(HIDDEN.to_owned()),
+            None => {
+                *in_secret = Secrets::of(&self.text).is_unbounded();
+                Ok(self.text)
+            }
         };
         fed.commands.push(command);
         fed.places.push(self.place);
@@ -190,7 +198,7 @@ impl ScriptReader {
                 break;
             };
             pending.push(rest.get(..at).unwrap_or_default(), self.lines);
-            pending.finish(&mut fed);
+            pending.finish(&mut fed, &mut self.in_secret);
             pending = Pending::new(self.lines);
             rest = rest.get(at.saturating_add(1)..).unwrap_or_default();
             rest = rest.trim_start_matches(is_blank);
@@ -203,7 +211,7 @@ impl ScriptReader {
             pending.skip_blanks = skip_blanks;
             self.pending = Some(pending);
         } else {
-            pending.finish(&mut fed);
+            pending.finish(&mut fed, &mut self.in_secret);
         }
         fed
     }

@@ -1,7 +1,7 @@
 //! Checks of addresses, CipherSpecs and distinguished names. The queue manager makes them before it proposes a definition, and so do dry runs.
 
-use ferrymq_authority::{PeerPattern, check_rule_texts};
-use ferrymq_objects::{AttributeValue, ChannelRule, CommandError, OperatorMessage};
+use ferrymq_authority::{PeerPattern, check_rule_change, check_rule_texts};
+use ferrymq_objects::{AttributeValue, ChannelRule, CommandError, OperatorMessage, QueueManager};
 use ferrymq_types::{CipherSpec, CipherSpecError, mqrccf};
 
 use crate::{Answer, Statement, SyntaxError};
@@ -47,6 +47,26 @@ impl Statement {
                 .map(|name| format!(" (did you mean {name}?)"))
                 .unwrap_or_default();
             return Err(Answer::invalid_value("SSLCIPH", &format!("{error}{hint}")).into());
+        }
+        Ok(())
+    }
+
+    /// As [`Statement::check_values`], and checks that a CHLAUTH record has one meaning beside those of the queue manager.
+    ///
+    /// # Errors
+    /// The answer with which the queue manager refuses the command.
+    pub fn check_against(&self, queue_manager: &QueueManager) -> Result<(), Box<Answer>> {
+        self.check_values()?;
+        if let Self::SetChannelRule {
+            profile,
+            rule_type,
+            attributes,
+            change,
+        } = self
+            && let Ok(rule) = ChannelRule::from_command(profile, *rule_type, attributes)
+            && let Err((keyword, why)) = check_rule_change(queue_manager, &rule, *change)
+        {
+            return Err(Answer::invalid_value(keyword, &why).into());
         }
         Ok(())
     }
