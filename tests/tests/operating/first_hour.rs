@@ -79,8 +79,9 @@ fn a_generated_cluster_admits_each_certificate_to_its_own_role_only() {
         ferrymq put ORDERS any -m '*ANY' >/dev/null
         ferrymq get QM2 || echo "transmission queue $?"
         ferrymq put SYSTEM.CHANNEL.INITQ@QM2 x --persistent >/dev/null
-        eventually 'ferrymq browse DEAD.LETTER.QUEUE -m QM2 -o json | grep \"mqrc\":2035'
+        ferrymq browse DEAD.LETTER.QUEUE -m QM2 || echo "dead-letter queue $?"
         . "$d/admin.env"
+        eventually 'ferrymq browse DEAD.LETTER.QUEUE -m QM2 -o json | grep \"mqrc\":2035'
         peer=$(sed -n 's/^peer = "\(.*\)"/\1/p' "$d/node1/ferrymq.toml" | head -1)
         for name in admin QM2; do
             ferrymq cert client CN=$name,OU=Applications,O=FerryMQ --dir "$d/certs" --out $name >/dev/null
@@ -92,7 +93,7 @@ fn a_generated_cluster_admits_each_certificate_to_its_own_role_only() {
         kill -9 %1
         eventually '! ferrymq cluster members'
     "#;
-    let expected = "by-admin\nanswered\ntoday\ntransmission queue 5\nfalse admin 5\nfalse node 5\n\
+    let expected = "by-admin\nanswered\ntoday\ntransmission queue 5\ndead-letter queue 5\nfalse admin 5\nfalse node 5\n\
                     QM1\tunavailable\nQM2\trunning\nQM3\trunning\n";
     assert_eq!(shell::run(&Home::new(), script), expected);
 }

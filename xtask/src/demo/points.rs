@@ -223,11 +223,11 @@ fn undeliverable(cluster: &mut Cluster) -> Shown {
     ])?;
     let message = cluster.wait("the message is on QM2's dead-letter queue", || {
         let all = cluster
-            .json(&["--context", "app2", "browse", "DEAD.LETTER.QUEUE"])
+            .json(&["--context", "admin2", "browse", "DEAD.LETTER.QUEUE"])
             .ok()?;
         all.into_iter().next()
     })?;
-    println!("$ ferrymq -o ndjson --context app2 browse DEAD.LETTER.QUEUE\n  {message}");
+    println!("$ ferrymq -o ndjson --context admin2 browse DEAD.LETTER.QUEUE\n  {message}");
     if message["dead_letter"]["mqrc"] != 2085 || message["body"] != "for nobody" {
         return Err("the dead-letter header does not say 2085".into());
     }
