@@ -14,8 +14,8 @@ use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use ferrymq_transport::PeerInfo;
 
-use crate::App;
 use crate::error::{Error, Result};
+use crate::{App, Interface};
 
 /// The time that a client has to send a request body.
 const BODY_TIMEOUT: Duration = Duration::from_secs(30);
@@ -67,6 +67,15 @@ fn refusal(app: &App, peer: &PeerInfo, request: &Request) -> Option<&'static str
             "This host name is not in the node's certificate. To use it, add it to listen.https_hosts.\n",
         );
     };
+    let is_console = request.uri().path().starts_with("/console");
+    if is_console
+        && app
+            .node
+            .check_address_for_cluster(peer.address, Interface::Console)
+            .is_err()
+    {
+        return Some("Requests from this address are refused.\n");
+    }
     // A proxy may terminate TLS in front of a plain loopback listener.
     let is_own_origin = |origin: &HeaderValue| {
         let own = ["https", app.site.scheme()].map(|scheme| format!("{scheme}://{authority}"));

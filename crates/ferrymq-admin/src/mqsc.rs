@@ -115,6 +115,7 @@ fn quote(value: &str) -> String {
 
 fn keyword(word: &str) -> Result<String> {
     if word.is_empty() || !word.bytes().all(|byte| byte.is_ascii_alphanumeric()) {
+        let word = ferrymq_mqsc::without_secrets(word).0;
         return Err(Error::invalid(format!("{word:?} is not an MQSC keyword")));
     }
     Ok(word.to_ascii_uppercase())

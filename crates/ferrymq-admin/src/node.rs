@@ -39,6 +39,26 @@ pub trait Node: Debug + Send + Sync {
         from: SocketAddr,
     ) -> Result<Arc<dyn Principal>, Status>;
 
+    /// Refuses an address that every queue manager blocks.
+    ///
+    /// # Errors
+    /// 2035.
+    fn check_address(&self, _from: SocketAddr, _interface: Interface) -> Result<(), Status> {
+        Ok(())
+    }
+
+    /// Refuses an address that any queue manager blocks. Sessions and cached status span all of them.
+    ///
+    /// # Errors
+    /// 2035.
+    fn check_address_for_cluster(
+        &self,
+        _from: SocketAddr,
+        _interface: Interface,
+    ) -> Result<(), Status> {
+        Ok(())
+    }
+
     /// The administration services, with permission to display status only.
     fn monitoring_services(&self) -> Routes;
 

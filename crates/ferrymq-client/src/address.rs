@@ -88,6 +88,13 @@ impl FromStr for ServerUrl {
                 socket: Some(path.into()),
             });
         }
+        // The user and the query may be secret, so no error quotes them.
+        if text.contains(['@', '?']) {
+            let host = text.rsplit('@').next().filter(|_| !text.contains('?'));
+            let hidden =
+                host.map_or_else(|| "********".to_owned(), |host| format!("********@{host}"));
+            return Err(ServerUrlError::Address(hidden));
+        }
         let (secure, rest) = if let Some(rest) = text.strip_prefix("https://") {
             (true, rest)
         } else if let Some(rest) = text.strip_prefix("http://") {

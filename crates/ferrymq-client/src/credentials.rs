@@ -106,9 +106,11 @@ impl Credentials {
         }
         let value = match &self.user {
             Some(user) if user.contains(':') => {
-                return Err(ConnectionError::Configuration(format!(
-                    "the user name {user:?} must not contain a colon"
-                )));
+                // It may be `user:password`, so it is not quoted.
+                return Err(ConnectionError::Configuration(
+                    "the user name must not contain a colon; such a user signs in with a token"
+                        .to_owned(),
+                ));
             }
             Some(user) => format!("Basic {}", STANDARD.encode(format!("{user}:{secret}"))),
             None => format!("Bearer {}", secret.trim()),
@@ -123,7 +125,10 @@ impl Credentials {
 impl fmt::Debug for Credentials {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Credentials")
-            .field("user", &self.user)
+            .field(
+                "user",
+                &self.user.as_ref().and_then(|user| user.split(':').next()),
+            )
             .finish_non_exhaustive()
     }
 }

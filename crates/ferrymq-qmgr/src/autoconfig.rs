@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use ferrymq_conversion::text_file::{self, Syntax};
 use ferrymq_metadata::PROPOSED_TOGETHER_MAX;
-use ferrymq_mqsc::{Answer, Statement, fill_inserts, parse, read_script_with};
+use ferrymq_mqsc::{Answer, ScriptCommand, Statement, fill_inserts, parse, read_script_with};
 use ferrymq_objects::{Command, KeptKind, ObjectKind};
 use ferrymq_types::QueueManagerName;
 use tokio::time::timeout;
@@ -221,8 +221,8 @@ async fn run_script(
     let inserts = &node.config().autoconfig.inserts;
     let name = local.handle.name();
     let script = read_script_with(text, |command| filled(command, name, inserts));
-    let readable = script.iter().filter(|command| command.statement.is_ok());
-    let readable: Vec<String> = readable.map(|command| command.text.clone()).collect();
+    let readable = script.iter().filter_map(ScriptCommand::runnable_text);
+    let readable: Vec<String> = readable.collect();
     let mut answers = run_commands(node, local, &readable).await.into_iter();
     for command in script {
         let answer = match &command.statement {

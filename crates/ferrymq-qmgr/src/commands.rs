@@ -61,7 +61,7 @@ pub(crate) async fn run(
     let mut answer = match ferrymq_mqsc::parse(command) {
         Ok(statement) => {
             let mut remarks = statement.remarks();
-            remarks.extend(secrets.into_iter().map(forgotten));
+            remarks.extend(forgotten(&statement, &secrets));
             let objects = local.handle.objects();
             let addition = statement.action().filter(|action| !action.overwrites());
             adds_unseen = addition.is_some_and(|a| objects.unseen_change(&a, seen).is_some());
@@ -95,11 +95,19 @@ fn note(local: &LocalQueueManager, who: &str, shown: &str, answer: &Answer) {
 }
 
 /// Nothing here uses a password, so none is kept.
-fn forgotten(keyword: &str) -> OperatorMessage {
-    OperatorMessage {
+fn forgotten(statement: &Statement, secrets: &[&str]) -> Vec<OperatorMessage> {
+    let (Statement::Define { attributes, .. }
+    | Statement::Alter { attributes, .. }
+    | Statement::AlterQueueManager { attributes, .. }) = statement
+    else {
+        return Vec::new();
+    };
+    let given = secrets.iter().filter(|k| attributes.get(k).is_some());
+    let remark = |keyword| OperatorMessage {
         id: "FMQ8030I",
         text: format!("The value of {keyword} is not stored, because FerryMQ does not use it."),
-    }
+    };
+    given.map(remark).collect()
 }
 
 /// Whether a queue manager has only its system objects yet.
@@ -187,7 +195,11 @@ impl Executor<'_> {
         if !self.local.handle.confirm().await {
             return Answer::failed(ReasonCode::Q_MGR_NOT_AVAILABLE, self.name().as_str());
         }
-        if let Err(answer) = statement.check_values() {
+        let _turn = match statement {
+            Statement::SetChannelRule { .. } => Some(self.node.security().rule_changes().await),
+            _ => None,
+        };
+        if let Err(answer) = statement.check_against(&self.objects()) {
             return *answer;
         }
         let action = statement.action();

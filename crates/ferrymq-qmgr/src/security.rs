@@ -54,6 +54,7 @@ pub(crate) struct Security {
     certificate_roles: Vec<(PeerPattern, Role)>,
     authenticator: Authenticator,
     audit: Arc<AuditLog>,
+    rule_changes: tokio::sync::Mutex<()>,
 }
 
 impl Security {
@@ -86,12 +87,18 @@ impl Security {
             certificate_roles: config.auth.certificate_roles()?,
             authenticator: Authenticator::new(&config.auth, metadata.clone())?,
             audit: Arc::new(audit),
+            rule_changes: tokio::sync::Mutex::default(),
             metadata,
         })
     }
 
     pub(crate) fn audit(&self) -> &AuditLog {
         &self.audit
+    }
+
+    /// Held from the check of a CHLAUTH record until it is stored, so that concurrent commands are checked against each other.
+    pub(crate) async fn rule_changes(&self) -> tokio::sync::MutexGuard<'_, ()> {
+        self.rule_changes.lock().await
     }
 
     pub(crate) fn actor(&self, name: &str, origin: Origin) -> Actor {

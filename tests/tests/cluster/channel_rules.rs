@@ -53,7 +53,7 @@ async fn chlauth_maps_and_refuses_applications_and_queue_managers() {
         ),
         (
             "SET CHLAUTH('APP.SVRCONN') TYPE(ADDRESSMAP) ADDRESS('*') USERSRC(NOACCESS) WARN(YES) ACTION(REPLACE)",
-            Ok("app"),
+            Ok("orders"),
         ),
         (
             "SET CHLAUTH('*') TYPE(BLOCKADDR) ADDRLIST('127.0.0.*')",
@@ -67,7 +67,7 @@ async fn chlauth_maps_and_refuses_applications_and_queue_managers() {
         ),
         (
             "SET CHLAUTH('*') TYPE(BLOCKADDR) ACTION(REMOVEALL)",
-            Ok("app"),
+            Ok("orders"),
         ),
     ] {
         nodes.define(1, command).await;

@@ -1,8 +1,10 @@
 //! The audit log, and secrets in output.
 
+use ferrymq_tests::cluster::Nodes;
 use ferrymq_tests::command_line::json;
 
 use crate::support::{Caller, PASSWORD, add_user, cli, cli_error, file, one_node};
+use crate::web::Web;
 
 #[tokio::test]
 async fn the_log_survives_a_kill_and_reveals_an_edit() {
@@ -97,4 +99,77 @@ async fn passwords_in_scripts_appear_in_no_output() {
         logs.contains("KEYRPWD(********)") && !logs.to_lowercase().contains("hunter2"),
         "{logs}"
     );
+}
+
+#[tokio::test]
+async fn regression_malformed_input_leaves_no_secret_in_any_output_or_file() {
+    let nodes = Nodes::prepare(1, false).await;
+    let script = "ALTER QMGR KEYRPWD=hunter2\nALTER QMGR KEYRPW('hunter2')\nALTER QMGR KEYRPWD(a)hunter2)\n\
+        ALTER QMGR KEYRPWD(\"a)hunter2\")\nALTER QMGR KEYRPWD(a;hunter2)\nALTER QMGR keyrpwd\n('hunter2')\n\
+        ALTER QMGR INITKEY('it's) +\n hunter2')\nDEFINE QLOCAL(HELP) REPLACE DESCR('password: ask Ann')\n";
+    std::fs::write(file(&nodes, "s.mqsc"), script).unwrap();
+    let config = std::fs::read_to_string(file(&nodes, "n1.toml")).unwrap();
+    std::fs::write(
+        file(&nodes, "n1.toml"),
+        config + "[autoconfig]\nmqsc = [\"s.mqsc\"]\n",
+    )
+    .unwrap();
+    let web = Web::start(nodes).await;
+    let nodes = &web.nodes;
+    // Hiding changes what is shown of a command, not what it does.
+    assert!(
+        nodes
+            .define(1, "DISPLAY QLOCAL(HELP) DESCR")
+            .await
+            .contains("password: ask Ann")
+    );
+    add_user(nodes, "alice --role administrator");
+
+    let mut shown = Vec::new();
+    for arguments in [
+        "mqsc -f s.mqsc",
+        "mqsc -f s.mqsc -o json",
+        "config check s.mqsc",
+        "config import --from ibm --dry-run s.mqsc",
+        "config autoconfig",
+        "status --url https://alice:hunter2@127.0.0.1",
+        "context show --url amqp://alice:hunter2@127.0.0.1",
+        "status --user alice:hunter2",
+        "status --user alice:hunter2 --password-file password",
+    ] {
+        let output = nodes.run(1, &arguments.split(' ').collect::<Vec<_>>());
+        let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+        assert!(!text.contains("Usage:"), "{text}");
+        shown.push((arguments, text));
+    }
+    let alice = format!("alice:{PASSWORD}");
+    let text = "ALTER QMGR INIT+\nKEY('hunter2')";
+    for (body, status) in [
+        (
+            serde_json::json!({ "type": "runCommand", "parameters": { "command": text } }),
+            200,
+        ),
+        (
+            serde_json::json!({ "type": "runCommand", "parameters": "ALTER QMGR KEYRPWD(hunter2)" }),
+            400,
+        ),
+        (
+            serde_json::json!({ "type": "runCommandJSON", "command": "alter", "qualifier": "qmgr", "parameters": { "keyPwd": "hunter2" } }),
+            200,
+        ),
+    ] {
+        let answer = web.call(
+            "/ibmmq/rest/v2/admin/action/qmgr/QM1/mqsc",
+            &["-u", &alice, "-d", &body.to_string()],
+        );
+        assert_eq!(answer.0, status, "{}", answer.1);
+        shown.push(("REST", answer.1));
+    }
+    // The name and the password in each other's fields.
+    assert_eq!(web.put("Q", "hunter2", "alice"), 401);
+    nodes.wait_logged(1, "FMQ9302E").await;
+    shown.push(("audit log", cli(nodes, "log audit")));
+    shown.push(("log", std::fs::read_to_string(nodes.log(1)).unwrap()));
+    shown.retain(|(_, text)| text.to_lowercase().contains("hunter2"));
+    assert!(shown.is_empty(), "{shown:#?}");
 }

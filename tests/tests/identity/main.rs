@@ -2,11 +2,14 @@
 
 mod attributes;
 mod audit;
+mod defaults;
 mod explain;
 mod manual;
 mod partner;
+mod precedence;
 mod roles;
 mod routes;
 mod support;
 mod tokens;
 mod users;
+mod web;

@@ -1,6 +1,9 @@
 //! Steps 3 to 5 of docs/security.md and its `auth explain` example, as printed.
 
-use crate::support::{cli, cli_error, file, one_node};
+use ferrymq_tests::cluster::Nodes;
+
+use crate::support::{cli, cli_error, file};
+use crate::web::Web;
 
 const MANUAL: &str = include_str!("../../../docs/security.md");
 
@@ -12,36 +15,33 @@ fn blocks(language: &str) -> impl Iterator<Item = &'static str> {
 
 #[tokio::test]
 async fn the_manual_locks_a_queue_manager_down() {
-    let nodes = one_node().await;
-    cli(&nodes, "init trial --nodes 3 --port 0");
-    let objects = std::fs::read_to_string(file(&nodes, "trial/node1/objects.mqsc")).unwrap();
+    let web = Web::start(Nodes::prepare(1, false).await).await;
+    let nodes = &web.nodes;
+    cli(nodes, "init trial --nodes 3 --port 0");
+    let objects = std::fs::read_to_string(file(nodes, "trial/node1/objects.mqsc")).unwrap();
     std::fs::write(
-        file(&nodes, "objects.mqsc"),
+        file(nodes, "objects.mqsc"),
         objects.replace("O=FerryMQ", "O=Example"),
     )
     .unwrap();
-    cli(&nodes, "mqsc -f objects.mqsc");
+    cli(nodes, "mqsc -f objects.mqsc");
     cli(
-        &nodes,
+        nodes,
         "cert client CN=shop,OU=Applications,O=Example --dir . --out shop",
     );
     for user in ["alice", "oncall", "shop"] {
         std::fs::write(
-            file(&nodes, &format!("{user}.pw")),
+            file(nodes, &format!("{user}.pw")),
             format!("secret of {user}\n"),
         )
         .unwrap();
     }
-    std::fs::write(
-        file(&nodes, "lockdown.mqsc"),
-        blocks("mqsc").next().unwrap(),
-    )
-    .unwrap();
+    std::fs::write(file(nodes, "lockdown.mqsc"), blocks("mqsc").next().unwrap()).unwrap();
     for arguments in blocks("sh")
         .flat_map(str::lines)
         .filter_map(|line| line.strip_prefix("ferrymq "))
     {
-        cli(&nodes, arguments);
+        cli(nodes, arguments);
     }
     nodes
         .wait_for(1, "DISPLAY QLOCAL(ORDERS)", "CURDEPTH", "1")
@@ -54,7 +54,7 @@ async fn the_manual_locks_a_queue_manager_down() {
         "shop --via APP.ANY.SVRCONN --client-cert shop.crt",
     ] {
         assert!(
-            cli(&nodes, &format!("auth explain {client}")).contains("Allowed"),
+            cli(nodes, &format!("auth explain {client}")).contains("Allowed"),
             "{client}"
         );
     }
@@ -66,24 +66,23 @@ async fn the_manual_locks_a_queue_manager_down() {
     let refusals = format!(
         "log audit --contains refused -m QM1 --channel ADMIN.SVRCONN --url https://{address},{address}"
     );
-    assert_eq!(cli(&nodes, &refusals), "");
+    assert_eq!(cli(nodes, &refusals), "");
     for half in [
         "--cert shop.crt --key shop.key",
         "--user shop --password-file shop.pw",
     ] {
         assert!(
-            cli_error(
-                &nodes,
-                &format!("put ORDERS x --channel APP.SVRCONN {half}")
-            )
-            .contains("2035")
+            cli_error(nodes, &format!("put ORDERS x --channel APP.SVRCONN {half}"))
+                .contains("2035")
         );
     }
-    let rights = cli(&nodes, "auth explain shop ORDERS");
+    assert_eq!(web.put("ORDERS", "shop", "secret of shop"), 403);
+    assert_eq!(web.put("ORDERS", "alice", "secret of alice"), 201);
+    let rights = cli(nodes, "auth explain shop ORDERS");
     assert!(rights.starts_with("shop for QUEUE ORDERS: PUT"), "{rights}");
     let (command, printed) = blocks("console").next().unwrap().split_once('\n').unwrap();
     assert_eq!(
-        cli(&nodes, command.strip_prefix("$ ferrymq ").unwrap()),
+        cli(nodes, command.strip_prefix("$ ferrymq ").unwrap()),
         printed
     );
 }

@@ -3,11 +3,13 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use ferrymq_tests::cluster::Nodes;
+use ferrymq_tests::command_line::check;
 use jsonwebtoken::{Algorithm, EncodingKey, Header, get_current_timestamp};
 use rcgen::KeyPair;
 use serde_json::{Value, json};
 
-use crate::support::{Caller, cli, cli_error, eventually, file, run, start};
+use crate::support::{Caller, add_user, cli, cli_error, eventually, file, reason, run, start};
+use crate::web::Web;
 
 const CONFIG: &str = r#"jwt = { issuer = "idp", audience = "mq", keys = ["idp.pem"], jwks = "jwks.json", groups_claim = "groups", roles_claim = "/realm/roles" }"#;
 
@@ -105,4 +107,129 @@ async fn tokens_are_verified_and_keys_rotate_without_a_restart() {
     cli(&nodes, "auth user add shop --no-password");
     cli(&nodes, "auth user disable shop");
     assert_eq!(by_new.put().await, 2035);
+}
+
+#[tokio::test]
+async fn regression_every_token_user_can_be_authorised_and_locked_out_but_takes_over_no_account() {
+    let nodes = Nodes::prepare(1, false).await;
+    let key = KeyPair::generate().unwrap();
+    nodes.configure(1, "auth", CONFIG);
+    std::fs::write(file(&nodes, "jwks.json"), key_set(&key)).unwrap();
+    std::fs::write(file(&nodes, "idp.pem"), key.public_key_pem()).unwrap();
+    let web = Web::start(nodes).await;
+    let nodes = &web.nodes;
+    let caller = Caller::connect(nodes, 1, None).await;
+    let token = |name: &str| bearer(&key, &json!({ "sub": name }));
+
+    add_user(nodes, "alice --role administrator");
+    let alice = caller.with_authorization(&token("alice"));
+    assert_eq!(alice.who_am_i().await.unwrap().roles, [""; 0]);
+    cli(nodes, "auth user disable alice");
+    assert_eq!(reason(alice.who_am_i().await), 2035);
+    assert_eq!(
+        reason(caller.with_authorization(&token("local")).who_am_i().await),
+        2035
+    );
+
+    let long = format!("spiffe://example.org/{}", "x".repeat(1000));
+    for name in [
+        "system:serviceaccount:pay:settle",
+        "auth0|5f7c",
+        "o'neil_example.com#EXT#@tenant",
+        "Zo\u{eb} Smith, Jr.",
+        &long,
+    ] {
+        let user = |arguments: &[&str]| {
+            check(
+                &nodes.run(1, &[&["auth", "user"], arguments, &[name]].concat()),
+                0,
+            )
+        };
+        let header = format!("authorization: {}", token(name));
+        let rest = || {
+            web.call(
+                "/api/v1/queues/Q/messages",
+                &["-H", &header, "-d", r#"{"body":"x"}"#],
+            )
+            .0
+        };
+        let caller = caller.with_authorization(&token(name));
+        let principal = format!("PRINCIPAL('{}')", name.replace('\'', "''"));
+        run(nodes, 1, &format!("SET AUTHREC OBJTYPE(QMGR) {principal} AUTHADD(CONNECT);SET AUTHREC PROFILE(Q) OBJTYPE(QUEUE) {principal} AUTHADD(PUT)")).await;
+        assert_eq!((caller.put().await, rest()), (0, 201), "{name}");
+        user(&["add", "--no-password", "--role", "auditor"]);
+        assert_eq!(caller.who_am_i().await.unwrap().roles, ["auditor"]);
+        let (audited, _) = check(&nodes.run(1, &["log", "audit", "--by", name]), 0);
+        assert!(audited.contains("sign-in"), "{name}: {audited}");
+        user(&["disable"]);
+        assert_eq!((caller.put().await, rest()), (2035, 401), "{name}");
+    }
+}
+
+const RSA_1024: &str = "-----BEGIN PUBLIC KEY-----
+MIGfMA0GCSqGSIb3DQEBAQUAA4GNADCBiQKBgQC0iuLUXpysLDh6JeXgzZAAIJoh
+TxQYFJICAJpqe0QtEDBjrpuQ0hH16afGjNHhgxGY9MDrK4/M92xnLjeU3uEGiPxw
+suLfn7MjfvgAw4iaJ5uzabuSeN05i+AeTLYHzjeZOj2xqx5tjzYEysSftE9DZnMf
+IKlqRmnbYxl7/prRSwIDAQAB
+-----END PUBLIC KEY-----
+";
+const RSA_2048: &str = "-----BEGIN PUBLIC KEY-----
+MIIBIjANBgkqhkiG9w0BAQEFAAOCAQ8AMIIBCgKCAQEApNiepyHWmN6uVQZoxgH8
+QPQHJ2EPVJtZQuurTgTkjIJVpJGKVAD2v2SGvbPcGziWNgf6XeFMU1kmqe0va2Bx
+R4Dat2Gx+76D9y7eArESmHQfmMvSGd+ukPHIHlcY+yDXRBLt9ihvuZTrXkh1SriA
+j5E6y3hOVcwbDBXuniEfmtRLR8wzLKGHa/bve2zMODKeLUxaarEZhpvCaQgjrq8S
+x5uCg1Nzgguos7t75Fbur53pgpFhFeWGpcyJELPijhXflt7GwH1UNYUVrT9HT8kE
+tPGucnhL/Bc+O2miohg92kdxjTJOB6co87n40B0J+hbVliF19X4g+z3thITEuz4+
+fwIDAQAB
+-----END PUBLIC KEY-----
+";
+
+#[tokio::test]
+async fn regression_weak_keys_and_keys_for_other_uses_are_skipped() {
+    let nodes = Nodes::prepare(1, false).await;
+    nodes.configure(1, "auth", CONFIG);
+    let oct = |kid: &str, secret: &[u8], operation: &str| json!({ "kty": "oct", "kid": kid, "k": URL_SAFE_NO_PAD.encode(secret), "key_ops": [operation] });
+    let rsa = json!({ "kty": "RSA", "kid": "rsa", "e": "AQAB", "n": URL_SAFE_NO_PAD.encode([[0; 128], [255; 128]].concat()) });
+    let mut keys = vec![
+        oct("short", &[1; 31], "verify"),
+        oct("encrypt", &[2; 32], "encrypt"),
+        rsa,
+    ];
+    let write = |keys: &[Value], pem: &str| {
+        std::fs::write(
+            file(&nodes, "jwks.json"),
+            json!({ "keys": keys }).to_string(),
+        )
+        .unwrap();
+        std::fs::write(file(&nodes, "idp.pem"), pem).unwrap();
+    };
+    write(&keys, RSA_1024);
+    let error = cli_error(&nodes, "serve --check --config n1.toml");
+    assert!(error.contains("no usable signature key"), "{error}");
+    write(&keys, RSA_2048);
+    cli(&nodes, "serve --check --config n1.toml");
+
+    keys.push(oct("good", &[3; 32], "verify"));
+    write(&keys, RSA_1024);
+    let nodes = start(nodes, 1).await;
+    let log = std::fs::read_to_string(nodes.log(1)).unwrap();
+    for skipped in ["short", "encrypt", "rsa", "idp.pem: it has 1024 bits"] {
+        let is_logged = log
+            .lines()
+            .any(|line| line.contains("FMQ9306W") && line.contains(skipped));
+        assert!(is_logged, "{skipped}: {log}");
+    }
+    let caller = Caller::connect(&nodes, 1, None).await;
+    for (secret, algorithm, expected) in [
+        (&[1; 31][..], Algorithm::HS256, 2035),
+        (&[2; 32], Algorithm::HS256, 2035),
+        (&[3; 32], Algorithm::HS512, 2035),
+        (&[3; 32], Algorithm::HS256, 0),
+    ] {
+        let key = EncodingKey::from_secret(secret).unwrap();
+        let token =
+            jsonwebtoken::encode(&Header::new(algorithm), &claims(&json!({})), &key).unwrap();
+        let caller = caller.with_authorization(&format!("Bearer {token}"));
+        assert_eq!(caller.put().await, expected, "{secret:?} {algorithm:?}");
+    }
 }

@@ -141,7 +141,11 @@ async fn invalid_user_commands_name_the_cause() {
     add_user(&nodes, "alice");
     for (arguments, expected) in [
         ("add alice --no-password", "user 'alice' already exists"),
-        ("add a:b --no-password", "1 to 64 characters"),
+        (
+            "add a:b --new-password-file password",
+            "cannot have a password",
+        ),
+        ("add a\u{7}b --no-password", "no control characters"),
         ("add local --no-password", "reserved"),
         ("add bob", "expected one line with the new password"),
         ("add bob --role root", "dlq-operator"),
@@ -153,6 +157,27 @@ async fn invalid_user_commands_name_the_cause() {
         assert!(error.contains(expected), "{arguments}: {error}");
     }
     assert_eq!(cli(&nodes, "auth user list"), "alice\tenabled\t-\t-\n");
+}
+
+#[tokio::test]
+async fn regression_a_certificate_without_a_common_name_needs_a_named_user() {
+    let nodes = one_node().await;
+    add_user(&nodes, "alice");
+    cli(
+        &nodes,
+        "cert client OU=Workloads,O=SPIRE --dir . --out workload",
+    );
+    let caller = Caller::connect(&nodes, 1, Some("workload")).await;
+    assert_eq!(caller.put().await, 2035);
+    nodes.wait_logged(1, "FMQ9312E").await;
+    assert_eq!(caller.with_password("alice", PASSWORD).put().await, 0);
+    run(
+        &nodes,
+        1,
+        "SET CHLAUTH(APP) TYPE(SSLPEERMAP) SSLPEER('O=SPIRE') MCAUSER('settle')",
+    )
+    .await;
+    assert_eq!(caller.put().await, 0);
 }
 
 /// The row of `CHCKLOCL` in the attribute table, which needs a node without TLS.

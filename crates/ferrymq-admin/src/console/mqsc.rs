@@ -16,13 +16,13 @@ pub(super) async fn show(visit: Visit) -> Page {
 
 pub(super) async fn run(visit: Visit) -> Page {
     let script = visit.params.raw("script");
+    // The page shows the script again, so that it can be edited.
+    let has_secrets = !without_secrets(script).1.is_empty();
+    let kept = if has_secrets { "" } else { script };
     let commands = match commands(script) {
         Ok(commands) => commands,
-        Err(error) => return page(&visit, script, ui::error_notice(&error)),
+        Err(error) => return page(&visit, kept, ui::error_notice(&error)),
     };
-    let has_secrets = commands
-        .iter()
-        .any(|command| !without_secrets(command).1.is_empty());
     let mut output = Html::default();
     for command in commands {
         let title = ui::format::shorten(&without_secrets(&command).0, 110);
@@ -51,7 +51,7 @@ pub(super) async fn run(visit: Visit) -> Page {
             cut + ui::code_block(report.lines.join("\n")),
         );
     }
-    page(&visit, if has_secrets { "" } else { script }, output)
+    page(&visit, kept, output)
 }
 
 /// The commands of a script up to END, with continuation lines joined.

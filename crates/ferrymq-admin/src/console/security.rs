@@ -101,7 +101,7 @@ pub(super) async fn edit_user(visit: Visit) -> Result<Page> {
     } else {
         let form = form()
             .field(Field::new("name", "Name", "").required())
-            .field(password("Password").required());
+            .field(password("Password").example("Empty: tokens only"));
         (
             "New user".to_owned(),
             pb::User::default(),

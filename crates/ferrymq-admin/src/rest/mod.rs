@@ -3,6 +3,7 @@
 mod ibm;
 mod native;
 
+use std::net::SocketAddr;
 use std::sync::Arc;
 
 use axum::Router;
@@ -11,6 +12,7 @@ use axum::http::header::{RETRY_AFTER, WWW_AUTHENTICATE};
 use axum::http::request::Parts;
 use axum::http::{HeaderValue, StatusCode};
 use axum::response::Response;
+use ferrymq_authority::Permission;
 use ferrymq_proto::v1;
 use ferrymq_transport::PeerInfo;
 use ferrymq_types::MESSAGE_LENGTH_MAX;
@@ -36,11 +38,14 @@ struct Caller {
     app: Arc<App>,
     user: Arc<dyn Principal>,
     by_cookie: bool,
+    address: SocketAddr,
 }
 
 impl Caller {
     async fn authenticate(app: Arc<App>, peer: &PeerInfo, request: &Parts) -> Result<Self> {
+        let address = peer.address;
         if let Some(authorization) = header(&request.headers, "authorization") {
+            app.node.check_address(address, Interface::Rest)?;
             let user = app
                 .node
                 .sign_in(authorization, peer.address, Interface::Rest)
@@ -50,8 +55,12 @@ impl Caller {
                 app,
                 user,
                 by_cookie: false,
+                address,
             });
         }
+        // The queue managers check the address of the sign-in, which may be another.
+        app.node
+            .check_address_for_cluster(address, Interface::Rest)?;
         let session = app.sessions.find(&request.headers, Interface::Rest);
         let session = session.ok_or_else(|| {
             Error::new(
@@ -63,7 +72,15 @@ impl Caller {
             app,
             user: Arc::clone(&session.user),
             by_cookie: true,
+            address,
         })
+    }
+
+    /// Guards status that this crate caches, which no queue manager can guard.
+    fn require_cached_status(&self) -> Result<()> {
+        self.user.require(Permission::Display)?;
+        let node = &self.app.node;
+        Ok(node.check_address_for_cluster(self.address, Interface::Rest)?)
     }
 
     async fn put(
@@ -142,7 +159,7 @@ fn parse_json<T: serde::de::DeserializeOwned>(body: &[u8]) -> Result<T> {
     serde_json::from_slice(body).map_err(|error| {
         Error::invalid(format!(
             "the request body is not the expected UTF-8 JSON: {:.300}",
-            error.to_string()
+            ferrymq_mqsc::without_secrets(&error.to_string()).0
         ))
     })
 }

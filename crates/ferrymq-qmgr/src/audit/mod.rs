@@ -18,6 +18,7 @@ use tracing::error;
 
 use crate::clock::Clock;
 use crate::security::shorten;
+use crate::security::users::NAME_LENGTH_MAX;
 use chain::Chain;
 pub(crate) use chain::{Entry, Snapshot};
 use throttle::Throttle;
@@ -213,7 +214,7 @@ impl Actor {
 
     fn record(&self, action: Action<'_>, result: &str, detail_bytes_max: usize) {
         let entry = Entry {
-            user: shorten(&self.name, SHORT_FIELD_BYTES_MAX),
+            user: shorten(&self.name, NAME_LENGTH_MAX),
             address: self.origin.address.to_string(),
             interface: self.origin.interface.as_str().to_owned(),
             action: action.name.to_owned(),

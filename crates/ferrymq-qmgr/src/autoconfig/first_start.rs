@@ -101,12 +101,13 @@ fn steps(node: &Node, local: &LocalQueueManager) -> Result<Vec<Step>, RunError> 
             for command in
                 read_script_with(&text, |command| filled(command, name, &section.inserts))
             {
+                let text = command.runnable_text().unwrap_or_default();
                 command
                     .statement
                     .map_err(|wrong| failed(origin(wrong.line), wrong.why))?;
                 steps.push(Step {
                     origin: origin(command.line),
-                    command: command.text,
+                    command: text,
                 });
             }
         }

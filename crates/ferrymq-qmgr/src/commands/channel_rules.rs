@@ -3,10 +3,11 @@
 use std::net::IpAddr;
 
 use ferrymq_authority::{
-    Applicant, Identity, PeerCertificateNames, admit, check_user, parse_distinguished_name,
+    Applicant, Identity, PeerCertificateNames, admit, check_user, describe_rule,
+    parse_distinguished_name, warning_rules,
 };
 use ferrymq_mqsc::{Answer, ChannelCheck, displayed_rule};
-use ferrymq_objects::{Channel, OperatorMessage, QueueManager};
+use ferrymq_objects::{Channel, ChannelRule, OperatorMessage, QueueManager};
 use ferrymq_types::{ChannelName, DistinguishedName};
 
 /// What the records would make of a partner, and which of them decides.
@@ -47,12 +48,18 @@ pub(super) fn check_channel(
             Identity::Client(&check.client_user)
         },
     };
+    let warning = |rule: &ChannelRule| OperatorMessage {
+        id: "AMQ9777W",
+        text: format!("{} matches, but only warns.", describe_rule(rule)),
+    };
+    let warnings = warning_rules(objects, &applicant).into_iter().map(warning);
+    let mut warnings: Vec<_> = warnings.collect();
     let refusal = |rule| {
         let message = OperatorMessage {
             id: "FMQ8003I",
             text: "Channel will be refused.".to_owned(),
         };
-        Answer::channel_checked(&message, Some(displayed_rule(rule)))
+        Answer::channel_checked(&message, Some(displayed_rule(rule))).with_remarks(&warnings)
     };
     let admission = match admit(objects, &applicant) {
         Ok(admission) => admission,
@@ -63,14 +70,15 @@ pub(super) fn check_channel(
         Some(_) | None => check.client_user.as_str(),
     };
     let user = admission.user.unwrap_or(own);
-    if let Err(rule) = check_user(objects, channel.as_str(), user, false)
-        && !rule.warn
-    {
-        return refusal(rule);
+    match check_user(objects, channel.as_str(), user, false) {
+        Ok(()) => {}
+        Err(rule) if rule.warn => warnings.push(warning(rule)),
+        Err(rule) => return refusal(rule),
     }
     let message = OperatorMessage {
         id: "AMQ9783I",
         text: format!("Channel will run using MCAUSER('{user}')."),
     };
     Answer::channel_checked(&message, admission.mapped_by.map(displayed_rule))
+        .with_remarks(&warnings)
 }

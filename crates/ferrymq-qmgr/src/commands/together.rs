@@ -67,7 +67,11 @@ impl<'a> Definition<'a> {
     /// `None` if the command is anything else, or has to be looked at by itself.
     fn read(command: &'a str) -> Option<Self> {
         let statement = ferrymq_mqsc::parse(command).ok()?;
-        if matches!(statement, Statement::Delete { .. }) {
+        // A CHLAUTH record is checked against those before it.
+        if matches!(
+            statement,
+            Statement::Delete { .. } | Statement::SetChannelRule { .. }
+        ) {
             return None;
         }
         statement.check_values().ok()?;
@@ -81,7 +85,7 @@ impl<'a> Definition<'a> {
         }
         let (shown, secrets) = without_secrets(command);
         let mut remarks = statement.remarks();
-        remarks.extend(secrets.into_iter().map(forgotten));
+        remarks.extend(forgotten(&statement, &secrets));
         Some(Self {
             command,
             shown,

@@ -1,10 +1,10 @@
 //! Whether a connection may use a queue manager, and as which user. The checks have no side effects, so new connections, open
 //! connections and `auth explain` all use the same ones.
 
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
-use ferrymq_authority::{self as authority, Identity, PeerPattern, Permission};
+use ferrymq_authority::{self as authority, Identity, PeerPattern, Permission, describe_rule};
 use ferrymq_objects::{
     Channel, ChannelBase, ChannelRule, ChannelRuleType, CheckClient, CredentialCheck, QueueManager,
     ServerConnectionChannel,
@@ -43,6 +43,7 @@ pub(super) enum Check {
     AuthInfo,
     CredentialsSent,
     CredentialsValid,
+    UserNamed,
     Role,
 }
 
@@ -103,6 +104,7 @@ impl Denial {
             Check::BlockedUser { .. } => ("AMQ9776E", false),
             Check::CredentialsSent => ("FMQ9301E", true),
             Check::CredentialsValid => ("FMQ9302E", false),
+            Check::UserNamed => ("FMQ9312E", true),
             Check::Role => ("FMQ9001E", true),
         };
         let cause = self.cause;
@@ -142,7 +144,7 @@ pub(super) struct Applicant {
 pub(super) struct Mapping<'a> {
     pub(super) user: Arc<Principal>,
     pub(super) rule: Option<&'a ChannelRule>,
-    /// Records with `WARN(YES)` that would have refused it.
+    /// Records with `WARN(YES)` that would have decided.
     pub(super) warnings: Vec<&'a ChannelRule>,
 }
 
@@ -202,6 +204,13 @@ impl Applicant {
             mapping = self.map(objects, channel, adopted(tightened))?;
         }
         self.check_credentials(tightened, &mapping.user)?;
+        // Otherwise all such certificates would share one user, with its unit-of-work ids, dynamic queues and subscriptions.
+        if self.peer.certificate.is_some() && mapping.user.name.is_empty() {
+            return Err(Denial::new(
+                Check::UserNamed,
+                "the certificate names no user, which needs one CN and a CA that is trusted for applications; set MCAUSER on the channel or a CHLAUTH record, or send credentials that CONNAUTH adopts",
+            ));
+        }
         Ok(Admitted {
             channel,
             mapping,
@@ -289,6 +298,15 @@ impl Applicant {
 
 impl Mapping<'_> {
     pub(super) fn log_warnings(&self, action: Action<'_>, peer: &PeerInfo) {
+        self.log_warnings_of(action, peer.address, || subject(peer));
+    }
+
+    pub(super) fn log_warnings_of(
+        &self,
+        action: Action<'_>,
+        address: SocketAddr,
+        caller: impl Fn() -> String,
+    ) {
         for rule in &self.warnings {
             let id = if rule.rule_type == ChannelRuleType::BlockUser {
                 "AMQ9776W"
@@ -296,8 +314,8 @@ impl Mapping<'_> {
                 "AMQ9777W"
             };
             warn!(
-                id, qmgr = action.queue_manager, address = %peer.address, channel = action.object, user = self.user.name, got = %subject(peer),
-                "channel would be refused by {}, which only warns", rule_name(rule)
+                id, qmgr = action.queue_manager, %address, channel = action.object, user = self.user.name, got = %caller(),
+                "{}", only_warns(rule)
             );
         }
     }
@@ -382,11 +400,49 @@ pub(super) fn apply_rules<'a>(
         issuer: peer.certificate.as_ref().map(|c| &c.issuer),
         identity,
     };
-    let admission = authority::admit(objects, &applicant).map_err(blocked)?;
+    decide(objects, &applicant, unmapped)
+}
+
+/// Applies the records of the profile `SYSTEM.REST` to messaging through REST or the console. Users with a role are exempt.
+pub(super) fn apply_rest_rules<'a>(
+    objects: &'a QueueManager,
+    address: IpAddr,
+    user: &Arc<Principal>,
+) -> Result<Mapping<'a>, Denial> {
+    check_address(objects, address)?;
+    if !user.roles.is_empty() {
+        return Ok(Mapping {
+            user: Arc::clone(user),
+            rule: None,
+            warnings: Vec::new(),
+        });
+    }
+    let applicant = authority::Applicant {
+        channel: authority::REST_PROFILE,
+        address,
+        certificate: None,
+        issuer: None,
+        identity: Identity::Client(&user.name),
+    };
+    decide(objects, &applicant, Arc::clone(user))
+}
+
+fn decide<'a>(
+    objects: &'a QueueManager,
+    applicant: &authority::Applicant<'_>,
+    unmapped: Arc<Principal>,
+) -> Result<Mapping<'a>, Denial> {
+    let admission = authority::admit(objects, applicant).map_err(|rule| {
+        let mut denial = blocked(rule);
+        for rule in authority::warning_rules(objects, applicant) {
+            denial.cause.extend(["; ", &only_warns(rule)]);
+        }
+        denial
+    })?;
     let user = admission.user.map_or(unmapped, assigned);
     let is_administrator = user.may(Permission::Administer);
     let mut warnings = admission.warned;
-    match authority::check_user(objects, channel.as_str(), &user.name, is_administrator) {
+    match authority::check_user(objects, applicant.channel, &user.name, is_administrator) {
         Ok(()) => {}
         Err(rule) if rule.warn => warnings.push(rule),
         Err(rule) => {
@@ -400,7 +456,7 @@ pub(super) fn apply_rules<'a>(
             };
             return Err(Denial::new(
                 check,
-                format!("user '{}' is blocked by {}", user.name, rule_name(rule)),
+                format!("user '{}' is blocked by {}", user.name, describe_rule(rule)),
             ));
         }
     }
@@ -433,15 +489,10 @@ pub(super) fn check_address(objects: &QueueManager, address: IpAddr) -> Result<(
 fn blocked(rule: &ChannelRule) -> Denial {
     Denial::new(
         Check::Rule(Box::new(rule.clone())),
-        format!("blocked by {}", rule_name(rule)),
+        format!("blocked by {}", describe_rule(rule)),
     )
 }
 
-/// A record as MQSC names it.
-pub(super) fn rule_name(rule: &ChannelRule) -> String {
-    format!(
-        "CHLAUTH('{}') TYPE({})",
-        rule.profile,
-        rule.rule_type.type_word()
-    )
+pub(super) fn only_warns(rule: &ChannelRule) -> String {
+    format!("{} matches, but only warns", describe_rule(rule))
 }

@@ -22,6 +22,9 @@ use crate::ids;
 /// Cached results; beyond this an arbitrary one is dropped.
 const CACHED_MAX: usize = 16_384;
 
+/// Recorded in place of a name that has no account.
+const UNKNOWN_USER: &str = "(unknown)";
+
 type Cache = BTreeMap<Vec<u8>, Arc<OnceCell<Credentials>>>;
 
 #[derive(Debug)]
@@ -176,6 +179,13 @@ impl Authenticator {
             ));
         }
         Ok(match self.account(&principal.name) {
+            // An account with a password may be another person's, so it can only lock the token out.
+            Some(account) if account.password_hash.is_some() => {
+                let mut lockout = UserAccount::clone(&account);
+                lockout.roles.clear();
+                lockout.groups.clear();
+                Principal::clone(&principal).with_account(&lockout)
+            }
             Some(account) => Principal::clone(&principal).with_account(&account),
             None => Credentials::Valid(principal),
         })
@@ -231,6 +241,8 @@ fn verify(user: &str, password: &[u8], account: Option<&UserAccount>) -> Credent
     let (Some(account), Some(stored)) = (account, stored) else {
         // Take as long as for a known user, so that timing does not reveal who exists.
         drop(std::hint::black_box(hash(password)));
+        // A name without an account may be a password or token in the wrong field.
+        let user = account.map_or(UNKNOWN_USER, |_| user);
         return Credentials::invalid(user, "there is no such user with a password");
     };
     match Argon2::default().verify_password(password, &stored) {

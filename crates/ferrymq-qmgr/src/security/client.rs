@@ -15,7 +15,7 @@ use tonic::metadata::MetadataMap;
 use tracing::warn;
 
 use super::admission::{
-    Admitted, Applicant, Denial, check_address, check_cipher_spec, check_label,
+    Admitted, Applicant, Denial, apply_rest_rules, check_cipher_spec, check_label,
 };
 use super::principal::{Credentials, Principal};
 use super::{Call, Security, refused, shorten, subject};
@@ -136,8 +136,11 @@ fn admit_signed_in(
         queue_manager: handle.name().as_str(),
         ..Action::default()
     };
-    check_address(&handle.objects(), call.origin().address.ip())
+    let (objects, address) = (handle.objects(), call.origin().address);
+    let mapping = apply_rest_rules(&objects, address.ip(), principal)
         .map_err(|denial| denial.report(&actor, action))?;
+    mapping.log_warnings_of(action, address, || principal.name.clone());
+    let principal = &mapping.user;
     let access = Access::granted_only(principal.roles.clone());
     Client::connect(
         handle,

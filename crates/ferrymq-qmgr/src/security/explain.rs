@@ -4,9 +4,11 @@ use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
-use ferrymq_authority::{AddressPattern, PeerPattern, parse_distinguished_name};
+use ferrymq_authority::{
+    AddressPattern, PeerPattern, describe_rule, parse_distinguished_name, takes_precedence,
+};
 use ferrymq_objects::{
-    Authority, AuthorityObject, ChannelRule, ChannelRuleType, QUEUE_MANAGER_PROFILE,
+    Authority, AuthorityObject, ChannelRule, ChannelRuleType, QUEUE_MANAGER_PROFILE, UserSource,
 };
 use ferrymq_proto::admin_v1 as pb;
 use ferrymq_proto::status::CallError;
@@ -15,7 +17,7 @@ use ferrymq_transport::PeerInfo;
 use ferrymq_types::{ChannelName, ReasonCode, Timestamp};
 use tokio_util::sync::CancellationToken;
 
-use super::admission::{Admitted, Applicant, Check, Denial, assigned, rule_name};
+use super::admission::{Admitted, Applicant, Check, Denial, assigned, only_warns};
 use super::principal::{Credentials, Principal};
 use super::{error, subject};
 use crate::authorities::{Access, Asker};
@@ -219,8 +221,11 @@ impl Explanation<'_> {
             let rule = admitted
                 .mapping
                 .rule
-                .map_or_else(|| "no record".to_owned(), rule_name);
+                .map_or_else(|| "no record".to_owned(), describe_rule);
             self.pass("CHLAUTH", format!("{rule} matches"));
+            for rule in &admitted.mapping.warnings {
+                self.pass("CHLAUTH", only_warns(rule));
+            }
         } else {
             self.pass(
                 "channel",
@@ -250,7 +255,7 @@ impl Explanation<'_> {
             Check::Enforceable { remedy } => ("channel", remedy),
             Check::CipherSpec | Check::CertificateLabel | Check::Role => ("channel", String::new()),
             Check::Trust => ("certificate", String::new()),
-            Check::PeerName => match exact_pattern(&applicant.peer) {
+            Check::PeerName => match subject_pattern(&applicant.peer).as_deref().map(quoted) {
                 Some(pattern) => ("SSLPEER", format!("ALTER {channel} SSLPEER({pattern})")),
                 None => (
                     "SSLPEER",
@@ -277,6 +282,11 @@ impl Explanation<'_> {
             Check::CredentialsValid if exists => {
                 ("CONNAUTH", format!("ferrymq auth user enable {user}"))
             }
+            Check::CredentialsValid if user.contains(':') => (
+                "CONNAUTH",
+                format!("ferrymq auth user add {user} --no-password"),
+            ),
+            Check::UserNamed => ("CONNAUTH", format!("ALTER {channel} MCAUSER('guest')")),
             Check::CredentialsValid => ("CONNAUTH", format!("ferrymq auth user add {user}")),
         };
         for earlier in ["channel", "SSLPEER", "CHLAUTH"]
@@ -380,46 +390,30 @@ fn unblock(rule: &ChannelRule, applicant: &Applicant) -> String {
                 .is_none_or(|pattern| pattern.matches(address))
         });
         return format!(
-            "SET {} ADDRLIST({}) ACTION(REMOVE)",
-            rule_name(rule),
+            "SET CHLAUTH({}) TYPE(BLOCKADDR) ADDRLIST({}) ACTION(REMOVE)",
+            quoted(&rule.profile),
             quoted_list(matching)
         );
     }
-    let optional = |keyword: &str, value: &str| {
-        if value.is_empty() {
-            String::new()
-        } else {
-            format!(" {keyword}({})", quoted(value))
+    let mut same = rule.clone();
+    same.profile.clone_from(&applicant.channel);
+    same.user_source = UserSource::Channel;
+    let mut narrower = same.clone();
+    match subject_pattern(&applicant.peer) {
+        Some(pattern) => {
+            narrower.rule_type = ChannelRuleType::PeerName;
+            narrower.peer_name = pattern;
+            narrower.client_user.clear();
+            narrower.address.clear();
         }
+        None => narrower.address = address.to_string(),
+    }
+    let admitting = if takes_precedence(&narrower, rule) {
+        narrower
+    } else {
+        same
     };
-    let keys = [
-        ("SSLPEER", &rule.peer_name),
-        ("SSLCERTI", &rule.issuer_name),
-        ("CLNTUSER", &rule.client_user),
-        ("ADDRESS", &rule.address),
-    ];
-    let same: String = keys
-        .map(|(keyword, value)| optional(keyword, value))
-        .concat();
-    let exact = exact_pattern(&applicant.peer).filter(|exact| {
-        PeerPattern::parse(&rule.peer_name)
-            .ok()
-            .is_none_or(|blocked| {
-                quoted(&blocked.to_string()) != *exact && !rule.peer_name.contains("SERIALNUMBER")
-            })
-    });
-    let matcher = match (exact, rule.rule_type) {
-        (Some(pattern), _) => format!(
-            "TYPE(SSLPEERMAP) SSLPEER({pattern}){}",
-            optional("SSLCERTI", &rule.issuer_name)
-        ),
-        (None, ChannelRuleType::Address) => format!("TYPE(ADDRESSMAP) ADDRESS('{address}')"),
-        (None, other) => format!("TYPE({}){same}", other.type_word()),
-    };
-    format!(
-        "SET CHLAUTH({}) {matcher} USERSRC(CHANNEL) ACTION(REPLACE)",
-        quoted(&applicant.channel)
-    )
+    format!("SET {} ACTION(REPLACE)", describe_rule(&admitting))
 }
 
 fn certificate(request: &pb::ExplainAccessRequest) -> Result<Option<PeerCertificate>, String> {
@@ -476,10 +470,8 @@ fn wanted(
     Ok((kind, name, wanted))
 }
 
-fn exact_pattern(peer: &PeerInfo) -> Option<String> {
-    Some(quoted(
-        &PeerPattern::of_subject(&peer.certificate.as_ref()?.subject)?.to_string(),
-    ))
+fn subject_pattern(peer: &PeerInfo) -> Option<String> {
+    Some(PeerPattern::of_subject(&peer.certificate.as_ref()?.subject)?.to_string())
 }
 
 fn quoted(text: &str) -> String {

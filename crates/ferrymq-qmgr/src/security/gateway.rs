@@ -14,13 +14,14 @@ use base64::engine::general_purpose::STANDARD;
 use ferrymq_authority::{Permission, Role};
 use ferrymq_proto::admin_v1 as pb;
 use ferrymq_transport::PeerInfo;
+use ferrymq_types::QueueManagerName;
 use http::HeaderValue;
 use serde::{Deserialize, Serialize};
 use tonic::Status;
 use tonic::service::Routes;
 use tower::{ServiceExt as _, service_fn};
 
-use super::admission::Denial;
+use super::admission::{Denial, check_address};
 use super::operator::failure_delay;
 use super::principal::{Credentials, Mechanism, Principal};
 use super::{Security, guard, refused, users};
@@ -30,6 +31,9 @@ use crate::services::admin::{AdminService, Callers, Place};
 
 /// The header in which a node names the user of a messaging call that it forwards.
 const FORWARDED_USER: &str = "ferrymq-forwarded-user";
+
+/// The result of `BLOCKADDR` at one queue manager.
+type AddressCheck = (QueueManagerName, Result<(), Denial>);
 
 /// A user who has signed in to REST or the console.
 #[derive(Debug, Clone)]
@@ -124,6 +128,61 @@ impl Gateway {
             node,
             routes: routes.prepare(),
         }
+    }
+
+    /// Refuses an address that every queue manager blocks. If only some do, they refuse their own calls.
+    ///
+    /// # Errors
+    /// 2035.
+    pub fn check_address(&self, from: SocketAddr, interface: Interface) -> Result<(), Status> {
+        let checks = self.address_checks(from);
+        let is_admitted = checks.iter().any(|(_, checked)| checked.is_ok());
+        self.refuse_first(
+            if is_admitted { Vec::new() } else { checks },
+            from,
+            interface,
+        )
+    }
+
+    /// Refuses an address that any queue manager blocks. Sessions and cached status span all of them.
+    ///
+    /// # Errors
+    /// 2035.
+    pub fn check_address_for_cluster(
+        &self,
+        from: SocketAddr,
+        interface: Interface,
+    ) -> Result<(), Status> {
+        self.refuse_first(self.address_checks(from), from, interface)
+    }
+
+    fn address_checks(&self, from: SocketAddr) -> Vec<AddressCheck> {
+        let definitions = self.node.metadata().definitions();
+        let all = definitions.queue_managers.iter();
+        all.map(|(name, objects)| (name.clone(), check_address(objects, from.ip())))
+            .collect()
+    }
+
+    fn refuse_first(
+        &self,
+        checks: Vec<AddressCheck>,
+        address: SocketAddr,
+        interface: Interface,
+    ) -> Result<(), Status> {
+        checks.into_iter().try_for_each(|(name, checked)| {
+            checked.map_err(|denial| {
+                let actor = self
+                    .node
+                    .security()
+                    .actor("", Origin { address, interface });
+                let action = Action {
+                    name: "sign-in",
+                    queue_manager: name.as_str(),
+                    ..Action::default()
+                };
+                denial.report(&actor, action).to_status()
+            })
+        })
     }
 
     /// Verifies the value of an `Authorization` header.

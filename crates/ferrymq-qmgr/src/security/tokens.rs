@@ -7,19 +7,21 @@ use std::sync::{Arc, Mutex, PoisonError};
 use arc_swap::ArcSwap;
 use ferrymq_authority::Role;
 use ferrymq_conversion::text_file::{self, Syntax};
-use ferrymq_objects::ENTITY_LENGTH_MAX;
 use jsonwebtoken::errors::ErrorKind;
 use jsonwebtoken::jwk::Jwk;
-use jsonwebtoken::{Algorithm, DecodingKey, Header, Validation};
+use jsonwebtoken::{Algorithm, DecodingKey, DecodingKeyKind, Header, Validation};
 use serde_json::Value;
 use tracing::{error, info, warn};
 
 use super::principal::{Mechanism, Principal};
+use super::users::check_name;
 use crate::config::JwtConfig;
 
 /// The tolerated difference between the issuer's clock and ours.
 const CLOCK_SKEW_S: u64 = 5;
 const ED25519_KEY_BYTES: usize = 32;
+/// Source: RFC 7518, section 3.3.
+const RSA_BITS_MIN: usize = 2048;
 
 #[derive(Debug)]
 struct Key {
@@ -36,6 +38,30 @@ impl Key {
                 .algorithm
                 .is_none_or(|algorithm| algorithm == header.alg)
             && (self.id.is_none() || header.kid.is_none() || self.id == header.kid)
+            && self.weakness(Some(header.alg)).is_none()
+    }
+
+    /// Why the key is too short for an algorithm; without one, for every algorithm of its family.
+    ///
+    /// Source: RFC 7518, sections 3.2 and 3.3.
+    fn weakness(&self, algorithm: Option<Algorithm>) -> Option<String> {
+        let family = self.key.family();
+        let (bits, bits_min) = match self.key.kind() {
+            DecodingKeyKind::RsaModulusExponent { n, .. } => (bit_length(n), RSA_BITS_MIN),
+            DecodingKeyKind::SecretOrDer(der) if family == Algorithm::RS256.family() => {
+                (rsa_modulus(der).map_or(0, bit_length), RSA_BITS_MIN)
+            }
+            DecodingKeyKind::SecretOrDer(secret) if family == Algorithm::HS256.family() => {
+                let hash_bits = match algorithm {
+                    Some(Algorithm::HS512) => 512,
+                    Some(Algorithm::HS384) => 384,
+                    _ => 256,
+                };
+                (secret.len() * 8, hash_bits)
+            }
+            DecodingKeyKind::SecretOrDer(_) => return None,
+        };
+        (bits < bits_min).then(|| format!("it has {bits} bits, and needs at least {bits_min}"))
     }
 }
 
@@ -62,7 +88,7 @@ impl TokenVerifier {
         let files = read_files(&config);
         let keys = parse_files(&config, &files)?;
         if keys.is_empty() {
-            return Err("auth.jwt has no usable signature key: set `keys` to PEM public keys or `jwks` to a JSON Web Key Set file".into());
+            return Err("auth.jwt has no usable signature key: set `keys` to PEM public keys or `jwks` to a JSON Web Key Set file. An RSA key needs 2048 bits, and an oct key 256".into());
         }
         Ok(Self {
             config,
@@ -135,10 +161,9 @@ impl TokenVerifier {
         let user_claim = self.config.user_claim.as_deref().unwrap_or("sub");
         let name = claim(claims, user_claim)
             .and_then(Value::as_str)
-            .filter(|name| {
-                (1..=ENTITY_LENGTH_MAX).contains(&name.len()) && !name.contains(char::is_control)
-            })
-            .ok_or_else(|| format!("the token's {user_claim} claim is not a user name"))?;
+            .unwrap_or_default();
+        check_name(name)
+            .map_err(|why| format!("the token's {user_claim} claim is not a user name: {why}"))?;
         let list = |name: &Option<String>| match name.as_ref().and_then(|name| claim(claims, name))
         {
             Some(Value::Array(items)) => items.iter().filter_map(Value::as_str).collect(),
@@ -195,7 +220,12 @@ fn parse_files(config: &JwtConfig, files: &KeyFiles) -> Result<Vec<Key>, String>
         } else {
             parse_pem(&text).map(|key| vec![key])
         };
-        keys.extend(parsed.map_err(|cause| in_file(path, cause))?);
+        for key in parsed.map_err(|cause| in_file(path, cause))? {
+            match key.weakness(key.algorithm) {
+                Some(why) => skip(key.id.as_deref(), &in_file(path, why)),
+                None => keys.push(key),
+            }
+        }
     }
     Ok(keys)
 }
@@ -235,17 +265,47 @@ fn parse_key_set(text: &str) -> Result<Vec<Key>, String> {
         .iter()
         .filter(|member| member.get("use").is_none_or(|purpose| purpose == "sig"));
     let keys = signing.filter_map(|member| {
-        let key = parse_jwk(member);
-        if key.is_none() {
-            let kid = member["kid"].as_str();
-            warn!(
-                id = "FMQ9306W",
-                kid, "a key in auth.jwt.jwks is malformed or unsupported, and is ignored"
-            );
-        }
-        key
+        let verifies = member.get("key_ops").is_none_or(|operations| {
+            let operations = operations.as_array();
+            operations.is_some_and(|all| all.iter().any(|operation| operation == "verify"))
+        });
+        let key = if verifies {
+            parse_jwk(member).ok_or("auth.jwt.jwks: it is malformed or unsupported")
+        } else {
+            Err("auth.jwt.jwks: its key_ops lacks \"verify\"")
+        };
+        key.inspect_err(|why| skip(member["kid"].as_str(), why))
+            .ok()
     });
     Ok(keys.collect())
+}
+
+fn skip(kid: Option<&str>, why: &str) {
+    warn!(id = "FMQ9306W", kid, "a token key is ignored: {why}");
+}
+
+/// The first integer of a PKCS #1 `RSAPublicKey` in DER.
+fn rsa_modulus(der: &[u8]) -> Option<&[u8]> {
+    fn contents(element: &[u8]) -> Option<&[u8]> {
+        let (&first, rest) = element.get(1..)?.split_first()?;
+        let Some(count) = first.checked_sub(0x80) else {
+            return rest.get(..first.into());
+        };
+        let (digits, rest) = rest.split_at_checked(count.into())?;
+        let length = digits.iter().try_fold(0_usize, |length, &digit| {
+            length.checked_mul(256)?.checked_add(digit.into())
+        });
+        rest.get(..length?)
+    }
+    contents(contents(der)?)
+}
+
+/// The significant bits of a big-endian number.
+fn bit_length(number: &[u8]) -> usize {
+    let bits = number
+        .iter()
+        .flat_map(|byte| (0..8).rev().map(move |bit| (byte >> bit) & 1));
+    bits.skip_while(|bit| *bit == 0).count()
 }
 
 fn parse_jwk(member: &Value) -> Option<Key> {

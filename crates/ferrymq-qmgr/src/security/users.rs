@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use ferrymq_authority::Role;
 use ferrymq_metadata::{UserAccount, Users};
-use ferrymq_objects::Command;
+use ferrymq_objects::{Command, ENTITY_LENGTH_MAX};
 use ferrymq_proto::admin_v1 as pb;
 use ferrymq_proto::status::CallError;
 use ferrymq_types::{ReasonCode, mqrccf};
@@ -15,8 +15,8 @@ use super::{error, shorten};
 use crate::ids;
 use crate::node::Node;
 
-/// Bytes of a user or group name.
-pub(super) const NAME_LENGTH_MAX: usize = 64;
+/// Bytes of a user or group name. An authority record can name each of them.
+pub(crate) const NAME_LENGTH_MAX: usize = ENTITY_LENGTH_MAX;
 const PASSWORD_BYTES_MAX: usize = 1024;
 const GROUPS_MAX: usize = 64;
 const USERS_MAX: usize = 10_000;
@@ -151,18 +151,33 @@ fn not_found(name: &str) -> CallError {
     )
 }
 
-fn validate(change: &pb::UpdateUserRequest) -> Result<(), String> {
-    let fits = |name: &str| (1..=NAME_LENGTH_MAX).contains(&name.len());
-    let is_allowed = |c: char| c.is_ascii_alphanumeric() || "._-@+".contains(c);
-    if !fits(&change.name) || !change.name.chars().all(is_allowed) {
+/// Checks the name of an account or of a token's user. Both follow one rule, so that every token's user can be disabled.
+pub(super) fn check_name(name: &str) -> Result<(), String> {
+    if !is_name(name) {
         return Err(format!(
-            "a user name has 1 to {NAME_LENGTH_MAX} characters of A-Z a-z 0-9 . _ - @ +"
+            "a user name has 1 to {NAME_LENGTH_MAX} bytes and no control characters"
         ));
     }
-    if change.name == LOCAL {
+    if name == LOCAL {
         return Err(format!(
             "the user name '{LOCAL}' is reserved for loopback connections"
         ));
+    }
+    Ok(())
+}
+
+fn is_name(name: &str) -> bool {
+    (1..=NAME_LENGTH_MAX).contains(&name.len()) && !name.contains(char::is_control)
+}
+
+fn validate(change: &pb::UpdateUserRequest) -> Result<(), String> {
+    check_name(&change.name)?;
+    // Basic credentials end the name at the first colon.
+    if change.password.is_some() && change.name.contains(':') {
+        return Err(
+            "a user name with a colon cannot have a password; use --no-password for a token's user"
+                .to_owned(),
+        );
     }
     if change
         .password
@@ -171,11 +186,7 @@ fn validate(change: &pb::UpdateUserRequest) -> Result<(), String> {
     {
         return Err(format!("a password has 1 to {PASSWORD_BYTES_MAX} bytes"));
     }
-    if change
-        .add_groups
-        .iter()
-        .any(|group| !fits(group) || group.contains(char::is_control))
-    {
+    if !change.add_groups.iter().all(|group| is_name(group)) {
         return Err(format!(
             "a group name has 1 to {NAME_LENGTH_MAX} bytes and no control characters"
         ));

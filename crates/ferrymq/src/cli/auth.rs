@@ -28,11 +28,11 @@ pub(crate) enum AuthCommand {
 pub(crate) enum UserCommand {
     /// Add a user
     Add {
-        /// User name: up to 64 characters of A-Z a-z 0-9 . _ - @ +
+        /// User name, up to 1,024 bytes. A name with a colon needs --no-password
         name: String,
         #[command(flatten)]
         password: NewPassword,
-        /// The user signs in with tokens only
+        /// The user signs in with tokens only, which then get the account's roles and groups
         #[arg(long, conflicts_with = "new_password_file")]
         no_password: bool,
         /// Role to grant; may be repeated. Applications need none

@@ -135,6 +135,7 @@ fn list(invocation: &mut Invocation) -> Result<(), Failure> {
             Context::default()
         });
         let ccdt = ccdt.as_deref().map(redacted);
+        let url = url.map(redacted_url);
         let mark = (name == default).then(|| "*".to_owned());
         documents.push(json!({"name": name, "default": mark.is_some(), "url": url, "ccdt": ccdt, "qmgr": qmgr, "label": label}));
         rows.push(
@@ -173,6 +174,9 @@ fn show(invocation: &mut Invocation, name: Option<&str>) -> Result<(), Failure> 
             .entry(key)
             .and_modify(|setting| setting.value = redacted(&setting.value));
     }
+    if let Some(setting) = settings.get_mut("url") {
+        setting.value = redacted_url(std::mem::take(&mut setting.value));
+    }
     if !output.is_text() {
         return output.document(&settings);
     }
@@ -181,6 +185,12 @@ fn show(invocation: &mut Invocation, name: Option<&str>) -> Result<(), Failure> 
         .map(|(key, setting)| vec![key.to_owned(), setting.value, setting.origin])
         .collect();
     output.table(&["KEY", "VALUE", "ORIGIN"], &rows)
+}
+
+/// A server's URL, or why it is invalid. Only an invalid one can contain credentials.
+fn redacted_url(url: String) -> String {
+    url.parse::<ferrymq_client::ServerUrl>()
+        .map_or_else(|error| error.to_string(), |_| url)
 }
 
 /// The location of a CCDT without the credentials that a URL may contain.

@@ -183,6 +183,12 @@ impl Settings {
             return Ok(options);
         }
         let prompts = input::is_terminal() && !self.has_any(&[PASSWORD_FILE, TOKEN_FILE]);
+        // The prompt would show a password that was given as `user:password`.
+        let prompts = prompts
+            && self
+                .0
+                .get(USER)
+                .is_none_or(|user| !user.value.contains(':'));
         let user = prompts.then(|| self.0.remove(USER)).flatten();
         let mut options = self.options(environment)?;
         if let Some(Setting { value: user, .. }) = user {

@@ -120,6 +120,8 @@ async fn log_in(
     Extension(peer): Extension<PeerInfo>,
     body: Body,
 ) -> Result<Response> {
+    app.node
+        .check_address_for_cluster(peer.address, Interface::Rest)?;
     // The parser's own message could quote the password.
     let login = parse_json::<Login>(&read_body(body, SIGN_IN_BYTES_MAX).await?);
     let login = login.map_err(|_| {

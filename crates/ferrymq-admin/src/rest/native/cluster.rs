@@ -7,7 +7,6 @@ use axum::http::{HeaderMap, StatusCode};
 use axum::response::sse::{Event, KeepAlive, Sse};
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
-use ferrymq_authority::Permission;
 use futures::{StreamExt as _, stream};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -97,11 +96,11 @@ pub(super) async fn transfer_leadership(caller: Caller, body: Bytes) -> Result<S
     responses((status = 200, description = "Events named queue, channel, job, alert, cluster or reset", content_type = "text/event-stream")),
 )]
 pub(super) async fn stream_events(caller: Caller, headers: HeaderMap) -> Result<Response> {
-    caller.user.require(Permission::Display)?;
+    caller.require_cached_status()?;
     let stopped = caller.app.tasks.shutdown.clone().cancelled_owned();
     let last_id = header(&headers, "last-event-id").and_then(|id| id.parse().ok());
     let batches = stream::unfold((caller, last_id), |(caller, last_id)| async move {
-        while caller.user.is_current() {
+        while caller.user.is_current() && caller.require_cached_status().is_ok() {
             caller.app.monitor.watch();
             let events = caller.app.monitor.events.after(last_id);
             if let Some(id) = events.last().map(|event| event.id) {

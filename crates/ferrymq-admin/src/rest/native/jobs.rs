@@ -293,7 +293,10 @@ pub(super) async fn get_job(call: Call, Path(id): Path<String>) -> Result<Json<J
     call.caller.user.require(Permission::Display)?;
     Ok(Json(match id.parse() {
         Ok(number) => Job::of_redrive(&call.qmgr, call.client.job(&call.qmgr, number).await?),
-        Err(_) => Job::of_operation(&*call.caller.app.operations.get(&id)?),
+        Err(_) => {
+            call.caller.require_cached_status()?;
+            Job::of_operation(&*call.caller.app.operations.get(&id)?)
+        }
     }))
 }
 

@@ -8,7 +8,7 @@ use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use ferrymq_client::Client;
-use ferrymq_mqsc::{ScriptReader, complete, without_secrets};
+use ferrymq_mqsc::{ScriptReader, complete, parse, without_secrets};
 use rustyline::completion::{Completer, Pair};
 use rustyline::error::ReadlineError;
 use rustyline::highlight::Highlighter;
@@ -45,6 +45,8 @@ pub(super) struct Editor {
     inner: rustyline::Editor<Assistant, FileHistory>,
     /// `None`: there is no place for it, or it cannot be used; then it lasts as long as the shell.
     history: Option<PathBuf>,
+    /// The last command had a password, so an invalid one may be the rest of it.
+    after_secret: bool,
 }
 
 impl Editor {
@@ -63,7 +65,11 @@ impl Editor {
             // What cannot be read is begun anew.
             drop(inner.load_history(file));
         }
-        Ok(Self { inner, history })
+        Ok(Self {
+            inner,
+            history,
+            after_secret: false,
+        })
     }
 
     /// Reads the next command, on a thread that may wait for a terminal.
@@ -89,7 +95,11 @@ impl Editor {
 
     /// Remembers a command, unless it has a password.
     fn remember(&mut self, text: &str) {
-        if text.trim().is_empty() || has_secret(text) {
+        if text.trim().is_empty() {
+            return;
+        }
+        self.after_secret = has_secret(text) || (self.after_secret && parse(text).is_err());
+        if self.after_secret {
             return;
         }
         let added = self.inner.add_history_entry(text);
@@ -106,8 +116,7 @@ fn failed(error: &ReadlineError) -> Failure {
 
 /// Whether a password may be in it, on one line or over several.
 fn has_secret(text: &str) -> bool {
-    let joined = text.replace(['+', '-', '\n'], "");
-    !without_secrets(text).1.is_empty() || !without_secrets(&joined).1.is_empty()
+    !without_secrets(text).1.is_empty()
 }
 
 /// The file of the history, there and for its owner alone.

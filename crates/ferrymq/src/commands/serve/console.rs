@@ -114,6 +114,13 @@ async fn create_administrator(gateway: &Gateway) -> Result<(), RunError> {
     Ok(())
 }
 
+const fn audited(interface: Interface) -> ferrymq_qmgr::Interface {
+    match interface {
+        Interface::Console => ferrymq_qmgr::Interface::Console,
+        Interface::Rest => ferrymq_qmgr::Interface::Rest,
+    }
+}
+
 #[derive(Debug)]
 struct LocalNode(WebNode);
 
@@ -134,10 +141,7 @@ impl Node for LocalNode {
         from: SocketAddr,
         interface: Interface,
     ) -> Result<Arc<dyn Principal>, Status> {
-        let interface = match interface {
-            Interface::Console => ferrymq_qmgr::Interface::Console,
-            Interface::Rest => ferrymq_qmgr::Interface::Rest,
-        };
+        let interface = audited(interface);
         Ok(self.principal(
             self.0
                 .gateway
@@ -156,6 +160,19 @@ impl Node for LocalNode {
             from,
             ferrymq_qmgr::Interface::Console,
         )?))
+    }
+
+    fn check_address(&self, from: SocketAddr, interface: Interface) -> Result<(), Status> {
+        self.0.gateway.check_address(from, audited(interface))
+    }
+
+    fn check_address_for_cluster(
+        &self,
+        from: SocketAddr,
+        interface: Interface,
+    ) -> Result<(), Status> {
+        let gateway = &self.0.gateway;
+        gateway.check_address_for_cluster(from, audited(interface))
     }
 
     fn monitoring_services(&self) -> Routes {

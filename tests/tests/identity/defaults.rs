@@ -1,0 +1,59 @@
+//! What the definitions of `ferrymq init` allow.
+
+use ferrymq_tests::command_line::json;
+
+use crate::support::{add_user, cli, cli_error, one_node, run};
+
+#[tokio::test]
+async fn regression_init_closes_queues_of_failed_messages_and_keeps_administrators_to_their_channel()
+ {
+    let nodes = one_node().await;
+    cli(&nodes, "init trial --port 0");
+    cli(&nodes, "mqsc -f trial/node1/objects.mqsc");
+    run(
+        &nodes,
+        1,
+        "DEFINE QLOCAL(DLQ.PAYROLL);DEFINE QLOCAL(EXP.PAYROLL)",
+    )
+    .await;
+    let app = "--channel APP.SVRCONN --cert app.crt --key app.key";
+    cli(&nodes, &format!("put ORDERS x {app}"));
+    for queue in [
+        "DEAD.LETTER.QUEUE",
+        "DLQ.PAYROLL",
+        "EXP.PAYROLL",
+        "ORDERS.BACKOUT",
+        "PAYROLL;POISON",
+    ] {
+        for command in [format!("browse {queue}"), format!("put {queue} x")] {
+            let error = cli_error(&nodes, &format!("{command} {app}"));
+            assert!(error.contains("2035"), "{command}: {error}");
+        }
+        for user in ["app --group Applications", "ferrymq-mca"] {
+            let rights = json(&cli(
+                &nodes,
+                &format!("auth explain {user} {queue} -o json"),
+            ));
+            assert_eq!(
+                rights["authorities"],
+                serde_json::json!(["NONE"]),
+                "{user} {queue}"
+            );
+        }
+    }
+
+    add_user(&nodes, "alice --role administrator");
+    let error = cli_error(
+        &nodes,
+        &format!("browse ORDERS {app} --user alice --password-file password"),
+    );
+    assert!(error.contains("2035"), "{error}");
+    cli(
+        &nodes,
+        "cert client CN=alice,OU=Administrators,O=FerryMQ --dir . --out alice",
+    );
+    cli(
+        &nodes,
+        "browse ORDERS --channel ADMIN.SVRCONN --cert alice.crt --key alice.key --user alice --password-file password",
+    );
+}
