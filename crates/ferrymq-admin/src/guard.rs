@@ -1,7 +1,7 @@
 //! Checks that apply to every request, and headers that every response carries.
 
 use std::net::IpAddr;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use axum::Extension;
@@ -13,12 +13,17 @@ use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use ferrymq_transport::PeerInfo;
+use futures::{StreamExt as _, stream};
 
 use crate::error::{Error, Result};
 use crate::{App, Interface};
 
 /// The time that a client has to send a request body.
 const BODY_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// A body up to this length is read for so long, even if the response does not depend on it.
+const DISCARDED_BYTES_MAX: usize = 64 * 1024;
+const DISCARD_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Set unless the handler set them.
 const DEFAULT_HEADERS: [(&str, &str); 5] = [
@@ -39,10 +44,16 @@ pub(crate) async fn check(
     next: Next,
 ) -> Response {
     let started = Instant::now();
+    let (request, unread) = keep_short_body(request);
     let mut response = match refusal(&app, &peer, &request) {
         Some(why) => (StatusCode::FORBIDDEN, why).into_response(),
         None => next.run(request).await,
     };
+    if let Some(body) = unread.and_then(|unread| take(&unread)) {
+        let discard = axum::body::to_bytes(body, DISCARDED_BYTES_MAX);
+        // The response is sent whether or not the body arrives.
+        drop(tokio::time::timeout(DISCARD_TIMEOUT, discard).await);
+    }
     let headers = response.headers_mut();
     for (name, value) in DEFAULT_HEADERS {
         headers
@@ -54,6 +65,27 @@ pub(crate) async fn check(
         headers.insert("server-timing", timing);
     }
     response
+}
+
+type Unread = Arc<Mutex<Option<Body>>>;
+
+fn take(unread: &Unread) -> Option<Body> {
+    unread.lock().ok()?.take()
+}
+
+/// Keeps a short body until the handler reads it. Dropping an unread body resets an HTTP/2 stream, and curl then reports a protocol
+/// error in place of the refusal.
+fn keep_short_body(request: Request) -> (Request, Option<Unread>) {
+    let length = header(request.headers(), "content-length").and_then(|text| text.parse().ok());
+    if !length.is_some_and(|length: usize| (1..=DISCARDED_BYTES_MAX).contains(&length)) {
+        return (request, None);
+    }
+    let (parts, body) = request.into_parts();
+    let unread = Arc::new(Mutex::new(Some(body)));
+    let shared = Arc::clone(&unread);
+    let data = stream::once(async move { take(&shared).unwrap_or_default().into_data_stream() });
+    let request = Request::from_parts(parts, Body::from_stream(data.flatten()));
+    (request, Some(unread))
 }
 
 /// The Host check defeats DNS rebinding, and the Origin check cross-site requests.
