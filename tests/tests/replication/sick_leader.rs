@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use ferrymq_tests::cluster::Nodes;
-use ferrymq_tests::command_line::text;
+use ferrymq_tests::command_line::{check, json, text};
 use ferrymq_tests::slow_disk::HUNG;
 use ferrymq_tests::small_disk::SmallDisk;
 
@@ -100,6 +100,8 @@ async fn regression_a_leader_with_a_hung_disk_hands_over_and_names_its_successor
     for on in [2, 1] {
         wait_reported(&group, on, 1, "hung").await;
     }
+    let (health, _) = check(&group.nodes.run(2, &["cluster", "health", "-ojson"]), 1);
+    assert_eq!(json(&health)["may_fail"], 0, "{health}");
     eventually(async || group.nodes.mqsc(1, 1, "DISPLAY QMSTATUS").await).await;
     // The node also led the definitions.
     group.mqsc_on(2, "DEFINE QLOCAL(LATER) REPLACE").await;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use ferrymq_client::Client;
-use ferrymq_client::admin_wire::{ListMembersResponse, Member};
+use ferrymq_client::admin_wire::{ListMembersResponse, Member, ReplicaSet};
 use serde::Serialize;
 use tokio::time::{Instant, sleep};
 
@@ -66,7 +66,12 @@ async fn settled_members(client: &Client) -> Result<(ListMembersResponse, u64), 
 
 impl HealthDocument {
     /// `needed` is the entry of the definitions that every node has had time to apply. `problems` are those of the replicas.
-    fn new(members: &ListMembersResponse, needed: u64, mut problems: Vec<String>) -> Self {
+    fn new(
+        replicas: &[ReplicaSet],
+        members: &ListMembersResponse,
+        needed: u64,
+        mut problems: Vec<String>,
+    ) -> Self {
         if members.removed {
             problems.push(format!(
                 "node {} was removed from the cluster",
@@ -79,7 +84,13 @@ impl HealthDocument {
         let problem = |member| definitions_problem(member, needed);
         problems.extend(members.members.iter().filter_map(problem));
         let voters = members.members.iter().filter(|m| m.voter);
-        let up = voters.clone().filter(|m| problem(m).is_none()).count();
+        // A node shows a slow or hung disk in its replicas first, while nobody changes the definitions.
+        let has_slow_disk = |member: &Member| {
+            let mut all = replicas.iter().flat_map(|set| &set.replicas);
+            all.any(|r| r.node == member.name && r.problem.starts_with("its disk is slow"))
+        };
+        let is_up = |m| problem(m).is_none() && !has_slow_disk(m);
+        let up = voters.clone().filter(|m| is_up(*m)).count();
         let voters = voters.count();
         Self {
             healthy: problems.is_empty(),
@@ -114,7 +125,7 @@ pub(super) async fn run(invocation: &mut Invocation) -> Result<(), Failure> {
     let (members, needed) = settled_members(&connected.client).await?;
     let replicas = connected.client.replication().list("").await?;
     let copies = Copies::ask(&connected.client, &replicas).await?;
-    let health = HealthDocument::new(&members, needed, copies.problems(&replicas));
+    let health = HealthDocument::new(&replicas, &members, needed, copies.problems(&replicas));
     if invocation.output.is_text() {
         for problem in &health.problems {
             invocation.output.line(problem)?;
