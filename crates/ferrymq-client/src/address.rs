@@ -178,7 +178,8 @@ mod tests {
             ("https://:1", ":1"),
             ("https://::1:1", "::1:1"),
             ("https://h:1,", ""),
-            ("https://user@h:1", "user@h:1"),
+            ("https://user:secret@h:1", "********@h:1"),
+            ("https://h:1?token=secret", "********"),
             ("https://h:1/path", "h:1/path"),
         ] {
             assert_eq!(check(url), ServerUrlError::Address(part.into()), "{url}");
