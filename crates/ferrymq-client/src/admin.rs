@@ -7,8 +7,9 @@ use ferrymq_proto::admin_v1::{
     ListMembersRequest, ListMembersResponse, RunMqscCommandsRequest, RunMqscRequest,
     RunMqscResponse,
 };
-use tonic::{Code, Response};
+use tonic::Response;
 
+use crate::error::is_unknown_call;
 use crate::{Client, ClientError, Responses};
 
 /// Most commands that [`Admin::run_mqsc_commands`] takes.
@@ -165,7 +166,7 @@ impl<'a> Admin<'a> {
         let mut admin = self.client.administration();
         let call = async {
             match admin.describe_backup(request).await {
-                Err(status) if status.code() == Code::Unimplemented => {
+                Err(status) if is_unknown_call(&status) => {
                     Ok(Response::new(DescribeBackupResponse::default()))
                 }
                 answer => answer,

@@ -50,6 +50,11 @@ impl From<TlsError> for ClientError {
     }
 }
 
+/// Whether the node is too old for a call. A listener that refuses the call adds a reason code to the same status.
+pub(crate) fn is_unknown_call(status: &Status) -> bool {
+    status.code() == Code::Unimplemented && status.details().is_empty()
+}
+
 impl ClientError {
     /// The reason code.
     ///

@@ -1,6 +1,6 @@
 //! Administration of replicated queue managers.
 
-use tonic::{Code, Response};
+use tonic::Response;
 
 use ferrymq_proto::admin_v1::replication_client::ReplicationClient;
 use ferrymq_proto::admin_v1::{
@@ -9,6 +9,7 @@ use ferrymq_proto::admin_v1::{
     SwitchActiveRequest, SwitchActiveResponse,
 };
 
+use crate::error::is_unknown_call;
 use crate::{Client, ClientError};
 
 /// Status and control of replicas, over a connection to any node.
@@ -38,7 +39,7 @@ impl Replication<'_> {
         let mut service = ReplicationClient::new(self.client.service());
         let call = async {
             match service.list_replicas(request).await {
-                Err(status) if status.code() == Code::Unimplemented => {
+                Err(status) if is_unknown_call(&status) => {
                     Ok(Response::new(ListReplicasResponse::default()))
                 }
                 answer => answer,
@@ -91,7 +92,7 @@ impl Replication<'_> {
         let mut service = ReplicationClient::new(self.client.service());
         let call = async {
             match service.list_copies(request).await {
-                Err(status) if status.code() == Code::Unimplemented => {
+                Err(status) if is_unknown_call(&status) => {
                     Ok(Response::new(ListCopiesResponse::default()))
                 }
                 answer => answer,
@@ -119,7 +120,7 @@ impl Replication<'_> {
         let mut service = ReplicationClient::new(self.client.service());
         let call = async {
             match service.recover_from_copy(request).await {
-                Err(status) if status.code() == Code::Unimplemented => Ok(Response::new(None)),
+                Err(status) if is_unknown_call(&status) => Ok(Response::new(None)),
                 answer => answer.map(|response| response.map(Some)),
             }
         };

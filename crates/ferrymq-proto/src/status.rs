@@ -178,6 +178,7 @@ pub fn code(reason: ReasonCode) -> Code {
         | 2504 | 2516 | 2519 | 2522 | 9021 => Code::InvalidArgument,
         9020 => Code::AlreadyExists,
         2080 => Code::OutOfRange,
+        2298 => Code::Unimplemented,
         2003 | 9014 => Code::Aborted,
         2009 | 2059 | 2161 | 2162 | 2538 | 2543 | 9007 => Code::Unavailable,
         2101 | 9003 => Code::DataLoss,

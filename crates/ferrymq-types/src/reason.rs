@@ -261,6 +261,8 @@ reasons! {
     CLUSTER_PUT_INHIBITED = 2268;
     /// The client connection definition is not valid.
     CLIENT_CONN_ERROR = 2278;
+    /// The listener does not serve this call.
+    FUNCTION_NOT_SUPPORTED = 2298;
     /// What should be a message token is none.
     MSG_TOKEN_ERROR = 2331;
     /// A rules and formatting header is malformed.

@@ -105,6 +105,7 @@ pub(crate) const PAGES: &[(u32, &str)] = &[
     (2259, include_str!("../reason_codes/2259.md")),
     (2268, include_str!("../reason_codes/2268.md")),
     (2278, include_str!("../reason_codes/2278.md")),
+    (2298, include_str!("../reason_codes/2298.md")),
     (2331, include_str!("../reason_codes/2331.md")),
     (2334, include_str!("../reason_codes/2334.md")),
     (2335, include_str!("../reason_codes/2335.md")),

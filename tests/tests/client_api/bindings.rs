@@ -7,7 +7,7 @@ use std::path::Path;
 
 use ferrymq_proto::v1::{self, messaging_client::MessagingClient};
 use ferrymq_tests::cluster::{Nodes, binary};
-use ferrymq_tests::command_line::check;
+use ferrymq_tests::command_line::{Home, check};
 use ferrymq_tests::traffic::put_to;
 use nix::unistd::{Uid, User};
 
@@ -56,6 +56,29 @@ async fn the_socket_knows_its_user_is_replaced_after_a_crash_and_removed_at_a_st
         .await
         .unwrap();
     assert!(!socket.exists());
+}
+
+#[tokio::test]
+async fn regression_administration_over_the_socket_names_the_listener_to_use() {
+    let directory = tempfile::tempdir().unwrap();
+    let (_nodes, url) = node_with_socket(directory.path()).await;
+    let home = Home::new();
+    for (arguments, status) in [
+        (&["mqsc", "QM1", "-e", "DISPLAY QMGR"][..], 20),
+        (&["status"], 1),
+        (&["auth", "whoami"], 1),
+        (&["cluster", "members"], 1),
+        (&["config", "export"], 1),
+        (&["dlq", "list"], 1),
+        (&["dump", "--all"], 1),
+        (&["log", "audit"], 1),
+        (&["replica", "status"], 1),
+    ] {
+        let error = check(&home.run(&[arguments, &["--url", &url]].concat()), status).1;
+        for part in ["(2298)", "serves messaging only", "listen.mq"] {
+            assert!(error.contains(part), "{arguments:?}: {error}");
+        }
+    }
 }
 
 #[tokio::test]

@@ -8,7 +8,6 @@ use std::time::{Duration, Instant};
 use axum::extract::{Request, State};
 use axum::middleware::map_request_with_state;
 use axum::response::Response;
-use bytes::Bytes;
 use ferrymq_authority::User;
 use ferrymq_proto::status::CallError;
 use ferrymq_transport::{CONNECTIONS_MAX, Listener, PeerInfo, ServerLimits};
@@ -16,7 +15,6 @@ use ferrymq_types::ReasonCode;
 use nix::unistd::{self, Group, Uid};
 use tokio::sync::Mutex;
 use tonic::service::Routes;
-use tonic::{Code, Status};
 use tracing::warn;
 
 use super::routes::application_routes;
@@ -24,9 +22,6 @@ use crate::node::{Node, descriptors::Budget};
 use crate::{RunError, security};
 
 const KEY: &str = "listen.bindings";
-
-/// `MQRC_FUNCTION_NOT_SUPPORTED`.
-const FUNCTION_NOT_SUPPORTED: ReasonCode = ReasonCode::new(2298);
 
 /// The node's user and the socket's group may connect.
 const SOCKET_MODE: u32 = 0o660;
@@ -69,13 +64,11 @@ pub(crate) fn bind(node: &Arc<Node>) -> Result<Option<(Listener, Routes)>, RunEr
 fn not_served() -> Response {
     let error = CallError {
         text: format!(
-            "{KEY} serves applications only; for administration connect to the address of listen.mq"
+            "the Unix socket ({KEY}) serves messaging only; for administration connect to the address of listen.mq"
         ),
-        ..CallError::new(FUNCTION_NOT_SUPPORTED, None, None)
+        ..CallError::new(ReasonCode::FUNCTION_NOT_SUPPORTED, None, None)
     };
-    let status = error.to_status();
-    let details = Bytes::copy_from_slice(status.details());
-    Status::with_details(Code::Unimplemented, status.message(), details).into_http()
+    error.to_status().into_http()
 }
 
 /// Adds the caller's [`User`] to a request. Admission refuses a bindings request without one.
