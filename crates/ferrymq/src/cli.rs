@@ -492,7 +492,7 @@ pub(crate) struct GetArgs {
     /// Queue name
     #[arg(value_parser = parse::name::<QueueName>)]
     pub(crate) queue: QueueName,
-    /// Number of messages, or all. In a pipe or file nothing separates their bodies, unless you use -o ndjson
+    /// Number of messages, or all. In a pipe or file nothing separates their bodies, unless you use --lines or -o ndjson
     #[arg(long, value_name = "N|all", default_value = "1", value_parser = parse::Count::parse)]
     pub(crate) count: parse::Count,
     /// How long to wait for each message
@@ -510,6 +510,9 @@ pub(crate) struct GetArgs {
     /// Do not convert the body to UTF-8
     #[arg(long)]
     pub(crate) no_convert: bool,
+    /// Write each body as one line. A newline inside a body is written as \n, with a warning
+    #[arg(long, conflicts_with = "out")]
+    pub(crate) lines: bool,
     /// Write each message to a separate file, named after its id
     #[arg(long, value_name = "DIR")]
     pub(crate) out: Option<PathBuf>,
@@ -535,6 +538,9 @@ pub(crate) struct BrowseArgs {
     /// Show descriptor and data in full, the data in hexadecimal
     #[arg(long)]
     pub(crate) hex: bool,
+    /// Write each body as one line. A newline inside a body is written as \n, with a warning
+    #[arg(long, conflicts_with = "hex")]
+    pub(crate) lines: bool,
     /// Only the message with this id
     #[arg(long, value_name = "HEX", value_parser = parse::wanted_message_id)]
     pub(crate) id: Option<MessageId>,

@@ -4,6 +4,7 @@
 mod ccdt;
 mod commands;
 mod examples;
+mod lines;
 mod reconnect;
 mod relay;
 mod support;

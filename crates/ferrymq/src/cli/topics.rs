@@ -51,4 +51,7 @@ pub(crate) struct SubscribeArgs {
     /// Do not convert the body to UTF-8
     #[arg(long)]
     pub(crate) no_convert: bool,
+    /// Write each body as one line. A newline inside a body is written as \n, with a warning
+    #[arg(long)]
+    pub(crate) lines: bool,
 }

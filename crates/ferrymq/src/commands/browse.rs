@@ -4,6 +4,7 @@ use bytes::Bytes;
 use ferrymq_client::wire;
 use ferrymq_types::{CorrelationId, MessageId};
 
+use super::lines;
 use crate::cli::BrowseArgs;
 use crate::failure::Failure;
 use crate::invocation::{Invocation, Retry};
@@ -13,6 +14,7 @@ use crate::message::{Decoding, MessageDocument, Place, ROW_HEADING, hexadecimal,
 const ROWS: usize = 256;
 
 pub(crate) async fn run(invocation: &mut Invocation, args: BrowseArgs) -> Result<(), Failure> {
+    lines::check(args.lines, &invocation.output)?;
     let connected = invocation.connect_active(Retry::Yes).await?;
     let id =
         |bytes: Option<&[u8; 24]>| bytes.map_or_else(Bytes::new, |b| Bytes::copy_from_slice(b));
@@ -54,6 +56,8 @@ pub(crate) async fn run(invocation: &mut Invocation, args: BrowseArgs) -> Result
                 &message.data,
                 Decoding::Readable,
             ))?;
+        } else if args.lines {
+            lines::write(output, &descriptor, &message.data)?;
         } else if args.hex {
             for line in hexadecimal(number, &descriptor, &message.data) {
                 output.line(&line)?;

@@ -10,6 +10,7 @@ use bytes::Bytes;
 use ferrymq_client::{Connection, QueueHandle, Transaction, wire};
 use ferrymq_types::{CorrelationId, MessageId, ReasonCode};
 
+use super::lines;
 use crate::cli::GetArgs;
 use crate::failure::Failure;
 use crate::invocation::Invocation;
@@ -24,6 +25,7 @@ const BATCH: u64 = 64;
 const SAME_NAME_MAX: u32 = 10_000;
 
 pub(crate) async fn run(invocation: &mut Invocation, args: GetArgs) -> Result<(), Failure> {
+    lines::check(args.lines, &invocation.output)?;
     let (connection, _) = invocation.open().await?;
     let result = Box::pin(get_all(invocation, &connection, None, &args)).await;
     connection.close().await;
@@ -222,6 +224,9 @@ impl Getter<'_> {
         }
         if self.args.out.is_some() {
             return output.line(&message_id(&descriptor));
+        }
+        if self.args.lines {
+            return lines::write(output, &descriptor, &message.data);
         }
         output.bytes(&message.data)?;
         if output.is_terminal() {

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use ferrymq_client::wire;
 use ferrymq_types::QueueName;
 
-use super::{get, put};
+use super::{get, lines, put};
 use crate::cli::{GetArgs, PublishArgs, SubscribeArgs};
 use crate::failure::Failure;
 use crate::invocation::Invocation;
@@ -33,6 +33,7 @@ pub(crate) async fn subscribe(
     invocation: &mut Invocation,
     args: SubscribeArgs,
 ) -> Result<(), Failure> {
+    lines::check(args.lines, &invocation.output)?;
     let (connection, _) = invocation.open().await?;
     let wanted = wire::SubscribeCall {
         topic_object: args.object.unwrap_or_default(),
@@ -59,6 +60,7 @@ pub(crate) async fn subscribe(
         correl: None,
         selector: None,
         no_convert: args.no_convert,
+        lines: args.lines,
         out: None,
         rollback: false,
         cause: String::new(),
