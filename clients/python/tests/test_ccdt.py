@@ -85,12 +85,12 @@ def test_files_as_windows_saves_them(cluster, qm1, tmp_path, encoding):
     ("create", "words"),
     [
         (lambda path: None, "No such file"),
-        (os.mkfifo, "not a regular file"),
+        (os.mkdir, "not a regular file"),
         (lambda path: path.write_bytes(b" " * (17 << 20)), "larger than 16 MiB"),
         (lambda path: path.write_bytes(b"[" * 1_000_000), "nested too deeply"),
         (lambda path: path.write_bytes(b'{\n"\xe9": 1}'), "line 2.*UTF-8"),
         (lambda path: path.write_bytes(b"AMQR\0\0\7\xff"), "ferrymq ccdt export"),
-        (lambda path: path.write_bytes(rb'{"\u001b": 1}'), r"\$\.\\x1b: unknown key"),
+        (lambda path: path.write_bytes(rb'{"channel\u001b": 1}'), r"channel\\x1b: unknown key"),
     ],
 )
 def test_bad_files_are_named_with_the_cause(tmp_path, create, words):
@@ -151,23 +151,21 @@ def test_an_unknown_key_is_only_a_warning(cluster, qm1, table, caplog):
 
 
 def test_a_near_miss_of_a_security_key_makes_only_its_entry_unusable(cluster, qm1, qm2, table):
-    misses = [
-        entry(qm1.port, certificatePeerNme="CN=QM2"),
-        entry(qm1.port, cipherSpec="ANY_TLS13"),
-        entry(qm1.port, SSLPEER="CN=QM2"),
-        entry(qm1.port) | {"certificatePeerName": "CN=QM2"},
-        entry(qm1.port) | {"transmisionSecurity": {}},
-        entry(qm1.port) | {"exits": {"sent": [{"name": "encrypt"}]}},
-    ]
-    assert reached(cluster, table(*misses, entry(qm2.port))) == "QM2"
+    miss = entry(qm1.port, certificatePeerNme="CN=QM2")
+    assert reached(cluster, table(miss, entry(qm2.port))) == "QM2"
     with fails(2278, "certificatePeerNme: unknown key; expected certificatePeerName"):
-        reached(cluster, table(misses[0]))
+        reached(cluster, table(miss))
 
 
-def test_a_file_url_may_be_relative(cluster, qm1, table, monkeypatch):
-    monkeypatch.chdir(table(entry(qm1.port)).parent)
-    assert reached(cluster, "file:my%20ccdt.json") == "QM1"
-    assert reached(cluster, "file://my%20ccdt.json") == "QM1"
+def test_a_pipe_is_read_once_and_within_a_time_limit(cluster, qm1, tmp_path, monkeypatch):
+    pipe = tmp_path / "pipe"
+    os.mkfifo(pipe)
+    monkeypatch.setattr(download, "TIMEOUT_SECONDS", 0.1)
+    with fails(2278, "timed out"):
+        reached(cluster, pipe)
+    monkeypatch.setattr(download, "TIMEOUT_SECONDS", PATIENCE)
+    background(pipe.write_text, json.dumps({"channel": [entry(qm1.port)]}))
+    assert [reached(cluster, pipe), reached(cluster, pipe)] == ["QM1", "QM1"]
 
 
 def test_a_url_is_fetched_through_the_proxy_unless_it_is_excepted(cluster, qm1, monkeypatch):

@@ -1,14 +1,22 @@
 """The CCDT vectors that the Rust client passes too, and peer name patterns."""
 
+import copy
 import itertools
 import json
+import os
+import urllib.parse
 from collections import Counter
 
 import pytest
 from harness import ROOT, fails
 
+from ferrymq import MQError
+from ferrymq._connector import locate
 from ferrymq._endpoint import parse_mqserver
 from ferrymq._peer_name import PeerPattern
+from ferrymq._tls import TlsFiles
+from ferrymq.ccdt import download
+from ferrymq.ccdt._proxy import proxy_for
 from ferrymq.ccdt.selection import Selector, fnv1a64, required_name, splitmix64
 from ferrymq.ccdt.table import parse
 
@@ -18,6 +26,14 @@ VECTORS = json.loads((ROOT / "clients/ccdt-vectors.json").read_bytes())
 def load(case):
     channels = parse(json.dumps(VECTORS["tables"][case["table"]]).encode()).channels
     return channels, Selector(channels, case["host"], case["seed"])
+
+
+def set_only(monkeypatch, variables):
+    for name in list(os.environ):
+        if name.startswith(("MQ", "FERRYMQ_URL")) or name.lower().endswith("_proxy"):
+            monkeypatch.delenv(name)
+    for name, value in variables.items():
+        monkeypatch.setenv(name, value)
 
 
 def test_generator_and_host_seeds():
@@ -63,7 +79,50 @@ def test_errors(case):
 def test_accepted(case):
     table = parse(case["text"].encode())
     assert sorted(warning.path for warning in table.warnings) == case["warnings"]
-    assert (not table.channels[0].unusable) == case["usable"]
+    channel = table.channels[0]
+    assert (not channel.unusable) == case["usable"]
+    if "addresses" in case:
+        assert list(map(str, channel.addresses)) == case["addresses"]
+    if "cipher_spec" in case:
+        assert channel.cipher_spec == case["cipher_spec"]
+
+
+@pytest.mark.parametrize("case", VECTORS["unknown_keys"], ids=lambda case: case["key"])
+def test_unknown_keys(case):
+    document = copy.deepcopy(VECTORS["tables"]["names"])
+    entry, section = document["channel"][0], case["section"]
+    (entry.setdefault(section, {}) if section else entry)[case["key"]] = "x"
+    table = parse(json.dumps(document).encode())
+    [warning] = table.warnings
+    assert warning.path == ".".join(filter(None, ["$.channel[0]", section, case["key"]]))
+    assert case["advice"] in warning.text
+    unusable = [channel.unusable for channel in table.channels]
+    assert unusable == ["" if case["usable"] else str(warning)] + [""] * 5
+
+
+@pytest.mark.parametrize("case", VECTORS["locations"], ids=lambda case: str(case["variables"]))
+def test_locations(case, monkeypatch):
+    set_only(monkeypatch, case["variables"])
+    if case.get("error"):
+        with pytest.raises(MQError, match="file:"):
+            locate("", "", None, TlsFiles())
+        return
+    expected = case.get("url") or os.path.abspath(case["file"])
+    assert locate("", "", None, TlsFiles())._name == expected
+
+
+@pytest.mark.parametrize("case", VECTORS["credentials"], ids=lambda case: case["url"])
+def test_credentials(case):
+    assert download._request(case["url"]).get_header("Authorization") == case["authorization"]
+
+
+@pytest.mark.parametrize("case", VECTORS["proxies"], ids=lambda case: str(case["variables"]))
+def test_proxies(case, monkeypatch):
+    set_only(monkeypatch, case["variables"])
+    proxy = proxy_for(urllib.parse.urlsplit(case["url"]).hostname)
+    assert (proxy and f"{proxy.hostname}:{proxy.port or 80}") == case["proxy"]
+    if "credentials" in case:
+        assert urllib.parse.unquote(f"{proxy.username}:{proxy.password}") == case["credentials"]
 
 
 @pytest.mark.parametrize("case", VECTORS["mqserver"], ids=lambda case: case["text"])

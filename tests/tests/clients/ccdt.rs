@@ -7,7 +7,7 @@ use std::time::Duration;
 use ferrymq_client::{Connection, ConnectionOptions, Route};
 use ferrymq_tests::command_line::{Home, check, json};
 
-use crate::support::{Site, assert_has, entry, path, run};
+use crate::support::{Site, assert_has, command, entry, path, run};
 
 #[tokio::test]
 async fn regression_only_the_named_queue_manager_serves() {
@@ -117,6 +117,60 @@ async fn an_exported_table_leads_to_its_queue_manager() {
     assert_eq!(json(&check(&put.output().unwrap(), 0).0)["qmgr"], "QM1");
 }
 
+#[tokio::test]
+async fn regression_an_unknown_key_does_not_refuse_the_table() {
+    let site = Site::start(1).await;
+    let mut working = entry("QM1", &site.target(1));
+    working["connectionManagement"]["heartInterval"] = 300.into();
+    site.write_table(std::slice::from_ref(&working));
+    for line in ["ccdt validate", "ccdt show"] {
+        assert_has(
+            &site.run(line, 0).1,
+            "heartInterval: ignored: unknown key; expected heartbeatInterval",
+        );
+    }
+    let mut misspelled = entry("QM2", &site.target(1));
+    misspelled["transmissionSecurity"]["certificatePeerNme"] = "CN=QM2".into();
+    site.write_table(&[working, misspelled]);
+    site.run("put ORDERS x -m QM1", 0);
+    for line in ["put ORDERS x -m *QM2", "ccdt validate"] {
+        assert_has(
+            &site.run(line, 2).1,
+            "$.channel[1].transmissionSecurity.certificatePeerNme: unknown key; expected certificatePeerName",
+        );
+    }
+}
+
+#[test]
+fn a_url_is_fetched_through_the_proxy_with_both_credentials() {
+    let proxy = TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = proxy.local_addr().unwrap();
+    let serving = std::thread::spawn(move || {
+        let (mut socket, _) = proxy.accept().unwrap();
+        let mut lines = BufReader::new(socket.try_clone().unwrap())
+            .lines()
+            .map(Result::unwrap);
+        // It plays the server behind it too.
+        ["\r\n", "Content-Length: 14\r\n\r\n{\"channel\":[]}"].map(|rest| {
+            let request: Vec<String> = lines.by_ref().take_while(|line| !line.is_empty()).collect();
+            socket
+                .write_all(format!("HTTP/1.1 200 OK\r\n{rest}").as_bytes())
+                .unwrap();
+            request.join("\n")
+        })
+    });
+    let home = Home::new();
+    let mut validate = command(&home, "ccdt validate http://me:p%40ss@mq.invalid/t.json");
+    validate
+        .env("ALL_PROXY", format!("http://me:pw@{address}"))
+        .env("NO_PROXY", "");
+    check(&validate.output().unwrap(), 0);
+    let [connect, get] = serving.join().unwrap();
+    assert_has(&connect, "CONNECT mq.invalid:80");
+    assert_has(&connect, "Basic bWU6cHc=");
+    assert_has(&get, "Basic bWU6cEBzcw==");
+}
+
 #[test]
 fn bad_files_are_refused_with_their_cause() {
     let home = Home::new();
@@ -129,7 +183,7 @@ fn bad_files_are_refused_with_their_cause() {
         (vec![b' '; 16 * 1024 * 1024 + 1], "16 MiB"),
         (
             br#"{"channel": [{"nmae": 1}]}"#.to_vec(),
-            r#"$.channel[0].nmae: unknown key; did you mean "name"?"#,
+            "$.channel[0].nmae: unknown key; expected name",
         ),
         (
             b"{\"channel\": [{\n\"name\": <X>}]}".to_vec(),

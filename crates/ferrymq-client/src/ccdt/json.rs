@@ -1,12 +1,13 @@
-//! Strict JSON reading in which every error has a path.
+//! JSON reading in which every error has a path.
 
 use std::fmt;
 use std::ops::RangeInclusive;
 
 use serde::de::{self, DeserializeSeed, MapAccess, SeqAccess, Visitor};
-use serde_json::{Map, Value};
+use serde_json::Number;
 
 use super::Problem;
+use super::unknown_keys::UnknownKeys;
 
 /// Characters of a key or value that an error repeats.
 const EXCERPT_MAX: usize = 60;
@@ -18,8 +19,35 @@ fn excerpt(text: &str) -> String {
         .collect()
 }
 
-/// Parses a document. Unlike `serde_json::from_str`, it refuses duplicate keys.
+/// Unlike `serde_json::Value`, it keeps duplicate keys and their order.
+pub(super) enum Value {
+    Null,
+    Bool(bool),
+    Number(Number),
+    String(String),
+    Array(Vec<Value>),
+    Object(Vec<(String, Value)>),
+}
+
+impl Value {
+    fn is_null(&self) -> bool {
+        matches!(self, Self::Null)
+    }
+
+    /// Also `1414.0` and `"1414"`, which templates produce.
+    fn as_integer(&self) -> Option<i64> {
+        match self {
+            Self::Number(number) => number.as_f64()?.to_string().parse().ok(),
+            Self::String(text) => text.trim().parse().ok(),
+            Self::Null | Self::Bool(_) | Self::Array(_) | Self::Object(_) => None,
+        }
+    }
+}
+
 pub(super) fn parse(text: &str) -> Result<Value, Problem> {
+    if text.trim().is_empty() {
+        return Err(Problem::new("$", "the table is empty"));
+    }
     let mut path = "$".to_owned();
     let mut parser = serde_json::Deserializer::from_str(text);
     let value = Tracked(&mut path).deserialize(&mut parser);
@@ -58,23 +86,23 @@ impl<'de> Visitor<'de> for Tracked<'_> {
     }
 
     fn visit_bool<E>(self, value: bool) -> Result<Value, E> {
-        Ok(value.into())
+        Ok(Value::Bool(value))
     }
 
     fn visit_i64<E>(self, value: i64) -> Result<Value, E> {
-        Ok(value.into())
+        Ok(Value::Number(value.into()))
     }
 
     fn visit_u64<E>(self, value: u64) -> Result<Value, E> {
-        Ok(value.into())
+        Ok(Value::Number(value.into()))
     }
 
     fn visit_f64<E>(self, value: f64) -> Result<Value, E> {
-        Ok(value.into())
+        Ok(Number::from_f64(value).map_or(Value::Null, Value::Number))
     }
 
     fn visit_str<E>(self, value: &str) -> Result<Value, E> {
-        Ok(value.into())
+        Ok(Value::String(value.to_owned()))
     }
 
     fn visit_seq<A: SeqAccess<'de>>(self, mut from: A) -> Result<Value, A::Error> {
@@ -91,14 +119,11 @@ impl<'de> Visitor<'de> for Tracked<'_> {
     }
 
     fn visit_map<A: MapAccess<'de>>(self, mut from: A) -> Result<Value, A::Error> {
-        let (parent, mut members) = (self.0.len(), Map::new());
+        let (parent, mut members) = (self.0.len(), Vec::new());
         while let Some(key) = from.next_key::<String>()? {
             self.0.push('.');
             self.0.push_str(&excerpt(&key));
-            if members.contains_key(&key) {
-                return Err(de::Error::custom("duplicate key"));
-            }
-            members.insert(key, from.next_value_seed(Tracked(self.0))?);
+            members.push((key, from.next_value_seed(Tracked(self.0))?));
             self.0.truncate(parent);
         }
         Ok(Value::Object(members))
@@ -109,13 +134,15 @@ impl<'de> Visitor<'de> for Tracked<'_> {
 pub(super) struct Field<'a> {
     path: String,
     value: &'a Value,
+    unknown: &'a UnknownKeys,
 }
 
 impl<'a> Field<'a> {
-    pub(super) fn root(value: &'a Value) -> Self {
+    pub(super) fn root(value: &'a Value, unknown: &'a UnknownKeys) -> Self {
         Self {
             path: "$".to_owned(),
             value,
+            unknown,
         }
     }
 
@@ -128,44 +155,47 @@ impl<'a> Field<'a> {
             Value::Object(_) => "an object".to_owned(),
             Value::Array(_) => "an array".to_owned(),
             Value::String(text) => format!("the string \"{}\"", excerpt(text)),
-            other => other.to_string(),
+            Value::Number(number) => number.to_string(),
+            Value::Bool(value) => value.to_string(),
+            Value::Null => "null".to_owned(),
         };
         self.problem(format!("expected {wanted}, found {found}"))
     }
 
     pub(super) fn required(&self) -> Result<&Self, Problem> {
         if self.value.is_null() {
-            return Err(self.problem("this key is required"));
+            let misspelling = self.unknown.misspelling_of(&self.path);
+            return Err(misspelling.unwrap_or_else(|| self.problem("this key is required")));
         }
         Ok(self)
     }
 
-    /// The members of an object that may have no other keys.
-    pub(super) fn members<const N: usize>(&self, keys: [&str; N]) -> Result<[Self; N], Problem> {
-        match self.value {
-            Value::Null => {}
-            Value::Object(members) => {
-                if let Some(unknown) = members.keys().find(|key| !keys.contains(&key.as_str())) {
-                    return Err(self.unknown_key(&excerpt(unknown), &keys));
-                }
-            }
+    /// These members of an object. Its other keys are added to the [`UnknownKeys`].
+    pub(super) fn members<const N: usize>(
+        &self,
+        keys: [&'static str; N],
+    ) -> Result<[Self; N], Problem> {
+        let members: &[(String, Value)] = match self.value {
+            Value::Null => &[],
+            Value::Object(members) => members,
             _ => return Err(self.expected("an object")),
-        }
-        Ok(keys.map(|key| Self {
-            path: format!("{}.{key}", self.path),
-            value: &self.value[key],
-        }))
-    }
-
-    fn unknown_key(&self, unknown: &str, keys: &[&str]) -> Problem {
-        let scored = keys
-            .iter()
-            .map(|key| (strsim::jaro_winkler(key, unknown), key));
-        let text = match scored.max_by(|a, b| a.0.total_cmp(&b.0)) {
-            Some((score, key)) if score > 0.85 => format!("unknown key; did you mean \"{key}\"?"),
-            _ => format!("unknown key; expected one of {}", keys.join(", ")),
         };
-        Problem::new(format!("{}.{unknown}", self.path), text)
+        let mut fields = keys.map(|key| Self {
+            path: format!("{}.{key}", self.path),
+            value: &Value::Null,
+            unknown: self.unknown,
+        });
+        let mut seen = [false; N];
+        for (key, value) in members {
+            match keys.iter().position(|known| known == key) {
+                Some(index) if seen[index] => {
+                    return Err(fields[index].problem("duplicate key; remove one of them"));
+                }
+                Some(index) => (seen[index], fields[index].value) = (true, value),
+                None => self.unknown.add(&self.path, &excerpt(key), &keys),
+            }
+        }
+        Ok(fields)
     }
 
     pub(super) fn items(&self) -> Result<impl Iterator<Item = Self>, Problem> {
@@ -177,6 +207,7 @@ impl<'a> Field<'a> {
         let item = |(index, value)| Self {
             path: format!("{}[{index}]", self.path),
             value,
+            unknown: self.unknown,
         };
         Ok(items.iter().enumerate().map(item))
     }
@@ -197,7 +228,10 @@ impl<'a> Field<'a> {
         if self.value.is_null() {
             return Ok(None);
         }
-        let number = self.value.as_i64().filter(|number| range.contains(number));
+        let number = self
+            .value
+            .as_integer()
+            .filter(|number| range.contains(number));
         let number = number.and_then(|number| T::try_from(number).ok());
         number.map(Some).ok_or_else(|| {
             self.expected(&format!(

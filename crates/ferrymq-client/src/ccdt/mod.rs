@@ -2,10 +2,12 @@
 
 mod json;
 mod parse;
+mod proxy;
 mod selection;
 mod source;
 #[cfg(test)]
 mod tests;
+mod unknown_keys;
 
 use std::collections::HashMap;
 use std::fmt;
@@ -106,7 +108,7 @@ pub enum CcdtError {
          load them with `ferrymq mqsc -f FILE`, and write JSON with `ferrymq ccdt export`"
     )]
     Binary,
-    /// Wrong syntax, key or value.
+    /// Wrong syntax or value, or a missing or duplicate key.
     #[error(transparent)]
     Invalid(#[from] Problem),
     /// No entry has the requested name.
@@ -160,7 +162,7 @@ impl Ccdt {
         &self.entries
     }
 
-    /// Settings that have no effect, and entries that cannot be used.
+    /// Unknown keys, settings that have no effect, and entries that cannot be used.
     #[must_use]
     pub fn warnings(&self) -> &[Problem] {
         &self.warnings

@@ -1,7 +1,7 @@
 //! The keys of IBM MQ's JSON format.
 //!
-//! A wrong key or type refuses the table. A well-formed entry that FerryMQ cannot honour only becomes unusable, since one table
-//! often serves many applications.
+//! A wrong type refuses the table. A well-formed entry that FerryMQ cannot honour only becomes unusable, since one table often
+//! serves many applications. An unknown key is a warning, as IBM MQ's clients ignore it, unless it may stand for a security key.
 
 use ferrymq_conversion::text_file::{self, Syntax};
 use ferrymq_tls::PeerPattern;
@@ -9,6 +9,7 @@ use ferrymq_transport::Target;
 use ferrymq_types::{ChannelName, CipherSpec, MESSAGE_LENGTH_MAX, QueueManagerName};
 
 use super::json::{self, Field};
+use super::unknown_keys::{UnknownKey, UnknownKeys};
 use super::{Affinity, CCDT_BYTES_MAX, CcdtError, Entry, Problem};
 use crate::Reconnect;
 
@@ -27,12 +28,19 @@ pub(super) fn table(bytes: &[u8]) -> Result<(Vec<Entry>, Vec<Problem>), CcdtErro
     }
     let text = text_file::decode(bytes, Syntax::Json).map_err(|error| Problem::new("$", error))?;
     let document = json::parse(&text)?;
-    let [channels, _] = Field::root(&document).members(["channel", "$schema"])?;
-    let (mut entries, mut warnings) = (Vec::new(), Vec::new());
-    for channel in channels.required()?.items()? {
-        entries.push(entry(&channel, &mut warnings)?);
+    let unknown = UnknownKeys::default();
+    let [_, channels] = Field::root(&document, &unknown).members(["$schema", "channel"])?;
+    let channels = channels.required()?.items()?;
+    let mut warnings = unknown.take().into_iter().map(ignored_key).collect();
+    let mut entries = Vec::new();
+    for channel in channels {
+        entries.push(entry(&channel, &unknown, &mut warnings)?);
     }
     Ok((entries, warnings))
+}
+
+fn ignored_key(key: UnknownKey) -> Problem {
+    Problem::new(key.problem.path, format!("ignored: {}", key.problem.text))
 }
 
 /// A host name or IP address with a port.
@@ -44,7 +52,11 @@ pub(crate) fn target(host: &str, port: u16) -> Option<Target> {
     unchecked.to_string().parse().ok().filter(|_| port != 0)
 }
 
-fn entry(field: &Field<'_>, warnings: &mut Vec<Problem>) -> Result<Entry, Problem> {
+fn entry(
+    field: &Field<'_>,
+    unknown: &UnknownKeys,
+    warnings: &mut Vec<Problem>,
+) -> Result<Entry, Problem> {
     let [
         name,
         kind,
@@ -92,6 +104,7 @@ fn entry(field: &Field<'_>, warnings: &mut Vec<Problem>) -> Result<Entry, Proble
     reader.security(&security)?;
     reader.exits(&exits)?;
     reader.compression(&compression)?;
+    reader.unknown_keys(unknown.take());
     Ok(reader.entry)
 }
 
@@ -112,6 +125,19 @@ impl EntryReader<'_> {
         self.entry.unusable.get_or_insert(problem);
     }
 
+    fn unknown_keys(&mut self, keys: Vec<UnknownKey>) {
+        // A misspelled key is reported in preference to its consequences.
+        let other_cause = self.entry.unusable.take();
+        for key in keys {
+            if key.is_security {
+                self.unusable(key.problem);
+            } else {
+                self.warnings.push(ignored_key(key));
+            }
+        }
+        self.entry.unusable = self.entry.unusable.take().or(other_cause);
+    }
+
     fn connection(&mut self, field: &Field<'_>) -> Result<(), Problem> {
         let [list, name, misnamed] =
             field.members(["connection", "queueManager", "queueManagerName"])?;
@@ -127,13 +153,15 @@ impl EntryReader<'_> {
         for address in list.items()? {
             let [host, port] = address.members(["host", "port"])?;
             let port = port.integer(1..=65_535)?.unwrap_or(PORT_DEFAULT);
-            match target(host.required()?.text()?, port) {
+            match target(host.required()?.text()?.trim_matches(['[', ']']), port) {
                 Some(target) => self.entry.addresses.push(target),
                 None => self.unusable(host.expected("a host name or IP address")),
             }
         }
         if list.items()?.next().is_none() {
-            self.unusable(list.problem("it has no address"));
+            self.unusable(list.problem(
+                r#"the entry has no address; add one, such as [{"host": "mq1", "port": 1414}]"#,
+            ));
         }
         Ok(())
     }
@@ -221,7 +249,7 @@ impl EntryReader<'_> {
             let [name, data] = exit.members(["name", "userData"])?;
             data.text()?;
             if !name.text()?.is_empty() {
-                self.unusable(name.problem("FerryMQ does not run channel exits"));
+                self.unusable(name.problem("exits are not supported; remove it to use this entry"));
             }
         }
         Ok(())

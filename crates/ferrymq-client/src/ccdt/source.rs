@@ -7,13 +7,14 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 use std::{fmt, thread};
 
+use base64::prelude::{BASE64_STANDARD, Engine as _};
+use percent_encoding::{AsciiSet, CONTROLS, percent_decode_str, utf8_percent_encode};
 use tokio::sync::watch;
 use ureq::http::Uri;
 use ureq::tls::{Certificate, RootCerts, TlsConfig};
 
 use super::selection::{Selection, fnv1a};
-use super::{CCDT_BYTES_MAX, Ccdt, CcdtError, QueueManagerSelector};
-use crate::address::is_loopback;
+use super::{CCDT_BYTES_MAX, Ccdt, CcdtError, QueueManagerSelector, proxy};
 use crate::{ConnectionError, lock, platform};
 
 /// The time limit for fetching a URL.
@@ -27,6 +28,9 @@ const FETCH_INTERVAL: Duration = Duration::from_secs(5);
 
 /// How long a client that has a table waits for a newer one: a web server that hangs must not delay failover.
 const REFETCH_WAIT: Duration = Duration::from_millis(200);
+
+/// Escaped in a URL, like all characters outside ASCII.
+const ESCAPED: &AsciiSet = &CONTROLS.add(b' ');
 
 #[derive(Clone)]
 enum Location {
@@ -142,17 +146,20 @@ impl CcdtSource {
             |cause: String| ConnectionError::Configuration(format!("invalid CCDT URL: {cause}"));
         let (scheme, rest) = location.split_once(':').unwrap_or_default();
         match scheme.to_ascii_lowercase().as_str() {
-            "http" | "https" => match location.parse() {
+            "http" | "https" => match utf8_percent_encode(location, ESCAPED).to_string().parse() {
                 Ok(uri) => Ok(Self::at(Location::Url(uri))),
                 Err(error) => Err(invalid(error.to_string())),
             },
             "file" => {
                 let local = rest
-                    .strip_prefix("//localhost")
-                    .filter(|path| path.starts_with('/'));
+                    .split_at_checked("//localhost".len())
+                    .filter(|(host, path)| {
+                        host.eq_ignore_ascii_case("//localhost") && path.starts_with('/')
+                    })
+                    .map(|(_, path)| path);
                 let path = local.or(rest.strip_prefix("//")).unwrap_or(rest);
                 Ok(Self::file(platform::path_from_bytes(
-                    percent_encoding::percent_decode_str(path).collect(),
+                    percent_decode_str(path).collect(),
                 )))
             }
             _ if rest.starts_with("//") => Err(invalid(format!(
@@ -301,17 +308,16 @@ impl CcdtSource {
         let tls = TlsConfig::builder()
             .unversioned_rustls_crypto_provider(Arc::new(rustls::crypto::ring::default_provider()))
             .root_certs(RootCerts::new_with_certs(&roots));
-        let mut config = ureq::Agent::config_builder()
+        let config = ureq::Agent::config_builder()
             .timeout_global(Some(FETCH_TIMEOUT))
             .https_only(uri.scheme_str() == Some("https"))
+            .proxy(proxy::for_url(uri, |name| std::env::var(name).ok()))
             .tls_config(tls.build());
-        if uri
-            .host()
-            .is_some_and(|host| is_loopback(host.trim_matches(['[', ']'])))
-        {
-            config = config.proxy(None);
+        let mut request = config.build().new_agent().get(uri);
+        if let Some(value) = authorization(uri) {
+            request = request.header("Authorization", value);
         }
-        let response = config.build().new_agent().get(uri).call()?;
+        let response = request.call()?;
         Ok(read_limited(response.into_body().into_reader())?)
     }
 }
@@ -341,6 +347,14 @@ impl fmt::Debug for CcdtSource {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "CcdtSource({self})")
     }
+}
+
+/// Basic authentication with the URL's user and password. `ureq` would send their percent escapes undecoded.
+pub(super) fn authorization(uri: &Uri) -> Option<String> {
+    let (credentials, _) = uri.authority()?.as_str().rsplit_once('@')?;
+    let (user, password) = credentials.split_once(':').unwrap_or((credentials, ""));
+    let pair: Vec<u8> = percent_decode_str(&format!("{user}:{password}")).collect();
+    Some(format!("Basic {}", BASE64_STANDARD.encode(pair)))
 }
 
 fn read_file(path: &Path) -> io::Result<Vec<u8>> {

@@ -89,7 +89,9 @@ fn errors_name_the_path_or_line() {
             (None, Some(line)) => format!("line {line} column"),
             (None, None) => text(&case, "contains").to_owned(),
         };
-        assert!(error.to_string().contains(&wanted), "{case}: {error}");
+        for wanted in [&wanted, case["contains"].as_str().unwrap_or_default()] {
+            assert!(error.to_string().contains(wanted), "{case}: {error}");
+        }
     }
     assert!(
         Ccdt::parse(&[b'['; 10_000])
@@ -106,11 +108,77 @@ fn unsupported_settings_are_reported() {
         let mut paths: Vec<&String> = table.warnings.iter().map(|warning| &warning.path).collect();
         paths.sort();
         assert_eq!(case["warnings"], json!(paths), "{case}");
+        let entry = &table.entries[0];
+        assert_eq!(case["usable"], entry.unusable.is_none(), "{case}");
+        if let Some(wanted) = case.get("addresses") {
+            let addresses: Vec<String> = entry.addresses.iter().map(Target::to_string).collect();
+            assert_eq!(*wanted, json!(addresses));
+        }
+        if let Some(wanted) = case.get("cipher_spec") {
+            assert_eq!(*wanted, entry.cipher_spec.unwrap().to_string());
+        }
+    }
+}
+
+#[test]
+fn regression_an_unknown_key_is_a_warning_unless_it_resembles_a_security_key() {
+    for case in cases("unknown_keys") {
+        let mut document = vectors()["tables"]["names"].take();
+        let (entry, key) = (&mut document["channel"][0], text(&case, "key"));
+        let (object, path) = match text(&case, "section") {
+            "" => (entry, format!("$.channel[0].{key}")),
+            section => (&mut entry[section], format!("$.channel[0].{section}.{key}")),
+        };
+        object[key] = "x".into();
+        let table = Ccdt::parse(document.to_string().as_bytes()).unwrap();
+        let [warning] = table.warnings() else {
+            panic!("{case}: {:?}", table.warnings());
+        };
+        assert_eq!(warning.path, path);
+        assert!(warning.text.contains(text(&case, "advice")), "{warning}");
+        let (first, others) = table.entries.split_first().unwrap();
+        assert_eq!(case["usable"], first.unusable.is_none(), "{case}");
+        assert!(others.iter().all(|entry| entry.unusable.is_none()));
+    }
+}
+
+fn variables(case: &Value) -> impl Fn(&str) -> Option<String> {
+    |name| case["variables"][name].as_str().map(str::to_owned)
+}
+
+#[test]
+fn locations_match_the_vectors() {
+    for case in cases("locations") {
+        let options = ConnectionOptions::from_variables(variables(&case));
+        let wanted = case["file"].as_str().or(case["url"].as_str());
         assert_eq!(
-            case["usable"],
-            table.entries[0].unusable.is_none(),
+            options.ok().map(|options| options.route.to_string()),
+            wanted.map(|location| format!("CCDT {location}")),
             "{case}"
         );
+    }
+}
+
+#[test]
+fn credentials_in_a_url_match_the_vectors() {
+    for case in cases("credentials") {
+        let header = source::authorization(&text(&case, "url").parse().unwrap());
+        assert_eq!(case["authorization"], json!(header), "{case}");
+    }
+}
+
+#[test]
+fn proxies_match_the_vectors() {
+    for case in cases("proxies") {
+        let uri = text(&case, "url").parse().unwrap();
+        let proxy = proxy::for_url(&uri, variables(&case)).filter(|proxy| !proxy.is_no_proxy(&uri));
+        let address = proxy
+            .as_ref()
+            .map(|proxy| format!("{}:{}", proxy.host(), proxy.port()));
+        assert_eq!(case["proxy"], json!(address), "{case}");
+        let credentials =
+            proxy.and_then(|proxy| Some(format!("{}:{}", proxy.username()?, proxy.password()?)));
+        assert_eq!(case["credentials"], json!(credentials), "{case}");
     }
 }
 
@@ -158,10 +226,4 @@ async fn a_changed_file_is_reloaded_and_a_broken_one_leaves_the_last_good_copy()
             (entries, stale)
         );
     }
-}
-
-#[test]
-fn secrets_in_a_url_are_not_shown() {
-    let source = CcdtSource::new("https://me:secret@mq.example:8443/ccdt.json?key=secret").unwrap();
-    assert_eq!(source.to_string(), "https://mq.example:8443/ccdt.json");
 }

@@ -311,11 +311,18 @@ impl Variables<'_> {
     fn ccdt(&self) -> Result<Option<CcdtSource>, ConnectionError> {
         let location = match ["MQCCDTURL", "MQCHLLIB", "MQCHLTAB"].map(|name| self.get(name)) {
             [Some(location), ..] | [None, None, Some(location)] => location,
+            [None, Some(_), Some(file)]
+                if Path::new(&file).is_absolute() && Path::new(&file).exists() =>
+            {
+                file
+            }
             [None, Some(directory), file] => {
                 format!(
                     "{}/{}",
                     directory.trim_end_matches('/'),
-                    file.as_deref().unwrap_or("AMQCLCHL.TAB")
+                    file.as_deref()
+                        .unwrap_or("AMQCLCHL.TAB")
+                        .trim_start_matches('/')
                 )
             }
             [None, None, None] => return Ok(None),

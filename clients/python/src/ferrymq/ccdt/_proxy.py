@@ -23,17 +23,23 @@ _PROXY_VARIABLES = (
 
 
 def proxy_for(host: str) -> urllib.parse.SplitResult | None:
-    """The first proxy variable that is set applies to both schemes, but not to loopback."""
+    """The first variable that names an HTTP proxy applies to both schemes, but not to loopback."""
     exceptions = os.environ.get("NO_PROXY", os.environ.get("no_proxy", ""))
     if is_loopback(host) or any(_matches(p.strip(), host) for p in exceptions.lower().split(",")):
         return None
     for variable in _PROXY_VARIABLES:
-        if value := os.environ.get(variable):
-            proxy = urllib.parse.urlsplit(value if "://" in value else f"http://{value}")
-            if proxy.scheme != "http" or not proxy.hostname:
-                raise OSError(f"{variable} must be http://host:port, or add {host} to NO_PROXY")
+        value = os.environ.get(variable, "")
+        proxy = urllib.parse.urlsplit(value if "://" in value else f"http://{value}")
+        if proxy.scheme == "https":
+            raise OSError(f"{variable} must be http://host:port, or add {host} to NO_PROXY")
+        if proxy.scheme == "http" and proxy.hostname:
             return proxy
     return None
+
+
+def basic_credentials(url: urllib.parse.SplitResult) -> str:
+    pair = urllib.parse.unquote_to_bytes(f"{url.username}:{url.password or ''}")
+    return f"Basic {base64.b64encode(pair).decode()}"
 
 
 def _matches(pattern: str, host: str) -> bool:
@@ -41,7 +47,7 @@ def _matches(pattern: str, host: str) -> bool:
         return host.endswith(pattern.removeprefix("*"))
     if pattern.endswith(("*", ".")):
         return host.startswith(pattern.removesuffix("*"))
-    return host == pattern
+    return pattern in (host, f"[{host}]") or (pattern != "" and host.endswith(f".{pattern}"))
 
 
 class Handler(urllib.request.AbstractHTTPHandler):
@@ -73,10 +79,7 @@ class Handler(urllib.request.AbstractHTTPHandler):
             proxy = proxy_for(direct.host.lower())
             if proxy is None:
                 return direct
-            headers = {}
-            if proxy.username:
-                pair = urllib.parse.unquote_to_bytes(f"{proxy.username}:{proxy.password or ''}")
-                headers["Proxy-Authorization"] = f"Basic {base64.b64encode(pair).decode()}"
+            headers = {"Proxy-Authorization": basic_credentials(proxy)} if proxy.username else {}
             tunnel = kind(proxy.hostname or "", proxy.port or 80, **arguments, **options)
             tunnel.set_tunnel(direct.host, direct.port, headers)
             return tunnel

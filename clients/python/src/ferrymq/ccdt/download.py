@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import base64
 import http.client
 import os
 import tempfile
@@ -13,12 +12,12 @@ from pathlib import Path
 from .._retry import Deadline
 from .._tls import TlsFiles
 from ..errors import CcdtError, MQError, Reason
-from ._proxy import Handler
+from ._proxy import Handler, basic_credentials
 from .schema import SIZE_BYTES_MAX
 from .selection import fnv1a64
 
 TIMEOUT_SECONDS = 5.0
-_BLOCK_BYTES = 64 * 1024
+BLOCK_BYTES = 64 * 1024
 
 
 def download(url: str, tls: TlsFiles) -> bytes:
@@ -26,7 +25,7 @@ def download(url: str, tls: TlsFiles) -> bytes:
     try:
         with _opener(url, tls).open(_request(url), timeout=TIMEOUT_SECONDS) as response:
             data = bytearray()
-            while len(data) <= SIZE_BYTES_MAX and (block := response.read1(_BLOCK_BYTES)):
+            while len(data) <= SIZE_BYTES_MAX and (block := response.read1(BLOCK_BYTES)):
                 data += block
                 if not deadline.remaining():
                     raise TimeoutError("timed out")
@@ -64,8 +63,7 @@ def _request(url: str) -> urllib.request.Request:
     credentials, _, host = parts.netloc.rpartition("@")
     request = urllib.request.Request(parts._replace(netloc=host).geturl())
     if credentials:
-        encoded = base64.b64encode(urllib.parse.unquote_to_bytes(credentials)).decode()
-        request.add_unredirected_header("Authorization", f"Basic {encoded}")
+        request.add_unredirected_header("Authorization", basic_credentials(parts))
     return request
 
 

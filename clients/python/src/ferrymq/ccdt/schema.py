@@ -5,15 +5,16 @@ from __future__ import annotations
 import difflib
 import functools
 import json
-from typing import Any
+import re
+from typing import Any, NamedTuple
 
 from ..errors import CcdtError
 
 SIZE_BYTES_MAX = 16 * 1024 * 1024
 
 # A dict describes an object, a list an array, a range an integer, and a tuple a choice of words.
+# None accepts any value.
 _COUNT = range(-1, 1_000_000_000)
-_LOCAL_PORT = range(65536)
 _EXIT = {"name": str, "userData": str}
 _CHANNEL = {
     "name": str,
@@ -32,13 +33,7 @@ _CHANNEL = {
         "keepAliveInterval": _COUNT,
         "disconnectInterval": _COUNT,
         "sharingConversations": _COUNT,
-        "localAddress": [
-            {
-                "host": str,
-                "port": _LOCAL_PORT,
-                "portRange": {"low": _LOCAL_PORT, "high": _LOCAL_PORT},
-            }
-        ],
+        "localAddress": [None],
     },
     "exits": {"security": _EXIT, "send": [_EXIT], "receive": [_EXIT]},
     "general": {"description": str, "maximumMessageLength": range(100 * 1024 * 1024 + 1)},
@@ -50,20 +45,31 @@ _CHANNEL = {
     },
 }
 _CONTAINERS: dict[type, str] = {tuple: "an object", list: "an array"}
-_TABLE = {"$schema": str, "channel": [_CHANNEL]}
-_SECURITY_KEYS = ("transmissionSecurity", "cipherSpecification", "certificatePeerName", "exits")
+_TABLE = {"$schema": None, "channel": [_CHANNEL]}
+_SECURITY_KEYS = {
+    "transmissionSecurity": "directly in the entry",
+    "cipherSpecification": "in transmissionSecurity",
+    "certificatePeerName": "in transmissionSecurity",
+    "exits": "directly in the entry",
+}
 _MQSC_SECURITY_KEYS = {"sslciph": "cipherSpecification", "sslpeer": "certificatePeerName"}
 _NEAR_MISS_RATIO = 0.75
 _ABBREVIATION_LENGTH_MIN = 6
 
-_Unknown = list[tuple[str, str, bool]]
-"""The path of each unknown key, the advice, and whether it is a near miss of a security key."""
+
+class UnknownKey(NamedTuple):
+    path: str
+    advice: str
+    is_security: bool
+    """Whether it may stand for a security setting."""
+    meant: list[str]
+    """The paths of the keys that it resembles."""
 
 
-def load(data: bytes, unknown: _Unknown | None = None) -> Any:
+def load(data: bytes, unknown: list[UnknownKey] | None = None) -> Any:
     """Return the checked document, without nulls, with trimmed strings and standard spellings.
 
-    Unknown keys are appended to `unknown`. Without that list they are errors.
+    Unknown keys are left out, and appended to `unknown`.
     """
     if len(data) > SIZE_BYTES_MAX:
         raise CcdtError(f"the table is larger than {SIZE_BYTES_MAX // 2**20} MiB")
@@ -75,8 +81,10 @@ def load(data: bytes, unknown: _Unknown | None = None) -> Any:
     try:
         text = data.decode(json.detect_encoding(data)).lstrip("\ufeff").removesuffix("\x1a")
         text = text.replace("\r\n", "\n").replace("\r", "\n")
+        if not text.strip():
+            raise CcdtError("the table is empty", "$")
         # Objects become tuples of pairs, which keeps duplicate keys visible.
-        document = json.loads(text, object_pairs_hook=tuple)
+        document = json.loads(text, object_pairs_hook=tuple, parse_constant=_refuse_constant)
     except UnicodeDecodeError as error:
         line = data.count(b"\n", 0, error.start) + 1
         raise CcdtError(f"line {line}: invalid {error.encoding}; save the file as UTF-8") from None
@@ -87,11 +95,17 @@ def load(data: bytes, unknown: _Unknown | None = None) -> Any:
         ) from None
     except (RecursionError, ValueError):
         raise CcdtError("the JSON is nested too deeply or has too long a number") from None
-    return _check(document, _TABLE, "$", unknown)
+    return _check(document, _TABLE, "$", [] if unknown is None else unknown)
 
 
-def _check(value: object, schema: object, path: str, unknown: _Unknown | None) -> object:
+def _refuse_constant(name: str) -> None:
+    raise CcdtError(f"{name} is not a JSON value")
+
+
+def _check(value: object, schema: object, path: str, unknown: list[UnknownKey]) -> object:
     match schema:
+        case None:
+            return value
         case dict():
             if isinstance(value, tuple):
                 return _check_members(value, schema, path, unknown)
@@ -103,8 +117,8 @@ def _check(value: object, schema: object, path: str, unknown: _Unknown | None) -
                 ]
             expected = "an array"
         case range():
-            if type(value) is int and value in schema:
-                return value
+            if (number := _integer(value)) is not None and number in schema:
+                return number
             expected = f"an integer from {schema[0]} to {schema[-1]}"
         case tuple():
             for word in schema:
@@ -119,21 +133,30 @@ def _check(value: object, schema: object, path: str, unknown: _Unknown | None) -
     raise CcdtError(f"expected {expected}, found {found}", path)
 
 
+def _integer(value: object) -> int | None:
+    """Also accept 1414.0 and "1414", which templates produce."""
+    if isinstance(value, str) and re.fullmatch(r"[+-]?[0-9]{1,18}", value.strip()):
+        return int(value)
+    if isinstance(value, float) and value.is_integer():
+        return int(value)
+    return value if type(value) is int else None
+
+
 def _check_members(
     members: tuple[tuple[str, object], ...],
     schema: dict[str, object],
     path: str,
-    unknown: _Unknown | None,
+    unknown: list[UnknownKey],
 ) -> dict[str, object]:
     checked = {}
     for key, value in members:
         member_path = f"{path}.{key[:60]}"
         if key not in schema:
-            advice, is_security = _advice(key[:60], tuple(schema))
-            if unknown is None:
-                raise CcdtError(advice, member_path)
+            advice, is_security, meant = _advice(key[:60], tuple(schema))
             # Any key below `exits` may stand for an exit that the channel relies on.
-            unknown.append((member_path, advice, is_security or ".exits." in member_path))
+            is_security = is_security or ".exits" in path
+            paths = [f"{path}.{name}" for name in meant]
+            unknown.append(UnknownKey(member_path, advice, is_security, paths))
             continue
         if key in checked:
             raise CcdtError("duplicate key; remove one of them", member_path)
@@ -142,8 +165,8 @@ def _check_members(
 
 
 @functools.lru_cache(maxsize=256)
-def _advice(key: str, known: tuple[str, ...]) -> tuple[str, bool]:
-    """Say what to write instead, and whether that is a security key."""
+def _advice(key: str, known: tuple[str, ...]) -> tuple[str, bool, list[str]]:
+    """Say what to write instead, whether that is a security key, and which keys are similar."""
     names = {name.lower(): name for name in (*known, *_SECURITY_KEYS)} | _MQSC_SECURITY_KEYS
     close = difflib.get_close_matches(key.lower(), names, 1, _NEAR_MISS_RATIO)
     if not close and len(key) >= _ABBREVIATION_LENGTH_MIN:
@@ -151,5 +174,5 @@ def _advice(key: str, known: tuple[str, ...]) -> tuple[str, bool]:
     meant = [names[name] for name in close]
     security = [name for name in meant if name in _SECURITY_KEYS]
     if security and security[0] not in known:
-        return f"unknown key; {security[0]} belongs elsewhere in the entry", True
-    return f"unknown key; expected {' or '.join(meant or known)}", bool(security)
+        return f"unknown key; {security[0]} belongs {_SECURITY_KEYS[security[0]]}", True, meant
+    return f"unknown key; expected {' or '.join(meant or known)}", bool(security), meant

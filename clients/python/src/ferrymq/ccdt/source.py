@@ -8,8 +8,10 @@ import logging
 import os
 import re
 import secrets
+import selectors
 import socket
 import stat
+import string
 import threading
 import urllib.parse
 from abc import ABC, abstractmethod
@@ -17,6 +19,7 @@ from collections.abc import Iterator
 from concurrent import futures
 
 from .._endpoint import Channel, redacted
+from .._retry import Deadline
 from .._tls import TlsFiles
 from ..errors import CcdtError, Reason, printable
 from . import download
@@ -74,7 +77,7 @@ class Source(ABC):
         """Use this content, and return whether it is new."""
         if data == self._data:
             return False
-        table = parse(data, strict=False)
+        table = parse(data)
         self._data = data
         self._selector = Selector(table.channels, socket.gethostname(), secrets.randbits(64))
         for warning in table.warnings[:_WARNINGS_SHOWN_MAX]:
@@ -88,10 +91,16 @@ class _FileSource(Source):
     def __init__(self, path: str) -> None:
         super().__init__(path)
         self._path = path
+        self._is_pipe = False
+        with contextlib.suppress(OSError):
+            self._is_pipe = stat.S_ISFIFO(os.stat(path).st_mode)
 
     def _refresh(self) -> None:
-        # Compare content: timestamps miss quick edits and copies that preserve them.
-        self._adopt(_read(self._path))
+        if not self._is_pipe:
+            # Compare content: timestamps miss quick edits and copies that preserve them.
+            self._adopt(_read(self._path))
+        elif self._data is None:
+            self._adopt(_read_pipe(self._path))
 
 
 class _UrlSource(Source):
@@ -140,7 +149,9 @@ class _UrlSource(Source):
 def shared_source(location: str, tls: TlsFiles) -> Source:
     """The process-wide source for a path or URL, so that its connections share their affinity."""
     if re.match(r"(?i)https?:", location):
-        return _source(location, tls)
+        return _source(
+            urllib.parse.quote(location, string.punctuation, errors="surrogateescape"), tls
+        )
     if file_url := re.fullmatch(r"(?is)file:(?://localhost(?=/)|//)?(.*)", location):
         location = urllib.parse.unquote(file_url[1], errors="surrogateescape")
     elif location.partition(":")[2].startswith("//"):
@@ -166,3 +177,22 @@ def _read(path: str) -> bytes:
             return file.read(SIZE_BYTES_MAX + 1)
     except OSError as error:
         raise CcdtError(f"cannot read the table: {error.strerror}") from None
+
+
+def _read_pipe(path: str) -> bytes:
+    """Read a pipe, such as /dev/stdin, within the time limit of a download."""
+    deadline, data = Deadline(download.TIMEOUT_SECONDS), bytearray()
+    try:
+        with (
+            open(os.open(path, os.O_RDONLY | os.O_NONBLOCK), "rb", buffering=0) as pipe,
+            selectors.DefaultSelector() as selector,
+        ):
+            selector.register(pipe, selectors.EVENT_READ)
+            while deadline.remaining() and selector.select(deadline.remaining()):
+                block = os.read(pipe.fileno(), download.BLOCK_BYTES)
+                data += block
+                if not block or len(data) > SIZE_BYTES_MAX:
+                    return bytes(data)
+    except OSError as error:
+        raise CcdtError(f"cannot read the table: {error.strerror}") from None
+    raise CcdtError("cannot read the table: timed out waiting for the end of the pipe")

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Any, NamedTuple
@@ -14,8 +15,6 @@ from . import schema
 
 _NO_EFFECT = {
     ("clientConnection", "queueManagerName"): "the key is called queueManager",
-    ("compression", "header"): "nothing is compressed",
-    ("compression", "message"): "nothing is compressed",
     ("connectionManagement", "disconnectInterval"): "idle connections stay open",
     ("connectionManagement", "heartbeatInterval"): "use heartbeat_timeout",
     ("connectionManagement", "keepAliveInterval"): "use heartbeat_timeout",
@@ -23,6 +22,7 @@ _NO_EFFECT = {
     ("connectionManagement", "sharingConversations"): "each connection has its own socket",
     ("transmissionSecurity", "certificateLabel"): "use cert and key",
 }
+_REQUIRED = "this key is required"
 
 
 class Finding(NamedTuple):
@@ -39,39 +39,61 @@ class Table:
     warnings: list[Finding]
 
 
-def parse(data: bytes, *, strict: bool = True) -> Table:
+def parse(data: bytes) -> Table:
     """Parse a table, or raise `CcdtError` with the JSON path or the line.
 
-    Unless `strict`, an unknown key is a warning, and a near miss of a security key makes its entry
-    unusable.
+    An unknown key is a warning. A misspelled or misplaced security key makes its entry unusable.
     """
-    unknown: list[tuple[str, str, bool]] = []
-    document = schema.load(data, None if strict else unknown)
-    if unknown and "channel" not in document:
-        raise CcdtError(unknown[0][1], unknown[0][0])
+    unknown: list[schema.UnknownKey] = []
+    document = schema.load(data, unknown)
+    try:
+        return _table(document, unknown)
+    except CcdtError as error:
+        for key in unknown:
+            if error.path in key.meant and error.text.endswith(_REQUIRED):
+                raise CcdtError(key.advice, key.path) from None
+        raise
+
+
+def _table(document: dict[str, Any], unknown: list[schema.UnknownKey]) -> Table:
     table = Table([], [])
     near_misses: dict[str, list[Finding]] = {}
-    for path, advice, is_security in unknown:
+    for path, advice, is_security, _ in unknown:
         if is_security and path.startswith("$.channel["):
-            near_misses.setdefault(path[: path.index("]") + 1], []).append(Finding(path, advice))
+            near_misses.setdefault(path.partition("]")[0] + "]", []).append(Finding(path, advice))
         else:
             table.warnings.append(Finding(path, f"ignored: {advice}"))
     for index, entry in enumerate(_required(document, "channel", "$")):
         path = f"$.channel[{index}]"
-        obstacles = [Finding(f"{path}.{key}", text) for key, text in _obstacles(entry, path)]
-        obstacles += near_misses.get(path, [])
+        obstacles = near_misses.get(path, [])
+        obstacles += [Finding(f"{path}.{key}", text) for key, text in _obstacles(entry, path)]
         table.channels.append(_channel(entry, path, "; ".join(map(str, obstacles))))
         table.warnings.extend(obstacles)
-        for (section, key), advice in _NO_EFFECT.items():
-            if entry.get(section, {}).get(key, "") not in ("", [], ["none"]):
-                table.warnings.append(Finding(f"{path}.{section}.{key}", f"no effect; {advice}"))
+        for key, advice in _ineffective(entry):
+            table.warnings.append(Finding(f"{path}.{key}", f"no effect; {advice}"))
     return table
+
+
+def _ineffective(entry: dict[str, Any]) -> Iterator[tuple[str, str]]:
+    for (section, key), advice in _NO_EFFECT.items():
+        if entry.get(section, {}).get(key, "") not in ("", []):
+            yield f"{section}.{key}", advice
+    for key, methods in entry.get("compression", {}).items():
+        for index, method in enumerate(methods):
+            if method.lower() != "none":
+                yield f"compression.{key}[{index}]", "nothing is compressed"
 
 
 def _required(members: dict[str, Any], key: str, path: str) -> Any:
     if key not in members:
-        raise CcdtError("this key is required", f"{path}.{key}")
+        raise CcdtError(_REQUIRED, f"{path}.{key}")
     return members[key]
+
+
+def _cipher_spec(name: str) -> str:
+    """IBM MQ's name for a cipher spec, which may be given as its cipher suite, as in Java."""
+    name = re.sub(r"^TLS_(ECDHE_\w+)_WITH_", r"\1_", name.upper())
+    return re.sub(r"^TLS13_", "TLS_", name)
 
 
 def _channel(entry: dict[str, Any], path: str, unusable: str) -> Channel:
@@ -93,7 +115,7 @@ def _channel(entry: dict[str, Any], path: str, unusable: str) -> Channel:
         weight=management.get("clientWeight", 0),
         preferred=management.get("affinity") != "none",
         reconnect="queue_manager" if reconnect in ("queueManager", "qmgr") else reconnect,
-        cipher_spec=security.get("cipherSpecification", "").upper(),
+        cipher_spec=_cipher_spec(security.get("cipherSpecification", "")),
         peer_name=security.get("certificatePeerName", ""),
         max_message_length=entry.get("general", {}).get("maximumMessageLength", 0),
         unusable=unusable,
@@ -110,7 +132,8 @@ def _obstacles(entry: dict[str, Any], path: str) -> Iterator[tuple[str, str]]:
     """Yield the key and cause of each setting that makes this one entry unusable."""
     addresses = list(_addresses(entry, path))
     if not addresses:
-        yield "clientConnection.connection", "the entry has no address"
+        text = 'the entry has no address; add one, such as [{"host": "mq1", "port": 1414}]'
+        yield "clientConnection.connection", text
     for index, address in enumerate(addresses):
         if not is_host(address.host):
             text = f"{address.host[:60]!r} is not a host name or IP address"
@@ -122,7 +145,7 @@ def _obstacles(entry: dict[str, Any], path: str) -> Iterator[tuple[str, str]]:
                 yield f"exits.{key}.name", "exits are not supported; remove it to use this entry"
     security = entry.get("transmissionSecurity", {})
     cipher_spec = security.get("cipherSpecification")
-    if cipher_spec and cipher_spec.upper() not in CIPHER_SPECS:
+    if cipher_spec and _cipher_spec(cipher_spec) not in CIPHER_SPECS:
         text = f"unsupported cipher spec {cipher_spec[:60]!r}; use ANY_TLS12_OR_HIGHER"
         yield "transmissionSecurity.cipherSpecification", text
     if peer_name := security.get("certificatePeerName"):
