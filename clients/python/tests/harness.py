@@ -253,6 +253,11 @@ class DevNode:
         self.mqsc(f"DEFINE QLOCAL({name}) DEFPSIST(YES) {attributes}")
         return name
 
+    def get_only(self, queue):
+        """An alias of the queue that refuses puts."""
+        self.mqsc(f"DEFINE QALIAS({queue}.GET) TARGET({queue}) PUT(DISABLED)")
+        return f"{queue}.GET"
+
     def connect(self, **options):
         return ferrymq.connect(**(self.options | options))
 

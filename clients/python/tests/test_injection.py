@@ -32,10 +32,11 @@ class Stop(KeyboardInterrupt):
 class Ledger:
     """Each message must be consumed by the program, or be available and uncounted: not both."""
 
-    def __init__(self, observer, queue):
+    def __init__(self, dev, observer, queue):
         print(f"INJECTION_SEED={SEED}")
         self._dice = random.Random(SEED)
         self._observer, self.queue = observer, queue
+        self.get_only = dev.get_only(queue)
         self._status = observer.open(queue, inquire=True)
         self._numbers = itertools.count()
         self._stock = set()
@@ -67,6 +68,13 @@ def get(connection, ledger):
     ledger.consumed.append(message.body.decode())
 
 
+def get_without_put(connection, ledger):
+    message = connection.get(ledger.get_only, timeout=PATIENCE)
+    ledger.consumed.append(message.body.decode())
+    # Raises the exception, if the get had to postpone it.
+    connection.get(ledger.get_only, message_id=b"none")
+
+
 def batch(connection, ledger):
     with contextlib.suppress(BackedOutError), connection.transaction() as transaction:
         with contextlib.suppress(Stop):
@@ -91,6 +99,11 @@ def prefetching_loop(connection, ledger):
 
 async def async_get(connection, ledger):
     ledger.consumed.append((await connection.get(ledger.queue, timeout=PATIENCE)).body.decode())
+
+
+async def async_get_without_put(connection, ledger):
+    message = await connection.get(ledger.get_only, timeout=PATIENCE)
+    ledger.consumed.append(message.body.decode())
 
 
 async def async_batch(connection, ledger):
@@ -190,15 +203,16 @@ def by_signal(trigger, connection):
 
 @pytest.fixture(autouse=True)
 def quick_put_back(monkeypatch):
-    monkeypatch.setattr("ferrymq._autocommit._KEEP_SECONDS", 0.01)
+    monkeypatch.setattr("ferrymq._unseen._KEEP_SECONDS", 0.01)
+    monkeypatch.setattr("ferrymq._unseen._RESCUE_SECONDS", PATIENCE)
 
 
 @pytest.mark.parametrize("inject", [at_bytecode, by_signal])
-@pytest.mark.parametrize("program", [get, batch, loop, prefetching_loop])
+@pytest.mark.parametrize("program", [get, get_without_put, batch, loop, prefetching_loop])
 def test_an_exception_at_any_point_loses_locks_and_counts_nothing(
     dev, local, orders, program, inject
 ):
-    ledger = Ledger(local, orders)
+    ledger = Ledger(dev, local, orders)
     with dev.connect() as connection:
         for point in itertools.count():
             ledger.fill()
@@ -212,9 +226,11 @@ def test_an_exception_at_any_point_loses_locks_and_counts_nothing(
     assert ledger.consumed
 
 
-@pytest.mark.parametrize("program", [async_get, async_batch, async_loop, async_prefetching_loop])
+@pytest.mark.parametrize(
+    "program", [async_get, async_get_without_put, async_batch, async_loop, async_prefetching_loop]
+)
 def test_a_cancellation_at_any_point_loses_locks_and_counts_nothing(dev, local, orders, program):
-    ledger = Ledger(local, orders)
+    ledger = Ledger(dev, local, orders)
 
     async def main():
         async with aio.connect(**dev.options) as connection:

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-import logging
+import functools
 import os
+from collections.abc import Callable
 from dataclasses import replace
 
 from ._handles import QueueHandle, received
@@ -11,8 +12,9 @@ from ._link import Link
 from ._requests import Destination, Get, Put, put_result
 from ._retry import Deadline
 from ._session import Session
-from ._tasks import Future, Interrupted, Task, wait
+from ._tasks import Future, Interrupted, wait
 from ._unit import Unit, new_unit_id
+from ._unseen import Unseen
 from .errors import (
     BackedOutError,
     ConnectionLostError,
@@ -32,23 +34,15 @@ from .message import (
 )
 from .v1 import messaging_pb2 as pb
 
-_KEEP_SECONDS = 0.5
-_log = logging.getLogger("ferrymq")
-
 
 class Autocommit:
-    """The puts and gets of a connection.
-
-    A get that is interrupted after its commit was sent has removed a message that nobody has seen.
-    The next equal get returns it. If none comes in time, the message is put back on its queue.
-    """
+    """The puts and gets of a connection."""
 
     pins_queue_manager = False
 
     def __init__(self, link: Link) -> None:
         self._link = link
-        self._kept: dict[Get, bool] = {}
-        """Gets with an unseen message, and whether it can be put back."""
+        self._unseen = Unseen(link, functools.partial(self.put, cleanup=True))
         link.register(self)
 
     async def put(self, put: Put, *, cleanup: bool = False) -> bytes:
@@ -61,23 +55,22 @@ class Autocommit:
 
     async def get(self, get: Get) -> Message | None:
         await self._link.settle()
-        for kept in self._kept:
-            if kept.queue == get.queue and kept.request == get.request:
-                del self._kept[kept]
-                get.taken = kept.taken
-                break
-        else:
-            get.taken = await self._link.run(lambda session: self._get_on(session, get))
+        get.taken = self._unseen.take(get) or await self._link.run(
+            lambda session: self._get_on(session, get)
+        )
         return received(self._link, get.taken) if get.taken else None
 
     def undo(self, get: Get | None = None) -> None:
         """The application did not receive the result of a put, or of `get`."""
         if get and get.taken:
-            self._kept[get] = True
-            if self._link.closed:
-                self._return(get)
-            else:
-                self._link.host.later(_KEEP_SECONDS, lambda: self._return(get))
+            self._unseen.keep(get, get.taken)
+
+    async def rescue(self, get: Get, abandon: Callable[[], None]) -> Message | None:
+        """The message of an interrupted get, if only its caller can save it."""
+        get.taken = await self._unseen.rescue(get, abandon)
+        if get.doubt:
+            raise get.doubt
+        return received(self._link, get.taken) if get.taken else None
 
     async def channel_table(self) -> str:
         async def ask(session: Session) -> pb.GetChannelTableResponse:
@@ -91,11 +84,9 @@ class Autocommit:
         """Nothing of it lives at the node."""
 
     def give_back(self) -> None:
-        for get in list(self._kept):
-            self._return(get)
+        self._unseen.give_back()
 
     def close(self) -> Future[None]:
-        self._kept = dict.fromkeys(self._kept, True)
         self.give_back()
         return self._link.clean_up(self._link.settle())
 
@@ -118,59 +109,25 @@ class Autocommit:
         return taken
 
     async def _commit(self, unit: Unit, get: Get, taken: pb.GetResponse) -> None:
-        commit = self._link.host.spawn(unit.commit())
-        self._link.calls.add(commit)
+        async def commit() -> None:
+            try:
+                await unit.commit()
+            except InDoubtError as error:
+                error.message, get.doubt = received(self._link, taken), error
+                raise
+
+        task = self._link.host.spawn(commit())
+        self._link.calls.add(task)
         try:
-            await wait(commit)
-        except Interrupted:
-            self._link.clean_up(self._keep_if_committed(commit, get, taken))
-            raise
-        if isinstance(commit.error, InDoubtError):
-            commit.error.message = received(self._link, taken)
-        commit.result()
-
-    async def _keep_if_committed(self, commit: Task[None], get: Get, taken: pb.GetResponse) -> None:
-        try:
-            await wait(commit)
-        finally:
-            if not commit.done or isinstance(commit.error, InDoubtError):
-                _report(get, taken, "may have removed", commit.error or "no answer came")
-        if not commit.error:
-            get.taken = taken
-            self.undo(get)
-
-    def _return(self, get: Get) -> None:
-        if self._kept.get(get):
-            del self._kept[get]
-            self._link.clean_up(self._put_back(get))
-
-    async def _put_back(self, get: Get) -> None:
-        assert get.taken, "checked by undo"
-        message = pb.Message()
-        message.CopyFrom(get.taken.message)
-        message.descriptor.ClearField("failure")
-        try:
-            await self.put(Put(message).to_queue(_name(get.queue)), cleanup=True)
-        except (MQError, Interrupted) as error:
-            cause = error.error if isinstance(error, Interrupted) else error
-            if self._link.closed or isinstance(error, InDoubtError):
-                _report(get, get.taken, "removed", f"it could not be put back: {cause}")
-            else:
-                self._kept[get] = False
-                text = "an interrupted get removed a message from %s; the next get returns it: %s"
-                self._link.warn(text, _name(get.queue), cause)
-
-
-def _name(queue: Destination) -> str:
-    return queue if isinstance(queue, str) else queue.name
-
-
-def _report(get: Get, taken: pb.GetResponse, verb: str, cause: object) -> None:
-    # Logged on this thread, because the program may be about to exit.
-    message_id = taken.message.descriptor.message_id.hex()
-    _log.error(
-        "an interrupted get %s message %s from %s: %s", verb, message_id, _name(get.queue), cause
-    )
+            await wait(task)
+        except Interrupted as interruption:
+            cause = interruption.error
+            if not isinstance(cause, TimeLimitError) and cause.reason != Reason.HCONN_ERROR:
+                self._unseen.keep(get, taken, task)
+                raise
+            # The caller still waits, and gets the message with an `InDoubtError`.
+            task.cancel(cause)
+        task.result()
 
 
 class Exchange:
@@ -214,6 +171,12 @@ class Exchange:
 
     def undo(self) -> None:
         self._calls.undo(self._get)
+
+    async def rescue(self, abandon: Callable[[], None]) -> Message | None:
+        if self._get:
+            return await self._calls.rescue(self._get, abandon)
+        abandon()
+        return None
 
     def _timed_out(self, error: BaseException | None) -> bool:
         return isinstance(error, TimeLimitError) and not self._deadline.remaining()

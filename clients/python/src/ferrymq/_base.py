@@ -78,7 +78,10 @@ class BaseOperations:
 
     def _get(self, get: Get) -> Call[Message | None]:
         target = self._target
-        return Call(lambda: target.get(get), _scopes(get.queue), lambda _: target.undo(get))
+        call = Call(lambda: target.get(get), _scopes(get.queue), lambda _: target.undo(get))
+        if isinstance(target, Autocommit):
+            call.rescue = functools.partial(target.rescue, get)
+        return call
 
 
 class BaseConnection(BaseOperations):
@@ -126,7 +129,7 @@ def request_call(
     exchange = Exchange(replies._link.autocommit, replies._handle, timeout)
     work = functools.partial(exchange.run, destination, message, queue_manager, temporary)
     scopes = (replies._handle.calls, *_scopes(destination))
-    return Call(work, scopes, lambda _: exchange.undo(), timeout)
+    return Call(work, scopes, lambda _: exchange.undo(), timeout, exchange.rescue)
 
 
 class BaseTransaction(BaseOperations):

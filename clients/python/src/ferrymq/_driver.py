@@ -5,20 +5,27 @@ from __future__ import annotations
 import atexit
 import contextlib
 import sys
+import threading
 import weakref
 from collections.abc import Callable
 from typing import Any, TypeVar, overload
 
 from ._base import BaseDriver
-from ._job import Call, Job
+from ._job import Call, Job, rescuing
 from ._link import Link
 from ._tasks import T
 from ._thread_host import Latch, ThreadHost
-from .errors import MQError, Reason
+from .errors import InDoubtError, MQError, Reason
 
 _Wrapped = TypeVar("_Wrapped")
 
 _drivers: weakref.WeakSet[Driver] = weakref.WeakSet()
+
+
+class _Postponed(threading.local):
+    """The exception that interrupted a get which had to return its message."""
+
+    error: BaseException | None = None
 
 
 class Driver(BaseDriver):
@@ -26,6 +33,7 @@ class Driver(BaseDriver):
 
     def __init__(self, arguments: dict[str, Any]) -> None:
         self._host = ThreadHost()
+        self._postponed = _Postponed()
         super().__init__(Link(self._host, arguments))
         self._host.start()
         _drivers.add(self)
@@ -40,6 +48,8 @@ class Driver(BaseDriver):
         """Callers return the result at once: an interruption after this could not undo it."""
         if self._host.is_current or sys.is_finalizing():
             raise MQError(Reason.HCONN_ERROR, "a finalizer cannot wait for this connection")
+        if call.rescue:
+            self.raise_postponed()
         latch = Latch()
         job = Job(self.core, call, latch.open)
         try:
@@ -47,10 +57,23 @@ class Driver(BaseDriver):
             latch.wait()
             if job.succeeded:
                 return wrap(job.result()) if wrap else job.result()
-        except BaseException:
-            self._host.post(job.abandon)
+        except BaseException as interruption:
+            try:
+                if call.rescue and (result := self.run(rescuing(call, job))):
+                    self._postponed.error = interruption.with_traceback(None)
+                    return result
+            except InDoubtError:
+                self._postponed.error = interruption.with_traceback(None)
+                raise
+            finally:
+                self._host.post(job.abandon)
             raise
         return job.result()
+
+    def raise_postponed(self) -> None:
+        if error := self._postponed.error:
+            self._postponed.error = None
+            raise error
 
     def close(self, call: Call[None]) -> None:
         """Like `run`, but harmless in a forked child and in a finalizer."""

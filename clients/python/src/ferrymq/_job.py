@@ -58,6 +58,9 @@ class Call(Generic[T]):
     undo: Callable[[T | None], object] | None = None
     """Runs if the caller is interrupted, with the result if there is one already."""
     timeout: float | None = None
+    rescue: Callable[[Callable[[], None]], Work[T | None]] | None = None
+    """For a call whose result `undo` cannot always take back. It abandons the call with its
+    argument, and returns any result that the interrupted caller must receive after all."""
 
 
 class Job(Generic[T]):
@@ -93,8 +96,9 @@ class Job(Generic[T]):
         self._work = None
         if self._task:
             self._task.cancel()
-        if self._undo:
-            self._undo(self.result() if self.succeeded else None)
+        undo, self._undo = self._undo, None
+        if undo:
+            undo(self.result() if self.succeeded else None)
 
     @property
     def succeeded(self) -> bool:
@@ -124,6 +128,13 @@ class Job(Generic[T]):
         if self._timer:
             self._timer.cancel()
         self._finished()
+
+
+def rescuing(call: Call[T], job: Job[T]) -> Call[T | None]:
+    """The call that follows an interruption of `job`, in place of `abandon`."""
+    rescue, undo = call.rescue, call.undo
+    assert rescue, "checked by the caller"
+    return Call(lambda: rescue(job.abandon), None, lambda result: result and undo and undo(result))
 
 
 def closing(begin: Callable[[], Future[None]]) -> Call[None]:

@@ -84,10 +84,10 @@ class Link:
 
     @property
     def identity(self) -> pb.HandshakeResponse:
-        return self._current.transport.identity
+        return self.session.transport.identity
 
     @property
-    def _current(self) -> Session:
+    def session(self) -> Session:
         assert self._session, "set by open"
         return self._session
 
@@ -113,7 +113,7 @@ class Link:
         """
         backoff = None
         while True:
-            session = self._current
+            session = self.session
             if session.failure or (self.closed and not cleanup):
                 session = await self._reconnected()
             start = time.monotonic()
@@ -216,7 +216,7 @@ class Link:
         self._cleanups.cancel(_closed_error)
 
     def _mode(self) -> Reconnect:
-        mode = reconnect_mode(self.settings, self._current.transport.channel)
+        mode = reconnect_mode(self.settings, self.session.transport.channel)
         pinned = any(resource.pins_queue_manager for resource in self._resources)
         return "queue_manager" if mode == "yes" and pinned else mode
 
@@ -225,7 +225,7 @@ class Link:
             return self.settings.in_doubt_timeout
         # Waiting is free for a connection that has nowhere else to go.
         mode, named = self._mode(), required_name(self.settings.queue_manager)
-        stays = named or self._current.transport.is_replicated
+        stays = named or self.session.transport.is_replicated
         pinned = mode == "queue_manager" or (mode == "yes" and stays)
         return _PINNED_IN_DOUBT_SECONDS if pinned else _FAILOVER_IN_DOUBT_SECONDS
 
@@ -257,7 +257,7 @@ class Link:
         """Wait for a session, for up to `reconnect_timeout` from now."""
         deadline = Deadline(self.settings.reconnect_timeout)
         self.check_open()
-        while failure := self._current.failure:
+        while failure := self.session.failure:
             if refusal := self._refusal(failure):
                 raise refusal
             if not deadline.remaining():
@@ -276,10 +276,10 @@ class Link:
             self.check_open()
             if error := recovery.error:
                 raise copy.copy(error) if isinstance(error, MQError) else error
-        return self._current
+        return self.session
 
     def _unreachable(self, when: str) -> str:
-        lost = f"{self.identity.queue_manager} at {self._current.transport.address}"
+        lost = f"{self.identity.queue_manager} at {self.session.transport.address}"
         return f"lost {lost}, and cannot connect again {when}; nothing was sent"
 
     def _recover(self) -> Task[None]:
@@ -297,7 +297,7 @@ class Link:
         while self._recover_until.remaining():
             self._hurry = Future()
             try:
-                lost, same = self._current.transport, self._mode() == "queue_manager"
+                lost, same = self.session.transport, self._mode() == "queue_manager"
                 transport = await self._connector.connect(self._recover_until, lost, same=same)
             except ConnectError as error:
                 self._last_attempt = error

@@ -6,6 +6,7 @@ from ._handles import QueueHandle
 from ._link import Link
 from ._retry import Deadline
 from ._session import Session
+from .errors import InDoubtError
 from .message import Message, MessageLike, as_message, milliseconds, padded_id, reply_for, to_wire
 from .v1 import messaging_pb2 as pb
 
@@ -70,6 +71,7 @@ class Get:
         self.request.correlation_id = padded_id("correlation_id", correlation_id)
         self.request.selector = selector
         self.taken: pb.GetResponse | None = None
+        self.doubt: InDoubtError | None = None
 
     async def call(self, session: Session) -> pb.GetCall:
         handle = 0 if isinstance(self.queue, str) else await self.queue.number(session)

@@ -198,3 +198,4 @@ class Connection(Operations, BaseConnection, Closing):
         Open transactions are released. If the caller is handling an exception, they are backed out.
         """
         self._link.close(self._close())
+        self._link.raise_postponed()

@@ -55,6 +55,7 @@ class Consumer(BaseConsumer, Closing):
         The time starts again at a reconnect. If `max_open` deliveries stay open for all of it,
         this raises `MQError` 9004.
         """
+        self._link.raise_postponed()
         return self._link.run(self._receive(timeout), self._delivery)
 
     def close(self) -> None:
@@ -68,6 +69,7 @@ class Consumer(BaseConsumer, Closing):
         return _Loop(self)
 
     def __next__(self) -> Delivery:
+        self._link.raise_postponed()
         return self._link.run(self._receive(self._idle_timeout, iterating=True), self._or_stop)
 
     def _delivery(self, received: Received | None) -> Delivery | None:
@@ -94,6 +96,7 @@ class _Loop(BaseLoop):
 
     def __next__(self) -> Delivery:
         try:
+            self._consumer._link.raise_postponed()
             return self._consumer._link.run(self._next(), self._consumer._or_stop)
         except BaseException:
             self._end()

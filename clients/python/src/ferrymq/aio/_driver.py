@@ -6,12 +6,14 @@ import asyncio
 import contextlib
 import inspect
 import logging
+import os
+import sys
 from collections import deque
 from collections.abc import Awaitable, Callable
 from typing import Any
 
 from .._base import BaseDriver
-from .._job import Call, Job
+from .._job import Call, Job, rescuing
 from .._link import Link
 from .._outcome import Inquiry
 from .._tasks import Callback, Host, T, Timer
@@ -87,15 +89,65 @@ async def _run(link: Link, host: LoopHost, call: Call[T]) -> T:
         raise MQError(Reason.HCONN_ERROR, text)
     # What finalizers have posted comes first: a dropped consumer may hold the queue.
     host.run_posted()
+    caller = _Caller() if call.rescue else None
     try:
         job.start()
         await finished
     except GeneratorExit:
         host.post(job.abandon)
         raise
+    except asyncio.CancelledError as cancellation:
+        if not caller or not caller.is_application:
+            job.abandon()
+        elif result := await _rescue(link, host, rescuing(call, job), caller, cancellation):
+            return result
+        raise
     except BaseException:
         job.abandon()
         raise
+    return job.result()
+
+
+class _Caller:
+    """The task that awaits a call."""
+
+    def __init__(self) -> None:
+        task = asyncio.current_task()
+        assert task, "only a task can await"
+        self._task = task
+        self._cancelling = task.cancelling() if sys.version_info >= (3, 11) else 0
+
+    @property
+    def is_application(self) -> bool:
+        """False for a task that is nothing but the call: nobody may look at its result."""
+        code = getattr(self._task.get_coro(), "cr_code", None)
+        return not code or os.path.dirname(code.co_filename) != os.path.dirname(__file__)
+
+    def cancel_again(self, *message: object) -> None:
+        if sys.version_info >= (3, 11):
+            # An `asyncio.timeout` that has ended meanwhile has withdrawn its request.
+            if self._task.done() or self._task.cancelling() <= self._cancelling:
+                return
+            self._task.uncancel()
+        self._task.cancel(*message[:1])
+
+
+async def _rescue(
+    link: Link, host: LoopHost, call: Call[T], caller: _Caller, cancellation: BaseException
+) -> T:
+    """Run a short call despite cancellations. If it has a result, the next await is cancelled."""
+    finished = asyncio.Event()
+    job = Job(link, call, finished.set)
+    try:
+        job.start()
+        while not finished.is_set():
+            with contextlib.suppress(asyncio.CancelledError):
+                await finished.wait()
+    except BaseException:
+        host.post(job.abandon)
+        raise
+    if not job.succeeded or job.result():
+        host.loop.call_soon(caller.cancel_again, *cancellation.args)
     return job.result()
 
 
