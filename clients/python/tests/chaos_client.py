@@ -1,9 +1,11 @@
-"""The Python application of the chaos suite (tests/src/chaos/python.rs).
+"""The Python applications of the chaos suite (tests/src/chaos/python.rs).
 
-Usage: chaos_client.py FLOW PUT_QUEUE GET_QUEUE SEED. Prints one JSON event per line.
-A line on stdin stops the producer, and the end of stdin stops the consumers.
+Usage: chaos_client.py threads|asyncio FLOW PUT_QUEUE GET_QUEUE SEED. Prints one JSON event per
+line. A line on stdin stops the producer, and the end of stdin stops the consumers.
 """
 
+import asyncio
+import inspect
 import itertools
 import json
 import os
@@ -12,12 +14,59 @@ import sys
 import threading
 import time
 import traceback
-from concurrent.futures import ThreadPoolExecutor
 
 import ferrymq
+import ferrymq.aio
 
 RESOLVE_SECONDS = 120
+WAIT_SECONDS = 0.5
 OUTPUT = threading.Lock()
+
+
+class Threads:
+    """Each worker has a thread, and blocks its own event loop in every call."""
+
+    connect = staticmethod(ferrymq.connect)
+
+    async def run(self, workers):
+        await asyncio.gather(*(asyncio.to_thread(asyncio.run, worker) for worker in workers))
+
+    async def resolve(self, doubt):
+        return await asyncio.to_thread(doubt.resolve, RESOLVE_SECONDS)
+
+    async def receive(self, consumer, dice):
+        return consumer.receive(WAIT_SECONDS)
+
+
+class Asyncio:
+    """All workers share one event loop, and most receives are cancelled."""
+
+    connect = staticmethod(ferrymq.aio.connect)
+    cancelled = 0
+
+    async def run(self, workers):
+        await asyncio.gather(*workers)
+        print(f"asyncio client: {self.cancelled} receives were cancelled", file=sys.stderr)
+        assert self.cancelled
+
+    async def resolve(self, doubt):
+        return await ferrymq.aio.resolve(doubt, RESOLVE_SECONDS)
+
+    async def receive(self, consumer, dice):
+        receive = asyncio.create_task(consumer.receive(WAIT_SECONDS))
+        # From 1 ms, within a round trip, to longer than the wait.
+        await asyncio.wait([receive], timeout=10 ** dice.uniform(-3, 0.5))
+        receive.cancel()
+        try:
+            return await receive
+        except asyncio.CancelledError:
+            self.cancelled += 1
+            return None
+
+
+async def done(result):
+    """The result of a call of either interface."""
+    return await result if inspect.isawaitable(result) else result
 
 
 def report(event, **fields):
@@ -25,10 +74,10 @@ def report(event, **fields):
         print(json.dumps({"event": event, **fields}), flush=True)
 
 
-def attempt(work, *arguments):
+async def attempt(work):
     """Return whether the work took effect, or the InDoubtError."""
     try:
-        return work(*arguments)
+        return await work
     except ferrymq.InDoubtError as doubt:
         return doubt
     except ferrymq.MQError as error:
@@ -37,76 +86,82 @@ def attempt(work, *arguments):
         return False
 
 
-def record(event, bodies, done):
-    if isinstance(done, ferrymq.InDoubtError):
+async def record(interface, event, bodies, outcome):
+    if isinstance(outcome, ferrymq.InDoubtError):
         try:
-            done = done.resolve(RESOLVE_SECONDS)
+            outcome = await interface.resolve(outcome)
         except ferrymq.InDoubtError:
-            done = None
+            outcome = None
     for body in bodies:
-        report(event, data=body, done=done)
+        report(event, data=body, done=outcome)
 
 
-def finish(transaction, commit):
-    if commit:
-        transaction.commit()
-    else:
-        transaction.back_out("chaos")
+async def finish(transaction, commit):
+    await done(transaction.commit() if commit else transaction.back_out("chaos"))
     return commit
 
 
-def put(connection, queue, bodies, commit):
+async def put(connection, queue, bodies, commit):
     if len(bodies) == 1:
-        connection.put(queue, bodies[0])
+        await done(connection.put(queue, bodies[0]))
         return True
-    with connection.transaction() as transaction:
-        for body in bodies:
-            transaction.put(queue, body)
-        return finish(transaction, commit)
+    transaction = await done(connection.transaction())
+    for body in bodies:
+        await done(transaction.put(queue, body))
+    return await finish(transaction, commit)
 
 
-def produce(flow, queue_name, dice, stop):
-    numbers = itertools.count(1)
-    with ferrymq.connect("*ANY") as connection, ThreadPoolExecutor() as resolvers:
-        queue = connection.open(queue_name, put=True)
-        while not stop.wait(dice.uniform(0, 0.15)):
-            bodies = [f"{flow} {next(numbers)} 0\n" for _ in range(dice.choice([1, 1, 2, 3]))]
-            start = time.monotonic()
-            done = attempt(put, connection, queue, bodies, dice.random() > 0.15)
-            # The producer carries on at another node while a put is in doubt.
-            resolvers.submit(record, "put", bodies, done)
-            # On a slow machine the consumers would otherwise fall ever further behind.
-            stop.wait(min(4 * (time.monotonic() - start), 2))
+async def produce(interface, flow, queue_name, dice, stop):
+    numbers, records = itertools.count(1), []
+    connection = await done(interface.connect("*ANY"))
+    queue = await done(connection.open(queue_name, put=True))
+    while not stop.is_set():
+        bodies = [f"{flow} {next(numbers)} 0\n" for _ in range(dice.choice([1, 1, 2, 3]))]
+        start = time.monotonic()
+        outcome = await attempt(put(connection, queue, bodies, dice.random() > 0.15))
+        # The producer carries on at another node while a put is in doubt.
+        records.append(asyncio.create_task(record(interface, "put", bodies, outcome)))
+        # On a slow machine the consumers would otherwise fall ever further behind.
+        await asyncio.sleep(min(4 * (time.monotonic() - start), 2) + dice.uniform(0, 0.15))
+    await asyncio.gather(*records)
+    await done(connection.close())
     report("producer stopped")
 
 
-def consume(connection, queue, dice, stop):
-    with connection, connection.consume(queue, prefetch=dice.choice([1, 10])) as consumer:
-        while not stop.is_set():
-            if delivery := attempt(consumer.receive, 0.5):
-                done = attempt(finish, delivery, dice.random() > 0.15)
-                record("got", [delivery.message.text], done)
+async def consume(interface, connection, queue, prefetch, dice, stop):
+    consumer = await done(connection.consume(queue, prefetch=prefetch))
+    while not stop.is_set():
+        if delivery := await attempt(interface.receive(consumer, dice)):
+            outcome = await attempt(finish(delivery, dice.random() > 0.15))
+            await record(interface, "got", [delivery.message.text], outcome)
+    await done(connection.close())
 
 
-def abort(failure):
-    traceback.print_exception(failure.exc_value)
-    os._exit(1)
-
-
-def main(flow, put_queue, get_queue, seed):
-    threading.excepthook = abort
-    stop_producer, stop_consumers = threading.Event(), threading.Event()
-    connections = [ferrymq.connect(name) for name in ("QM1", "QM2", "QM3")]
-    for connection in connections:
-        dice = random.Random(seed + connection.queue_manager)
-        threading.Thread(target=consume, args=[connection, get_queue, dice, stop_consumers]).start()
-    arguments = [flow, put_queue, random.Random(seed), stop_producer]
-    threading.Thread(target=produce, args=arguments).start()
+def watch_stdin(stop_producer, stop_consumers):
     sys.stdin.readline()
     stop_producer.set()
     sys.stdin.read()
     stop_consumers.set()
 
 
+async def main(name, flow, put_queue, get_queue, seed):
+    interface = {"threads": Threads, "asyncio": Asyncio}[name]()
+    stops = stop_producer, stop_consumers = threading.Event(), threading.Event()
+    threading.Thread(target=watch_stdin, args=stops).start()
+    try:
+        workers = [produce(interface, flow, put_queue, random.Random(seed + name), stop_producer)]
+        for queue_manager, prefetch in [("QM1", 1), ("QM2", 10), ("QM3", 10)]:
+            connection = await done(interface.connect(queue_manager))
+            dice = random.Random(seed + name + queue_manager)
+            workers.append(
+                consume(interface, connection, get_queue, prefetch, dice, stop_consumers)
+            )
+        await interface.run(workers)
+    except Exception:
+        # The other workers may be blocked.
+        traceback.print_exc()
+        os._exit(1)
+
+
 if __name__ == "__main__":
-    main(*sys.argv[1:])
+    asyncio.run(main(*sys.argv[1:]))

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use tokio::task::JoinHandle;
 
 use super::history::Flow;
-use super::python::PythonClient;
+use super::python::{Interface, PythonClient};
 use super::workload::World;
 use super::{HOSTS, join, routed};
 use crate::cluster::Nodes;
@@ -16,7 +16,7 @@ pub(super) struct Applications {
     flows: Vec<Flow>,
     producers: Vec<JoinHandle<()>>,
     consumers: Vec<JoinHandle<()>>,
-    python: Option<PythonClient>,
+    python: Vec<PythonClient>,
 }
 
 impl Applications {
@@ -26,7 +26,7 @@ impl Applications {
             flows: Vec::new(),
             producers: Vec::new(),
             consumers: Vec::new(),
-            python: None,
+            python: Vec::new(),
         }
     }
 
@@ -45,13 +45,14 @@ impl Applications {
 
     /// Starts the Rust and Python applications that use the CCDT.
     pub(super) async fn start_routed(&mut self, nodes: &Nodes, ccdt: &Path, seed: u64) {
-        self.python = PythonClient::start(&self.world, nodes, ccdt, seed);
-        let queue = if self.python.is_some() {
-            self.flows.push(Flow::PYTHON);
-            routed::FROM_PYTHON
-        } else {
-            routed::FROM_RUST
-        };
+        let mut queue = routed::FROM_RUST;
+        for interface in Interface::ALL {
+            let started = PythonClient::start(&self.world, nodes, ccdt, seed, interface, queue);
+            let Some(client) = started else { break };
+            self.python.push(client);
+            self.flows.push(interface.flow);
+            queue = interface.put_queue;
+        }
         for number in 1..=HOSTS {
             let connection = routed::connect(nodes, ccdt, &format!("QM{number}")).await;
             self.add_consumer(routed::consume(Arc::clone(&self.world), connection, queue));
@@ -72,7 +73,7 @@ impl Applications {
         for producer in self.producers.drain(..) {
             join(producer, "a producer").await;
         }
-        if let Some(python) = &mut self.python {
+        for python in &mut self.python {
             python.stop_producer().await;
         }
     }
@@ -82,7 +83,7 @@ impl Applications {
         for consumer in self.consumers {
             join(consumer, "a consumer").await;
         }
-        if let Some(python) = self.python {
+        for python in self.python {
             python.stop().await;
         }
     }

@@ -22,6 +22,7 @@ impl Flow {
     pub(super) const BACKLOG: Self = Self::local(3);
     pub(super) const INNOCENT: Self = Self::local(4);
     pub(super) const POISON: Self = Self::local(5);
+    pub(super) const ASYNCIO: Self = Self::local(6);
 
     /// A flow that is consumed wherever it was put, in no fixed order. `from` is 0, and `to` only tells these flows apart.
     const fn local(id: usize) -> Self {

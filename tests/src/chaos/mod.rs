@@ -409,7 +409,7 @@ impl Chaos {
                 .await;
         }
         for number in 1..=HOSTS {
-            for queue in ["IN", routed::FROM_RUST, routed::FROM_PYTHON] {
+            for queue in ["IN"].into_iter().chain(routed::QUEUES) {
                 self.wait_empty(nodes, number, queue, start).await;
             }
         }

@@ -1,4 +1,4 @@
-//! Runs the Python counterpart of the `routed` applications, and records its events.
+//! Runs the Python counterparts of the `routed` applications, and records their events.
 
 use std::path::Path;
 use std::process::Stdio;
@@ -11,12 +11,38 @@ use tokio::sync::Notify;
 use tokio::task::JoinHandle;
 
 use super::history::{Flow, Name, Outcome};
-use super::routed::{FROM_PYTHON, FROM_RUST};
+use super::routed::{FROM_ASYNCIO, FROM_PYTHON};
 use super::workload::World;
 use crate::cluster::{Nodes, PATIENCE};
 use crate::skip::skipped_as;
 
-const PROGRAM: &str = include_str!("../../../clients/python/tests/chaos_client.py");
+const PROGRAM: &str = concat!(
+    env!("CARGO_MANIFEST_DIR"),
+    "/../clients/python/tests/chaos_client.py"
+);
+
+/// An interface of the Python client, and the messages that its producer puts.
+#[derive(Clone, Copy)]
+pub(super) struct Interface {
+    name: &'static str,
+    pub(super) flow: Flow,
+    pub(super) put_queue: &'static str,
+}
+
+impl Interface {
+    pub(super) const ALL: [Self; 2] = [
+        Self {
+            name: "threads",
+            flow: Flow::PYTHON,
+            put_queue: FROM_PYTHON,
+        },
+        Self {
+            name: "asyncio",
+            flow: Flow::ASYNCIO,
+            put_queue: FROM_ASYNCIO,
+        },
+    ];
+}
 
 pub(super) struct PythonClient {
     stdin: ChildStdin,
@@ -26,7 +52,14 @@ pub(super) struct PythonClient {
 
 impl PythonClient {
     /// `None` if the run has to do without it.
-    pub(super) fn start(world: &Arc<World>, nodes: &Nodes, ccdt: &Path, seed: u64) -> Option<Self> {
+    pub(super) fn start(
+        world: &Arc<World>,
+        nodes: &Nodes,
+        ccdt: &Path,
+        seed: u64,
+        interface: Interface,
+        get_queue: &str,
+    ) -> Option<Self> {
         let Some(python) = std::env::var_os("FERRYMQ_PYTHON") else {
             skipped_as(
                 "chaos: Python client",
@@ -38,11 +71,11 @@ impl PythonClient {
         let (certificate, key) = tls.certificate_and_key.expect("a client certificate");
         let mut child = Command::new(python)
             .args([
-                "-c",
                 PROGRAM,
-                &Flow::PYTHON.to_string(),
-                FROM_PYTHON,
-                FROM_RUST,
+                interface.name,
+                &interface.flow.to_string(),
+                interface.put_queue,
+                get_queue,
                 &seed.to_string(),
             ])
             .env_remove("FERRYMQ_URL")
@@ -61,6 +94,7 @@ impl PythonClient {
             stdin: child.stdin.take().expect("a pipe"),
             reader: tokio::spawn(record(
                 Arc::clone(world),
+                interface.name,
                 child,
                 Arc::clone(&producer_stopped),
             )),
@@ -82,7 +116,7 @@ impl PythonClient {
     }
 }
 
-async fn record(world: Arc<World>, mut child: Child, producer_stopped: Arc<Notify>) {
+async fn record(world: Arc<World>, name: &str, mut child: Child, producer_stopped: Arc<Notify>) {
     let mut lines = BufReader::new(child.stdout.take().expect("a pipe")).lines();
     while let Some(line) = lines.next_line().await.expect("read an event") {
         let event: Value = serde_json::from_str(&line).expect("a JSON event");
@@ -96,11 +130,11 @@ async fn record(world: Arc<World>, mut child: Child, producer_stopped: Arc<Notif
             Some("put") => world.was_put([Name::of(data).expect("a valid body")], outcome),
             Some("got") => world.was_got(data, outcome),
             Some("producer stopped") => producer_stopped.notify_one(),
-            _ => world.complain(format!("Python client: {line}")),
+            _ => world.complain(format!("Python client ({name}): {line}")),
         }
     }
     let status = child.wait().await.expect("wait for Python");
     if !status.success() {
-        world.complain(format!("the Python client ended with {status}"));
+        world.complain(format!("the Python client ({name}) ended with {status}"));
     }
 }

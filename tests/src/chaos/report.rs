@@ -111,6 +111,7 @@ fn label_of(flow: Flow) -> &'static str {
     match flow {
         Flow::RUST => "CCDT, Rust producer",
         Flow::PYTHON => "CCDT, Python producer",
+        Flow::ASYNCIO => "CCDT, asyncio producer",
         Flow::BACKLOG => "backlog",
         Flow::INNOCENT => "prefetched with poison",
         Flow::POISON => "poison",

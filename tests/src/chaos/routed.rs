@@ -1,7 +1,8 @@
 //! Applications that find their queue manager in a CCDT and leave reconnecting to the client library.
 //!
-//! Producers connect to the group `ANY`, and each queue manager has a consumer that names it. Each language consumes what the
-//! other puts. Every put and commit is tried once, so a duplicate or a false outcome is the fault of the library or the node.
+//! Producers connect to the group `ANY`, and each queue manager has a consumer that names it. The clients form a ring, in which each
+//! consumes the messages of the one before it. Every put and commit is tried once, so a duplicate or a false outcome is the fault of
+//! the library or the node.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -23,6 +24,8 @@ use crate::traffic::{get_from, put_to};
 
 pub(super) const FROM_RUST: &str = "FROM.RUST";
 pub(super) const FROM_PYTHON: &str = "FROM.PYTHON";
+pub(super) const FROM_ASYNCIO: &str = "FROM.ASYNCIO";
+pub(super) const QUEUES: [&str; 3] = [FROM_RUST, FROM_PYTHON, FROM_ASYNCIO];
 
 const RESOLVE_TIMEOUT: Duration = Duration::from_secs(120);
 const PAUSE_MAX: Duration = Duration::from_millis(150);
@@ -32,7 +35,7 @@ const PREFETCH: u32 = 10;
 /// Defines the queues and writes the CCDT.
 pub(super) async fn prepare(nodes: &Nodes) -> PathBuf {
     for number in 1..=HOSTS {
-        for queue in [FROM_RUST, FROM_PYTHON] {
+        for queue in QUEUES {
             nodes
                 .define(
                     number,

@@ -8,7 +8,7 @@ use super::cluster::{BACKLOG, Cluster, FILLER, PROBE, ensure};
 use super::failover::LARGE;
 use super::pipeline::token_put;
 use crate::chaos::history::Outcome;
-use crate::chaos::routed::{FROM_PYTHON, FROM_RUST};
+use crate::chaos::routed::{FROM_ASYNCIO, FROM_PYTHON, FROM_RUST};
 use crate::chaos::workload::Trouble;
 use crate::chaos::{HOSTS, Verdict, eventually};
 use crate::traffic::put_to;
@@ -43,6 +43,7 @@ fn commands(cluster: &Cluster, qmgr: usize) -> Vec<String> {
         LARGE,
         FROM_RUST,
         FROM_PYTHON,
+        FROM_ASYNCIO,
     ];
     let mut commands =
         Vec::from(queues.map(|queue| {
