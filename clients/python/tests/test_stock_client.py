@@ -167,3 +167,17 @@ def test_the_bindings_socket_works_with_the_documented_option(stub_class, bindin
         f"unix:{bindings_node.bindings}", [("grpc.default_authority", "localhost")]
     ) as channel:
         assert stub_class(channel).Handshake(pb.HandshakeRequest()).user == os_user
+
+
+def test_gzip_requests_are_accepted_within_the_limits_of_their_plain_size(stub, queue):
+    options = {"metadata": METADATA, "compression": grpc.Compression.Gzip}
+    data = b"order " * 100_000
+    request = pb.PutRequest(queue=queue, message={"data": data})
+    stub.Put(request, **options)
+    frames = [pb.SessionRequest(calls=[{"call_id": n, "put": {"put": request}}]) for n in (1, 2)]
+    answers = [a for frame in stub.Session(iter(frames), **options) for a in frame.answers]
+    assert [answer.WhichOneof("answer") for answer in answers] == ["put", "put"]
+    for _ in range(3):
+        assert stub.Get(pb.GetRequest(queue=queue), **options).message.data == data
+    with pytest.raises(grpc.RpcError, match=r"2031.*storage\.max_message"):
+        stub.Put(pb.PutRequest(queue=queue, message={"data": bytes(120 << 20)}), **options)

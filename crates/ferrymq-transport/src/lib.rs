@@ -11,6 +11,7 @@ mod limits;
 mod listener;
 mod peer;
 mod registry;
+mod request_gzip;
 mod request_memory;
 mod slots;
 mod socket;

@@ -482,7 +482,7 @@ async fn establish(
     let io = PeerIo::new(
         stream,
         info,
-        shared.limits.preface_deadline,
+        &shared.limits,
         idle_timeout,
         slot,
         registration,

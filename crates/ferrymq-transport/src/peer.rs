@@ -5,8 +5,8 @@ use std::future::Future;
 use std::io;
 use std::net::SocketAddr;
 use std::pin::Pin;
-use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
+use std::sync::{Arc, OnceLock};
 use std::task::{Context, Poll};
 use std::time::Duration;
 
@@ -18,7 +18,7 @@ use tokio_util::sync::{CancellationToken, WaitForCancellationFutureOwned};
 use tonic::transport::server::Connected;
 
 use crate::condition::{Condition, Conditions};
-use crate::limits::PREFACE_BYTES;
+use crate::limits::{PREFACE_BYTES, ServerLimits};
 use crate::registry::Registration;
 use crate::slots::Slot;
 
@@ -58,6 +58,7 @@ pub struct PeerInfo {
     /// The peer's process, on a Unix socket. Its `address` is then `127.0.0.1:0`.
     pub os_credentials: Option<OsCredentials>,
     pub(crate) incomplete_bytes: Arc<AtomicUsize>,
+    application: Arc<OnceLock<String>>,
     conditions: Arc<Conditions>,
     cut: CancellationToken,
 }
@@ -82,9 +83,15 @@ impl PeerInfo {
             certificate_label: None,
             os_credentials: None,
             incomplete_bytes: Arc::default(),
+            application: Arc::default(),
             conditions: Arc::default(),
             cut,
         }
+    }
+
+    /// Names the application at the other end, for the log. The first name stays.
+    pub fn name_application(&self, name: &str) {
+        self.application.get_or_init(|| name.to_owned());
     }
 
     /// Ends this connection at once, with everything that runs on it.
@@ -179,6 +186,9 @@ pub struct PeerIo {
     preface: Option<(usize, Pin<Box<Sleep>>)>,
     /// The idle timeout, and its timer, which every write restarts.
     idle: Option<(Duration, Pin<Box<Sleep>>)>,
+    /// When bytes last arrived; `None` if none have, or if the peer has closed the connection.
+    last_read: Option<Instant>,
+    keepalive_timeout: Duration,
     _slot: Slot,
     _registration: Registration,
 }
@@ -193,7 +203,7 @@ impl PeerIo {
     pub(crate) fn new(
         stream: Box<dyn Stream>,
         info: PeerInfo,
-        preface_deadline: Duration,
+        limits: &ServerLimits,
         idle_timeout: Option<Duration>,
         slot: Slot,
         registration: Registration,
@@ -202,8 +212,10 @@ impl PeerIo {
             stream,
             disconnect: Disconnect::of(&info),
             info,
-            preface: Some((PREFACE_BYTES, Box::pin(sleep(preface_deadline)))),
+            preface: Some((PREFACE_BYTES, Box::pin(sleep(limits.preface_deadline)))),
             idle: idle_timeout.map(|timeout| (timeout, Box::pin(sleep(timeout)))),
+            last_read: None,
+            keepalive_timeout: limits.keepalive_timeout,
             _slot: slot,
             _registration: registration,
         }
@@ -222,10 +234,33 @@ impl PeerIo {
     }
 
     fn note_write(&mut self, written: Poll<io::Result<usize>>) -> Poll<io::Result<usize>> {
+        if let Poll::Ready(Err(_)) = written {
+            self.last_read = None;
+        }
         if let (Poll::Ready(Ok(_)), Some((timeout, timer))) = (&written, &mut self.idle) {
             timer.as_mut().reset(Instant::now() + *timeout);
         }
         written
+    }
+}
+
+impl Drop for PeerIo {
+    /// hyper reports no missed ping. It is the one reason for which it ends a silent HTTP/2 connection that neither side has closed.
+    fn drop(&mut self) {
+        let is_pinged = self.preface.is_none() && self.idle.is_none();
+        if let Some(silence) = self.last_read.map(|at| at.elapsed())
+            && silence >= self.keepalive_timeout
+            && is_pinged
+            && !self.info.is_disconnected()
+        {
+            tracing::warn!(
+                id = "FMQ9422W",
+                address = %self.info.address,
+                application = self.info.application.get(),
+                silent_seconds = silence.as_secs(),
+                "connection closed because the peer did not answer a ping; its open units of work are backed out"
+            );
+        }
     }
 }
 
@@ -247,6 +282,9 @@ impl AsyncRead for PeerIo {
         this.check_open(cx)?;
         let before = buf.filled().len();
         let polled = Pin::new(&mut this.stream).poll_read(cx, buf);
+        if polled.is_ready() {
+            this.last_read = (buf.filled().len() > before).then(Instant::now);
+        }
         if let Some((missing, deadline)) = &mut this.preface {
             *missing = missing.saturating_sub(buf.filled().len().saturating_sub(before));
             if *missing == 0 {

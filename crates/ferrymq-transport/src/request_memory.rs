@@ -17,9 +17,10 @@ use tonic::Status;
 use tonic::body::Body;
 
 use crate::peer::PeerInfo;
+use crate::request_gzip;
 
 /// A gRPC message begins with a compression flag and a 32-bit length.
-const PREFIX_BYTES: usize = 5;
+pub(crate) const PREFIX_BYTES: usize = 5;
 
 /// A connection's incomplete messages need no approval up to this size, which is enough to get and commit.
 const UNGATED_BYTES: usize = 64 * 1024;
@@ -28,6 +29,8 @@ const UNGATED_BYTES: usize = 64 * 1024;
 pub type MemoryGate = Arc<dyn Fn(usize) -> Result<(), Status> + Send + Sync>;
 
 /// Fails a request with `refusal` once the incomplete messages of its connection exceed `bytes_max`. Other requests continue.
+///
+/// A gzip request is decompressed, and the limit applies to both of its forms.
 pub fn limit_request_memory<B>(
     request: http::Request<B>,
     bytes_max: usize,
@@ -52,20 +55,25 @@ where
     B::Error: Into<tower::BoxError>,
 {
     let peer = request.extensions().get::<PeerInfo>();
-    let connection_bytes = peer
+    let connection_bytes: Arc<AtomicUsize> = peer
         .map(|peer| Arc::clone(&peer.incomplete_bytes))
         .unwrap_or_default();
-    request.map(|body| {
+    let limit = |inner| {
         Body::new(LimitedBody {
-            inner: Body::new(body),
+            inner,
             unread: Bytes::new(),
             framing: Framing::default(),
-            connection_bytes,
+            connection_bytes: Arc::clone(&connection_bytes),
             bytes_max,
             refusal,
-            gate,
+            gate: gate.clone(),
         })
-    })
+    };
+    let request = request.map(Body::new).map(limit);
+    if request_gzip::is_gzip(&request) {
+        return request_gzip::decompress(request).map(limit);
+    }
+    request
 }
 
 /// Follows the message boundaries of a gRPC stream.

@@ -103,6 +103,7 @@ pub(crate) fn authorize_client<T>(
         return admit_signed_in(security, handle, call, application);
     }
     let peer = request.extensions().get::<PeerInfo>().ok_or_else(refused)?;
+    peer.name_application(&application);
     let own = match peer.os_credentials {
         Some(_) => Principal::of_os_user(request.extensions().get::<User>().ok_or_else(refused)?),
         None => Principal::of_peer(peer, &security.certificate_roles),
