@@ -2,7 +2,7 @@
 
 use ferrymq_objects::{
     Authority, AuthorityObject, DeadLetterMode, ExpiryAction, KeptObject, QUEUE_MANAGER_PROFILE,
-    Queue, QueueManager, RedeliveryPolicy,
+    Queue, QueueManager, RedeliveryPolicy, TopicTree,
 };
 use ferrymq_types::{QueueManagerName, QueueName};
 
@@ -63,7 +63,30 @@ pub fn needs_of_receiver(
         let all = core::iter::once(&destination).chain(further);
         needs.extend(all.map(|name| need(true, queue(name), &[Authority::Put])));
     }
+    if let Some(topics) = topics_of_alias(objects, destination) {
+        needs.extend(by_context.then(|| need(true, topics.clone(), &[Authority::Publish])));
+        needs.push(need(false, topics, &[Authority::Publish]));
+    }
     needs
+}
+
+/// The topic objects whose records decide a put to a local topic alias.
+fn topics_of_alias(
+    objects: &QueueManager,
+    (queue, queue_manager): Addressed<'_>,
+) -> Option<Vec<ObjectName>> {
+    let is_local = queue_manager.is_none_or(|name| *name == objects.attributes.name);
+    let alias = objects.topic_alias(queue).filter(|_| is_local)?;
+    let topic = objects
+        .resolve_topic(alias.target.as_ref()?.as_str(), "")
+        .ok()?;
+    let tree = TopicTree::new(objects);
+    let names = tree.objects_above(topic.as_str());
+    Some(
+        names
+            .map(|name| (AuthorityObject::Topic, name.to_owned()))
+            .collect(),
+    )
 }
 
 /// Whether the queue manager may create or use a queue of this name by itself, so that no application may create it.

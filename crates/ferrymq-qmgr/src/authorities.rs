@@ -448,7 +448,7 @@ impl Asker {
         }
         self.check(handle, &names, &wanted)?;
         // A poison queue holds the messages of its origin, whose profile does not cover its name.
-        if let Some((origin, _)) = name.queue.as_str().split_once(';')
+        if let Some(origin) = name.queue.poison_origin()
             && wanted.contains(&Authority::Browse)
             && !self.access.reads_dead_letters()
         {

@@ -190,6 +190,12 @@ impl QueueName {
     pub fn is_poison_queue(&self) -> bool {
         self.0.ends_with(POISON)
     }
+
+    /// The name of the queue whose poison queue this is.
+    #[must_use]
+    pub fn poison_origin(&self) -> Option<&str> {
+        self.0.strip_suffix(POISON)
+    }
 }
 
 #[cfg(test)]

@@ -355,6 +355,23 @@ impl Site {
                     ..subscription("")
                 };
                 assert_eq!(code(session.subscribe(to_payroll).await), 2035);
+                let commands = "DEFINE TOPIC(WAGES) TOPICSTR('wages');DEFINE QALIAS(WAGES.ALIAS) TARGTYPE(TOPIC) TARGET(WAGES);\
+                    DEFINE SUB('wages') TOPICOBJ(WAGES) DEST(PAYROLL)";
+                run(&self.nodes, 2, commands).await;
+                // The channel's user may put to the alias, but not publish.
+                self.send(put_to("WAGES.ALIAS", "x")).await;
+                self.refused(ONCALL, "dlq retry DLQ --all --yes");
+                let grant =
+                    "SET AUTHREC PROFILE(WAGES) OBJTYPE(TOPIC) PRINCIPAL('mca') AUTHADD(PUB)";
+                run(&self.nodes, 2, grant).await;
+                let allowed = wire::PutRequest {
+                    object_queue_manager: "QM2".into(),
+                    ..put_to("WAGES.ALIAS", "x")
+                };
+                assert_eq!(code(self.client(1, "app").await.put(allowed).await), 0);
+                self.wait_depth("PAYROLL", "2").await;
+                self.admin("mqsc -e DELETE~SUB('wages')");
+                return 2;
             }
             Route::Subscription => {
                 let resume = async |name, subscription_name| {
