@@ -201,8 +201,38 @@ pub enum Event {
 pub struct Failure {
     /// The reason code.
     pub reason: ReasonCode,
-    /// The object concerned, if any.
+    /// The object concerned, if any. An explanation can follow it: see [`Failure::into_parts`].
     pub object: Option<String>,
+}
+
+impl Failure {
+    /// Separates the object from the explanation.
+    const SEPARATOR: char = '\0';
+
+    /// Adds a sentence for the caller, in place of the reason code's general one. It must not contain U+0000.
+    #[must_use]
+    pub fn explained(mut self, text: &str) -> Self {
+        let object = self.object.get_or_insert_default();
+        object.push(Self::SEPARATOR);
+        object.push_str(text);
+        self
+    }
+
+    /// The object and the explanation.
+    #[must_use]
+    pub fn into_parts(self) -> (Option<String>, Option<String>) {
+        match self
+            .object
+            .as_deref()
+            .and_then(|all| all.rsplit_once(Self::SEPARATOR))
+        {
+            Some((object, text)) => (
+                (!object.is_empty()).then(|| object.to_owned()),
+                Some(text.to_owned()),
+            ),
+            None => (self.object, None),
+        }
+    }
 }
 
 /// A put that took effect (or, in a unit of work, will).

@@ -13,8 +13,8 @@ use super::Connections;
 use super::context::MessageContext;
 use super::logical::Grouping;
 use crate::api::{
-    Browse, BrowseStep, ConnectionId, Cursor, Failure, HandleId, MarkOptions, Object, ObjectName,
-    OpenOptions, Put, Reply, Source, State,
+    Browse, BrowseStep, ConnectionId, Cursor, Failure, HandleId, InputUse, MarkOptions, Object,
+    ObjectName, OpenOptions, Put, Reply, Source, State,
 };
 use crate::catalog::Catalog;
 use crate::queues::{QueueState, Queues};
@@ -27,6 +27,8 @@ pub(crate) struct Handle {
     pub(crate) options: OpenOptions,
     /// The local queue that is read, or that was found for puts; one that is defined anew under the name is another.
     pub(crate) queue: Option<ObjectId>,
+    /// It lost its exclusive input when a unit of work timed out, and takes it again at its next get.
+    is_suspended: bool,
     /// Where the browse is.
     cursor: Option<Cursor>,
     /// The message under the cursor that is locked by it.
@@ -170,6 +172,53 @@ impl Connections {
         Ok(open)
     }
 
+    /// The handle through which a connection has exclusive input from a queue.
+    pub(crate) fn exclusive_handle(
+        &self,
+        connection: ConnectionId,
+        queue: ObjectId,
+    ) -> Option<HandleId> {
+        self.handles_of(connection).into_iter().find(|handle| {
+            self.find((connection, *handle)).is_some_and(|open| {
+                open.queue == Some(queue) && open.options.input == Some(InputUse::Exclusive)
+            })
+        })
+    }
+
+    /// Takes exclusive input away from a handle, so that another application can open the queue.
+    pub(crate) fn suspend_input(&mut self, queues: &mut Queues, key: (ConnectionId, HandleId)) {
+        if let Some(open) = self.handles.get_mut(&key)
+            && let Some(q) = open.queue.and_then(|id| queues.get_mut(id))
+        {
+            q.closed_by(open.options.input.take(), false);
+            open.is_suspended = true;
+        }
+    }
+
+    /// Gives a suspended handle its exclusive input back: 2042 while another application reads the queue.
+    pub(crate) fn resume_input(
+        &mut self,
+        queues: &mut Queues,
+        key: (ConnectionId, HandleId),
+    ) -> Result<(), Failure> {
+        let Some(open) = self.handles.get_mut(&key).filter(|open| open.is_suspended) else {
+            return Ok(());
+        };
+        let input = Some(InputUse::Exclusive);
+        if let Some(id) = open.queue {
+            queues.check_sharing(id, input).map_err(|in_use| {
+                in_use.explained(
+                    "this handle lost its exclusive input when its unit of work was idle for too long, and another application now reads the queue; try again later",
+                )
+            })?;
+            if let Some(q) = queues.get_mut(id) {
+                q.opened(input, false);
+            }
+        }
+        (open.options.input, open.is_suspended) = (input, false);
+        Ok(())
+    }
+
     /// The queue that a get through a handle reads.
     fn handle_for_input(
         &self,
@@ -261,6 +310,7 @@ impl Connections {
             name,
             options,
             queue,
+            is_suspended: false,
             cursor: None,
             locked: None,
             grouping: None,

@@ -82,6 +82,10 @@ impl GetHandler<'_> {
         if let Some(unit) = get.syncpoint {
             self.transactions.own_unit(connection, unit)?;
         }
+        if let Some(handle) = get.source.handle() {
+            self.connections
+                .resume_input(self.queues, (connection, handle))?;
+        }
         let (name, queue, only) =
             self.connections
                 .source(self.catalog, self.queues, connection, &get.source)?;

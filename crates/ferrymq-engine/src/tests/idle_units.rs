@@ -4,8 +4,12 @@ use std::time::Duration;
 
 use ferrymq_types::ReasonCode;
 
+use super::handles::opened;
 use super::harness::{C1, C2, World, definitions, get, put, unit};
-use crate::{ConnectionId, Event, Get, Input, Limits, Request, Settlement};
+use crate::{
+    CloseOption, ConnectionId, Event, Get, HandleId, Input, InputUse, Limits, OpenOptions, Request,
+    Settlement, Source,
+};
 
 const MINUTE: Duration = Duration::from_secs(60);
 
@@ -133,4 +137,76 @@ fn what_is_the_queue_managers_own_is_left_alone_and_a_clock_that_steps_ends_noth
     minutes(&mut w, 5);
     assert!(w.is_empty("A"));
     assert_eq!(w.engine.open_units_of_work(), 2);
+}
+
+fn open_exclusive(w: &mut World, connection: ConnectionId) -> HandleId {
+    let options = OpenOptions {
+        input: Some(InputUse::Exclusive),
+        ..OpenOptions::default()
+    };
+    opened(w, connection, "A", options)
+}
+
+/// Begins a unit of work of C1 with a get that waits for a day.
+fn get_through(w: &mut World, handle: HandleId, number: u8) -> Request {
+    w.begin(C1, unit(number));
+    Request::Get(Get {
+        syncpoint: Some(unit(number)),
+        wait_until: w.until(1440 * MINUTE),
+        ..Get::of(Source::Handle(handle))
+    })
+}
+
+#[test]
+fn a_hung_consumer_loses_exclusive_input_until_the_standby_has_closed_the_queue() {
+    let mut w = world();
+    w.put(put("A", "x"));
+    let hung = open_exclusive(&mut w, C1);
+    // The second get stands for a consumer's unused credit.
+    let [_, waiting] = [1, 2].map(|number| {
+        let get = get_through(&mut w, hung, number);
+        w.ask(C1, get)
+    });
+    minutes(&mut w, 36);
+    let answer = w.replies[&waiting].1.as_ref().unwrap_err();
+    assert_eq!(answer.reason, ReasonCode::BACKED_OUT);
+    let handle = open_exclusive(&mut w, C2);
+    let again = get_through(&mut w, hung, 3);
+    assert_eq!(w.refusal(C1, again.clone()), ReasonCode::OBJECT_IN_USE);
+
+    let option = CloseOption::None;
+    assert!(w.answer(C2, Request::Close { handle, option }).1.is_ok());
+    let id = w.ask(C1, again);
+    assert_eq!(w.got(id).unwrap().1.backout_count, 1);
+    assert_eq!(
+        w.refusal(C2, Request::Get(get("A"))),
+        ReasonCode::OBJECT_IN_USE
+    );
+    w.disconnect(C1);
+    open_exclusive(&mut w, C2);
+}
+
+#[test]
+fn exclusive_input_lasts_until_the_last_unit_of_work_on_the_queue_has_timed_out() {
+    let mut w = world();
+    let handle = open_exclusive(&mut w, C1);
+    for number in [1, 2] {
+        w.put(put("A", "x"));
+        let get = get_through(&mut w, handle, number);
+        w.ask(C1, get);
+        minutes(&mut w, 20);
+    }
+    assert_eq!(w.browse("A").len(), 1, "the first has timed out");
+    assert_eq!(
+        w.refusal(C2, Request::Get(get("A"))),
+        ReasonCode::OBJECT_IN_USE
+    );
+    minutes(&mut w, 16);
+    open_exclusive(&mut w, C2);
+    // Closing the old handle takes nothing from the standby.
+    w.disconnect(C1);
+    assert_eq!(
+        w.refusal(C2, Request::Get(get("A"))),
+        ReasonCode::OBJECT_IN_USE
+    );
 }

@@ -22,11 +22,9 @@ use tonic::Status;
 
 /// A failure of the engine, as a caller sees it.
 pub(crate) fn call_error(failure: Failure, queue_manager: &QueueManagerName) -> CallError {
-    let mut error = CallError::new(
-        failure.reason,
-        failure.object,
-        Some(queue_manager.to_string()),
-    );
+    let reason = failure.reason;
+    let (object, text) = failure.into_parts();
+    let mut error = CallError::new(reason, object, Some(queue_manager.to_string()));
     let of_selector = [
         ReasonCode::SELECTOR_SYNTAX_ERROR,
         ReasonCode::SELECTOR_ALWAYS_FALSE,
@@ -37,6 +35,8 @@ pub(crate) fn call_error(failure: Failure, queue_manager: &QueueManagerName) -> 
         && of_selector.contains(&error.reason)
     {
         error.text = format!("{}: {explanation}", error.text);
+    } else if let Some(text) = text {
+        error.text = text;
     } else if error.reason == ReasonCode::DATA_LENGTH_ERROR {
         "the message is longer than MAXMSGL of the server-connection channel, or its chunks exceed data_length".clone_into(&mut error.text);
     }

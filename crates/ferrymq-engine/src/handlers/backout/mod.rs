@@ -1,5 +1,6 @@
 //! Backs out units of work: on request, on disconnect, or after a timeout.
 
+mod idle;
 mod settle;
 
 use std::time::Duration;
@@ -9,7 +10,7 @@ use ferrymq_types::{
 };
 
 use super::handler;
-use crate::api::{Answer, BackOutCause, ConnectionId, Event, Failure, Reply, State, Step};
+use crate::api::{Answer, BackOutCause, ConnectionId, Failure, Reply, State, Step};
 use crate::bodies::Bodies;
 use crate::catalog::Catalog;
 use crate::connections::Connections;
@@ -273,33 +274,5 @@ impl BackoutHandler<'_> {
             let position = self.journal.write(step, vec![change]);
             self.journal.remember_outcome(row, position, true);
         }
-    }
-
-    /// Backs out what applications have left lying. What channels have open ends with their connections.
-    pub(crate) fn end_idle_units(&mut self, step: &mut Step<'_>) {
-        for id in self
-            .transactions
-            .find_idle(self.catalog, self.connections, step.now)
-        {
-            self.time_out(step, id);
-        }
-    }
-
-    /// Backs out a unit of work that took too long. The application hears of it when it uses it next, or at once if it waits there for
-    /// more.
-    fn time_out(&mut self, step: &mut Step<'_>, id: UnitOfWorkId) {
-        let Some(unit) = self.transactions.get(id) else {
-            return;
-        };
-        let (connection, messages) = (unit.connection, unit.gets.len());
-        let application = self.connections.consumer(connection);
-        self.transactions.revoke(connection, id);
-        let position = self.back_out_unit(step, id, &BackOutCause::timed_out());
-        let event = Event::UnitTimedOut {
-            application,
-            messages: messages as u64,
-        };
-        step.report(position, event);
-        reader_handler!(self).fail_gets_in(step, connection, id);
     }
 }
