@@ -40,7 +40,7 @@ impl ContextFields {
         match self {
             Self::None => return Ok(of),
             Self::Identity | Self::All => {
-                of.user_identifier = text(core::mem::take(&mut d.user_identifier), 12)?;
+                of.user_identifier = name(core::mem::take(&mut d.user_identifier), 12)?;
                 of.accounting_token = id(
                     &d.accounting_token,
                     AccountingToken::LENGTH,
@@ -53,7 +53,7 @@ impl ContextFields {
         }
         if self == Self::All {
             of.put_application_type = ApplicationType::new(d.put_application_type);
-            of.put_application_name = text(core::mem::take(&mut d.put_application_name), 28)?;
+            of.put_application_name = name(core::mem::take(&mut d.put_application_name), 28)?;
             of.put_time = Timestamp::from_millis(d.put_time_ms);
             of.application_origin_data = text(core::mem::take(&mut d.application_origin_data), 4)?;
         }
@@ -83,6 +83,13 @@ fn text(value: String, length_max: usize) -> Result<String, ReasonCode> {
     if value.len() > length_max || value.chars().any(char::is_control) {
         return Err(ReasonCode::MD_ERROR);
     }
+    Ok(value)
+}
+
+/// A fixed-width name, without the blanks that pad it.
+fn name(value: String, length_max: usize) -> Result<String, ReasonCode> {
+    let mut value = text(value, length_max)?;
+    value.truncate(value.trim_end_matches(' ').len());
     Ok(value)
 }
 
@@ -121,7 +128,7 @@ pub fn put_descriptor(
         feedback: d.feedback,
         encoding: or(d.encoding, defaults.encoding),
         coded_character_set_id: or(d.coded_character_set_id, defaults.coded_character_set_id),
-        format: text(d.format, 8)?,
+        format: name(d.format, 8)?,
         message_id: id(&d.message_id, MessageId::LENGTH, MessageId::from_slice)?
             .unwrap_or_default(),
         correlation_id: id(
@@ -130,8 +137,8 @@ pub fn put_descriptor(
             CorrelationId::from_slice,
         )?
         .unwrap_or_default(),
-        reply_to_queue: text(d.reply_to_queue, 48)?,
-        reply_to_queue_manager: text(d.reply_to_queue_manager, 48)?,
+        reply_to_queue: name(d.reply_to_queue, 48)?,
+        reply_to_queue_manager: name(d.reply_to_queue_manager, 48)?,
         group_id: id(
             &d.group_id,
             CorrelationId::LENGTH,

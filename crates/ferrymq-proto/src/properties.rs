@@ -121,7 +121,7 @@ mod tests {
             assert_eq!(properties_from_wire(wire), Err(reason));
         };
         check("a-b", None, ReasonCode::PROPERTY_NAME_ERROR);
-        check("JMSType", None, ReasonCode::PROPERTY_NAME_ERROR);
+        check("JMSPriority", None, ReasonCode::PROPERTY_NAME_ERROR);
         check("a", Some(V::Int8(128)), ReasonCode::PROPERTY_TYPE_ERROR);
         check(
             "a",

@@ -25,10 +25,10 @@ impl Fields for MessageFields<'_> {
         if let Some(field) = name.strip_prefix("Root.MQMD.") {
             return self.field(field);
         }
-        if name.starts_with("JMS") {
+        let Some(value) = self.descriptor.properties.get(name) else {
             return self.jms(name);
-        }
-        Some(match self.descriptor.properties.get(name)? {
+        };
+        Some(match value {
             PropertyValue::Null => return None,
             PropertyValue::Boolean(value) => Value::Boolean(*value),
             PropertyValue::Bytes(value) => Value::Bytes(Cow::Borrowed(value)),
@@ -84,6 +84,7 @@ impl MessageFields<'_> {
         }
     }
 
+    /// A JMS header field that no property sets, from the descriptor.
     fn jms(&self, name: &str) -> Option<Value<'_>> {
         let d = self.descriptor;
         let id = |bytes: &[u8; 24]| {
@@ -108,7 +109,12 @@ impl MessageFields<'_> {
                 Some(Value::String(Cow::Borrowed(mode)))
             }
             "JMSRedelivered" => Some(Value::Boolean(self.backout_count > 0)),
-            // `JMSType` is of a folder that is not carried.
+            "JMSXGroupID" => id(d.group_id.as_bytes()),
+            "JMSXGroupSeq" if d.is_in_group() => self.field("MsgSeqNumber"),
+            "JMSReplyTo" if !d.reply_to_queue.is_empty() => {
+                let uri = format!("queue://{}/{}", d.reply_to_queue_manager, d.reply_to_queue);
+                Some(Value::String(Cow::Owned(uri)))
+            }
             _ => None,
         }
     }

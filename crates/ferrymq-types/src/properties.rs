@@ -16,6 +16,9 @@ pub const PROPERTIES_MAX: usize = 1024;
 /// `MAXPROPL` can be lower.
 pub const PROPERTIES_LENGTH_MAX: usize = 64 * 1024;
 
+/// Characters of an invalid name that an error repeats.
+const NAME_SHOWN_MAX: usize = 80;
+
 /// What selectors have a meaning for: no property may be called so, in any case. IBM MQ, "Property names".
 const RESERVED_WORDS: [&str; 11] = [
     "NULL", "TRUE", "FALSE", "NOT", "AND", "OR", "BETWEEN", "LIKE", "IN", "IS", "ESCAPE",
@@ -26,6 +29,21 @@ const RESERVED_FIRST: [&str; 4] = ["Root", "Body", "Properties", "usr"];
 
 /// Folders of a header whose names begin those of properties: `jms.Dst`. The one of all other properties, `usr`, does not.
 pub(crate) const PROPERTY_FOLDERS: [&str; 4] = ["jms", "mcd", "mqext", "mqps"];
+
+/// The JMS names that an application may set, and the properties that they stand for. IBM MQ, "Property name restrictions".
+const JMS_SYNONYMS: [(&str, &str); 5] = [
+    ("JMSCorrelationID", "jms.Cid"),
+    ("JMSReplyTo", "jms.Rto"),
+    ("JMSType", "mcd.Type"),
+    ("JMSXGroupID", "jms.Gid"),
+    ("JMSXGroupSeq", "jms.Seq"),
+];
+
+/// The property that a JMS name stands for.
+fn synonym(name: &str) -> Option<&'static str> {
+    let found = JMS_SYNONYMS.iter().find(|(jms, _)| *jms == name);
+    found.map(|(_, stored)| *stored)
+}
 
 /// The value of a property. `MQTYPE_*`. Floats are equal if their bits are.
 #[derive(Debug, Clone)]
@@ -163,7 +181,7 @@ impl Properties {
     /// No properties.
     pub const NONE: Self = Self(None);
 
-    /// Checks names and limits.
+    /// Checks names and limits. A JMS name such as `JMSType` becomes the name that it stands for, such as `mcd.Type`.
     ///
     /// # Errors
     /// 2442 for a name that may not be, or that is there twice; 2478 if they are too many, or too long together.
@@ -175,7 +193,10 @@ impl Properties {
             return Err(ReasonCode::PROPERTIES_TOO_BIG);
         }
         let mut length = 0_usize;
-        for property in &properties {
+        for property in &mut properties {
+            if let Some(stored) = synonym(&property.name) {
+                stored.clone_into(&mut property.name);
+            }
             if !is_property_name(&property.name) {
                 return Err(ReasonCode::PROPERTY_NAME_ERROR);
             }
@@ -194,6 +215,27 @@ impl Properties {
         Ok(Self(Some(Arc::new(List { properties, length }))))
     }
 
+    /// Why [`Properties::new`] would refuse these names with 2442: a sentence with the name and the rule.
+    pub fn explain_names<'a>(names: impl IntoIterator<Item = &'a str>) -> Option<String> {
+        let mut seen = Vec::new();
+        for name in names {
+            let stored = synonym(name).unwrap_or(name);
+            if let Some(rule) = broken_rule(stored) {
+                let shown: String = name.chars().take(NAME_SHOWN_MAX).collect();
+                return Some(format!("the property name {shown:?} is not valid: {rule}"));
+            }
+            seen.push((stored, name));
+        }
+        seen.sort_unstable();
+        seen.windows(2).find_map(|pair| match pair {
+            [(a, first), (b, second)] if a == b && first != second => Some(format!(
+                "{first:?} and {second:?} are names of the same property; set only one"
+            )),
+            [(a, name), (b, _)] if a == b => Some(format!("the property {name:?} is set twice")),
+            _ => None,
+        })
+    }
+
     /// Whether there are none.
     #[must_use]
     pub const fn is_empty(&self) -> bool {
@@ -206,10 +248,11 @@ impl Properties {
         self.0.as_ref().map_or(0, |list| list.length)
     }
 
-    /// The value of a property; `None` if there is none of that name.
+    /// The value of a property, also by its JMS name; `None` if there is none of that name.
     #[must_use]
     pub fn get(&self, name: &str) -> Option<&PropertyValue> {
         let list = self.0.as_ref()?;
+        let name = synonym(name).unwrap_or(name);
         let at = list
             .properties
             .binary_search_by(|property| property.name.as_str().cmp(name))
@@ -229,6 +272,11 @@ impl Properties {
 ///
 /// Source: IBM MQ, "Property names", "Property name restrictions".
 pub(crate) fn is_property_name(name: &str) -> bool {
+    broken_rule(name).is_none()
+}
+
+/// The rule of [`is_property_name`] that a name breaks.
+fn broken_rule(name: &str) -> Option<&'static str> {
     let is_part = |part: &str| {
         let mut characters = part.chars();
         let first = characters.next();
@@ -242,15 +290,22 @@ pub(crate) fn is_property_name(name: &str) -> bool {
             .is_some_and(|start| start.eq_ignore_ascii_case(with))
     };
     let is_in_folder = PROPERTY_FOLDERS.contains(&first) && name.contains('.');
-    name.len() <= PROPERTY_NAME_LENGTH_MAX
-        && name.split('.').all(is_part)
-        && (is_in_folder || !begins("mq") && !begins("jms"))
-        && !RESERVED_FIRST
-            .iter()
-            .any(|word| first.eq_ignore_ascii_case(word))
-        && !RESERVED_WORDS
-            .iter()
-            .any(|word| name.eq_ignore_ascii_case(word))
+    let is_among = |words: &[&str], text: &str| words.iter().any(|w| text.eq_ignore_ascii_case(w));
+    Some(if name.len() > PROPERTY_NAME_LENGTH_MAX {
+        "it must have at most 4095 bytes"
+    } else if !name.split('.').all(is_part) {
+        "use letters, digits, _ and $, with single dots between the parts, and begin no part with a digit"
+    } else if !is_in_folder && begins("jms") {
+        "of the names that begin with JMS, only JMSCorrelationID, JMSReplyTo, JMSType, JMSXGroupID, JMSXGroupSeq and those in the folder jms can be set"
+    } else if !is_in_folder && begins("mq") {
+        "names that begin with mq are reserved, except those in the folders mqext and mqps"
+    } else if is_among(&RESERVED_FIRST, first) {
+        "its first part must not be Root, Body, Properties or usr"
+    } else if is_among(&RESERVED_WORDS, name) {
+        "it is a keyword of selectors"
+    } else {
+        return None;
+    })
 }
 
 #[cfg(test)]
@@ -282,6 +337,7 @@ mod tests {
         ] {
             let one = Properties::new(vec![of(good, PropertyValue::Null)]);
             assert!(one.is_ok(), "{good}");
+            assert_eq!(Properties::explain_names([good]), None);
         }
         let longer = "a".repeat(PROPERTY_NAME_LENGTH_MAX + 1);
         for bad in [
@@ -297,7 +353,8 @@ mod tests {
             "AND",
             "Like",
             "JMSPriority",
-            "JMSXGroupID",
+            "JMSXUserID",
+            "jmstype",
             "jms",
             "JMS.Dst",
             "mqext",
@@ -314,12 +371,32 @@ mod tests {
         ] {
             let one = Properties::new(vec![of(bad, PropertyValue::Null)]);
             assert_eq!(one, Err(ReasonCode::PROPERTY_NAME_ERROR), "{bad}");
+            assert!(Properties::explain_names(["ok", bad]).is_some(), "{bad}");
         }
         let twice = vec![
             of("a", PropertyValue::Int8(1)),
             of("a", PropertyValue::Null),
         ];
         assert_eq!(Properties::new(twice), Err(ReasonCode::PROPERTY_NAME_ERROR));
+    }
+
+    #[test]
+    fn a_jms_name_and_its_synonym_are_one_property() {
+        for (jms, stored) in JMS_SYNONYMS {
+            let one = Properties::new(vec![of(jms, PropertyValue::Null)]).unwrap();
+            assert_eq!(
+                Vec::from_iter(one.iter()),
+                [&of(stored, PropertyValue::Null)]
+            );
+            assert_eq!(one.get(jms), Some(&PropertyValue::Null));
+            let both = [jms, stored].map(|name| of(name, PropertyValue::Null));
+            assert_eq!(
+                Properties::new(both.into()),
+                Err(ReasonCode::PROPERTY_NAME_ERROR)
+            );
+            let text = Properties::explain_names([jms, stored]).unwrap();
+            assert!(text.contains(jms) && text.contains(stored), "{text}");
+        }
     }
 
     #[test]

@@ -3,6 +3,8 @@
 mod bindings;
 mod connecting;
 mod delivery;
+mod hung_clients;
+mod input;
 mod isolation;
 mod outcomes;
 mod support;

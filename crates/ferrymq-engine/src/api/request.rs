@@ -286,7 +286,7 @@ impl ObjectName {
     /// 2085 if the queue's name is none, 2087 if the queue manager's is none.
     pub fn parse(queue: &str, queue_manager: &str) -> Result<Self, ReasonCode> {
         let queue = QueueName::new(queue).map_err(|_| ReasonCode::UNKNOWN_OBJECT_NAME)?;
-        let queue_manager = match queue_manager {
+        let queue_manager = match queue_manager.trim_end_matches(' ') {
             "" => None,
             text => {
                 let name = QueueManagerName::new(text);

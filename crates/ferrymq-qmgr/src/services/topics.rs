@@ -8,11 +8,24 @@ use ferrymq_types::CorrelationId;
 
 /// The topic that a call names, if it names one.
 pub(crate) fn named(object: &str, string: &str) -> Option<TopicName> {
+    let object = object.trim_end_matches(' ');
     let is_named = !object.is_empty() || !string.is_empty();
     is_named.then(|| TopicName {
         object: object.to_owned(),
         string: string.to_owned(),
     })
+}
+
+/// Removes the blanks that pad the object names of a subscription.
+pub(crate) fn unpadded(mut call: v1::SubscribeCall) -> v1::SubscribeCall {
+    for name in [
+        &mut call.topic_object,
+        &mut call.queue,
+        &mut call.queue_manager,
+    ] {
+        name.truncate(name.trim_end_matches(' ').len());
+    }
+    call
 }
 
 /// What a subscription asks for, by the keywords of `DEFINE SUB`.

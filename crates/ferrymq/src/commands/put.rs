@@ -7,7 +7,7 @@ use std::io::BufReader;
 
 use bytes::Bytes;
 use ferrymq_client::{properties_to_wire, wire};
-use ferrymq_types::{CorrelationId, MessageDescriptor, MessageId, Properties};
+use ferrymq_types::{CorrelationId, MessageDescriptor, MessageId, Properties, Property};
 use tokio::sync::mpsc;
 
 use crate::cli::{DataArgs, MessageOptions, PutArgs};
@@ -107,15 +107,21 @@ fn descriptor(args: &PutArgs, format: &str) -> Result<wire::MessageDescriptor, F
     })
 }
 
+/// The values of `--property`, with valid names and within the limits.
+pub(super) fn checked_properties(given: &[Property]) -> Result<Properties, Failure> {
+    Properties::new(given.to_vec()).map_err(|reason| {
+        let text = Properties::explain_names(given.iter().map(|p| p.name.as_str()));
+        let text = text.as_deref().or(reason.meaning()).unwrap_or_default();
+        Failure::Usage(format!("--property: {reason}: {text}"))
+    })
+}
+
 /// The descriptor that the options ask for; `format` is that of the data, unless they name one.
 pub(super) fn descriptor_of(
     options: &MessageOptions,
     format: &str,
 ) -> Result<wire::MessageDescriptor, Failure> {
-    let properties = Properties::new(options.properties.clone()).map_err(|reason| {
-        let meaning = reason.meaning().unwrap_or_default();
-        Failure::Usage(format!("--property: {reason}: {meaning}"))
-    })?;
+    let properties = checked_properties(&options.properties)?;
     let id =
         |bytes: Option<&[u8; 24]>| bytes.map_or_else(Bytes::new, |b| Bytes::copy_from_slice(b));
     let mut descriptor = wire::MessageDescriptor {

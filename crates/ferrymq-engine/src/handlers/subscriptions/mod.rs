@@ -57,6 +57,25 @@ handler! {
 /// What a subscription is called that was given no name.
 const UNNAMED: &str = "SYSTEM.SUBSCRIPTION.";
 
+/// Where a stored subscription differs from the one that an application asks to resume.
+fn differences(stored: &SubscriptionTerms, asked: &SubscriptionTerms) -> Option<String> {
+    let values = |terms: &SubscriptionTerms| {
+        let queue = match &terms.destination {
+            None => String::new(),
+            Some((queue, None)) => queue.to_string(),
+            Some((queue, Some(queue_manager))) => format!("{queue}@{queue_manager}"),
+        };
+        [terms.topic.to_string(), terms.selector.clone(), queue]
+    };
+    let found: Vec<String> = ["topic", "selector", "destination queue"]
+        .into_iter()
+        .zip(values(stored).into_iter().zip(values(asked)))
+        .filter(|(_, (stored, asked))| stored != asked)
+        .map(|(what, (stored, asked))| format!("the {what} {stored:?}, not {asked:?}"))
+        .collect();
+    (!found.is_empty()).then(|| found.join(", and "))
+}
+
 impl SubscriptionHandler<'_> {
     /// `MQSUB`. Answers when the subscription is durable, if it is to be, and has what was retained for it.
     pub(crate) fn subscribe(
@@ -145,8 +164,11 @@ impl SubscriptionHandler<'_> {
         let Some(subscription) = self.topics.subscription(number) else {
             return refused(ReasonCode::NO_SUBSCRIPTION);
         };
+        let exists = |text: &str| {
+            Err(Failure::of(ReasonCode::SUB_ALREADY_EXISTS, &wanted.name).explained(text))
+        };
         if !wanted.resume {
-            return refused(ReasonCode::SUB_ALREADY_EXISTS);
+            return exists("a subscription has this name; resume it, or choose another name");
         }
         if subscription.definition.has_fixed_user()
             && !self
@@ -160,12 +182,10 @@ impl SubscriptionHandler<'_> {
         }
         if !wanted.attributes.is_empty() {
             let (terms, _) = self.wanted_terms(wanted, &wanted.name)?;
-            let (is, asked) = (&subscription.terms, &terms);
-            let same = is.topic == asked.topic
-                && is.selector == asked.selector
-                && is.destination == asked.destination;
-            if !same {
-                return refused(ReasonCode::SUB_ALREADY_EXISTS);
+            if let Some(differences) = differences(&subscription.terms, &terms) {
+                return exists(&format!(
+                    "the subscription exists with {differences}. Resume it with the stored values, or choose another name. To replace it, unsubscribe or run DELETE SUB, which discards the publications on its managed queue"
+                ));
             }
         }
         Ok(())

@@ -8,8 +8,8 @@ use ferrymq_engine::{
 };
 use ferrymq_proto::{admin_v1 as pb, properties_from_wire};
 use ferrymq_types::{
-    CAUSE_LENGTH_MAX, CorrelationId, MessageId, ObjectId, QueueManagerName, QueueName, ReasonCode,
-    Sequence, Timestamp,
+    CAUSE_LENGTH_MAX, CorrelationId, MessageId, ObjectId, Properties, QueueManagerName, QueueName,
+    ReasonCode, Sequence, Timestamp,
 };
 
 use crate::ids;
@@ -92,6 +92,11 @@ pub(super) fn edit(request: pb::EditMessageRequest, who: String) -> Result<Move,
         "" => None,
         name => Some(queue(name)?),
     };
+    if let Some(text) =
+        Properties::explain_names(request.properties.iter().map(|p| p.name.as_str()))
+    {
+        return Err(Failure::from(ReasonCode::PROPERTY_NAME_ERROR).explained(&text));
+    }
     let edited = Edited {
         to,
         body: request.data,

@@ -67,7 +67,7 @@ impl MessagingService {
         field: &str,
     ) -> Result<(QueueManagerHandle, Client), Status> {
         let name = match named_in_metadata(request) {
-            "" => field,
+            "" => field.trim_end_matches(' '),
             name => name,
         };
         let handle = self

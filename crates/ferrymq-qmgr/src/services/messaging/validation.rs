@@ -1,13 +1,20 @@
 //! Checks of a call's fields, with errors that name the field and the valid values.
 
+mod options;
+
 use ferrymq_proto::status::CallError;
 use ferrymq_proto::v1::{self, session_call::Call};
-use ferrymq_types::{MessageId, QueueManagerName, QueueName, ReasonCode, UnitOfWorkId};
+use ferrymq_types::{
+    MessageId, MessageType, Properties, QueueManagerName, QueueName, ReasonCode, UnitOfWorkId,
+};
 
 use super::QUEUE_MANAGER_KEY;
 
 /// The longest delivery delay: 365 days.
 const DELIVERY_DELAY_MS_MAX: u64 = 365 * 24 * 3600 * 1000;
+
+/// The longest expiry, in tenths of a second.
+const EXPIRY_MAX: u32 = 999_999_999;
 
 type Checked = Result<(), CallError>;
 
@@ -22,6 +29,10 @@ impl Subject<'_> {
             text,
             ..CallError::new(reason, object, Some(self.1.to_string()))
         }
+    }
+
+    fn options(self, checked: Result<(), String>) -> Checked {
+        checked.map_err(|text| self.error(ReasonCode::OPTIONS_ERROR, text))
     }
 
     fn length(self, reason: ReasonCode, field: &str, id: &[u8], length: usize) -> Checked {
@@ -62,8 +73,39 @@ impl Subject<'_> {
         Err(self.error(ReasonCode::MD_ERROR, text))
     }
 
+    fn properties(self, properties: &[v1::Property]) -> Checked {
+        use v1::property::Value;
+        if let Some(text) = Properties::explain_names(properties.iter().map(|p| p.name.as_str())) {
+            return Err(self.error(ReasonCode::PROPERTY_NAME_ERROR, text));
+        }
+        for v1::Property { name, value } in properties {
+            let (value, kind) = match *value {
+                Some(Value::Int8(value)) if i8::try_from(value).is_err() => (value, "int8"),
+                Some(Value::Int16(value)) if i16::try_from(value).is_err() => (value, "int16"),
+                _ => continue,
+            };
+            let text = format!("the value {value} of the property {name:?} does not fit an {kind}");
+            return Err(self.error(ReasonCode::PROPERTY_TYPE_ERROR, text));
+        }
+        Ok(())
+    }
+
     fn descriptor(self, d: &v1::MessageDescriptor, context: v1::ContextOption) -> Checked {
         self.ids(&d.message_id, &d.correlation_id, &d.group_id)?;
+        if let Some(expiry) = d.expiry.filter(|tenths| !(1..=EXPIRY_MAX).contains(tenths)) {
+            let text = format!(
+                "expiry is {expiry}; it must be from 1 to {EXPIRY_MAX} tenths of a second, or unset for no expiry"
+            );
+            return Err(self.error(ReasonCode::EXPIRY_ERROR, text));
+        }
+        if d.message_type != 0 && MessageType::new(d.message_type).is_none() {
+            let text = format!(
+                "message_type is {}; it must be 1 (request), 2 (reply), 4 (report), 8 (datagram), or from 65536 to 999999999",
+                d.message_type
+            );
+            return Err(self.error(ReasonCode::MSG_TYPE_ERROR, text));
+        }
+        self.properties(&d.properties)?;
         self.text("format", &d.format, 8)?;
         self.text("reply_to_queue", &d.reply_to_queue, 48)?;
         self.text("reply_to_queue_manager", &d.reply_to_queue_manager, 48)?;
@@ -123,7 +165,8 @@ pub(super) fn not_hosted(name: &str) -> CallError {
 
 /// 2058 if a call names another queue manager than the one that serves it.
 pub(super) fn queue_manager(field: &str, serving: &QueueManagerName) -> Checked {
-    if field.is_empty() || field.trim_end_matches(' ') == serving.as_str() {
+    let field = field.trim_end_matches(' ');
+    if field.is_empty() || field == serving.as_str() {
         return Ok(());
     }
     let named = QueueManagerName::new(field).map_err(|_| not_hosted(field))?;
@@ -142,7 +185,9 @@ pub(super) fn first_queue_manager(frame: &v1::SessionRequest) -> &str {
             Call::Consume(call) => Some(call.get.as_ref()?.queue_manager.as_str()),
             _ => None,
         });
-    names.find(|name| !name.is_empty()).unwrap_or_default()
+    names
+        .find(|name| !name.trim().is_empty())
+        .unwrap_or_default()
 }
 
 pub(super) fn required_unit(
@@ -170,6 +215,7 @@ pub(super) fn put(put: &v1::PutRequest, serving: &QueueManagerName) -> Checked {
             "the field message is missing".to_owned(),
         ));
     };
+    subject.options(options::known::<v1::ContextOption>("context", put.context))?;
     if let Some(descriptor) = &message.descriptor {
         subject.descriptor(descriptor, put.context())?;
     }
@@ -192,19 +238,20 @@ pub(super) fn put(put: &v1::PutRequest, serving: &QueueManagerName) -> Checked {
 
 pub(super) fn get(get: &v1::GetRequest, serving: &QueueManagerName) -> Checked {
     queue_manager(&get.queue_manager, serving)?;
-    Subject(&get.queue, serving).ids(&get.message_id, &get.correlation_id, &get.group_id)
+    let subject = Subject(&get.queue, serving);
+    subject.options(options::properties(get.properties))?;
+    subject.ids(&get.message_id, &get.correlation_id, &get.group_id)
 }
 
 pub(super) fn browse(browse: &v1::BrowseRequest, serving: &QueueManagerName) -> Checked {
-    Subject(&browse.queue, serving).ids(
-        &browse.message_id,
-        &browse.correlation_id,
-        &browse.group_id,
-    )
+    let subject = Subject(&browse.queue, serving);
+    subject.options(options::properties(browse.properties))?;
+    subject.ids(&browse.message_id, &browse.correlation_id, &browse.group_id)
 }
 
 /// Checks a call of a session.
 pub(crate) fn call(call: &Call, serving: &QueueManagerName) -> Checked {
+    Subject(options::queue_of(call), serving).options(options::call(call))?;
     let subject = Subject("", serving);
     match call {
         Call::Put(call) => {

@@ -247,6 +247,7 @@ impl Session {
                 (Kind::Done, Request::Close { handle, option })
             }
             session_call::Call::Subscribe(call) => {
+                let call = topics::unpadded(call);
                 self.caller.may_subscribe(&call)?;
                 selector(&call.selector)?;
                 let wanted = Box::new(topics::wanted(call)?);
@@ -273,7 +274,7 @@ impl Session {
             }
             session_call::Call::Back(back) => {
                 let id = needed(&back.unit_of_work_id)?;
-                let cause = back_out_cause(back.cause, back.reject, back.release)?;
+                let cause = back_out_cause(back.cause, back.reject, back.release);
                 self.calls().units.end(id);
                 let id = self.caller.unit_ids.engine_id(id);
                 (
@@ -316,21 +317,18 @@ pub(super) fn back_out_cause(
     text: String,
     rejected: bool,
     released: bool,
-) -> Result<Option<Box<BackOutCause>>, Failure> {
-    if rejected && released {
-        return Err(failure(ReasonCode::OPTIONS_ERROR));
-    }
+) -> Option<Box<BackOutCause>> {
     if text.is_empty() && !rejected && !released {
-        return Ok(None);
+        return None;
     }
     let text = if text.is_empty() {
         "rejected".to_owned()
     } else {
         text
     };
-    Ok(Some(Box::new(BackOutCause {
+    Some(Box::new(BackOutCause {
         text,
         rejected,
         released,
-    })))
+    }))
 }

@@ -102,9 +102,6 @@ impl Session {
         };
         let input = input_use(call.input)?;
         let handle_stays = call.handle != 0;
-        if call.credit == 0 || (handle_stays && input.is_some()) {
-            return Err(options_error());
-        }
         let reading = self.caller.reading(get.convert, get.length_max, false);
         let (handle, get) = if handle_stays {
             let handle = HandleId(call.handle);
@@ -352,16 +349,14 @@ impl Session {
                 Settlement::Join(id.ok_or_else(|| failure(ReasonCode::UOW_NOT_AVAILABLE))?)
             }
         };
-        let cause = back_out_cause(call.cause.clone(), call.reject, call.release)?;
-        if cause.is_some() && !matches!(settlement, Settlement::BackOut(_)) {
-            return Err(failure(ReasonCode::OPTIONS_ERROR));
-        }
+        let cause = back_out_cause(call.cause.clone(), call.reject, call.release);
         let calls = self.calls();
         let consumer = calls.consumers.get(&call.consumer);
         let consumer = consumer.ok_or_else(|| failure(ReasonCode::HOBJ_ERROR))?;
-        let of = consumer
-            .unit
-            .ok_or_else(|| failure(ReasonCode::OPTIONS_ERROR))?;
+        let of = consumer.unit.ok_or_else(|| {
+            failure(ReasonCode::OPTIONS_ERROR)
+                .explained("only a consumer with mode CONSUME_MODE_SETTLE has deliveries to settle")
+        })?;
         let messages = call.deliveries.iter().copied().map(Sequence::new).collect();
         if let Settlement::BackOut(id) = settlement {
             return Ok(Request::Client(ClientRequest::BackOutDeliveries {

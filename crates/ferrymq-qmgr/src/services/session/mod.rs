@@ -190,7 +190,10 @@ impl Session {
         for call in calls {
             let call_id = call.call_id;
             let Some(call) = call.call else {
-                refused.push((call_id, None, failure(ReasonCode::OPTIONS_ERROR)));
+                let text =
+                    "the field call is missing, or is of a kind that this release does not know";
+                let why = failure(ReasonCode::OPTIONS_ERROR).explained(text);
+                refused.push((call_id, None, why));
                 continue;
             };
             let mut unit = unit_of(&call);

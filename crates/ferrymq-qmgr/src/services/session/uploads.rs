@@ -41,13 +41,8 @@ impl Uploads {
         let length = put.data_length as usize;
         let objects = caller.connection.queue_manager().objects();
         let memory = caller.connection.queue_manager().room().memory();
-        let inline = put
-            .put
-            .as_ref()
-            .and_then(|put| put.message.as_ref())
-            .is_some_and(|message| !message.data.is_empty());
         let known = self.uploads.contains_key(&call_id);
-        let refusal = if inline || known {
+        let refusal = if known {
             Some(ReasonCode::OPTIONS_ERROR)
         } else if let Err(reason) = caller.check_length(length) {
             Some(reason)

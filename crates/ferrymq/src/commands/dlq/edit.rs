@@ -9,10 +9,11 @@ use std::process::Command;
 use bytes::Bytes;
 use ferrymq_client::admin_wire::EditMessageRequest;
 use ferrymq_client::{properties_to_wire, wire};
-use ferrymq_types::{DeadLetterHeader, MessageDescriptor, Properties};
+use ferrymq_types::{DeadLetterHeader, MessageDescriptor};
 
 use crate::cli::EditArgs;
 use crate::commands::TIMEOUT_DEFAULT;
+use crate::commands::put::checked_properties;
 use crate::failure::Failure;
 use crate::input;
 use crate::invocation::{Invocation, Retry};
@@ -108,9 +109,7 @@ fn without_header(descriptor: &wire::MessageDescriptor, data: Bytes) -> Bytes {
 
 /// The old properties with those that are set.
 fn properties(old: Vec<wire::Property>, args: &EditArgs) -> Result<Vec<wire::Property>, Failure> {
-    let new = Properties::new(args.property.clone());
-    let new = new.map_err(|reason| Failure::Usage(format!("--property: {reason}")))?;
-    let new = properties_to_wire(&new);
+    let new = properties_to_wire(&checked_properties(&args.property)?);
     let is_kept = |old: &wire::Property| new.iter().all(|new| new.name != old.name);
     let mut all: Vec<wire::Property> = old.into_iter().filter(is_kept).collect();
     all.extend(new);
