@@ -37,5 +37,8 @@ pub use rights::{
     EVERYBODY, Grant, ObjectName, Refusal, User, check, grants, opened, records_decide, rights,
 };
 pub use roles::{Permission, Role};
-pub use routes::{Addressed, Need, is_named_as_target, is_own_queue_name, needs_of_receiver};
+pub use routes::{
+    Addressed, Need, PUBLICATIONS, TOPIC_PROPERTY, is_named_as_target, is_own_queue_name,
+    needs_of_receiver, topic_objects, topic_of_alias, topic_of_publication,
+};
 pub use unenforceable::{Unenforceable, check_channel_enforceable, check_queue_enforceable};

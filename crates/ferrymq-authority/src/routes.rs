@@ -4,9 +4,15 @@ use ferrymq_objects::{
     Authority, AuthorityObject, DeadLetterMode, ExpiryAction, KeptObject, QUEUE_MANAGER_PROFILE,
     Queue, QueueManager, RedeliveryPolicy, TopicTree,
 };
-use ferrymq_types::{QueueManagerName, QueueName};
+use ferrymq_types::{Properties, PropertyValue, QueueManagerName, QueueName, TopicString};
 
 use crate::rights::{ObjectName, opened};
+
+/// The name to which cluster members send their publications. There is no such queue: what arrives for it is published.
+pub const PUBLICATIONS: &str = "SYSTEM.INTER.QMGR.PUBS";
+
+/// The property with a publication's topic: IBM MQ's `MQTopicString`.
+pub const TOPIC_PROPERTY: &str = "mqps.Top";
 
 /// A queue as a message names it.
 pub type Addressed<'a> = (&'a QueueName, Option<&'a QueueManagerName>);
@@ -24,13 +30,15 @@ pub struct Need {
 }
 
 /// What a channel needs to put a message on `destination`. `further` are the queues to which the message can lead later: for its
-/// reports, or by a retry. `by_context` is `PUTAUT(CTX)`.
+/// reports, or by a retry. `by_context` is `PUTAUT(CTX)`. The last argument is [`topic_objects`] over the caller's tree.
 #[must_use]
 pub fn needs_of_receiver(
     objects: &QueueManager,
     destination: Addressed<'_>,
     further: &[Addressed<'_>],
+    properties: &Properties,
     by_context: bool,
+    topic_objects: impl Fn(&str) -> Vec<ObjectName>,
 ) -> Vec<Need> {
     let need = |of_message_user, objects, authorities| Need {
         of_message_user,
@@ -58,35 +66,75 @@ pub fn needs_of_receiver(
             .iter()
             .map(|name| need(false, queue(name), &[Authority::Put])),
     );
+    let all = core::iter::once(&destination).chain(further);
     if by_context {
         needs.push(need(false, own(), &[Authority::AlternateUser]));
-        let all = core::iter::once(&destination).chain(further);
-        needs.extend(all.map(|name| need(true, queue(name), &[Authority::Put])));
+        needs.extend(
+            all.clone()
+                .map(|name| need(true, queue(name), &[Authority::Put])),
+        );
     }
-    if let Some(topics) = topics_of_alias(objects, destination) {
+    for name in all
+        .clone()
+        .filter(|(queue, _)| queue.as_str() == PUBLICATIONS)
+    {
+        // Also on the way to another queue manager, which would take the message for a publication of this one.
+        needs.push(need(false, queue(&(name.0, None)), &[Authority::Put]));
+    }
+    let published = topic_of_publication(objects, destination, properties);
+    for topic in all
+        .filter_map(|name| topic_of_alias(objects, *name))
+        .chain(published)
+    {
+        let topics = topic_objects(topic.as_str());
         needs.extend(by_context.then(|| need(true, topics.clone(), &[Authority::Publish])));
         needs.push(need(false, topics, &[Authority::Publish]));
     }
     needs
 }
 
-/// The topic objects whose records decide a put to a local topic alias.
-fn topics_of_alias(
+/// The objects whose records decide about a topic string, any one of them: that of the topic and those above it.
+///
+/// Source: IBM MQ, "Publish/subscribe security".
+#[must_use]
+pub fn topic_objects(tree: &TopicTree, topic: &str) -> Vec<ObjectName> {
+    let above = tree.objects_above(topic);
+    above
+        .map(|name| (AuthorityObject::Topic, name.to_owned()))
+        .collect()
+}
+
+fn local<'a>(
     objects: &QueueManager,
-    (queue, queue_manager): Addressed<'_>,
-) -> Option<Vec<ObjectName>> {
-    let is_local = queue_manager.is_none_or(|name| *name == objects.attributes.name);
-    let alias = objects.topic_alias(queue).filter(|_| is_local)?;
-    let topic = objects
-        .resolve_topic(alias.target.as_ref()?.as_str(), "")
-        .ok()?;
-    let tree = TopicTree::new(objects);
-    let names = tree.objects_above(topic.as_str());
-    Some(
-        names
-            .map(|name| (AuthorityObject::Topic, name.to_owned()))
-            .collect(),
-    )
+    (queue, queue_manager): Addressed<'a>,
+) -> Option<&'a QueueName> {
+    queue_manager
+        .is_none_or(|name| *name == objects.attributes.name)
+        .then_some(queue)
+}
+
+/// The topic on which a put to this name publishes, if it is a local topic alias.
+#[must_use]
+pub fn topic_of_alias(objects: &QueueManager, name: Addressed<'_>) -> Option<TopicString> {
+    let target = objects
+        .topic_alias(local(objects, name)?)?
+        .target
+        .as_ref()?;
+    objects.resolve_topic(target.as_str(), "").ok()
+}
+
+/// The topic of a message, if it is another cluster member's publication for this queue manager.
+#[must_use]
+pub fn topic_of_publication(
+    objects: &QueueManager,
+    name: Addressed<'_>,
+    properties: &Properties,
+) -> Option<TopicString> {
+    local(objects, name).filter(|queue| queue.as_str() == PUBLICATIONS)?;
+    match properties.get(TOPIC_PROPERTY) {
+        Some(PropertyValue::String(topic)) => TopicString::new(topic).ok(),
+        _ => None,
+    }
 }
 
 /// Whether the queue manager may create or use a queue of this name by itself, so that no application may create it.

@@ -5,7 +5,8 @@
 use ferrymq_types::{QueueManagerName, QueueName, ReasonCode};
 
 use crate::{
-    AliasQueue, ClusterMember, ClusterQueue, LocalQueue, Queue, QueueManager, TargetType, Usage,
+    AliasQueue, ClusterMember, ClusterQueue, DefinitionType, LocalQueue, Queue, QueueManager,
+    TargetType, Usage,
 };
 
 /// Never the default transmission queue.
@@ -102,6 +103,15 @@ impl QueueManager {
         Ok(Resolution { path, target })
     }
 
+    /// The queue with a queue manager's name. An application's dynamic queue does not count: it would block the way there.
+    fn named_after(&self, name: &QueueManagerName) -> Option<&Queue> {
+        self.queues.get(&name.as_queue_name()).filter(|found| {
+            as_local(found).is_none_or(|local| {
+                local.definition_type == DefinitionType::Predefined || check_usage(local).is_ok()
+            })
+        })
+    }
+
     /// Step A: a queue manager that is not this one.
     fn resolve_queue_manager<'a>(
         &'a self,
@@ -109,7 +119,7 @@ impl QueueManager {
         name: &QueueManagerName,
         path: &mut Vec<&'a Queue>,
     ) -> Result<Target<'a>, ReasonCode> {
-        let Some(found) = self.queues.get(&name.as_queue_name()) else {
+        let Some(found) = self.named_after(name) else {
             return self.remote(None, queue, name, path);
         };
         match found {
@@ -310,7 +320,7 @@ impl QueueManager {
     ) -> Result<Target<'a>, ReasonCode> {
         let found = match named {
             Some(name) => self.queues.get(name).ok_or(ReasonCode::UNKNOWN_XMIT_Q)?,
-            None => match self.queues.get(&queue_manager.as_queue_name()) {
+            None => match self.named_after(queue_manager) {
                 Some(found) => found,
                 None => {
                     return match self.ways_to(queue, queue_manager) {

@@ -10,8 +10,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use ferrymq_authority::{
-    ObjectName, Refusal, Unenforceable, User, check_queue_enforceable, is_own_queue_name, opened,
-    records_decide,
+    ObjectName, PUBLICATIONS, Refusal, Unenforceable, User, check_queue_enforceable,
+    is_own_queue_name, opened, records_decide, topic_objects, topic_of_alias,
 };
 use ferrymq_engine::Failure;
 use ferrymq_objects::{
@@ -161,9 +161,7 @@ impl Authorities {
         Arc::clone(answer)
     }
 
-    /// The topic objects whose records decide of a topic string, any one of them: those of the topic and of what is above it.
-    ///
-    /// Source: IBM MQ, "Publish/subscribe security".
+    /// [`topic_objects`], with a cached tree.
     fn topic_objects(&self, objects: &Arc<QueueManager>, topic: &str) -> Vec<ObjectName> {
         let tree = {
             let mut answers = self.answers();
@@ -171,10 +169,7 @@ impl Authorities {
             let topics = &mut answers.topics;
             Arc::clone(topics.get_or_insert_with(|| Arc::new(TopicTree::new(objects))))
         };
-        let above = tree.objects_above(topic);
-        above
-            .map(|name| (AuthorityObject::Topic, name.to_owned()))
-            .collect()
+        topic_objects(&tree, topic)
     }
 
     /// Whether a user may do all of `wanted` with an object, which any one of `names` decides.
@@ -447,6 +442,23 @@ impl Asker {
             wanted.push(Authority::Display);
         }
         self.check(handle, &names, &wanted)?;
+        if wanted.contains(&Authority::Put) {
+            if let Some(topic) =
+                topic_of_alias(&objects, (&name.queue, name.queue_manager.as_ref()))
+            {
+                let topics = handle.authorities().topic_objects(&objects, topic.as_str());
+                self.check(handle, &topics, &[Authority::Publish])?;
+            }
+            // The receiving queue manager publishes such a message on any topic, so it takes the authority of a channel.
+            if name.queue.as_str() == PUBLICATIONS {
+                self.check(
+                    handle,
+                    &opened(&objects, &name.queue, None),
+                    &[Authority::Put],
+                )?;
+                wanted.push(Authority::SetAll);
+            }
+        }
         // A poison queue holds the messages of its origin, whose profile does not cover its name.
         if let Some(origin) = name.queue.poison_origin()
             && wanted.contains(&Authority::Browse)

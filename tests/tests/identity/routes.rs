@@ -44,6 +44,7 @@ enum Route {
     Report,
     Trigger,
     Publication,
+    TopicName,
     Subscription,
     DynamicQueue,
     Backout,
@@ -78,6 +79,7 @@ const ROUTES: &[(Route, &str)] = &[
     (Route::Report, ""),
     (Route::Trigger, "Admin/RunMqsc Admin/RunMqscCommands"),
     (Route::Publication, "SessionCall/request_publications"),
+    (Route::TopicName, ""),
     (Route::Subscription, "SessionCall/subscribe"),
     (Route::DynamicQueue, ""),
     (Route::Backout, "SessionCall/back SessionCall/settle"),
@@ -304,6 +306,47 @@ impl Site {
         code(session.open(open).await)
     }
 
+    /// A topic alias, and the name that takes cluster publications. Two messages are delivered, once the channel may publish.
+    async fn publish_by_queue_names(&self) {
+        let commands = "DEFINE TOPIC(WAGES) TOPICSTR('wages');DEFINE QALIAS(WAGES.ALIAS) TARGTYPE(TOPIC) TARGET(WAGES);\
+            DEFINE SUB('wages') TOPICOBJ(WAGES) DEST(PAYROLL);DEFINE QLOCAL(QM9) USAGE(XMITQ);\
+            SET AUTHREC PROFILE('SYSTEM.BASE.TOPIC') OBJTYPE(TOPIC) GROUP('Applications') AUTHRMV(PUB)";
+        run(&self.nodes, 2, commands).await;
+        self.refused(APP, "put WAGES.ALIAS x");
+        self.refused(APP, "put SYSTEM.INTER.QMGR.PUBS@QM9 x");
+        self.allowed(APP, "put WAGES.ALIAS@QM9 x");
+        let (_, explained) = self.cli(
+            2,
+            "auth explain app WAGES.ALIAS --group Applications --need put",
+        );
+        assert!(explained.contains("OBJTYPE(TOPIC)"), "{explained}");
+        let topic = wire::Property {
+            name: "mqps.Top".into(),
+            value: Some(wire::property::Value::String("wages".into())),
+        };
+        let descriptor = wire::MessageDescriptor {
+            properties: vec![topic],
+            ..wire::MessageDescriptor::default()
+        };
+        let puts = [
+            put_to("WAGES.ALIAS", "x"),
+            with_descriptor("SYSTEM.INTER.QMGR.PUBS", "x".into(), descriptor),
+        ];
+        for put in puts.clone() {
+            self.send(put).await;
+            self.refused(ONCALL, "dlq retry DLQ --all --yes");
+            self.admin("mqsc -e CLEAR~QLOCAL(DLQ)");
+        }
+        let grant = "SET AUTHREC PROFILE(WAGES) OBJTYPE(TOPIC) PRINCIPAL('mca') AUTHADD(PUB)";
+        run(&self.nodes, 2, grant).await;
+        for mut put in puts {
+            put.object_queue_manager = "QM2".into();
+            assert_eq!(code(self.client(1, "app").await.put(put).await), 0);
+        }
+        self.wait_depth("PAYROLL", "3").await;
+        self.admin("mqsc -e DELETE~SUB('wages')");
+    }
+
     /// Tries a route, and returns how many messages belong on `PAYROLL` afterwards.
     #[expect(clippy::too_many_lines, reason = "one short arm for each route")]
     async fn attempt(&self, route: Route, secret: &str) -> u32 {
@@ -355,23 +398,10 @@ impl Site {
                     ..subscription("")
                 };
                 assert_eq!(code(session.subscribe(to_payroll).await), 2035);
-                let commands = "DEFINE TOPIC(WAGES) TOPICSTR('wages');DEFINE QALIAS(WAGES.ALIAS) TARGTYPE(TOPIC) TARGET(WAGES);\
-                    DEFINE SUB('wages') TOPICOBJ(WAGES) DEST(PAYROLL)";
-                run(&self.nodes, 2, commands).await;
-                // The channel's user may put to the alias, but not publish.
-                self.send(put_to("WAGES.ALIAS", "x")).await;
-                self.refused(ONCALL, "dlq retry DLQ --all --yes");
-                let grant =
-                    "SET AUTHREC PROFILE(WAGES) OBJTYPE(TOPIC) PRINCIPAL('mca') AUTHADD(PUB)";
-                run(&self.nodes, 2, grant).await;
-                let allowed = wire::PutRequest {
-                    object_queue_manager: "QM2".into(),
-                    ..put_to("WAGES.ALIAS", "x")
-                };
-                assert_eq!(code(self.client(1, "app").await.put(allowed).await), 0);
-                self.wait_depth("PAYROLL", "2").await;
-                self.admin("mqsc -e DELETE~SUB('wages')");
-                return 2;
+            }
+            Route::TopicName => {
+                self.publish_by_queue_names().await;
+                return 3;
             }
             Route::Subscription => {
                 let resume = async |name, subscription_name| {
@@ -420,6 +450,13 @@ impl Site {
                     assert_eq!(self.create_queue(name).await, 2011, "{name}");
                 }
                 assert_eq!(self.create_queue("SYSTEMATIC.*").await, 0);
+                // A queue with the name of a queue manager does not block the way there.
+                let commands = "DEFINE QLOCAL(HUB) USAGE(XMITQ);ALTER QMGR DEFXMITQ(HUB);DEFINE QREMOTE(FAR) RNAME(IN) RQMNAME(QM8)";
+                run(&self.nodes, 2, commands).await;
+                assert_eq!(self.create_queue("QM8").await, 0);
+                self.admin("put IN@QM8 x --channel ADMIN");
+                self.admin("put FAR x --channel ADMIN");
+                self.wait_depth("HUB", "2").await;
             }
             Route::Backout => {
                 assert_eq!(self.create_queue("FAILING").await, 0);

@@ -1,7 +1,7 @@
 //! Dead letters that authority records refused (2035). A retry repeats the check of the channel that received them.
 
-use ferrymq_authority::{User, check, needs_of_receiver, records_decide};
-use ferrymq_objects::{PutAuthority, QueueManager};
+use ferrymq_authority::{User, check, needs_of_receiver, records_decide, topic_objects};
+use ferrymq_objects::{PutAuthority, QueueManager, TopicTree};
 use ferrymq_types::{
     ChannelName, Death, MessageDescriptor, MessageRow, QueueManagerName, ReasonCode,
 };
@@ -65,8 +65,8 @@ fn is_allowed_now(objects: &QueueManager, row: &MessageRow, origin: &Origin) -> 
         .transpose()
         .ok()?;
     let reports = ObjectName::parse(
-        descriptor.reply_to_queue.trim_end(),
-        descriptor.reply_to_queue_manager.trim_end(),
+        &descriptor.reply_to_queue,
+        &descriptor.reply_to_queue_manager,
     )
     .ok()
     .filter(|_| descriptor.report.wants_any());
@@ -75,7 +75,14 @@ fn is_allowed_now(objects: &QueueManager, row: &MessageRow, origin: &Origin) -> 
         .map(|name| (&name.queue, name.queue_manager.as_ref()))
         .collect();
     let destination = (origin.queue.as_ref()?, elsewhere.as_ref());
-    let needs = needs_of_receiver(objects, destination, &further, by_context);
+    let needs = needs_of_receiver(
+        objects,
+        destination,
+        &further,
+        &descriptor.properties,
+        by_context,
+        |topic| topic_objects(&TopicTree::new(objects), topic),
+    );
     Some(needs.iter().all(|need| {
         let user = if need.of_message_user {
             &message_user

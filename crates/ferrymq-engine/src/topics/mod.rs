@@ -28,10 +28,10 @@ use crate::queues::Queues;
 use matching::Matcher;
 use retained::Retained;
 
+pub(crate) use ferrymq_authority::{PUBLICATIONS, TOPIC_PROPERTY};
 pub(crate) use handles::TopicHandle;
 pub(crate) use names::{
-    DURABLE_QUEUES, NON_DURABLE_QUEUES, PUBLICATIONS, PublishedTo, TOPIC_PROPERTY, is_managed,
-    resolve_topic, topic_of_alias,
+    DURABLE_QUEUES, NON_DURABLE_QUEUES, PublishedTo, is_managed, resolve_topic, topic_of_alias,
 };
 pub(crate) use retained::PERSISTENCE_PROPERTY;
 pub(crate) use subscription::{Origin, Subscription};

@@ -1,6 +1,7 @@
 //! Resolves the names in a request to a topic.
 
-use ferrymq_types::{PropertyValue, QueueName, ReasonCode, TopicString};
+use ferrymq_authority::topic_of_publication;
+use ferrymq_types::{QueueName, ReasonCode, TopicString};
 
 use super::Topics;
 use super::handles::TopicHandle;
@@ -16,12 +17,6 @@ pub(crate) struct PublishedTo {
     /// It was published at another queue manager of a cluster.
     pub(crate) is_from_another: bool,
 }
-
-/// What a message is about: IBM MQ's `MQTopicString`.
-pub(crate) const TOPIC_PROPERTY: &str = "mqps.Top";
-
-/// Where publications of other queue managers are sent to. There is no such queue: what comes for it is published.
-pub(crate) const PUBLICATIONS: &str = "SYSTEM.INTER.QMGR.PUBS";
 
 /// The names of queues that are made for subscriptions; a number comes in the place of the asterisk.
 pub(crate) const DURABLE_QUEUES: &str = "SYSTEM.MANAGED.DURABLE.*";
@@ -94,19 +89,15 @@ pub(crate) fn topic_of_alias(
 /// The topic of a message that another queue manager of a cluster sent as a publication. Only who passes messages on with all of their
 /// context, as channels do, speaks for another queue manager: it is an authority of its own.
 fn heard_from_another(catalog: &Catalog, name: &ObjectName, put: &Put) -> Option<PublishedTo> {
-    let me = &catalog.qmgr().attributes.name;
-    let is_here = name.queue_manager.as_ref().is_none_or(|qmgr| qmgr == me);
-    if !is_here || name.queue.as_str() != PUBLICATIONS || put.context != Context::SetAll {
+    if put.context != Context::SetAll {
         return None;
     }
-    match put.descriptor.properties.get(TOPIC_PROPERTY) {
-        Some(PropertyValue::String(topic)) => Some(PublishedTo {
-            topic: TopicString::new(topic).ok()?,
-            alias: None,
-            is_from_another: true,
-        }),
-        _ => None,
-    }
+    let name = (&name.queue, name.queue_manager.as_ref());
+    Some(PublishedTo {
+        topic: topic_of_publication(catalog.qmgr(), name, &put.descriptor.properties)?,
+        alias: None,
+        is_from_another: true,
+    })
 }
 
 /// Whether a queue was made for a subscription, with which it ends.

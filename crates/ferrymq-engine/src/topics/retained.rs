@@ -8,8 +8,8 @@ use std::collections::{BTreeMap, VecDeque};
 use ferrymq_objects::RETAINED_QUEUE;
 use ferrymq_types::{ObjectId, Properties, PropertyValue, ReasonCode, Sequence, TopicString};
 
+use super::TOPIC_PROPERTY;
 use super::Topics;
-use super::names::TOPIC_PROPERTY;
 use crate::api::{Failure, State};
 use crate::entry::Entry;
 use crate::queues::Queues;

@@ -102,7 +102,14 @@ impl ReceiverAuthority {
             let user = crate::security::user_named(put.descriptor.user_identifier.trim_end());
             Asker::new(user, String::new(), Access::default(), None)
         });
-        let needs = needs_of_receiver(&objects, destination, &further, self.by_context);
+        let needs = needs_of_receiver(
+            &objects,
+            destination,
+            &further,
+            &put.descriptor.properties,
+            self.by_context,
+            |topic| handle.authorities().topic_objects(&objects, topic),
+        );
         needs.iter().try_for_each(|need| {
             let asker = message_user.as_ref().filter(|_| need.of_message_user);
             asker

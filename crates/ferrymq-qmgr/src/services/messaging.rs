@@ -237,16 +237,7 @@ impl Caller {
     /// asked when it was opened.
     pub(crate) fn may_open(&self, name: &ObjectName, wanted: &[Authority]) -> Result<(), Failure> {
         let queue_manager = self.connection.queue_manager();
-        self.client.asker.may_open(queue_manager, name, wanted)?;
-        // Whoever puts to an alias of a topic publishes.
-        let objects = queue_manager.objects();
-        match objects.topic_alias(&name.queue) {
-            Some(alias) if wanted.contains(&Authority::Put) => {
-                let object = alias.target.as_ref().map_or("", QueueName::as_str);
-                self.may_topic(object, "", &[Authority::Publish])
-            }
-            Some(_) | None => Ok(()),
-        }
+        self.client.asker.may_open(queue_manager, name, wanted)
     }
 
     /// Whether the caller may delete a dynamic queue that it opens, when it closes it.
