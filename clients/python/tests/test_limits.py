@@ -64,6 +64,14 @@ def test_a_put_that_outlasts_its_limit_is_in_doubt_also_when_pickled(dev, local,
         copy.resolve()
 
 
+def test_a_stalled_upload_does_not_hold_up_close(dev, orders):
+    connection = dev.connect(heartbeat_timeout=3600)
+    with dev.frozen():
+        with fails(9002):
+            connection.put(orders, bytes(32 << 20), timeout=0)
+        background(connection.close).result(PATIENCE)
+
+
 def test_a_named_queue_manager_may_pause_although_it_has_two_addresses(dev, orders, closed_port):
     url = f"{dev.url},127.0.0.1:{closed_port}"
     with ferrymq.connect("QM1", url=url) as connection, connection.transaction() as transaction:

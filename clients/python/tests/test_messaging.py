@@ -9,6 +9,7 @@ import pytest
 from harness import PATIENCE, background, fails, wait_until
 
 from ferrymq import Message
+from ferrymq._direct_stream import DirectStream
 
 
 def test_descriptor_and_properties_round_trip(connection, queue):
@@ -247,3 +248,12 @@ def test_text_agrees_with_the_queue_managers_conversion(local, orders):
     assert local.get(orders, convert=True).ccsid == 1208
     with local.consume(orders, prefetch=2, convert=True) as consumer:
         assert next(consumer).message.ccsid == 1208
+
+
+def test_the_public_interface_of_grpcio_replaces_a_changed_private_one(dev, orders, monkeypatch):
+    with dev.connect() as connection:
+        assert isinstance(connection._link.core.session.transport.wire._send.__self__, DirectStream)
+    monkeypatch.setattr("ferrymq._direct_stream.cygrpc", None)
+    with dev.connect() as connection:
+        connection.put(orders, "x")
+        assert connection.get(orders).text == "x"

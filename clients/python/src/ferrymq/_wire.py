@@ -11,6 +11,7 @@ from collections.abc import Callable, Iterator
 
 import grpc
 
+from ._direct_stream import DirectStream
 from ._tasks import Callback, Future, Host
 from .errors import MQError, Reason
 
@@ -64,6 +65,7 @@ class ThreadWire(Wire):
         self._host = host
         self._channel = grpc.insecure_channel(target, options)
         self._outgoing: queue.SimpleQueue[bytes | None] = queue.SimpleQueue()
+        self._send: Callable[[bytes | None], None] = self._outgoing.put
         # grpcio cancels a call that nobody refers to.
         self._calls: set[grpc.Future[bytes]] = set()
 
@@ -89,6 +91,25 @@ class ThreadWire(Wire):
         self, method: str, metadata: Metadata, receive: Callable[[bytes], None]
     ) -> Future[None]:
         ended: Future[None] = Future()
+        try:
+            stream = DirectStream(self._channel, method, metadata, receive, ended)
+        except (AttributeError, TypeError):
+            read = self._public_stream(method, metadata, receive, ended)
+        else:
+            self._send, read = stream.send, functools.partial(stream.read, self._run_now)
+        threading.Thread(target=read, name="ferrymq-session", daemon=True).start()
+        return ended
+
+    def send(self, frame: bytes | None) -> None:
+        self._send(frame)
+
+    def close(self) -> None:
+        self._channel.close()
+        self._outgoing.put(None)
+
+    def _public_stream(
+        self, method: str, metadata: Metadata, receive: Callable[[bytes], None], ended: Future[None]
+    ) -> Callback:
         rpc: grpc.StreamStreamMultiCallable[bytes, bytes] = self._channel.stream_stream(method)
         frames: Iterator[bytes] = rpc(self._requests(), metadata=metadata)
 
@@ -101,15 +122,7 @@ class ThreadWire(Wire):
             else:
                 self._host.post(functools.partial(ended.set, None))
 
-        threading.Thread(target=read, name="ferrymq-session", daemon=True).start()
-        return ended
-
-    def send(self, frame: bytes | None) -> None:
-        self._outgoing.put(frame)
-
-    def close(self) -> None:
-        self._channel.close()
-        self._outgoing.put(None)
+        return read
 
     def _requests(self) -> Iterator[bytes]:
         while (frame := self._outgoing.get()) is not None:
