@@ -12,12 +12,14 @@ from ._requests import get_request
 from ._retry import Deadline
 from ._session import Session
 from ._tasks import Future, Interrupted, Scope, wait
-from ._unit import Unit
+from ._unit import Holder, Unit
 from .errors import BackedOutError, MQError, Reason
 from .message import Message
 from .v1 import messaging_pb2 as pb
 
 PREFETCH_MAX = 10_000
+_PLAIN_STREAMS_MAX = 128
+"""Of a node's 256 consume calls per session. Further consumers without prefetch wait in gets."""
 
 
 class Received(NamedTuple):
@@ -30,7 +32,7 @@ def _closed_error() -> MQError:
 
 
 class Feed:
-    """With a prefetch of 1 it uses waiting gets, so it holds nothing between two receives."""
+    """With a prefetch of 1 it asks for a message only during a receive, so it holds none between."""
 
     pins_queue_manager = False
 
@@ -178,11 +180,16 @@ class Feed:
         handle = await self.queue.number(session)
         # Time without a session does not count.
         deadline = Deadline(timeout)
-        prefetches = self._prefetch > 1 or session.crowded or self._stream
-        if prefetches and (stream := await self._prefetched(session, handle, deadline)):
-            unit = Unit(self._link, session, unseen=True)
+        # If the connection breaks, the node takes the message of a get as seen.
+        has_room = session.consumers < _PLAIN_STREAMS_MAX
+        streams = has_room or self._prefetch > 1 or session.crowded or self._stream
+        if streams and (stream := await self._prefetched(session, handle, deadline)):
+            unit, delivery = stream.show_next()
             with unit.discarded_on_error():
-                return self._hand_out(unit, await stream.move_next_to(unit))
+                # A message that has failed before is isolated before the application sees it.
+                if not stream.is_confirmed or delivery.message.descriptor.backout_count:
+                    await unit.begun()
+                return self._hand_out(unit, delivery)
         # Only a get can tell that there is no message.
         unit = Unit(self._link, session, unseen=True)
         with unit.discarded_on_error():
@@ -201,10 +208,10 @@ class Feed:
         while True:
             if self._stream and self._stream.session is not session:
                 self._stream = None
+            if not deadline.remaining() and (not self._stream or self._stream.is_drained):
+                return None
             if not self._stream:
-                if not deadline.remaining():
-                    return None
-                self._stream = _Stream(session, self._request, handle, credit)
+                self._stream = _Stream(self._link, session, self._request, handle, credit)
             stream = self._stream
             if await stream.has_message(credit, deadline):
                 return stream
@@ -231,7 +238,10 @@ class Feed:
 class _Stream:
     """One consume call, and the messages that it has prefetched."""
 
-    def __init__(self, session: Session, request: pb.GetRequest, handle: int, credit: int) -> None:
+    def __init__(
+        self, link: Link, session: Session, request: pb.GetRequest, handle: int, credit: int
+    ) -> None:
+        self._link = link
         self.session = session
         self._buffer: deque[pb.Delivery] = deque()
         self._arrived: Future[None] = Future()
@@ -243,9 +253,19 @@ class _Stream:
             get=request, handle=handle, mode=pb.CONSUME_MODE_SETTLE, credit=credit, tells_shown=True
         )
         self._call = session.submit(pb.SessionCall(consume=consume), self._deliver)
+        self._holder = Holder(link.host, self._call.call_id)
+
+    @property
+    def is_drained(self) -> bool:
+        return not self._held
+
+    @property
+    def is_confirmed(self) -> bool:
+        return self._holder.is_confirmed and not self._call.done
 
     async def has_message(self, credit: int, deadline: Deadline) -> bool:
-        if credit > self._held:
+        # In batches, so that the node sends fewer frames.
+        if self._held <= credit // 2:
             more = pb.CreditCall(consumer=self._call.call_id, credit=credit - self._held)
             self.session.notify(pb.SessionCall(credit=more))
             self._held = credit
@@ -259,26 +279,20 @@ class _Stream:
             self._call.result()
         return bool(self._buffer)
 
-    async def move_next_to(self, unit: Unit) -> pb.Delivery:
-        """Move a message to its own unit of work, so that a crash counts against it alone."""
-        delivery, consumer = self._buffer.popleft(), self._call.call_id
+    def show_next(self) -> tuple[Unit, pb.Delivery]:
+        """Tell the node that the application gets a message, so that a crash counts against it."""
+        delivery, holder = self._buffer.popleft(), self._holder
         self._held -= 1
         self._shown += 1
-        join = pb.SettleCall(
-            consumer=consumer,
-            deliveries=[delivery.delivery],
-            settlement=pb.SETTLEMENT_JOIN,
-            unit_of_work_id=unit.id,
-        )
-        shown = pb.CreditCall(consumer=consumer, shown=self._shown)
-        self.session.notify(pb.SessionCall(credit=shown))
-        joined = self.session.submit(pb.SessionCall(settle=join))
-        await unit.begun()
-        await self.session.result(joined)
-        return delivery
+        call = pb.SessionCall()
+        call.credit.consumer, call.credit.shown = holder.consumer, self._shown
+        self.session.notify(call)
+        number = delivery.delivery
+        return Unit(self._link, self.session, unseen=True, holder=holder, delivery=number), delivery
 
     async def cancel(self) -> None:
         self._cancelled = True
+        self._holder.join_all()
         self.session.cancel(self._call)
         # The call ends with an error, after the deliveries that were on their way.
         with contextlib.suppress(MQError):

@@ -51,6 +51,8 @@ class Session:
         """Why the session ended; None while it is open."""
         self.ended: Future[None] = Future()
         self.units: weakref.WeakValueDictionary[bytes, Unit] = weakref.WeakValueDictionary()
+        self.consumers = 0
+        """The consume calls that have not ended."""
         self._host = host
         self._call_timeout = call_timeout
         self._ids = itertools.count(1)
@@ -65,6 +67,10 @@ class Session:
     def crowded(self) -> bool:
         """Whether no further get may wait at the node."""
         return len(self._waiting_gets) >= _WAITING_GETS_MAX
+
+    def check_open(self) -> None:
+        if self.failure:
+            raise NotSentError(self.failure.reason, self.failure.text)
 
     async def wait_for_vacancy(self, timeout: float) -> None:
         """Wait until a get that waits at the node has ended."""
@@ -84,10 +90,10 @@ class Session:
     ) -> Pending:
         """Send a call, which the session owns from now on."""
         parts = self._split(call)
-        if self.failure:
-            raise NotSentError(self.failure.reason, self.failure.text)
+        self.check_open()
         pending = Pending(next(self._ids), deliver)
         self._pending[pending.call_id] = pending
+        self.consumers += bool(deliver)
         if call.get.get.wait_ms:
             self._waiting_gets.add(pending.call_id)
         for part, size in parts:
@@ -185,6 +191,7 @@ class Session:
             pending.deliver(answer.deliveries)
             return
         del self._pending[answer.call_id]
+        self.consumers -= bool(pending.deliver)
         if answer.call_id in self._waiting_gets:
             self._waiting_gets.remove(answer.call_id)
             if self._vacancies:

@@ -9,16 +9,19 @@ from collections.abc import Iterator
 from ._handles import received
 from ._link import Link
 from ._requests import Get, Put, put_result
-from ._retry import Deadline
+from ._retry import Deadline, uptime
 from ._session import Pending, Session
-from ._tasks import Future, Interrupted
-from .errors import BackedOutError, ConnectionLostError, InDoubtError, MQError, Reason
+from ._tasks import Future, Host, Interrupted, Timer
+from .errors import BackedOutError, ConnectionLostError, MQError, Reason
 from .message import Message, milliseconds
 from .v1 import messaging_pb2 as pb
 
 _CAUSE_LENGTH_MAX = 1024
 _POLL_SECONDS = 1.0
 """How often a get looks for its message while it may not wait at the node."""
+_JOIN_SECONDS = 0.05
+_CONFIRMED_SECONDS = 0.1
+"""Well below the shortest idle timeout (1 s), after which a node takes prefetched messages back."""
 _INTERRUPTED = "one of its calls was interrupted"
 
 
@@ -31,10 +34,53 @@ def _wire_cause(cause: str) -> str:
     return cause[:_CAUSE_LENGTH_MAX].encode(errors="backslashreplace").decode()
 
 
-class Unit:
-    """A unit of work. Creating it sends the begin call, and further calls may follow at once."""
+class Holder:
+    """A consumer at the node, which holds messages until they are committed or join their units.
 
-    def __init__(self, link: Link, session: Session, *, unseen: bool = False) -> None:
+    A delivery that only commits, and soon, needs no unit of work at the node. Any other joins its
+    own, so that its idle timeout and its failure concern no other message.
+    """
+
+    def __init__(self, host: Host, consumer: int) -> None:
+        self.consumer = consumer
+        self.units: dict[Unit, None] = {}
+        self.confirmed_at = -_CONFIRMED_SECONDS
+        """When the latest settlement that succeeded was sent."""
+        self._host = host
+        self._timer: Timer | None = None
+
+    @property
+    def is_confirmed(self) -> bool:
+        """Whether it is known, without asking, to hold the messages that it has delivered."""
+        return uptime() - self.confirmed_at < _CONFIRMED_SECONDS
+
+    def add(self, unit: Unit) -> None:
+        self.units[unit] = None
+        self._timer = self._timer or self._host.later(_JOIN_SECONDS, self.join_all)
+
+    def join_all(self) -> None:
+        if self._timer:
+            self._timer.cancel()
+            self._timer = None
+        for unit in list(self.units):
+            unit.join()
+
+
+class Unit:
+    """A unit of work. Creating it sends the begin call, and further calls may follow at once.
+
+    For a `delivery` of a `holder`, the begin call waits until it is needed.
+    """
+
+    def __init__(
+        self,
+        link: Link,
+        session: Session,
+        *,
+        unseen: bool = False,
+        holder: Holder | None = None,
+        delivery: int = 0,
+    ) -> None:
         self.id = new_unit_id()
         self.session = session
         self.ended = False
@@ -47,7 +93,14 @@ class Unit:
         self._doom = ""
         """Why it cannot commit."""
         self._gets: set[Pending] = set()
-        self._begin = session.submit(pb.SessionCall(begin=pb.BeginCall(unit_of_work_id=self.id)))
+        self._holder = holder
+        self._delivery = delivery
+        self._opening: list[Pending] = []
+        """The begin call, and the join of its delivery."""
+        if holder:
+            holder.add(self)
+        else:
+            self._begin()
         session.units[self.id] = self
 
     @classmethod
@@ -69,16 +122,37 @@ class Unit:
         return bool(self._gets)
 
     async def begun(self) -> None:
-        await self.session.result(self._begin)
+        self.join()
+        self.session.check_open()
+        for pending in self._opening:
+            await self.session.result(pending)
+
+    def join(self) -> None:
+        """Move its delivery from the consumer to a unit of work at the node, without waiting."""
+        if not (holder := self._leave_holder()) or self.session.failure:
+            return
+        self._begin()
+        sent_at, joined = uptime(), self.session.submit(self._settle(pb.SETTLEMENT_JOIN, self.id))
+        self._opening.append(joined)
+
+        def answered() -> None:
+            if joined.error:
+                self._release_at_holder()
+            else:
+                holder.confirmed_at = sent_at
+
+        joined.on_done(answered)
 
     async def put(self, put: Put) -> bytes:
         with self._active():
+            await self._joined()
             call = await put.call(self.session)
             call.put.syncpoint = self.id
             return put_result(self._link, (await self.session.call(call)).put)
 
     async def get(self, get: Get) -> Message | None:
         with self._active():
+            await self._joined()
             await self._link.settle()
             get.taken = await self.take(await get.call(self.session), get.deadline)
         return received(self._link, get.taken) if get.taken else None
@@ -119,23 +193,29 @@ class Unit:
         self.ended = True
         if self._gets:
             self._doom = self._doom or "a get was still waiting at the commit"
+        if self._holder and self._opening:
+            with self.discarded_on_error():
+                await self._joined()
         if self._doom:
             self.discard()
             self.check_usable()
         self.over.set(None)
-        call = pb.SessionCall(commit=pb.CommitCall(unit_of_work_id=self.id))
+        if holder := self._leave_holder():
+            call = self._settle(pb.SETTLEMENT_COMMIT, self.id)
+        else:
+            call = pb.SessionCall(commit=pb.CommitCall(unit_of_work_id=self.id))
+        sent_at = uptime()
         try:
             await self._link.make_final(self.session, call, self.id)
         except ConnectionLostError as error:
             raise _backed_out(f"its connection was lost: {error.text}") from error
-        except InDoubtError:
-            # The node reads this after the commit, so it takes effect only if that was refused.
-            self._notify_back(pb.BackCall(release=True))
-            raise
         except MQError:
-            # A refused commit must not leave its messages locked.
-            self._notify_back(pb.BackCall(release=True))
+            # A refused commit must not leave its messages locked. The node reads this after a
+            # commit that is in doubt, so it takes effect only if that was refused.
+            self._release_at_holder() if holder else self._notify_back(pb.BackCall(release=True))
             raise
+        if holder:
+            holder.confirmed_at = sent_at
 
     async def back(
         self, cause: str = "", *, reject: bool = False, release: bool = False
@@ -156,6 +236,7 @@ class Unit:
         if not self.is_open:
             return []
         self._doom = "it was ended while a get waited"
+        self.join()
         self.over.set(None)
         call.unit_of_work_id = self.id
         try:
@@ -176,6 +257,7 @@ class Unit:
             self._doom = self._doom or closed
             for pending in self._gets:
                 self.session.cancel(pending)
+            self.join()
             self._notify_back(pb.BackCall(cause=cause, release=not cause or bool(self._gets)))
             self.over.set(None)
 
@@ -190,6 +272,43 @@ class Unit:
     def check_usable(self) -> None:
         if self._doom:
             raise _backed_out(self._doom)
+
+    def _begin(self) -> None:
+        begin = pb.BeginCall(unit_of_work_id=self.id)
+        self._opening.append(self.session.submit(pb.SessionCall(begin=begin)))
+
+    def _leave_holder(self) -> Holder | None:
+        """Return the holder if it had the delivery until now."""
+        if self._holder and self in self._holder.units:
+            del self._holder.units[self]
+            return self._holder
+        return None
+
+    async def _joined(self) -> None:
+        """Without its delivery, the unit of work must not commit."""
+        if self._holder:
+            try:
+                await self.begun()
+            except MQError as error:
+                lost = isinstance(error, ConnectionLostError)
+                cause = "its connection was lost" if lost else "it lost its message"
+                self._doom = self._doom or f"{cause}: {error.text}"
+                self.discard()
+            self.check_usable()
+
+    def _settle(self, settlement: pb.Settlement, unit_id: bytes = b"") -> pb.SessionCall:
+        assert self._holder, "only for a delivery"
+        call = pb.SessionCall()
+        settle = call.settle
+        settle.consumer, settle.settlement = self._holder.consumer, settlement
+        settle.unit_of_work_id = unit_id
+        settle.deliveries.append(self._delivery)
+        return call
+
+    def _release_at_holder(self) -> None:
+        call = self._settle(pb.SETTLEMENT_BACK_OUT)
+        call.settle.release = True
+        self.session.notify(call)
 
     def _abandoned(self, get: Pending) -> None:
         """A get that nobody waits for has been answered."""
