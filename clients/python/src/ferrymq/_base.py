@@ -165,7 +165,11 @@ class BaseTransaction(BaseOperations):
         """The backout for an exception in a `with` block."""
         if asks_to_stop(error):
             return self._back(release=True)
-        return self._back(f"{type(error).__name__}: {error}")
+        try:
+            text = str(error)
+        except Exception:
+            text = "its text is unprintable"
+        return self._back(f"{type(error).__name__}: {text}")
 
     def __del__(self) -> None:
         if self._unit and self._unit.is_open:
