@@ -70,6 +70,17 @@ def test_only_a_failing_exit_counts_against_a_delivery(local, orders, status, co
     assert contents(local, orders) == [("x", count)]
 
 
+def test_an_unprintable_exception_counts_and_is_raised(local, orders):
+    class UnprintableError(Exception):
+        def __str__(self):
+            return 1
+
+    local.put(orders, "x")
+    with pytest.raises(UnprintableError), next(local.consume(orders)):
+        raise UnprintableError
+    assert contents(local, orders) == [("x", 1)]
+
+
 @pytest.mark.parametrize(("error", "count"), [(KeyboardInterrupt, 0), (KeyError, 1)])
 def test_closing_counts_an_open_delivery_only_after_a_failure(dev, local, orders, error, count):
     local.put(orders, "x")
@@ -164,6 +175,47 @@ def test_a_forked_child_is_refused_at_once_and_leaves_the_parent_alone(
     assert "connect after the fork" in output
     assert ("spawn" in output) == (interface == "asyncio")
     assert qm1.texts(queue) == ([] if interface == "threads" else ["asyncio"])
+
+
+CHILDREN = """
+import asyncio, multiprocessing, os, time, ferrymq.aio
+
+async def main():
+    async with ferrymq.aio.connect() as connection:
+        for _ in range(50):
+            await connection.publish("nobody", "x")
+            child = multiprocessing.get_context("fork").Process(target=time.sleep, args=[0.02])
+            child.start()
+            child.join()
+            assert child.exitcode == 0
+    assert "GRPC_ENABLE_FORK_SUPPORT" not in os.environ
+
+asyncio.run(main())
+"""
+
+
+def test_children_of_an_asyncio_program_that_do_not_connect_run(dev):
+    dev.python(CHILDREN)
+
+
+WITHOUT_FORK_SUPPORT = """
+import os, signal
+os.environ["GRPC_ENABLE_FORK_SUPPORT"] = "0"
+import ferrymq
+with ferrymq.connect():
+    if not os.fork():
+        signal.alarm(60)
+        try:
+            ferrymq.connect()
+        except ferrymq.MQError as error:
+            print(error, flush=True)
+        os._exit(0)
+    os.wait()
+"""
+
+
+def test_a_child_that_would_hang_without_fork_support_is_refused(dev):
+    assert "spawn" in dev.python(WITHOUT_FORK_SUPPORT)
 
 
 HOLD_THE_GIL = """

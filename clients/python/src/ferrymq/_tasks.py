@@ -9,11 +9,13 @@ running asyncio loop is visible to every greenlet of a gevent program.
 from __future__ import annotations
 
 import functools
+import math
 import threading
+import time
 import types
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Coroutine, Generator
-from typing import TYPE_CHECKING, Any, Generic, Protocol, TypeVar, cast
+from typing import TYPE_CHECKING, Any, Generic, TypeVar, cast
 
 from .errors import MQError, Reason
 
@@ -33,8 +35,15 @@ class Interrupted(BaseException):
         self.error = error
 
 
-class Timer(Protocol):
-    def cancel(self) -> None: ...
+class Timer:
+    __slots__ = ("_timers", "due")
+
+    def __init__(self, timers: dict[Timer, Callback], due: float) -> None:
+        self._timers = timers
+        self.due = due
+
+    def cancel(self) -> None:
+        self._timers.pop(self, None)
 
 
 class Host(ABC):
@@ -42,6 +51,10 @@ class Host(ABC):
 
     exiting = False
     """`asyncio.run` has cancelled the task with which grpc.aio notices the end of a stream."""
+
+    def __init__(self) -> None:
+        self._timers: dict[Timer, Callback] = {}
+        self._next_due = math.inf
 
     @abstractmethod
     def post(self, callback: Callback) -> None:
@@ -51,8 +64,28 @@ class Host(ABC):
         """Like `post`, for the host's own thread."""
         self.post(callback)
 
+    def later(self, seconds: float, callback: Callback) -> Timer:
+        """Nearly all timers are cancelled, so only one that is due first disturbs the host."""
+        timer = Timer(self._timers, time.monotonic() + seconds)
+        self._timers[timer] = callback
+        if timer.due < self._next_due:
+            self._next_due = timer.due
+            self._set_alarm()
+        return timer
+
     @abstractmethod
-    def later(self, seconds: float, callback: Callback) -> Timer: ...
+    def _set_alarm(self) -> None:
+        """Call `_fire_timers` at `_next_due`."""
+
+    def _fire_timers(self) -> None:
+        now = time.monotonic()
+        for timer in [timer for timer in self._timers if timer.due <= now]:
+            self.soon(functools.partial(self._fire, timer))
+        self._next_due = min((t.due for t in self._timers if t.due > now), default=math.inf)
+
+    def _fire(self, timer: Timer) -> None:
+        if callback := self._timers.pop(timer, None):
+            callback()
 
     @abstractmethod
     def notify(self, function: Callable[..., object], *arguments: object) -> None:
@@ -113,7 +146,7 @@ class Future(Generic[T]):
     def result(self) -> T:
         if self.error is not None:
             raise self.error
-        return cast(T, self._value)
+        return cast("T", self._value)
 
     def on_done(self, callback: Callback) -> None:
         if self.done:
@@ -147,7 +180,10 @@ def wait(
 
 
 def _any_done(futures: tuple[Future[Any], ...]) -> bool:
-    return True in [future.done for future in futures]
+    for future in futures:  # noqa: SIM110, because a generator costs more than this loop
+        if future.done:
+            return True
+    return False
 
 
 class Task(Future[T]):

@@ -5,7 +5,6 @@ from __future__ import annotations
 import contextlib
 import functools
 import logging
-import math
 import queue
 import sys
 import threading
@@ -15,7 +14,7 @@ from collections.abc import Callable
 
 from grpc._cython import cygrpc  # type: ignore[attr-defined]
 
-from ._tasks import Callback, Host, T, Task, Timer, Work
+from ._tasks import Callback, Host, T, Task, Work
 from ._wire import Options, ThreadWire, Wire
 from .errors import MQError, Reason
 
@@ -24,24 +23,14 @@ _SIGNAL_CHECK_SECONDS = 0.5
 _log = logging.getLogger("ferrymq")
 
 
-class _Timer:
-    def __init__(self, timers: dict[_Timer, Callback], due: float) -> None:
-        self._timers = timers
-        self.due = due
-
-    def cancel(self) -> None:
-        self._timers.pop(self, None)
-
-
 class ThreadHost(Host):
     def __init__(self) -> None:
+        super().__init__()
         _check_gevent()
         self._ready: queue.SimpleQueue[Callback] = queue.SimpleQueue()
         self._soon: deque[Callback] = deque()
         self._turn = threading.Lock()
         """Held by the thread that runs protocol logic: this one, or the session's reader."""
-        self._timers: dict[_Timer, Callback] = {}
-        self._next_due = math.inf
         self._stopping = False
         self._stopped = False
         self._notices: deque[Callback] = deque()
@@ -76,14 +65,6 @@ class ThreadHost(Host):
                 _guarded(self._soon.popleft())
             self._ident = None
 
-    def later(self, seconds: float, callback: Callback) -> Timer:
-        timer = _Timer(self._timers, time.monotonic() + seconds)
-        self._timers[timer] = callback
-        if timer.due < self._next_due:
-            self._next_due = timer.due
-            self._wake()
-        return timer
-
     def notify(self, function: Callable[..., object], *arguments: object) -> None:
         self._notices.append(functools.partial(function, *arguments))
         if self._notifying.acquire(blocking=False):
@@ -97,9 +78,9 @@ class ThreadHost(Host):
 
     def stop(self) -> None:
         self._stopping = True
-        self._wake()
+        self._set_alarm()
 
-    def _wake(self) -> None:
+    def _set_alarm(self) -> None:
         self._ready.put(lambda: None)
 
     def _run(self) -> None:
@@ -108,18 +89,13 @@ class ThreadHost(Host):
             if delay <= 0:
                 self.run_now(self._fire_timers)
                 continue
-            with contextlib.suppress(queue.Empty):
-                self.run_now(self._ready.get(timeout=min(delay, _SLEEP_SECONDS_MAX)))
+            try:
+                self.run_now(self._ready.get(True, min(delay, _SLEEP_SECONDS_MAX)))
+            except queue.Empty:
+                continue
         with self._turn:
             self._stopped = True
         self._drain()
-
-    def _fire_timers(self) -> None:
-        now = time.monotonic()
-        for timer in [timer for timer in self._timers if timer.due <= now]:
-            if callback := self._timers.pop(timer, None):
-                _guarded(callback)
-        self._next_due = min((timer.due for timer in self._timers), default=math.inf)
 
     def _drain(self) -> None:
         """Calls on a closed connection never wait, so their callers can run them."""

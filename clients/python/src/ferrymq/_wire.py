@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import functools
 import os
 import queue
@@ -18,11 +19,27 @@ from .errors import MQError, Reason
 Options = list[tuple[str, int | str]]
 Metadata = tuple[tuple[str, str], ...]
 
+_FORK_SUPPORT = "GRPC_ENABLE_FORK_SUPPORT"
 _aio_users: set[int] = set()
+_open_wires: dict[ThreadWire, int] = {}
+"""With the process that opened each."""
 
 
-def note_aio_use() -> None:
+@contextlib.contextmanager
+def starting_aio() -> Iterator[None]:
+    """Turn grpcio's fork handlers off, unless it has already started or the variable is set.
+
+    With `grpc.aio` running, they crash forked children that never use gRPC, such as a pool's.
+    """
+    is_first = not _aio_users and _FORK_SUPPORT not in os.environ
     _aio_users.add(os.getpid())
+    if is_first:
+        os.environ[_FORK_SUPPORT] = "0"
+    try:
+        yield
+    finally:
+        if is_first:
+            del os.environ[_FORK_SUPPORT]
 
 
 def check_usable() -> None:
@@ -31,6 +48,13 @@ def check_usable() -> None:
         text = (
             "the parent process used ferrymq.aio before the fork, so grpcio cannot run here; "
             "connect only after the fork, or start this process with the spawn method"
+        )
+        raise MQError(Reason.CLIENT_CONN_ERROR, text)
+    is_off = os.environ.get(_FORK_SUPPORT, "").lower() in ("0", "false", "no")
+    if is_off and set(_open_wires.values()) - {os.getpid()}:
+        text = (
+            f"the parent process was connected at the fork and {_FORK_SUPPORT} is off, so grpcio "
+            "cannot run here; start this process with the spawn method"
         )
         raise MQError(Reason.CLIENT_CONN_ERROR, text)
 
@@ -64,6 +88,7 @@ class ThreadWire(Wire):
         self._run_now = run_now
         self._host = host
         self._channel = grpc.insecure_channel(target, options)
+        _open_wires[self] = os.getpid()
         self._outgoing: queue.SimpleQueue[bytes | None] = queue.SimpleQueue()
         self._send: Callable[[bytes | None], None] = self._outgoing.put
         # grpcio cancels a call that nobody refers to.
@@ -105,6 +130,7 @@ class ThreadWire(Wire):
 
     def close(self) -> None:
         self._channel.close()
+        _open_wires.pop(self, None)
         self._outgoing.put(None)
 
     def _public_stream(

@@ -4,10 +4,13 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import contextvars
 import inspect
 import logging
+import math
 import os
 import sys
+import time
 from collections import deque
 from collections.abc import Awaitable, Callable
 from typing import Any
@@ -16,7 +19,7 @@ from .._base import BaseDriver
 from .._job import Call, Job, rescuing
 from .._link import Link
 from .._outcome import Inquiry
-from .._tasks import Callback, Host, T, Timer
+from .._tasks import Callback, Host, T
 from .._wire import Options, Wire
 from ..errors import InDoubtError, MQError, Reason
 from ._wire import AioWire
@@ -28,9 +31,13 @@ _tasks: set[asyncio.Task[None]] = set()
 
 class LoopHost(Host):
     def __init__(self) -> None:
+        super().__init__()
         self.loop = asyncio.get_running_loop()
         self.stopped: asyncio.Future[None] = self.loop.create_future()
         self._posted: deque[Callback] = deque()
+        self._soon: deque[Callback] = deque()
+        self._soon_is_due = False
+        self._alarm: asyncio.TimerHandle | None = None
 
     def post(self, callback: Callback) -> None:
         self._posted.append(callback)
@@ -42,10 +49,38 @@ class LoopHost(Host):
             self._posted.popleft()()
 
     def soon(self, callback: Callback) -> None:
-        self.loop.call_soon(callback)
+        self._soon.append(callback)
+        if not self._soon_is_due:
+            self._soon_is_due = True
+            self.loop.call_soon(self._run_soon)
 
-    def later(self, seconds: float, callback: Callback) -> Timer:
-        return self.loop.call_later(seconds, callback)
+    def run_now(self, callback: Callback) -> None:
+        """Run a callback and its consequences, without further turns of the event loop."""
+        self._soon.append(callback)
+        self._run_soon()
+
+    def _run_soon(self) -> None:
+        self._soon_is_due = True
+        try:
+            while self._soon:
+                try:
+                    self._soon.popleft()()
+                except Exception:
+                    _log.exception("a callback failed")
+        finally:
+            self._soon_is_due = bool(self._soon)
+            if self._soon:  # A signal handler has raised an exception.
+                self.loop.call_soon(self._run_soon)
+
+    def _set_alarm(self) -> None:
+        if self._alarm:
+            self._alarm.cancel()
+        if self._next_due < math.inf:
+            self._alarm = self.loop.call_later(self._next_due - time.monotonic(), self._ring)
+
+    def _ring(self) -> None:
+        self._fire_timers()
+        self._set_alarm()
 
     def notify(self, function: Callable[..., object], *arguments: object) -> None:
         def call() -> None:
@@ -55,10 +90,11 @@ class LoopHost(Host):
             except Exception:
                 _log.exception("a callback failed")
 
-        self.soon(call)
+        # Not the context of some call, whose time limit would apply.
+        self.loop.call_soon(call, context=contextvars.Context())
 
     def wire(self, target: str, options: Options) -> Wire:
-        return AioWire(target, options)
+        return AioWire(self.run_now, target, options)
 
     def stop(self) -> None:
         _resolve(self.stopped)

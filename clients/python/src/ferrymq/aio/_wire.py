@@ -3,14 +3,15 @@
 from __future__ import annotations
 
 import asyncio
+import functools
 from collections import deque
 from collections.abc import Callable
 from typing import Any
 
 import grpc
 
-from .._tasks import Future, T, Work
-from .._wire import Metadata, Options, Wire, note_aio_use
+from .._tasks import Callback, Future, T, Work
+from .._wire import Metadata, Options, Wire, starting_aio
 
 
 def _drive(work: Work[T]) -> Future[T]:
@@ -40,9 +41,10 @@ def _drive(work: Work[T]) -> Future[T]:
 
 
 class AioWire(Wire):
-    def __init__(self, target: str, options: Options) -> None:
-        note_aio_use()
-        self._channel = grpc.aio.insecure_channel(target, options)
+    def __init__(self, run_now: Callable[[Callback], None], target: str, options: Options) -> None:
+        self._run_now = run_now
+        with starting_aio():
+            self._channel = grpc.aio.insecure_channel(target, options)
         self._stream: grpc.aio.StreamStreamCall[bytes, bytes] | None = None
         self._calls: set[grpc.aio.Call] = set()
         self._outgoing: deque[bytes | None] = deque()
@@ -72,7 +74,7 @@ class AioWire(Wire):
 
         async def read() -> None:
             while isinstance(frame := await stream.read(), bytes):
-                receive(frame)
+                self._run_now(functools.partial(receive, frame))
 
         return _drive(read())
 
