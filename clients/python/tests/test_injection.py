@@ -7,6 +7,7 @@ import asyncio
 import contextlib
 import gc
 import itertools
+import math
 import os
 import random
 import signal
@@ -86,11 +87,13 @@ def batch(connection, ledger):
 
 
 def loop(connection, ledger, prefetch=1):
+    """Only the second delivery is handed out without a round trip."""
     for delivery in connection.consume(ledger.queue, prefetch=prefetch):
         with delivery:
             ledger.uncertain.append(delivery.message.body.decode())
-        ledger.consumed += ledger.uncertain
-        break
+        ledger.consumed.append(ledger.uncertain.pop())
+        if len(ledger.consumed) == 2:
+            break
 
 
 def prefetching_loop(connection, ledger):
@@ -120,8 +123,9 @@ async def async_loop(connection, ledger, prefetch=1):
     async for delivery in connection.consume(ledger.queue, prefetch=prefetch):
         async with delivery:
             ledger.uncertain.append(delivery.message.body.decode())
-        ledger.consumed += ledger.uncertain
-        break
+        ledger.consumed.append(ledger.uncertain.pop())
+        if len(ledger.consumed) == 2:
+            break
 
 
 async def async_prefetching_loop(connection, ledger):
@@ -177,7 +181,7 @@ def at_frame(trigger, connection, interrupt):
         return hooked
 
     with pytest.MonkeyPatch.context() as patch:
-        for name in ("_flush", "_route"):
+        for name in ("flush", "_route"):
             patch.setattr(Session, name, hook(getattr(Session, name)))
         yield
 
@@ -202,7 +206,8 @@ def by_signal(trigger, connection):
 
 
 @pytest.fixture(autouse=True)
-def quick_put_back(monkeypatch):
+def steady_timing(monkeypatch):
+    monkeypatch.setattr("ferrymq._unit._CONFIRMED_SECONDS", math.inf)
     monkeypatch.setattr("ferrymq._unseen._KEEP_SECONDS", 0.01)
     monkeypatch.setattr("ferrymq._unseen._RESCUE_SECONDS", PATIENCE)
 

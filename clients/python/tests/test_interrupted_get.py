@@ -7,24 +7,24 @@ import sys
 import threading
 
 import pytest
-from harness import PATIENCE, Proxy, contents, fails
+from harness import PATIENCE, Proxy, contents, fails, wait_until
 
-import ferrymq
 from ferrymq import aio
+from ferrymq._job import Job
 from ferrymq._session import Session
 
 
 @pytest.fixture
 def at_commit(monkeypatch):
     """Calls a function once, just before the next commit leaves."""
-    actions, flush = [], Session._flush
+    actions, flush = [], Session.flush
 
     def hooked(session):
         if actions and any(call.HasField("commit") for call, _ in session._outgoing):
             actions.pop()()
         flush(session)
 
-    monkeypatch.setattr(Session, "_flush", hooked)
+    monkeypatch.setattr(Session, "flush", hooked)
     monkeypatch.setattr("ferrymq._unseen._RESCUE_SECONDS", PATIENCE)
     return actions.append
 
@@ -98,16 +98,19 @@ def test_the_next_get_returns_a_kept_message_in_order(local, orders, signal_at_c
 
 
 def test_a_commit_that_outlasts_the_time_limit_is_in_doubt_with_its_message(
-    dev, local, orders, at_commit
+    dev, local, orders, at_commit, monkeypatch
 ):
     local.put(orders, "x")
+    jobs, start = [], Job.start
+    monkeypatch.setattr(Job, "start", lambda job: (jobs.append(job), start(job)))
     with (
         contextlib.closing(Proxy(dev.port)) as proxy,
         dev.connect(url=f"http://127.0.0.1:{proxy.port}") as connection,
     ):
-        at_commit(proxy.lose_answers)
-        with fails(9002) as caught, ferrymq.time_limit(2):
+        at_commit(lambda: (proxy.lose_answers(), jobs[-1]._expire()))
+        with fails(9002) as caught:
             connection.get(orders)
+        wait_until(lambda: "CURDEPTH(0)" in dev.mqsc(f"DISPLAY QLOCAL({orders}) CURDEPTH"))
         proxy.cut()
         assert (caught.value.message.text, caught.value.resolve(PATIENCE)) == ("x", True)
     assert contents(local, orders) == []

@@ -189,6 +189,9 @@ class Feed:
                 # A message that has failed before is isolated before the application sees it.
                 if not stream.is_confirmed or delivery.message.descriptor.backout_count:
                     await unit.begun()
+                elif not self._open:
+                    # The application may block an event loop before it would send the report.
+                    session.flush()
                 return self._hand_out(unit, delivery)
         # Only a get can tell that there is no message.
         unit = Unit(self._link, session, unseen=True)

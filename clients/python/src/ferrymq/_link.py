@@ -130,15 +130,19 @@ class Link:
         self, session: Session, call: pb.SessionCall, unit_id: bytes, *, persistent: bool = True
     ) -> pb.PutResponse:
         """Send a put or commit. `ConnectionLostError` means that it will never take effect."""
-        inquiry = Inquiry(self._connector, session.transport, unit_id, uptime(), persistent)
+        sent_at = uptime()
+
+        def inquiry() -> Inquiry:
+            return Inquiry(self._connector, session.transport, unit_id, sent_at, persistent)
+
         try:
-            return (await session.call(call)).put
+            return (await session.result(session.submit(call))).put
         except NotSentError:
             raise
         except Interrupted as interruption:
-            raise inquiry.unanswered() from interruption.error
+            raise inquiry().unanswered() from interruption.error
         except ConnectionLostError:
-            outcome = await inquiry.resolve(self.host, self._in_doubt_timeout())
+            outcome = await inquiry().resolve(self.host, self._in_doubt_timeout())
             if outcome.state != pb.UNIT_OF_WORK_STATE_COMMITTED:
                 raise
             return pb.PutResponse(message_id=outcome.message_id)

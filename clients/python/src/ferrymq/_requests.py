@@ -7,7 +7,7 @@ from ._link import Link
 from ._retry import Deadline
 from ._session import Session
 from .errors import InDoubtError
-from .message import Message, MessageLike, as_message, milliseconds, padded_id, reply_for, to_wire
+from .message import Message, MessageLike, as_message, milliseconds, padded_id, reply_for, write_wire
 from .v1 import messaging_pb2 as pb
 
 Destination = str | QueueHandle
@@ -17,10 +17,18 @@ class Put:
     """Calls are built per session, because handle numbers change at a reconnect."""
 
     def __init__(self, message: MessageLike | pb.Message, delay: float = 0) -> None:
-        wire = message if isinstance(message, pb.Message) else to_wire(as_message(message))
-        self._request = pb.PutRequest(message=wire, delivery_delay_ms=milliseconds("delay", delay))
+        self._call = pb.SessionCall()
+        self._request = request = self._call.put.put
+        if isinstance(message, pb.Message):
+            request.message.CopyFrom(message)
+            self.persistent = message.descriptor.persistence != pb.PERSISTENCE_NON_PERSISTENT
+        else:
+            message = as_message(message)
+            write_wire(message, request.message)
+            self.persistent = message.persistent is None or message.persistent
+        if delay != 0:
+            request.delivery_delay_ms = milliseconds("delay", delay)
         self._handle: QueueHandle | None = None
-        self.persistent = wire.descriptor.persistence != pb.PERSISTENCE_NON_PERSISTENT
 
     @classmethod
     def reply(cls, request: Message, message: MessageLike) -> Put:
@@ -41,8 +49,11 @@ class Put:
         return self
 
     async def call(self, session: Session) -> pb.SessionCall:
-        handle = await self._handle.number(session) if self._handle else 0
-        return pb.SessionCall(put=pb.PutCall(put=self._request, handle=handle))
+        call = pb.SessionCall()
+        call.CopyFrom(self._call)
+        if self._handle:
+            call.put.handle = await self._handle.number(session)
+        return call
 
 
 def put_result(link: Link, answer: pb.PutResponse) -> bytes:

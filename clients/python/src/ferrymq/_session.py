@@ -94,7 +94,7 @@ class Session:
         pending = Pending(next(self._ids), deliver)
         self._pending[pending.call_id] = pending
         self.consumers += bool(deliver)
-        if call.get.get.wait_ms:
+        if call.HasField("get") and call.get.get.wait_ms:
             self._waiting_gets.add(pending.call_id)
         for part, size in parts:
             self._send(pending.call_id, part, size)
@@ -124,7 +124,7 @@ class Session:
         """End the stream in order, so that the queue manager does not see a crash."""
         try:
             if not self.failure:
-                self._flush()
+                self.flush()
                 self.failure = MQError(Reason.CONNECTION_BROKEN, "the session has ended")
                 self.transport.wire.send(None)
                 if self._host.exiting:
@@ -144,8 +144,10 @@ class Session:
 
     def _split(self, call: pb.SessionCall) -> list[tuple[pb.SessionCall, int]]:
         """Check the size of a call and cut a large put into chunks."""
+        size, limit = call.ByteSize(), self.transport.channel.max_message_length
+        if size <= _CHUNK_BYTES and not 0 < limit < size:
+            return [(call, size)]
         data = call.put.put.message.data
-        limit = self.transport.channel.max_message_length
         if 0 < limit < len(data):
             text = f"the message has {len(data)} bytes; the CCDT's maximumMessageLength is {limit}"
             raise MQError(Reason.DATA_LENGTH_ERROR, text, self.transport.channel.name)
@@ -163,10 +165,10 @@ class Session:
     def _send(self, call_id: int, call: pb.SessionCall, size: int) -> None:
         call.call_id = call_id
         if not self._outgoing:
-            self._host.soon(self._flush)
+            self._host.soon(self.flush)
         self._outgoing.append((call, size))
 
-    def _flush(self) -> None:
+    def flush(self) -> None:
         outgoing, self._outgoing = self._outgoing, []
         calls, total = [], 0
         for number, (call, size) in enumerate(outgoing, 1):
@@ -181,24 +183,25 @@ class Session:
             self._route(answer)
 
     def _route(self, answer: pb.SessionAnswer) -> None:
-        error = answer.error
-        if error.reason in _FATAL_REASONS:
-            self.fail(MQError(Reason.CONNECTION_BROKEN, error.message))
-        pending = self._pending.get(answer.call_id)
+        call_id, kind = answer.call_id, answer.WhichOneof("answer")
+        if kind == "error" and answer.error.reason in _FATAL_REASONS:
+            self.fail(MQError(Reason.CONNECTION_BROKEN, answer.error.message))
+        pending = self._pending.get(call_id)
         if pending is None:
             return
-        if pending.deliver and answer.HasField("deliveries"):
+        if pending.deliver and kind == "deliveries":
             pending.deliver(answer.deliveries)
             return
-        del self._pending[answer.call_id]
+        del self._pending[call_id]
         self.consumers -= bool(pending.deliver)
-        if answer.call_id in self._waiting_gets:
-            self._waiting_gets.remove(answer.call_id)
+        if call_id in self._waiting_gets:
+            self._waiting_gets.remove(call_id)
             if self._vacancies:
                 self._vacancies.popleft().set(None)
-        if answer.HasField("error"):
-            kind = BackedOutError if error.reason == Reason.BACKED_OUT else MQError
-            pending.fail(kind(error.reason, error.message, error.object))
+        if kind == "error":
+            error = answer.error
+            failure = BackedOutError if error.reason == Reason.BACKED_OUT else MQError
+            pending.fail(failure(error.reason, error.message, error.object))
         else:
             pending.set(answer)
 

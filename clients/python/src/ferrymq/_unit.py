@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import math
 import os
 from collections.abc import Iterator
 
@@ -44,7 +45,7 @@ class Holder:
     def __init__(self, host: Host, consumer: int) -> None:
         self.consumer = consumer
         self.units: dict[Unit, None] = {}
-        self.confirmed_at = -_CONFIRMED_SECONDS
+        self.confirmed_at = -math.inf
         """When the latest settlement that succeeded was sent."""
         self._host = host
         self._timer: Timer | None = None

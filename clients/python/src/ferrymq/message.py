@@ -14,6 +14,7 @@ from .v1 import messaging_pb2 as pb
 
 PropertyValue = bool | int | float | str | bytes | None
 
+_BODY_TYPES = (bytes, str, bytearray, memoryview)
 _ID_BYTES = 24
 _EXPIRY_SECONDS_MAX = (2**32 - 1) // 10
 _UTF16_CCSIDS = (1200, 13488, 17584)
@@ -146,32 +147,48 @@ def reply_for(request: Message, reply: Message) -> Message:
 
 
 def to_wire(message: Message) -> pb.Message:
-    if not isinstance(message.body, str | bytes | bytearray | memoryview):
+    write_wire(message, wire := pb.Message())
+    return wire
+
+
+def write_wire(message: Message, wire: pb.Message) -> None:
+    """Fill in an empty `wire`. Most fields of most messages are empty, and are skipped."""
+    if not isinstance(message.body, _BODY_TYPES):
         raise TypeError(f"a message body must be bytes or str, not {type(message.body).__name__}")
     is_text = isinstance(message.body, str)
     if is_text and message.ccsid != 1208:
         raise ValueError(f"a str body is sent as UTF-8; pass bytes for CCSID {message.ccsid}")
-    descriptor = pb.MessageDescriptor(
-        properties=[_property(name, value) for name, value in message.properties.items()],
-        persistence=_PERSISTENCE[message.persistent],
-        priority=message.priority,
-        message_id=padded_id("message_id", message.message_id),
-        correlation_id=padded_id("correlation_id", message.correlation_id),
-        reply_to_queue=message.reply_to_queue,
-        reply_to_queue_manager=message.reply_to_queue_manager,
-        message_type=message.message_type,
-        report=message.report,
-        feedback=message.feedback,
-        format=message.format.rstrip(" ") or ("MQSTR" if is_text else ""),
-        coded_character_set_id=message.ccsid,
-        encoding=message.encoding,
-        group_id=padded_id("group_id", message.group_id),
-        message_sequence_number=message.sequence_number,
-        message_flags=message.flags,
-    )
+    descriptor = wire.descriptor
+    descriptor.persistence = _PERSISTENCE[message.persistent]
+    descriptor.message_type = message.message_type
+    descriptor.coded_character_set_id = message.ccsid
+    descriptor.encoding = message.encoding
+    descriptor.message_sequence_number = message.sequence_number
+    for name, value in message.properties.items():
+        descriptor.properties.append(_property(name, value))
+    if message.priority is not None:
+        descriptor.priority = message.priority
+    if message.message_id != b"":
+        descriptor.message_id = padded_id("message_id", message.message_id)
+    if message.correlation_id != b"":
+        descriptor.correlation_id = padded_id("correlation_id", message.correlation_id)
+    if message.group_id != b"":
+        descriptor.group_id = padded_id("group_id", message.group_id)
+    if message.reply_to_queue:
+        descriptor.reply_to_queue = message.reply_to_queue
+    if message.reply_to_queue_manager:
+        descriptor.reply_to_queue_manager = message.reply_to_queue_manager
+    if message.report:
+        descriptor.report = message.report
+    if message.feedback:
+        descriptor.feedback = message.feedback
+    if message.flags:
+        descriptor.message_flags = message.flags
+    if name := message.format.rstrip(" ") or ("MQSTR" if is_text else ""):
+        descriptor.format = name
     if message.expiry is not None:
         descriptor.expiry = _tenths("expiry", message.expiry)
-    return pb.Message(descriptor=descriptor, data=bytes(message.data))
+    wire.data = bytes(message.data)
 
 
 def from_wire(message: pb.Message) -> Message:
