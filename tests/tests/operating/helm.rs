@@ -40,6 +40,10 @@ podAnnotations: {team: payments}
 extraVolumes: [{name: partner, configMap: {name: bank}}]
 extraVolumeMounts: [{name: partner, mountPath: /etc/partner}]
 extraConfig: |
+  metrics.peers = [
+    "OU=Monitoring",
+  ]
+  storage.max_message = "8MiB"
   [tls]  # has generated keys too
   crl_outdated = "accept"
   [ auth ]
@@ -76,6 +80,7 @@ fn the_chart_renders_its_values_as_a_configuration_that_a_node_accepts() {
         "advertise.load_balancers: no certificate of this node is for mq.example.com",
         r#"crl = ["/etc/ferrymq/crl/ca.crl"]"#,
         r#"crl_outdated = "accept""#,
+        "OU=Monitoring",
         r#"https_hosts = ["console.example.com"]"#,
         r#"address = "c.example.com:1414""#,
         "{key: tls.key, path: node3.key}",

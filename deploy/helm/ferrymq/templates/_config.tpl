@@ -8,15 +8,23 @@ It works on lines, because older versions of Helm cannot parse TOML. Each genera
 {{- /* The lines of `extra` by generated table. "top" precedes the first table, and "end" has all other tables. */ -}}
 {{- $extra := dict "top" list "end" list -}}
 {{- $table := "top" -}}
+{{- $isTop := true -}}
 {{- range splitList "\n" (.extra | replace "\r" "" | trimPrefix "\ufeff") -}}
   {{- $isMerged := false -}}
-  {{- if regexMatch $header . -}}
+  {{- $line := . -}}
+  {{- if and $isTop (regexMatch `^\s*(["']\w+["']|\w+)(\s*\.\s*["']?\w+["']?)*\s*=` .) -}}
+    {{- /* A dotted key, such as tls.crl, belongs in its generated table. */ -}}
+    {{- $dotted := printf "[%s]" (regexFind `^\s*\w+\s*\.` . | trimAll " \t.") -}}
+    {{- $table = ternary $dotted "top" (has $dotted $generated) -}}
+    {{- $line = ternary (regexReplaceAll `^\s*\w+\s*\.` . "") . (ne $table "top") -}}
+  {{- else if regexMatch $header . -}}
+    {{- $isTop = false -}}
     {{- $table = regexReplaceAll `#.*|[\s"']` . "" -}}
     {{- $isMerged = and (has $table $generated) (not (hasPrefix "[[" $table)) -}}
     {{- $table = ternary $table "end" $isMerged -}}
   {{- end -}}
   {{- if and (not $isMerged) (trim .) -}}
-    {{- $_ := set $extra $table (append (get $extra $table | default list) .) -}}
+    {{- $_ := set $extra $table (append (get $extra $table | default list) $line) -}}
   {{- end -}}
 {{- end -}}
 {{- $lines := $extra.top -}}
