@@ -12,8 +12,8 @@ use ferrymq_conversion::text_file::{self, Syntax};
 
 use crate::ConnectionError;
 
-/// The longest secret, in bytes: it has to fit in the headers of a call.
-const SECRET_BYTES_MAX: u64 = 10 * 1024;
+/// The longest secret, in bytes: it has to fit in the 16 KiB of a call's headers.
+const SECRET_BYTES_MAX: u64 = 15 * 1024;
 
 /// A user and password, or a JSON Web Token. A file is read again at each reconnect, so its secret can be rotated.
 #[derive(Clone)]
@@ -157,5 +157,8 @@ mod tests {
         let value = token.authorization().unwrap();
         assert_eq!(value, "Bearer a.b.c");
         assert!(!format!("{token:?} {value:?}").contains("a.b.c"));
+        // Providers list a user's groups in the token.
+        std::fs::write(&file, "a".repeat(15_000)).unwrap();
+        assert!(Credentials::token_file(file.path()).authorization().is_ok());
     }
 }
