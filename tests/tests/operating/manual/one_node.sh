@@ -35,12 +35,12 @@ doc publish-subscribe/retained-publications.1
 depth SYSTEM.RETAINED.PUB.QUEUE 0
 
 cp "$REPOSITORY/tests/fixtures/ibm/default-objects.mqsc" qm1.mqsc
-doc configuration/from-ibm-mq.1
+doc definitions/from-ibm-mq.1
 printed accepted
-doc configuration/export-diff-and-apply.1
+doc definitions/export-diff-and-apply.1
 echo 'DEFINE QLOCAL(REVIEWED)' >>qm1.mqsc
 version=$(ferrymq config diff qm1.mqsc -o json | jq -e .version)
-doc configuration/export-diff-and-apply.2 4711 "$version"
+doc definitions/export-diff-and-apply.2 4711 "$version"
 depth REVIEWED 0
 
 ferrymq reply REVIEWED --echo 2>stopped &
