@@ -130,6 +130,28 @@ fn every_block_of_commands_is_run_or_listed_with_a_reason() {
 }
 
 #[test]
+fn the_readme_shows_lines_of_a_tested_example() {
+    let page = read(repository("README.md"));
+    let (_, rest) = page.split_once("```rust\n").unwrap();
+    let (code, _) = rest.split_once("```").unwrap();
+    let indented: String = code.lines().map(|line| format!("    {line}\n")).collect();
+    let example = read(repository("crates/ferrymq-client/examples/put.rs"));
+    assert!(example.contains(&indented), "put.rs lacks:\n{code}");
+}
+
+#[test]
+fn the_index_lists_every_page() {
+    let index = read(repository("docs/README.md"));
+    let docs = repository("docs");
+    for page in files(&docs, "md") {
+        let name = page.strip_prefix(&docs).unwrap().to_str().unwrap();
+        let is_exempt = name == "README.md" || name.starts_with("adr/");
+        let is_listed = index.contains(&format!("]({name})"));
+        assert!(is_exempt || is_listed, "add {name} to docs/README.md");
+    }
+}
+
+#[test]
 fn the_generated_references_are_current() {
     let script = format!(
         r#"python3 '{}' --check "$(command -v ferrymq)""#,
@@ -260,4 +282,15 @@ fn every_cited_rule_and_invariant_is_stated() {
     assert!(["U7", "C1", "T2"].iter().all(|id| cited.contains_key(*id)));
     cited.retain(|id, _| !page.contains(&format!("\n| {id} | ")));
     assert!(cited.is_empty(), "add to docs/durability.md: {cited:#?}");
+}
+
+#[test]
+fn every_rule_and_invariant_has_its_own_id() {
+    let page = read(repository("docs/durability.md"));
+    let first_cells = page.lines().filter_map(|line| line.split('|').nth(1));
+    let mut seen = BTreeSet::new();
+    for id in first_cells.flat_map(|cell| cited_ids(&format!("// invariant {cell}"))) {
+        assert!(seen.insert(id.clone()), "{id} is stated twice");
+    }
+    assert!(seen.contains("C1"));
 }
