@@ -12,6 +12,8 @@
 //! # Ok(()) }
 //! ```
 //!
+//! [`Put`] and [`Get`] describe the calls. [`Transaction`], [`MessageConsumer`] and [`RequestHandle`] have further examples.
+//!
 //! The layer below maps directly to the gRPC API and never reconnects: [`Client`] has the single calls, [`Session`] pipelined
 //! calls and units of work, and [`Admin`] administration. Every error has an IBM MQ reason code.
 

@@ -10,6 +10,23 @@ use super::{Connection, QueueHandle, Transaction};
 use crate::{ConnectionError, ConsumeMode, Consumer};
 
 /// Receives the messages of a queue, each in its own transaction. Prefetched messages return to the queue when it is dropped.
+///
+/// ```no_run
+/// # async fn example(connection: ferrymq_client::Connection) -> Result<(), ferrymq_client::ConnectionError> {
+/// use ferrymq_client::{ConnectionError, Get};
+///
+/// let mut orders = connection.consume(Get::queue("ORDERS").selector("region = 'EU'"), 10);
+/// loop {
+///     let (order, transaction) = orders.next().await?;
+///     println!("{} bytes", order.data.len());
+///     match transaction.commit().await {
+///         // After a backout, the order is delivered again.
+///         Ok(()) | Err(ConnectionError::BackedOut { .. }) => {}
+///         Err(error) => return Err(error),
+///     }
+/// }
+/// # }
+/// ```
 #[derive(Debug)]
 #[must_use = "a consumer starts with the first call of `next`"]
 pub struct MessageConsumer {

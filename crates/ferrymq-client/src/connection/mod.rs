@@ -39,6 +39,19 @@ type State = Result<Arc<Link>, ConnectionError>;
 /// A reconnecting connection to a queue manager. Clones and handles share it, and it closes when the last of them is dropped.
 ///
 /// Calls wait while the client reconnects. A put, get or commit whose future is dropped may still take effect.
+///
+/// ```no_run
+/// # async fn example() -> Result<(), Box<dyn std::error::Error>> {
+/// use ferrymq_client::{Connection, ConnectionOptions, Put};
+///
+/// let mut options = ConnectionOptions::from_env()?;
+/// options.queue_manager = "QM2".parse()?;
+/// let connection = Connection::connect(options).await?;
+/// let order = Put::queue("ORDERS").text("order 1001").property("region", "EU");
+/// connection.put(order.persistent()).await?;
+/// connection.close().await;
+/// # Ok(()) }
+/// ```
 #[derive(Debug, Clone)]
 pub struct Connection {
     state: watch::Sender<State>,

@@ -9,6 +9,18 @@ use crate::session::{ReplyQueueType, passes_correlation_id};
 use crate::{ConnectionError, Reply, ReplyQueue};
 
 /// Sends requests and waits for their replies. Several requests can be under way at once.
+///
+/// ```no_run
+/// # async fn example(connection: ferrymq_client::Connection) -> Result<(), Box<dyn std::error::Error>> {
+/// use std::time::Duration;
+/// use ferrymq_client::{Put, ReplyQueue};
+///
+/// let requester = connection.requester(ReplyQueue::default()).await?;
+/// let request = Put::queue("PRICES").text("item 17");
+/// let reply = requester.request(request, Duration::from_secs(30)).await?;
+/// let price = reply.message.ok_or("no reply within 30 s")?.data;
+/// # Ok(()) }
+/// ```
 #[derive(Debug)]
 pub struct RequestHandle {
     connection: Connection,

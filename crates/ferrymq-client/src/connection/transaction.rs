@@ -23,6 +23,18 @@ use crate::{Answer, ClientError, ConnectionError};
 ///
 /// Its first put or message ties it to one queue manager. If that connection is lost, its calls fail with
 /// [`ConnectionError::BackedOut`] (2003). They also fail with 2003 once the future of an earlier call was dropped.
+///
+/// ```no_run
+/// # async fn example(connection: ferrymq_client::Connection) -> Result<(), ferrymq_client::ConnectionError> {
+/// use ferrymq_client::{Get, Put};
+///
+/// let mut transaction = connection.transaction();
+/// if let Some(order) = transaction.get(Get::queue("ORDERS")).await? {
+///     transaction.put(Put::queue("INVOICES").data(order.data).persistent()).await?;
+///     transaction.commit().await?;
+/// }
+/// # Ok(()) }
+/// ```
 #[derive(Debug)]
 #[must_use = "a transaction that is not committed is backed out"]
 pub struct Transaction {
