@@ -32,7 +32,7 @@ def _closed_error() -> MQError:
 
 
 class Feed:
-    """With a prefetch of 1 it asks for a message only during a receive, so it holds none between."""
+    """With a prefetch of 1 it asks for a message only in a receive, and holds none between."""
 
     pins_queue_manager = False
 
