@@ -254,3 +254,43 @@ def test_a_cancellation_at_any_point_loses_locks_and_counts_nothing(dev, local, 
 
     assert asyncio.run(main()) > 5
     assert ledger.consumed
+
+
+EXIT_AT_RANDOM_POINTS = """
+import asyncio, faulthandler, itertools, os, random, sys, traceback, ferrymq.aio
+queue, seed, rounds = sys.argv[1:]
+package = os.path.dirname(ferrymq.__file__)
+ferrymq.aio._driver._EXIT_SECONDS = 0.2
+
+async def work(point):
+    def handler(frame, event, _):
+        if event in ("call", "c_return") and frame.f_code.co_filename.startswith(package):
+            if next(points) >= point:
+                if all(f.f_code.co_name != "__del__" for f, _ in traceback.walk_stack(frame)):
+                    raise KeyboardInterrupt
+
+    # An earlier round may have left its consumer open.
+    message, selector = ferrymq.Message("x", properties={"point": point}), f"point = {point}"
+    async with ferrymq.aio.connect() as connection:
+        await connection.put(queue, message)
+        async with connection.consume(queue, selector=selector, prefetch=2) as consumer:
+            points = itertools.count()
+            sys.setprofile(handler)
+            while True:
+                async with await anext(consumer) as delivery:
+                    await delivery.put(queue, message)
+
+for point in random.Random(seed).sample(range(1500), int(rounds)):
+    faulthandler.dump_traceback_later(30, exit=True)
+    try:
+        asyncio.run(work(point))
+    except KeyboardInterrupt:
+        pass
+"""
+
+
+def test_an_exception_at_any_point_of_the_event_loop_ends_the_program(dev, local, orders):
+    """As from a second Ctrl-C, or from `sys.exit` in a signal handler."""
+    print(f"INJECTION_SEED={SEED}")
+    dev.python(EXIT_AT_RANDOM_POINTS, orders, str(SEED), "50")
+    wait_until(lambda: len(contents(local, orders)) == 50)

@@ -101,6 +101,10 @@ class Job(Generic[T]):
             undo(self.result() if self.succeeded else None)
 
     @property
+    def done(self) -> bool:
+        return bool(self._task and self._task.done)
+
+    @property
     def succeeded(self) -> bool:
         return bool(self._task and self._task.done and self._task.error is None)
 

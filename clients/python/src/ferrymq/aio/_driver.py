@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import contextvars
+import functools
 import inspect
 import logging
 import math
@@ -12,7 +13,7 @@ import os
 import sys
 import time
 from collections import deque
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Iterator
 from typing import Any
 
 from .._base import BaseDriver
@@ -24,6 +25,7 @@ from .._wire import Options, Wire
 from ..errors import InDoubtError, MQError, Reason
 from ._wire import AioWire
 
+_EXIT_SECONDS = 5.0
 _log = logging.getLogger("ferrymq")
 _tasks: set[asyncio.Task[None]] = set()
 """An event loop does not keep its tasks alive."""
@@ -38,6 +40,8 @@ class LoopHost(Host):
         self._soon: deque[Callback] = deque()
         self._soon_is_due = False
         self._alarm: asyncio.TimerHandle | None = None
+        self._bounded: set[Callback] = set()
+        self._is_stuck = False
 
     def post(self, callback: Callback) -> None:
         self._posted.append(callback)
@@ -99,6 +103,33 @@ class LoopHost(Host):
     def stop(self) -> None:
         _resolve(self.stopped)
 
+    def begin_exit(self) -> None:
+        """A signal handler's exception may have ended the loop, and cut any callback short."""
+        self.exiting = True
+        self.loop.call_soon(self._run_soon)
+        self.loop.call_soon(self._ring)
+        for wake in self._bounded:
+            self._limit(wake)
+
+    @contextlib.contextmanager
+    def bounded_at_exit(self, wake: Callback) -> Iterator[None]:
+        """Call `wake` if the block holds up the end of `asyncio.run` for too long."""
+        self._bounded.add(wake)
+        if self.exiting:
+            self._limit(wake)
+        try:
+            yield
+        finally:
+            self._bounded.discard(wake)
+
+    def _limit(self, wake: Callback) -> None:
+        def give_up() -> None:
+            if wake in self._bounded:
+                self._is_stuck = True
+                wake()
+
+        self.loop.call_later(0 if self._is_stuck else _EXIT_SECONDS, give_up)
+
     def start(self, work: Any) -> None:
         task = self.loop.create_task(work, name="ferrymq")
         _tasks.add(task)
@@ -117,9 +148,11 @@ def _resolve(future: asyncio.Future[None]) -> None:
         future.set_result(None)
 
 
-async def _run(link: Link, host: LoopHost, call: Call[T]) -> T:
-    finished: asyncio.Future[None] = host.loop.create_future()
-    job = Job(link, call, lambda: _resolve(finished))
+async def _run(
+    link: Link, host: LoopHost, call: Call[T], finished: asyncio.Future[None] | None = None
+) -> T:
+    finished = finished or host.loop.create_future()
+    job = Job(link, call, functools.partial(_resolve, finished))
     if asyncio.get_running_loop() is not host.loop:
         text = "this connection belongs to another event loop; connect in this one"
         raise MQError(Reason.HCONN_ERROR, text)
@@ -142,6 +175,18 @@ async def _run(link: Link, host: LoopHost, call: Call[T]) -> T:
         job.abandon()
         raise
     return job.result()
+
+
+async def _tidy_up(link: Link, host: LoopHost, call: Call[T]) -> None:
+    """Run a close or backout, which the end of the process would do as well."""
+    finished: asyncio.Future[None] = host.loop.create_future()
+
+    def give_up() -> None:
+        if not finished.done():
+            finished.set_exception(TimeoutError())
+
+    with host.bounded_at_exit(give_up), contextlib.suppress(TimeoutError):
+        await _run(link, host, call, finished)
 
 
 class _Caller:
@@ -176,9 +221,12 @@ async def _rescue(
     job = Job(link, call, finished.set)
     try:
         job.start()
-        while not finished.is_set():
-            with contextlib.suppress(asyncio.CancelledError):
-                await finished.wait()
+        with host.bounded_at_exit(finished.set):
+            while not finished.is_set():
+                with contextlib.suppress(asyncio.CancelledError):
+                    await finished.wait()
+        if not job.done:
+            raise cancellation
     except BaseException:
         host.post(job.abandon)
         raise
@@ -192,12 +240,13 @@ async def _watch_for_exit(link: Link, host: LoopHost) -> None:
     try:
         await asyncio.shield(host.stopped)
     except asyncio.CancelledError:
-        host.exiting = True
+        host.begin_exit()
         # The other cancelled tasks go first, so that their receives are undone.
         await asyncio.sleep(0)
-        await _run(link, host, Call(link.give_back, None))
+        await _tidy_up(link, host, Call(link.give_back, None))
         if link.closed:
-            await asyncio.shield(host.stopped)
+            with host.bounded_at_exit(host.stop):
+                await asyncio.shield(host.stopped)
         raise
 
 
@@ -211,9 +260,10 @@ class Driver(BaseDriver):
         """Callers return the result without yielding: a cancellation could not undo it."""
         return await _run(self.core, self._host, call)
 
-    async def close(self, call: Call[None]) -> None:
+    async def close(self, call: Call[T]) -> None:
+        """Run a close, or the backout for an exception."""
         if not self.core.inherited:
-            await self.run(call)
+            await _tidy_up(self.core, self._host, call)
 
 
 async def resolve(error: InDoubtError, timeout: float = 30.0) -> bool:

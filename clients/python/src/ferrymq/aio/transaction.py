@@ -105,4 +105,4 @@ class Transaction(Operations, BaseTransaction):
         else:
             # The block's own exception is the one to report.
             with contextlib.suppress(MQError):
-                await self._link.run(self._after(error))
+                await self._link.close(self._after(error))
