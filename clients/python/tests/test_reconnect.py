@@ -1,6 +1,7 @@
 """Killed and frozen nodes, and lost requests and answers."""
 
 import signal
+import threading
 
 import pytest
 from harness import PATIENCE, background, entry, fails, wait_until
@@ -151,6 +152,19 @@ def test_a_message_lost_on_its_way_to_a_get_is_delivered_again(connect, connecti
         wait_until(lambda: proxy.lost_bytes)
         proxy.cut()
         assert result.result(PATIENCE).text == "x"
+
+
+def test_no_request_is_sent_while_a_lost_session_owns_the_reply_queue(connect, proxy, qm1, queue):
+    reconnected = threading.Event()
+    options = {"reconnect": "queue_manager", "on_reconnect": lambda _: reconnected.set()}
+    with connect(**options) as connection, connection.requester() as requester:
+        proxy.lose_requests()
+        proxy.lose_answers()
+        proxy.cut(tell_server=False)
+        assert reconnected.wait(PATIENCE)
+        with fails(2556, "reply queue .* nothing was sent"):
+            requester.request(queue, Message("x", expiry=3600), timeout=0.2)
+    assert qm1.texts(queue) == []
 
 
 def test_a_durable_subscriber_returns_to_its_publications(connect, connection, proxy):

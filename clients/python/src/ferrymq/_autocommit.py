@@ -144,9 +144,10 @@ class Exchange:
         self, queue: Destination, message: MessageLike, queue_manager: str, temporary: bool
     ) -> Message:
         request = self._request(as_message(message), temporary)
+        put = Put(request).to_queue(queue, queue_manager).answered_on(self._replies)
         subject = "the request"
         try:
-            message_id = await self._calls.put(Put(request).to_queue(queue, queue_manager))
+            message_id = await self._calls.put(put)
         except InDoubtError as error:
             if not self._timed_out(error.__cause__):
                 raise

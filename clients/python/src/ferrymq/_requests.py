@@ -6,8 +6,17 @@ from ._handles import QueueHandle
 from ._link import Link
 from ._retry import Deadline
 from ._session import Session
-from .errors import InDoubtError
-from .message import Message, MessageLike, as_message, milliseconds, padded_id, reply_for, write_wire
+from ._tasks import Interrupted
+from .errors import InDoubtError, Reason, TimeLimitError
+from .message import (
+    Message,
+    MessageLike,
+    as_message,
+    milliseconds,
+    padded_id,
+    reply_for,
+    write_wire,
+)
 from .v1 import messaging_pb2 as pb
 
 Destination = str | QueueHandle
@@ -29,6 +38,7 @@ class Put:
         if delay != 0:
             request.delivery_delay_ms = milliseconds("delay", delay)
         self._handle: QueueHandle | None = None
+        self._replies: QueueHandle | None = None
 
     @classmethod
     def reply(cls, request: Message, message: MessageLike) -> Put:
@@ -48,7 +58,20 @@ class Put:
         self._request.topic_string, self._request.retain = topic, retain
         return self
 
+    def answered_on(self, replies: QueueHandle) -> Put:
+        """Send it only once `replies` is open: a lost session may still own that queue."""
+        self._replies = replies
+        return self
+
     async def call(self, session: Session) -> pb.SessionCall:
+        if self._replies:
+            try:
+                await self._replies.number(session)
+            except Interrupted as interruption:
+                if isinstance(interruption.error, TimeLimitError):
+                    text = "the reply queue is not yet restored after a reconnect; nothing was sent"
+                    interruption.error = TimeLimitError(Reason.RECONNECT_TIMED_OUT, text)
+                raise
         call = pb.SessionCall()
         call.CopyFrom(self._call)
         if self._handle:
