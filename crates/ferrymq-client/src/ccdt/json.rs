@@ -192,10 +192,27 @@ impl<'a> Field<'a> {
                     return Err(fields[index].problem("duplicate key; remove one of them"));
                 }
                 Some(index) => (seen[index], fields[index].value) = (true, value),
-                None => self.unknown.add(&self.path, &excerpt(key), &keys),
+                None => {
+                    self.unknown.add(&self.path, &excerpt(key), &keys);
+                    // At the root, an unknown key may hold entries that were taken out of use.
+                    if self.path != "$" {
+                        self.find_security_keys(&format!("{}.{}", self.path, excerpt(key)), value);
+                    }
+                }
             }
         }
         Ok(fields)
+    }
+
+    /// Looks for misplaced security keys in the value of an unknown key.
+    fn find_security_keys(&self, path: &str, value: &Value) {
+        let Value::Object(members) = value else {
+            return;
+        };
+        for (key, value) in members {
+            self.unknown.add_if_security(path, &excerpt(key));
+            self.find_security_keys(&format!("{path}.{}", excerpt(key)), value);
+        }
     }
 
     pub(super) fn items(&self) -> Result<impl Iterator<Item = Self>, Problem> {

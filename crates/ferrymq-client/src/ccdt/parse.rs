@@ -31,7 +31,12 @@ pub(super) fn table(bytes: &[u8]) -> Result<(Vec<Entry>, Vec<Problem>), CcdtErro
     let unknown = UnknownKeys::default();
     let [_, channels] = Field::root(&document, &unknown).members(["$schema", "channel"])?;
     let channels = channels.required()?.items()?;
-    let mut warnings = unknown.take().into_iter().map(ignored_key).collect();
+    let at_root = unknown.take();
+    if let Some(key) = at_root.iter().find(|key| key.is_security) {
+        // It was meant for every entry.
+        return Err(key.problem.clone().into());
+    }
+    let mut warnings = at_root.into_iter().map(ignored_key).collect();
     let mut entries = Vec::new();
     for channel in channels {
         entries.push(entry(&channel, &unknown, &mut warnings)?);

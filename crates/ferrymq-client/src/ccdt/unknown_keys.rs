@@ -57,6 +57,13 @@ impl UnknownKeys {
         });
     }
 
+    /// Adds a key of an unknown object, if it may stand for a security setting.
+    pub(super) fn add_if_security(&self, parent: &str, key: &str) {
+        if advice(&key.to_lowercase(), &[]).is_security {
+            self.add(parent, key, &[]);
+        }
+    }
+
     /// The keys found since the last call.
     pub(super) fn take(&self) -> Vec<UnknownKey> {
         self.found.take()

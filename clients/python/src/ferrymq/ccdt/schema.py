@@ -6,6 +6,7 @@ import difflib
 import functools
 import json
 import re
+from collections.abc import Iterator
 from typing import Any, NamedTuple
 
 from ..errors import CcdtError
@@ -155,13 +156,29 @@ def _check_members(
             advice, is_security, meant = _advice(key[:60], tuple(schema))
             # Any key below `exits` may stand for an exit that the channel relies on.
             is_security = is_security or ".exits" in path
+            if is_security and path == "$":
+                # It was meant for every entry.
+                raise CcdtError(advice, member_path)
             paths = [f"{path}.{name}" for name in meant]
             unknown.append(UnknownKey(member_path, advice, is_security, paths))
+            # At the root, an unknown key may hold entries that were taken out of use.
+            if path != "$":
+                unknown.extend(_security_keys(value, member_path))
             continue
         if key in checked:
             raise CcdtError("duplicate key; remove one of them", member_path)
         checked[key] = None if value is None else _check(value, schema[key], member_path, unknown)
     return {key: value for key, value in checked.items() if value is not None}
+
+
+def _security_keys(value: object, path: str) -> Iterator[UnknownKey]:
+    """The misplaced security keys in the value of an unknown key."""
+    for key, member in value if isinstance(value, tuple) else ():
+        member_path = f"{path}.{key[:60]}"
+        advice, is_security, _ = _advice(key[:60], ())
+        if is_security:
+            yield UnknownKey(member_path, advice, True, [])
+        yield from _security_keys(member, member_path)
 
 
 @functools.lru_cache(maxsize=256)
