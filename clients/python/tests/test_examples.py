@@ -31,7 +31,9 @@ def test_the_page_shows_the_example_files():
     listings = re.findall(r"\]\(\.\./(\S+)\):\n\n```\w+\n(.*?)```\n", page, re.DOTALL)
     assert len(listings) == 10
     for path, code in listings:
-        assert code == (ROOT / path).read_text(), path
+        # The page omits what only the workspace needs: a lint exception, and a `main` for tests.
+        source = re.sub(r"(?m)^#!\[allow\(clippy::.*\n", "", (ROOT / path).read_text())
+        assert code == source.replace("pub(crate) async fn main", "async fn main"), path
 
 
 def test_python_examples(run, cluster, qm1):

@@ -23,8 +23,8 @@ pub(crate) mod inv_c7_routes;
 pub(crate) mod inv_c8_depth;
 pub(crate) mod inv_d1_evidence;
 pub(crate) mod inv_d7_expiry;
+pub(crate) mod inv_d9_jobs;
 pub(crate) mod inv_f1_fenced;
-pub(crate) mod inv_g1_groups;
 pub(crate) mod inv_h1_channel_sequence;
 pub(crate) mod inv_h2_delete_after_confirm;
 pub(crate) mod inv_h3_batch_atomic;
@@ -34,8 +34,8 @@ pub(crate) mod inv_l1_drains;
 pub(crate) mod inv_n1_at_most_once;
 pub(crate) mod inv_n2_loss_accounted;
 pub(crate) mod inv_o1_order;
+pub(crate) mod inv_o6_groups;
 pub(crate) mod inv_q1_dynamic_queues;
-pub(crate) mod inv_r1_jobs;
 pub(crate) mod inv_s1_store_opens;
 pub(crate) mod inv_t1_reports;
 pub(crate) mod inv_t2_triggers;
@@ -163,7 +163,7 @@ pub(crate) fn tally(oracle: &Oracle, dump: &Dump) -> BTreeMap<Uid, Tally> {
 /// Everything that holds at any time, of a dump.
 pub(crate) fn at_any_time(oracle: &Oracle, dump: &Dump) -> Check {
     inv_c8_depth::at_any_time(dump)?;
-    inv_r1_jobs::at_any_time(dump)?;
+    inv_d9_jobs::at_any_time(dump)?;
     inv_c5_one_place::at_any_time(oracle, dump)?;
     inv_c4_no_return::at_any_time(oracle, dump)
 }

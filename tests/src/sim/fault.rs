@@ -33,11 +33,11 @@ pub enum Fault {
     BodiesMixedUp,
     /// A unit of work is journaled without its gets (invariant A3, which shows as C4).
     GetsOfUnitForgotten,
-    /// Gets of groups are not in logical order (invariant G1).
+    /// Gets of groups are not in logical order (invariant O6).
     GroupsInPhysicalOrder,
-    /// Groups are got before they are complete (invariant G1).
+    /// Groups are got before they are complete (invariant O6).
     IncompleteGroups,
-    /// Puts of groups are not in logical order (invariant G1).
+    /// Puts of groups are not in logical order (invariant O6).
     GroupsNotNumbered,
     /// A report is journaled one write set after what it reports (invariant T1).
     ReportsApart,
@@ -57,7 +57,7 @@ pub enum Fault {
     MovesApart,
     /// That a dead message is no more is not in the account (invariant C1).
     RemovalsNotAccounted,
-    /// What jobs did is not journaled (invariant R1).
+    /// What jobs did is not journaled (invariant D9).
     JobsForgotten,
     /// Puts of a unit of work are made outside it (invariant A1).
     PutsOutsideUnit,
@@ -147,7 +147,7 @@ impl Fault {
             | Self::ReportsWithoutCause => &["inv_c4_no_return"],
             Self::BodiesMixedUp => &["inv_c6_bytes_intact"],
             Self::GroupsInPhysicalOrder | Self::IncompleteGroups | Self::GroupsNotNumbered => {
-                &["inv_g1_groups"]
+                &["inv_o6_groups"]
             }
             Self::ReportsApart => &["inv_t1_reports"],
             Self::DynamicQueueForgotten | Self::TemporaryQueueKept => &["inv_q1_dynamic_queues"],
@@ -157,7 +157,7 @@ impl Fault {
             Self::MovesApart => &["inv_c1_no_loss", "inv_c5_one_place"],
             Self::RepliesNotFenced => &["inv_f1_fenced"],
             Self::RemovalsNotAccounted | Self::AcknowledgedBeforeMajority => &["inv_c1_no_loss"],
-            Self::JobsForgotten => &["inv_r1_jobs"],
+            Self::JobsForgotten => &["inv_d9_jobs"],
             Self::PutsOutsideUnit => &["inv_a1_invisible"],
             Self::HeldMessagesLetGo => &["inv_a4_held"],
             Self::BackOutsCommit => &["inv_c2_in_doubt_at_most_once"],

@@ -6,7 +6,7 @@ use ferrymq_engine::{
 };
 use ferrymq_types::{CorrelationId, MessageDescriptor, Persistence, UnitOfWorkId};
 
-use crate::invariants::{Check, inv_g1_groups};
+use crate::invariants::{Check, inv_o6_groups};
 use crate::oracle::Uid;
 use crate::sim::clients::queue_name;
 use crate::sim::node::{Answer, What};
@@ -137,7 +137,7 @@ impl World {
     /// The engine answered a client of groups, which still has the connection.
     pub(crate) fn group_answered(&mut self, number: usize, what: What, answer: &Answer) -> Check {
         if let Err(failure) = answer {
-            return inv_g1_groups::refused(failure.reason);
+            return inv_o6_groups::refused(failure.reason);
         }
         let now = self.now;
         match (what, answer) {
@@ -149,13 +149,13 @@ impl World {
                 };
             }
             (What::Close, Ok(Reply::Closed { warning })) => {
-                inv_g1_groups::closed(self.progress(number).current, *warning)?;
+                inv_o6_groups::closed(self.progress(number).current, *warning)?;
                 *self.progress(number) = Progress::default();
             }
             (What::Put(uid), Ok(Reply::Put(done))) => {
                 let member = (done.group_id, done.message_sequence_number);
                 let current = self.progress(number).current;
-                inv_g1_groups::put(&self.oracle, uid, member, current)?;
+                inv_o6_groups::put(&self.oracle, uid, member, current)?;
                 let put = self.oracle.put(uid);
                 let (unit, last) = (put.unit, put.ends_group);
                 self.progress(number)
@@ -165,7 +165,7 @@ impl World {
                 self.statistics.group_gets += 1;
                 let uid = Uid::read(&got.message.descriptor.correlation_id);
                 let current = self.progress(number).current;
-                let (member, last) = inv_g1_groups::got(&self.oracle, uid, current, now)?;
+                let (member, last) = inv_o6_groups::got(&self.oracle, uid, current, now)?;
                 self.progress(number)
                     .advance(unit, (!last).then_some(member));
             }

@@ -1,4 +1,4 @@
-//! G1: a group that is got in logical order, and only when all of it is there, comes whole, in the order of its numbers, and with
+//! O6: a group that is got in logical order, and only when all of it is there, comes whole, in the order of its numbers, and with
 //! nothing in between; what a handle puts in logical order is one group after the other, each numbered from 1 without a gap.
 
 use ferrymq_types::{ReasonCode, Timestamp};
@@ -7,7 +7,7 @@ use crate::invariants::{Check, Violation, violated};
 use crate::oracle::{Fate, GroupPlace, Oracle, Put, Uid};
 use crate::sim::Member;
 
-const ID: &str = "inv_g1_groups";
+const ID: &str = "inv_o6_groups";
 
 /// None of a client's own calls contradicts another.
 pub(crate) fn refused(reason: ReasonCode) -> Check {

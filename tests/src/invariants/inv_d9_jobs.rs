@@ -1,9 +1,9 @@
-//! R1: a redrive job counts honestly: what went and of which nothing is known yet is there. What is dead is counted as dead.
+//! D9: a redrive job counts honestly: what went and of which nothing is known yet is there. What is dead is counted as dead.
 
 use crate::invariants::{Check, Dump, violated};
 use crate::sim::{WORK_DEAD_LETTERS, WORK_POISON};
 
-const ID: &str = "inv_r1_jobs";
+const ID: &str = "inv_d9_jobs";
 
 pub(crate) fn at_any_time(dump: &Dump) -> Check {
     for (job, (said, there)) in &dump.outstanding {
