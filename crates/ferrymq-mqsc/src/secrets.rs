@@ -142,6 +142,18 @@ fn in_clause(text: &str, clause: &Clause, next: Option<&Clause>) -> Vec<(Secret,
         let is_single = clause.items.as_ref().is_some_and(|items| items.len() == 1);
         return vec![(secret, !is_single || may_go_on)];
     }
+    if let Some([attribute, _, ..]) = clause.items.as_deref()
+        && clause.keyword == "WHERE"
+        && let Some((keyword, _)) = keyword_of(&attribute.text.to_ascii_uppercase())
+    {
+        // The filter's value follows the attribute and an operator.
+        let secret = Secret {
+            keyword,
+            range: attribute.end.saturating_add(1)..clause.end.saturating_sub(1),
+            form: Form::Embedded,
+        };
+        return vec![(secret, true)];
+    }
     let quoted = clause.items.iter().flatten().filter(|item| item.quoted);
     let embedded = quoted.filter_map(|item| {
         let end = item.end.saturating_sub(1);
@@ -331,6 +343,10 @@ mod tests {
             ),
             ("ALTER QMGR SSLCRYP('never", "ALTER QMGR SSLCRYP(********)"),
             ("PASSWORD", "PASSWORD"),
+            (
+                "DIS CHL(*) WHERE(password EQ 'x') CONNAME",
+                "DIS CHL(*) WHERE(password ********) CONNAME",
+            ),
             ("DIS QMGR KEYRPWD DEADQ", "DIS QMGR KEYRPWD DEADQ"),
             (
                 "DEF QL(PASSWORD) DESCR('Password resets')",
