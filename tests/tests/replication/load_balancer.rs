@@ -91,6 +91,19 @@ async fn clients_follow_a_failover_through_one_load_balancer() {
     })
     .await;
     assert!((1..=3).all(|number| group.nodes.connection_name(number) != redirect));
+    group
+        .mqsc(
+            "DEFINE CHANNEL(APP.SVRCONN) CHLTYPE(CLNTCONN) CONNAME('mq(1414)') QMNAME(QM1) REPLACE",
+        )
+        .await;
+    // The balancer leads some of these to a standby.
+    for _ in 0..3 {
+        let export = format!(
+            "ccdt export -m QM1 --url https://{balancer} --channel APP.SVRCONN --cert app.crt --key app.key"
+        );
+        let table = tokio::task::block_in_place(|| group.run(1, &export));
+        assert!(table.contains("APP.SVRCONN"), "{table}");
+    }
     let kill_active = async |group: &mut Group| {
         let (active, _) = group.active().await;
         group.kill(active);

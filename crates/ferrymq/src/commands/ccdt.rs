@@ -74,6 +74,11 @@ async fn export(invocation: &mut Invocation, out: Option<&Path>) -> Result<(), F
         Err(error) if error.reason() == ReasonCode::Q_MGR_NAME_ERROR => {
             client.with_queue_manager("").channel_table().await?
         }
+        // A standby cannot admit applications.
+        Err(error) if error.reason() == ReasonCode::STANDBY_Q_MGR => {
+            let active = invocation.connect_active(Retry::No).await?.client;
+            active.channel_table().await?
+        }
         text => text?,
     };
     let table = Ccdt::parse(text.as_bytes())
