@@ -49,10 +49,12 @@ class DirectStream:
             _NO_FLAGS, method.encode(), None, None, metadata, None, batches, None, None
         )
 
-    def read(self, run_now: Callable[[Callback], None]) -> None:
+    def read(self, run_now: Callable[[Callback], None], linger: Callable[[], bool]) -> None:
         """Handle the stream's events on this thread, until it has ended."""
         while self._due:
             run_now(functools.partial(self._handle, self._call.next_event()))
+            while not self._sending and linger():
+                pass
 
     def send(self, frame: bytes | None) -> None:
         self._outgoing.append(frame)

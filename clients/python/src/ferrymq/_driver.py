@@ -35,6 +35,7 @@ class Driver(BaseDriver):
         self._host = ThreadHost()
         self._postponed = _Postponed()
         super().__init__(Link(self._host, arguments))
+        self._host.has_calls = self.core.calls.is_busy
         self._host.start()
         _drivers.add(self)
 

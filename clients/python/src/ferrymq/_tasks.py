@@ -279,5 +279,8 @@ class Scope:
             task, _ = self._tasks.popitem()
             task.cancel(error())
 
+    def is_busy(self) -> bool:
+        return bool(self._tasks)
+
     def running(self) -> list[Task[Any]]:
         return list(self._tasks)

@@ -20,6 +20,7 @@ from .errors import MQError, Reason
 
 _SLEEP_SECONDS_MAX = 3600.0
 _SIGNAL_CHECK_SECONDS = 0.5
+_LINGER_SECONDS = 0.001
 _log = logging.getLogger("ferrymq")
 
 
@@ -27,7 +28,11 @@ class ThreadHost(Host):
     def __init__(self) -> None:
         super().__init__()
         _check_gevent()
-        self._ready: queue.SimpleQueue[Callback] = queue.SimpleQueue()
+        self.has_calls: Callable[[], bool] = lambda: True
+        self._posted: deque[Callback] = deque()
+        self._bell: queue.SimpleQueue[None] = queue.SimpleQueue()
+        self._reader_bell: queue.SimpleQueue[None] = queue.SimpleQueue()
+        self._lingering = threading.Lock()
         self._soon: deque[Callback] = deque()
         self._turn = threading.Lock()
         """Held by the thread that runs protocol logic: this one, or the session's reader."""
@@ -46,9 +51,27 @@ class ThreadHost(Host):
         return threading.get_ident() == self._ident
 
     def post(self, callback: Callback) -> None:
-        self._ready.put(callback)
+        self._posted.append(callback)
+        (self._reader_bell if self._lingering.locked() else self._bell).put(None)
         if self._stopped:
             self._drain()
+
+    def linger(self) -> bool:
+        """Lend an idle reader for the application's next call. Return whether one came.
+
+        A call that the reader sends itself needs half as many changes of thread.
+        """
+        if self.has_calls() or not self._lingering.acquire(blocking=False):
+            return False
+        try:
+            self._reader_bell.get(True, _LINGER_SECONDS)
+        except queue.Empty:
+            return False
+        finally:
+            # In this order, nothing that was posted for the reader is left behind.
+            self._lingering.release()
+            self._run_posted()
+        return True
 
     def soon(self, callback: Callback) -> None:
         if self._stopped:
@@ -59,11 +82,21 @@ class ThreadHost(Host):
     def run_now(self, callback: Callback) -> None:
         """Like `post`, without a change of thread. Only for threads of this library."""
         with self._turn:
-            self._ident = threading.get_ident()
-            _guarded(callback)
-            while self._soon:
-                _guarded(self._soon.popleft())
-            self._ident = None
+            self._run_step(callback)
+
+    def _run_posted(self) -> None:
+        while self._posted:
+            with self._turn:
+                if self._stopped or not self._posted:
+                    return
+                self._run_step(self._posted.popleft())
+
+    def _run_step(self, callback: Callback) -> None:
+        self._ident = threading.get_ident()
+        _guarded(callback)
+        while self._soon:
+            _guarded(self._soon.popleft())
+        self._ident = None
 
     def notify(self, function: Callable[..., object], *arguments: object) -> None:
         self._notices.append(functools.partial(function, *arguments))
@@ -74,14 +107,14 @@ class ThreadHost(Host):
                 self._notifying.release()
 
     def wire(self, target: str, options: Options) -> Wire:
-        return ThreadWire(self, self.run_now, target, options)
+        return ThreadWire(self, self.run_now, self.linger, target, options)
 
     def stop(self) -> None:
         self._stopping = True
         self._set_alarm()
 
     def _set_alarm(self) -> None:
-        self._ready.put(lambda: None)
+        self._bell.put(None)
 
     def _run(self) -> None:
         while not self._stopping:
@@ -89,19 +122,21 @@ class ThreadHost(Host):
             if delay <= 0:
                 self.run_now(self._fire_timers)
                 continue
-            try:
-                self.run_now(self._ready.get(True, min(delay, _SLEEP_SECONDS_MAX)))
-            except queue.Empty:
-                continue
+            with contextlib.suppress(queue.Empty):
+                self._bell.get(True, min(delay, _SLEEP_SECONDS_MAX))
+            self._run_posted()
         with self._turn:
             self._stopped = True
         self._drain()
 
     def _drain(self) -> None:
         """Calls on a closed connection never wait, so their callers can run them."""
-        with contextlib.suppress(queue.Empty):
-            while True:
-                self._ready.get_nowait()()
+        while True:
+            try:
+                callback = self._posted.popleft()
+            except IndexError:
+                return
+            callback()
 
     def _tell(self) -> None:
         while True:

@@ -83,9 +83,15 @@ class Wire(ABC):
 
 class ThreadWire(Wire):
     def __init__(
-        self, host: Host, run_now: Callable[[Callback], None], target: str, options: Options
+        self,
+        host: Host,
+        run_now: Callable[[Callback], None],
+        linger: Callable[[], bool],
+        target: str,
+        options: Options,
     ) -> None:
         self._run_now = run_now
+        self._linger = linger
         self._host = host
         self._channel = grpc.insecure_channel(target, options)
         _open_wires[self] = os.getpid()
@@ -121,7 +127,10 @@ class ThreadWire(Wire):
         except (AttributeError, TypeError):
             read = self._public_stream(method, metadata, receive, ended)
         else:
-            self._send, read = stream.send, functools.partial(stream.read, self._run_now)
+            self._send, read = (
+                stream.send,
+                functools.partial(stream.read, self._run_now, self._linger),
+            )
         threading.Thread(target=read, name="ferrymq-session", daemon=True).start()
         return ended
 
