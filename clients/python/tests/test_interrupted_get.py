@@ -9,9 +9,11 @@ import threading
 import pytest
 from harness import PATIENCE, Proxy, contents, fails, wait_until
 
-from ferrymq import aio
+from ferrymq import Message, aio
 from ferrymq._job import Job
 from ferrymq._session import Session
+
+COA, COD = 0x100, 0x800
 
 
 @pytest.fixture
@@ -37,10 +39,10 @@ def signal_at_commit(at_commit):
         signal.pthread_kill(threading.main_thread().ident, signal.SIGUSR1)
         handled.wait(PATIENCE)
 
-    def arrange(action):
+    def arrange(action, first=lambda: None):
         handled.clear()
         signal.signal(signal.SIGUSR1, lambda *_: (handled.set(), action()))
-        at_commit(send)
+        at_commit(lambda: (first(), send()))
 
     previous = signal.getsignal(signal.SIGUSR1)
     yield arrange
@@ -114,6 +116,32 @@ def test_a_commit_that_outlasts_the_time_limit_is_in_doubt_with_its_message(
         proxy.cut()
         assert (caught.value.message.text, caught.value.resolve(PATIENCE)) == ("x", True)
     assert contents(local, orders) == []
+
+
+def test_an_interrupted_commit_without_an_answer_is_in_doubt_with_its_message(
+    dev, local, orders, signal_at_commit, monkeypatch
+):
+    monkeypatch.setattr("ferrymq._unseen._RESCUE_SECONDS", 0.01)
+    local.put(orders, "x")
+    with contextlib.closing(Proxy(dev.port)) as proxy:
+        connection = dev.connect(url=f"http://127.0.0.1:{proxy.port}")
+        signal_at_commit(sys.exit, first=proxy.lose_answers)
+        with fails(9002) as caught:
+            connection.get(orders)
+    assert caught.value.message.text == "x"
+    with pytest.raises(SystemExit):
+        connection.close()
+
+
+def test_a_message_that_is_put_back_causes_no_second_report(dev, local, orders, signal_at_commit):
+    reports = dev.define()
+    local.put(orders, Message("x", report=COA | COD, reply_to_queue=reports))
+    with dev.connect() as connection:
+        signal_at_commit(sys.exit)
+        with pytest.raises(SystemExit):
+            connection.get(orders)
+    assert local.get(orders).text == "x"
+    assert [report.feedback for report in local.browse(reports)] == [259, 260]
 
 
 def test_a_task_that_cannot_put_back_is_cancelled_at_its_next_await(dev, local, orders, at_commit):

@@ -16,6 +16,7 @@ from .v1 import messaging_pb2 as pb
 
 _KEEP_SECONDS = 0.5
 _RESCUE_SECONDS = 1.0
+_MQRO_COA_AND_COD = 0x3F00
 _log = logging.getLogger("ferrymq")
 
 
@@ -37,12 +38,16 @@ class Unseen:
         self._put = put
         self._kept: dict[Get, _Kept] = {}
         self._keeping: dict[Get, Task[None]] = {}
+        self._commits: dict[Get, Task[None]] = {}
         self._rescuing: set[Get] = set()
 
     def keep(self, get: Get, taken: pb.GetResponse, commit: Task[None] | None = None) -> None:
         """Keep the message of `get`, if its `commit` succeeds."""
         task = self._keeping[get] = self._link.clean_up(self._keep(get, taken, commit))
         task.on_done(lambda: self._keeping.pop(get, None))
+        if commit:
+            self._commits[get] = commit
+            commit.on_done(lambda: self._commits.pop(get))
 
     def take(self, get: Get) -> pb.GetResponse | None:
         """The message that an equal get has left."""
@@ -59,6 +64,9 @@ class Unseen:
             with contextlib.suppress(Interrupted):
                 if keeping := self._keeping.get(get):
                     await wait(keeping, timeout=_RESCUE_SECONDS)
+                if commit := self._commits.get(get):
+                    # This leaves it in doubt, and the caller gets the message with that error.
+                    commit.cancel()
         finally:
             self._rescuing.discard(get)
         kept = self._kept.get(get)
@@ -134,6 +142,8 @@ def _copy(get: Get, taken: pb.GetResponse) -> Put:
     message = pb.Message()
     message.CopyFrom(taken.message)
     message.descriptor.ClearField("failure")
+    # The first put and the get have already caused these reports.
+    message.descriptor.report &= ~_MQRO_COA_AND_COD
     return Put(message).to_queue(_name(get))
 
 
