@@ -5,6 +5,7 @@ import http.server
 import json
 import os
 import pickle
+import socket
 import ssl
 
 import pytest
@@ -200,3 +201,15 @@ def test_a_url_is_fetched_through_the_proxy_unless_it_is_excepted(cluster, qm1, 
         assert reached(cluster, f"http://{host}/excepted") == "QM1"
         server.shutdown()
     assert requests == [(host, "Basic bWU6cHc=")]
+
+
+def test_a_download_that_is_cut_short_is_a_download_error():
+    def answer(listener):
+        with listener.accept()[0] as client:
+            client.recv(65536)
+            client.sendall(b'HTTP/1.1 200 OK\r\nContent-Length: 100\r\n\r\n{"channel": []}')
+
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        background(answer, listener)
+        with fails(2600, "before the end"):
+            ferrymq.connect(ccdt=f"http://127.0.0.1:{listener.getsockname()[1]}/ccdt.json")

@@ -130,3 +130,8 @@ def test_an_invalid_expiry_names_its_argument(local, orders):
         local.put(orders, ferrymq.Message("x", expiry=0))
     with local.requester() as requester, fails(2013, "timeout.* must be more than 0"):
         requester.request(orders, "x", timeout=0)
+
+
+def test_a_request_needs_a_timeout(local, orders):
+    with local.requester() as requester, pytest.raises(TypeError, match="timeout must be"):
+        requester.request(orders, "x", timeout=None)

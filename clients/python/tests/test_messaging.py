@@ -257,3 +257,8 @@ def test_the_public_interface_of_grpcio_replaces_a_changed_private_one(dev, orde
     with dev.connect() as connection:
         connection.put(orders, "x")
         assert connection.get(orders).text == "x"
+
+
+def test_a_channel_name_may_be_padded_with_blanks(cluster, qm1):
+    with cluster.connect(url=f"https://{qm1.address}", channel="APP.SVRCONN".ljust(20)) as padded:
+        assert padded.user == "app"

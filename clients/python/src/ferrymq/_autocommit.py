@@ -134,6 +134,8 @@ class Exchange:
     """One request and its reply."""
 
     def __init__(self, calls: Autocommit, replies: QueueHandle, timeout: float) -> None:
+        if timeout is None:
+            raise TypeError("a request's timeout must be a number of seconds, not None")
         self._calls = calls
         self._replies = replies
         self._timeout = timeout

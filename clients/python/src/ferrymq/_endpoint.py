@@ -67,6 +67,7 @@ def is_loopback(host: str) -> bool:
 
 
 def parse_url(url: str, channel: str) -> Channel:
+    channel = channel.rstrip(" ")
     if channel and not CHANNEL_NAME.fullmatch(channel):
         raise MQError(Reason.CLIENT_CONN_ERROR, f"{channel!r} is not a valid channel name")
     if match := re.fullmatch(r"unix:(?://)?(.+)", url):

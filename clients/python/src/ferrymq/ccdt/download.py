@@ -29,6 +29,8 @@ def download(url: str, tls: TlsFiles) -> bytes:
                 data += block
                 if not deadline.remaining():
                     raise TimeoutError("timed out")
+            if response.length and len(data) <= SIZE_BYTES_MAX:
+                raise ConnectionError("the connection closed before the end of the table")
             return bytes(data)
     except (ValueError, http.client.InvalidURL):
         # Their texts quote the URL, which may hold secrets.
