@@ -13,12 +13,14 @@ use ferrymq_metadata::PROPOSED_TOGETHER_MAX;
 use ferrymq_mqsc::{Answer, ScriptCommand, Statement, fill_inserts, parse, read_script_with};
 use ferrymq_objects::{Command, KeptKind, ObjectKind};
 use ferrymq_types::QueueManagerName;
+use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::time::timeout;
 use tracing::{error, info, warn};
 
-use crate::commands;
-use crate::node::{LocalQueueManager, Node};
-use crate::run::RunError;
+use crate::commands::CommandServer;
+use crate::commands::{self, FailedCommand, ScriptReport};
+use crate::error::RunError;
+use crate::queue_managers::LocalQueueManager;
 
 /// Longest script, in bytes.
 const SCRIPT_LENGTH_MAX: u64 = 64 * 1024 * 1024;
@@ -32,75 +34,82 @@ const UPGRADE_WAIT: Duration = Duration::from_secs(10);
 /// Whose orders they are, for log and account.
 const WHO: &str = "autoconfig";
 
-/// What became of a script.
-#[derive(Debug, Clone, Default)]
-pub(crate) struct ScriptReport {
-    pub(crate) path: PathBuf,
-    /// Commands that were run, and those that were refused or not understood.
-    pub(crate) commands: u64,
-    pub(crate) failed: u64,
-    pub(crate) failures: Vec<FailedCommand>,
-    /// Why it could not be read at all.
-    pub(crate) unreadable: Option<String>,
-}
-
-/// A command that was not done.
-#[derive(Debug, Clone)]
-pub(crate) struct FailedCommand {
-    /// Where it begins in its file.
-    pub(crate) line: u64,
-    /// The beginning of it, without passwords.
-    pub(crate) command: String,
-    pub(crate) answer: Vec<String>,
-}
-
 /// Runs the scripts of the configuration on each single copy of this node.
 ///
 /// # Errors
 /// [`RunError::Config`]: a script cannot be read and the queue manager is new, or a command failed and the configuration is strict.
-pub(crate) async fn run(node: &Arc<Node>) -> Result<(), RunError> {
-    let section = &node.config().autoconfig;
+pub(crate) async fn run(server: &Arc<CommandServer>) -> Result<(), RunError> {
+    let host = server.host();
+    let section = &host.config().autoconfig;
     let has_scripts = !section.mqsc.is_empty() || !section.first_start.is_empty();
-    if has_scripts && node.all_local().iter().any(commands::is_new) {
+    if has_scripts
+        && server
+            .queue_managers()
+            .all_local()
+            .iter()
+            .any(commands::is_new)
+    {
         // In a new cluster they say so within seconds. If one is down, what only this release has is refused, and the rest is done.
-        let mut applied = node.metadata().watch();
+        let mut applied = host.metadata().watch();
         let newest = applied.wait_for(|a| a.definitions.command_version >= Command::VERSION);
         drop(timeout(UPGRADE_WAIT, newest).await);
-    } else if node.all_local().iter().all(commands::is_new) {
+    } else if server
+        .queue_managers()
+        .all_local()
+        .iter()
+        .all(commands::is_new)
+    {
         // A new cluster accepts every command once its last node is ready.
-        node.metadata().wait_newest_commands().await;
+        host.metadata().wait_newest_commands().await;
     }
-    for local in node
+    for local in server
+        .queue_managers()
         .all_local()
         .iter()
         .filter(|local| !local.handle.is_replicated())
     {
-        run_on(node, local).await?;
+        run_on(server, local).await?;
     }
     Ok(())
 }
 
+/// Runs [`run_after_takeover`] for each name that arrives, until the node ends.
+pub(crate) async fn follow_takeovers(
+    server: Arc<CommandServer>,
+    mut names: UnboundedReceiver<QueueManagerName>,
+) {
+    let host = server.host();
+    while let Some(Some(name)) = host.shutdown().run_until_cancelled(names.recv()).await {
+        host.tasks().spawn(run_after_takeover(server.clone(), name));
+    }
+}
+
 /// Runs the scripts on a replicated queue manager of `node.qmgrs` that is active here for the first time since the node started.
 /// It serves already, so a failure is only logged.
-pub(crate) async fn run_after_takeover(node: Arc<Node>, name: QueueManagerName) {
-    let Some(local) = node.local(&name).filter(|_| node.is_configured(&name)) else {
+async fn run_after_takeover(server: Arc<CommandServer>, name: QueueManagerName) {
+    let host = server.host();
+    let Some(local) = server
+        .queue_managers()
+        .local(&name)
+        .filter(|_| host.is_configured(&name))
+    else {
         return;
     };
     if let Some(Err(cause)) = local
         .handle
         .ended()
-        .run_until_cancelled(Box::pin(run_on(&node, &local)))
+        .run_until_cancelled(Box::pin(run_on(&server, &local)))
         .await
-        && !node.is_stopping()
+        && !host.is_stopping()
     {
         error!(id = "FMQ9860E", qmgr = %name, "autoconfig failed after a takeover: {cause}");
     }
 }
 
-async fn run_on(node: &Arc<Node>, local: &LocalQueueManager) -> Result<(), RunError> {
-    let section = &node.config().autoconfig;
+async fn run_on(server: &Arc<CommandServer>, local: &LocalQueueManager) -> Result<(), RunError> {
+    let section = &server.host().config().autoconfig;
     let is_new = commands::is_new(local);
-    Box::pin(first_start::run(node, local)).await?;
+    Box::pin(first_start::run(server, local)).await?;
     let name = local.handle.name();
     let mut scripts = Vec::new();
     for path in &section.mqsc {
@@ -113,7 +122,7 @@ async fn run_on(node: &Arc<Node>, local: &LocalQueueManager) -> Result<(), RunEr
     for (path, error) in scripts {
         let text = error.map_or_else(|| read(&path), Err);
         let report = match text {
-            Ok(text) => run_script(node, local, path, &text).await,
+            Ok(text) => run_script(server, local, path, &text).await,
             Err(error) => ScriptReport {
                 path,
                 unreadable: Some(error.to_string()),
@@ -134,7 +143,7 @@ async fn run_on(node: &Arc<Node>, local: &LocalQueueManager) -> Result<(), RunEr
         }
         done.push(report);
     }
-    node.configured(name, done);
+    server.configured(name, done);
     Ok(())
 }
 
@@ -199,17 +208,21 @@ fn filled(command: &str, name: &QueueManagerName, inserts: &BTreeMap<String, Str
     })
 }
 
-async fn run_commands(node: &Arc<Node>, local: &LocalQueueManager, all: &[String]) -> Vec<Answer> {
+async fn run_commands(
+    server: &Arc<CommandServer>,
+    local: &LocalQueueManager,
+    all: &[String],
+) -> Vec<Answer> {
     let mut answers = Vec::with_capacity(all.len());
     for some in all.chunks(PROPOSED_TOGETHER_MAX) {
-        let batch = commands::run_all(node, local, some, WHO, None, commands::EVERYTHING);
+        let batch = commands::run_all(server, local, some, WHO, None, commands::EVERYTHING);
         answers.extend(Box::pin(batch).await);
     }
     answers
 }
 
 async fn run_script(
-    node: &Arc<Node>,
+    server: &Arc<CommandServer>,
     local: &LocalQueueManager,
     path: PathBuf,
     text: &str,
@@ -218,12 +231,12 @@ async fn run_script(
         path,
         ..ScriptReport::default()
     };
-    let inserts = &node.config().autoconfig.inserts;
+    let inserts = &server.host().config().autoconfig.inserts;
     let name = local.handle.name();
     let script = read_script_with(text, |command| filled(command, name, inserts));
     let readable = script.iter().filter_map(ScriptCommand::runnable_text);
     let readable: Vec<String> = readable.collect();
-    let mut answers = run_commands(node, local, &readable).await.into_iter();
+    let mut answers = run_commands(server, local, &readable).await.into_iter();
     for command in script {
         let answer = match &command.statement {
             Ok(_) => answers

@@ -1,13 +1,14 @@
 //! Applies a channel's `SSLCIPH` and `CERTLABL` to the TLS handshake, at both ends.
 
+use std::sync::Arc;
+
 use ferrymq_objects::{Channel, ChannelBase, QueueManager};
 use ferrymq_tls::{
     ChannelHint, CipherSpec, ClientTls, HandshakeOptions, Purpose, ServerRule, TlsIdentity,
 };
 use ferrymq_transport::PeerInfo;
 
-use crate::node::Node;
-use crate::services::discovery;
+use crate::host::Host;
 
 /// `CERTLABL` of the channel, or else of its queue manager.
 fn label<'a>(objects: &'a QueueManager, channel: Option<&'a ChannelBase>) -> Option<&'a str> {
@@ -29,21 +30,22 @@ fn is_configured(identity: &TlsIdentity, label: &str) -> bool {
 }
 
 /// Whether a node has a certificate for this value of `CERTLABL`.
-pub(crate) fn has_label(node: &Node, label: &str) -> bool {
+pub(crate) fn has_label(host: &Host, label: &str) -> bool {
     label.is_empty()
         || is_default(label)
-        || node
+        || host
             .tls()
             .is_some_and(|tls| is_configured(&tls.current(), label))
 }
 
-/// Adapts an incoming handshake to the channel that the client names, or else to the node's only queue manager.
+/// Adapts an incoming handshake to the channel that the client names, or else to the node's only queue manager. `all` are the queue
+/// managers that are present on the node.
 pub(crate) fn adapt_handshake(
-    node: &Node,
+    host: &Host,
+    mut all: Vec<Arc<QueueManager>>,
     hint: Option<ChannelHint>,
     options: &mut HandshakeOptions,
 ) {
-    let mut all = discovery::present(node);
     if let Some(hint) = hint {
         all.retain(|objects| {
             hint.queue_manager
@@ -67,7 +69,7 @@ pub(crate) fn adapt_handshake(
         }
     }
     if all.len() > 1 {
-        all.retain(|objects| node.is_configured(&objects.attributes.name));
+        all.retain(|objects| host.is_configured(&objects.attributes.name));
     }
     if let [only] = all.as_slice() {
         options.fallback_label = label(only, None).map(str::to_owned);

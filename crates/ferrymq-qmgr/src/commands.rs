@@ -10,6 +10,7 @@ mod in_use;
 mod moving;
 mod own_address;
 mod rights;
+mod server;
 mod together;
 mod topics;
 
@@ -29,11 +30,12 @@ use tracing::info;
 
 use crate::authorities::Asker;
 use crate::channels::{ChannelCommandError, Partner};
+use crate::error::RunError;
 use crate::ids;
-use crate::node::{LocalQueueManager, Node};
+use crate::queue_managers::LocalQueueManager;
 use crate::replication::placement;
-use crate::run::RunError;
-use crate::security::shorten;
+use crate::text::shorten;
+pub(crate) use server::{CommandServer, FailedCommand, ScriptReport};
 
 pub(crate) use channel_status::channel_state;
 pub(crate) use together::run_all;
@@ -47,7 +49,7 @@ const AUTHOR_LENGTH_MAX: usize = 256;
 /// Runs one command on a queue manager of this node. `who` is for the account and the log; `asker` is somebody who is no administrator.
 /// `seen` is the index of the log up to which they say that they have seen the definitions; else it is what this node has now.
 pub(crate) async fn run(
-    node: &Arc<Node>,
+    server: &Arc<CommandServer>,
     local: &LocalQueueManager,
     command: &str,
     who: &str,
@@ -55,8 +57,8 @@ pub(crate) async fn run(
     seen: Option<u64>,
 ) -> Answer {
     let (shown, secrets) = without_secrets(command);
-    let served = node.served();
-    let seen = seen.unwrap_or_else(|| node.applied());
+    let served = server.queue_managers().served();
+    let seen = seen.unwrap_or_else(|| server.host().applied());
     let mut adds_unseen = false;
     let mut answer = match ferrymq_mqsc::parse(command) {
         Ok(statement) => {
@@ -66,7 +68,7 @@ pub(crate) async fn run(
             let addition = statement.action().filter(|action| !action.overwrites());
             adds_unseen = addition.is_some_and(|a| objects.unseen_change(&a, seen).is_some());
             let executor = Executor {
-                node,
+                server,
                 local,
                 who,
                 asker,
@@ -118,11 +120,11 @@ pub(crate) fn is_new(local: &LocalQueueManager) -> bool {
 }
 
 /// Runs a script on a queue manager that has only its system objects yet.
-pub(crate) async fn run_once(node: &Arc<Node>, script: &str) -> Result<(), RunError> {
-    for local in node.all_local() {
+pub(crate) async fn run_once(server: &Arc<CommandServer>, script: &str) -> Result<(), RunError> {
+    for local in server.queue_managers().all_local() {
         let is_new = is_new(&local);
         for command in script.lines().filter(|_| is_new) {
-            let answer = run(node, &local, command, "start", None, EVERYTHING).await;
+            let answer = run(server, &local, command, "start", None, EVERYTHING).await;
             if !answer.is_done() {
                 return Err(RunError::Config(answer.lines.join(" ")));
             }
@@ -131,40 +133,8 @@ pub(crate) async fn run_once(node: &Arc<Node>, script: &str) -> Result<(), RunEr
     Ok(())
 }
 
-/// Alters an object of a queue manager of this node on behalf of a program: proposed, applied everywhere, and done when the
-/// queue manager has it.
-pub(crate) async fn alter(
-    node: &Node,
-    queue_manager: &QueueManagerName,
-    action: Action,
-) -> Result<(), ReasonCode> {
-    alter_anywhere(node, queue_manager, action).await?;
-    match node.local(queue_manager) {
-        Some(local) if local.handle.confirm().await => Ok(()),
-        _ => Err(ReasonCode::IN_DOUBT),
-    }
-}
-
-/// Alters an object of any queue manager, running or not. Done when the queue managers of this node have the change.
-async fn alter_anywhere(
-    node: &Node,
-    queue_manager: &QueueManagerName,
-    action: Action,
-) -> Result<(), ReasonCode> {
-    let request = ids::random().map_err(|failure| failure.reason)?;
-    let now = node.clock().now();
-    let command = Command::new(queue_manager.clone(), now, request, None, action);
-    let committed = node.metadata().propose(&command).await;
-    let committed = committed.map_err(|error| error.reason())?;
-    if node.wait_served(committed.index).await {
-        Ok(())
-    } else {
-        Err(ReasonCode::IN_DOUBT)
-    }
-}
-
 struct Executor<'a> {
-    node: &'a Arc<Node>,
+    server: &'a Arc<CommandServer>,
     local: &'a LocalQueueManager,
     who: &'a str,
     asker: Option<&'a Asker>,
@@ -196,7 +166,7 @@ impl Executor<'_> {
             return Answer::failed(ReasonCode::Q_MGR_NOT_AVAILABLE, self.name().as_str());
         }
         let _turn = match statement {
-            Statement::SetChannelRule { .. } => Some(self.node.security().rule_changes().await),
+            Statement::SetChannelRule { .. } => Some(self.server.security().rule_changes().await),
             _ => None,
         };
         if let Err(answer) = statement.check_against(&self.objects()) {
@@ -350,7 +320,7 @@ impl Executor<'_> {
         let Some(port) = self.port_of_listener(name) else {
             return Answer::failed(ReasonCode::UNKNOWN_OBJECT_NAME, name);
         };
-        let listens_on = self.node.config().listen.mq;
+        let listens_on = self.server.host().config().listen.mq;
         if port == u32::from(listens_on.port()) {
             Answer::listener_start_accepted()
         } else {
@@ -361,9 +331,10 @@ impl Executor<'_> {
     /// `STOP LISTENER`: nothing stops, and the script goes on.
     fn stop_listener(&self, name: &str) -> Answer {
         match self.port_of_listener(name) {
-            Some(_) => {
-                Answer::listener_not_stopped(name, &self.node.config().listen.mq.to_string())
-            }
+            Some(_) => Answer::listener_not_stopped(
+                name,
+                &self.server.host().config().listen.mq.to_string(),
+            ),
             None => Answer::failed(ReasonCode::UNKNOWN_OBJECT_NAME, name),
         }
     }
@@ -380,7 +351,8 @@ impl Executor<'_> {
             return Answer::failed(ReasonCode::UNEXPECTED_ERROR, self.name().as_str());
         };
         if let Some(nodes) = action.replicas()
-            && let Err(why) = placement::check_nodes(self.node, self.name(), nodes).await
+            && let Err(why) =
+                placement::check_nodes(self.server.replication(), self.name(), nodes).await
         {
             return Answer::invalid_value(REPLICAS, &why);
         }
@@ -410,7 +382,7 @@ impl Executor<'_> {
 
     async fn propose(&self, action: Action) -> Result<Committed, Box<Answer>> {
         let command = self.command(action)?;
-        let committed = self.node.metadata().propose(&command).await;
+        let committed = self.server.host().metadata().propose(&command).await;
         let committed = committed.map_err(|error| not_proposed(&error))?;
         if !self.is_served(committed.index).await {
             return Err(self.not_served());
@@ -421,23 +393,29 @@ impl Executor<'_> {
     /// Waits until the queue manager has the command at `index`, and will have it after a failover too.
     async fn is_served(&self, index: u64) -> bool {
         // A replica that is handing over is given no more definitions.
-        let is_listed = || self.node.local(self.name()).is_some();
-        self.node.wait_served(index).await && is_listed() && self.local.handle.confirm().await
+        let is_listed = || self.server.queue_managers().local(self.name()).is_some();
+        self.server.queue_managers().wait_served(index).await
+            && is_listed()
+            && self.local.handle.confirm().await
     }
 
     fn command(&self, action: Action) -> Result<Command, Box<Answer>> {
+        let host = self.server.host();
         let failed = |failure: Failure| Answer::failed(failure.reason, self.name().as_str());
         let request = ids::random().map_err(|failure| Box::new(failed(failure)))?;
         // While the nodes are upgraded, those of the release before have to understand it.
-        let version = self.node.metadata().definitions().command_version;
+        let version = host.metadata().definitions().command_version;
         let author = (version >= Command::VERSION_OF_AUTHORS).then(|| Author {
             name: shorten(self.who, AUTHOR_LENGTH_MAX),
             seen: self.seen,
         });
-        let (name, now) = (self.name().clone(), self.node.clock().now());
+        let (name, now) = (self.name().clone(), host.clock().now());
         let mut action = action.suited_to(version);
         ferrymq_mqsc::fill_own_address(&mut action, &self.objects(), |_| {
-            Some(own_address::of_queue_manager(self.node, self.name()))
+            Some(own_address::of_queue_manager(
+                self.server.replication(),
+                self.name(),
+            ))
         });
         Ok(Command::new(name, now, request, author, action))
     }

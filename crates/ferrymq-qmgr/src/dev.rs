@@ -9,7 +9,8 @@ use crate::config::{
     AuthConfig, AutoconfigSection, ByteSize, ClusterConfig, LimitsSection, ListenConfig, LogConfig,
     MetricsSection, NodeConfig, NodeSection, ReplicationSection, SessionsSection, StorageConfig,
 };
-use crate::run::{Ready, RunError, run_with};
+use crate::error::RunError;
+use crate::run::{Ready, run_with};
 use crate::web::WebApp;
 
 /// What `ferrymq dev` was told.

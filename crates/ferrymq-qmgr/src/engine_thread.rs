@@ -5,12 +5,18 @@
 
 mod commit;
 mod condition;
+pub(crate) mod dead_letters;
 mod engine_clock;
 mod engine_memory;
+pub(crate) mod expiry_shifts;
 mod group_commit;
+pub(crate) mod handle;
 mod large_reads;
 mod local_commit;
+mod note;
 mod reads;
+pub(crate) mod saved_messages;
+pub(crate) mod spill;
 mod sync_delay;
 
 use std::collections::VecDeque;
@@ -32,20 +38,20 @@ use tokio::time::{Instant, Sleep, sleep_until};
 use tracing::{debug, error, warn};
 
 use crate::answers::Answers;
-use crate::handle::{AnswerTo, Asking, CopyStore, Job, QueueManagerHandle, ReadMessage, stopping};
 use crate::memory::Room;
-use crate::queue_manager::saved_messages;
-use crate::replication::Note;
-use crate::spill::{self, Order, Spill};
+use handle::{AnswerTo, Asking, CopyStore, Job, QueueManagerHandle, ReadMessage, stopping};
 
 use commit::{Commit, Progress};
 pub(crate) use condition::Condition;
 pub(crate) use engine_clock::EngineClock;
 use engine_memory::EngineMemory;
+pub(crate) use expiry_shifts::ExpiryShifts;
 pub(crate) use group_commit::GroupCommit;
 use large_reads::LargeReads;
 use local_commit::LocalCommit;
+pub(crate) use note::Note;
 use reads::{MessageReader, Read};
+use spill::{Order, Spill};
 
 /// A batch stops gathering at this many requests: it then fits the processor's cache, and its sync overlaps the next batch.
 const BATCH_REQUESTS: usize = 256;

@@ -6,12 +6,13 @@ use ferrymq_metadata::{ForcedRecovery, RecoveryOptions, force_recovery};
 
 use crate::config::NodeConfig;
 use crate::connections::{Connections, certificates};
+use crate::data_directory::{self, metadata_directory};
+use crate::error::RunError;
 use crate::join::is_new_node;
 use crate::metadata_store;
 use crate::network::Network;
-use crate::node::{data_directory, monitor};
-use crate::queue_manager::small_file;
-use crate::run::{RunError, joined, metadata_config, metadata_directory};
+use crate::run::{joined, metadata_config};
+use crate::small_file;
 
 /// Makes a stopped node the only voter of its cluster's definitions. The other nodes have to join again.
 ///
@@ -43,7 +44,7 @@ pub async fn recover_definitions(
     let config = metadata_config(&config, joined);
     let recovered = force_recovery(config, log, Arc::new(state), Arc::new(network), options).await;
     let recovered = recovered.map_err(|error| RunError::metadata(&error))?;
-    let removed = directory.join(monitor::REMOVED);
+    let removed = directory.join(data_directory::REMOVED);
     if options.is_confirmed && removed.exists() {
         small_file::remove(&removed).map_err(|error| RunError::metadata(&error))?;
     }

@@ -7,12 +7,13 @@ use ferrymq_metadata::{JoinError, JoinToken, Joined, Newcomer};
 use ferrymq_tls::{ClientVerification, Purpose, ServerRule, TlsIdentity};
 use ferrymq_transport::Target;
 
-use crate::channels::with_causes;
 use crate::config::{NodeConfig, TlsConfig};
 use crate::connections::certificates;
+use crate::data_directory::metadata_directory;
+use crate::error::RunError;
 use crate::network::{CONNECT_TIMEOUT, subject_pattern};
-use crate::queue_manager::has_files;
-use crate::run::{RunError, metadata_directory};
+use crate::store_files::has_files;
+use crate::text::with_causes;
 
 /// How a machine joins.
 #[derive(Debug, Clone, Default)]

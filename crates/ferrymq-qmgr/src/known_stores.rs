@@ -9,7 +9,8 @@ use std::sync::{Mutex, PoisonError};
 
 use ferrymq_store::{Finding, StoreError};
 
-use crate::queue_manager::{has_store, small_file};
+use crate::small_file;
+use crate::store_files::has_store;
 
 /// The file, in the data directory.
 const NAME: &str = "known-stores";

@@ -6,6 +6,7 @@
 mod answers;
 mod audit;
 mod authorities;
+mod authority_cache;
 mod autoconfig;
 mod backup;
 mod channel_tls;
@@ -15,13 +16,16 @@ mod commands;
 pub mod config;
 mod connections;
 mod conversion;
+mod data_directory;
 mod data_permissions;
+mod descriptors;
 pub mod dev;
 mod engine_thread;
+mod error;
 mod events;
 mod flusher;
 mod forced_recovery;
-mod handle;
+mod host;
 mod ids;
 mod instances;
 mod join;
@@ -33,15 +37,17 @@ mod metrics;
 mod network;
 mod node;
 mod queue_manager;
-mod reload;
+mod queue_managers;
 mod replication;
 mod run;
 mod security;
 mod services;
 mod sessions;
-mod spill;
+mod small_file;
 mod statistics;
 mod store_check;
+mod store_files;
+mod text;
 pub mod web;
 
 pub use backup::{
@@ -49,15 +55,15 @@ pub use backup::{
     list_backups, restore_backup, verify_backup,
 };
 pub use clock::Clock;
+pub use connections::reload::request_reload;
+pub use error::{RunError, StartError};
 pub use ferrymq_metadata::{
     ForcedRecovery, JOIN_TOKEN_BYTES_MAX, Joined, PeerCopy, RecoveryOptions,
 };
 pub use forced_recovery::recover_definitions;
 pub use join::{JoinOptions, init, is_new_node, join};
 pub use memory::set_memory_trim;
-pub use queue_manager::StartError;
-pub use reload::request_reload;
-pub use run::{Ready, RunError, check, check_with_warnings, run, run_with_web};
+pub use run::{Ready, check, check_with_warnings, run, run_with_web};
 pub use security::{Gateway, Interface, SignedIn};
 pub use store_check::{CheckError, StoreReport, StoredQueue, check_stores};
 

@@ -10,7 +10,7 @@ use ferrymq_metadata::{StateBatch, StateStore, VisitRow};
 use ferrymq_store::StoreError;
 use ferrymq_store_rocksdb::{Durability, Kv, KvBatch, RocksOptions};
 
-use crate::queue_manager::open_journal;
+use crate::store_files::open_journal;
 
 use log::{DefinitionsLog, LogHandle};
 

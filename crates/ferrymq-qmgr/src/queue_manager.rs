@@ -1,142 +1,41 @@
 //! Opens the store of a queue manager, rebuilds its engine from it, and starts its thread.
 
-mod expiry_shifts;
 mod identity;
-pub(crate) mod saved_messages;
-pub(crate) mod small_file;
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use ferrymq_engine::{EngineBuilder, Limits};
-use ferrymq_journal::{Journal, JournalOptions, OsDisk};
+use ferrymq_journal::JournalOptions;
 use ferrymq_metadata::AppliedDefinitions;
 use ferrymq_objects::QueueManager;
 use ferrymq_replica::ReplicaOptions;
-use ferrymq_store::{
-    Finding, QueueManagerStore, RecordLog as _, RecoveredRow, StoreError, StoreOptions,
-};
+use ferrymq_store::{QueueManagerStore, RecordLog as _, RecoveredRow, StoreError, StoreOptions};
 use ferrymq_store_rocksdb::{RocksOptions, RocksRows};
 use ferrymq_types::{Epoch, Position, QueueManagerName, QueueName};
 use tokio::sync::{mpsc, oneshot};
 use tracing::info;
 
-use crate::channels::with_causes;
 use crate::clock::Clock;
-use crate::config::{NodeConfig, StorageConfig};
+use crate::config::{NodeConfig, StorageConfig, WRITE_SETS_IN_JOURNAL};
+use crate::data_directory;
+use crate::descriptors;
+use crate::engine_thread::handle::{CopyStore, QueueManagerHandle};
+use crate::engine_thread::spill::Spill;
 use crate::engine_thread::{
-    self, Backing, Condition, EngineClock, Events, GroupCommit, Parts, Store,
+    self, Backing, Condition, EngineClock, Events, ExpiryShifts, GroupCommit, Note, Parts, Store,
+    expiry_shifts, saved_messages,
 };
-use crate::handle::{CopyStore, QueueManagerHandle};
+use crate::error::StartError;
 use crate::known_stores::KnownStores;
 use crate::memory::{Memory, Room, Sizes};
-use crate::node::{data_directory, descriptors};
-use crate::replication::Note;
-use crate::spill::Spill;
+use crate::small_file;
+use crate::store_files::{directory, has_store, open_journal};
 
-pub(crate) use expiry_shifts::ExpiryShifts;
 pub(crate) use identity::Identity;
-
-/// Why a queue manager does not start.
-#[derive(Debug, thiserror::Error)]
-pub enum StartError {
-    /// Its directory cannot be made.
-    #[error("cannot create directory {}: {source}", path.display())]
-    Directory {
-        /// The directory.
-        path: PathBuf,
-        /// Why.
-        source: std::io::Error,
-    },
-    /// Its store does not open: the error names the file and what to do.
-    #[error("queue manager {name}: {}", with_causes(source))]
-    Store {
-        /// The queue manager.
-        name: QueueManagerName,
-        /// What is wrong.
-        source: StoreError,
-    },
-    /// No thread for it.
-    #[error("cannot start a thread for queue manager {name}: {source}")]
-    Thread {
-        /// The queue manager.
-        name: QueueManagerName,
-        /// Why.
-        source: std::io::Error,
-    },
-}
-
-/// A write set takes at most this part of the journal (rule U20).
-pub(crate) const WRITE_SETS_IN_JOURNAL: u64 = 4;
 
 /// Bytes of non-persistent messages that may be on their way to the disk: 64 MiB.
 const SPILL_WINDOW: u64 = 64 * 1024 * 1024;
-
-/// The directory of a queue manager: its name with what file systems treat specially written as `%` and two digits.
-#[must_use]
-pub(crate) fn directory(data_dir: &Path, name: &QueueManagerName) -> PathBuf {
-    let mut encoded = String::new();
-    for (index, c) in name.as_str().chars().enumerate() {
-        match c {
-            '/' => encoded.push_str("%2F"),
-            '%' => encoded.push_str("%25"),
-            '.' if index == 0 => encoded.push_str("%2E"),
-            c => encoded.push(c),
-        }
-    }
-    data_dir.join("qmgrs").join(encoded)
-}
-
-/// Opens a journal, or creates it where nothing was before. Rows without their journal are what is left of a store: taking the
-/// journal for a new one would lose what was acknowledged without a word.
-///
-/// # Errors
-/// [`StoreError::Corrupt`] if there are rows and no journal; what opening it says.
-pub(crate) fn open_journal(
-    journal: &Path,
-    rows: &Path,
-    options: JournalOptions,
-) -> Result<Journal<OsDisk>, StoreError> {
-    if let Some(finding) = journal_missing(journal, rows) {
-        return Err(StoreError::corrupt(finding.file, None, finding.what));
-    }
-    let opened = Journal::open_directory(journal, options)?;
-    // The journal's name is durable before there are rows, so that the check above never refuses a store that is just being made.
-    if let Some(parent) = journal.parent() {
-        std::fs::File::open(parent)
-            .and_then(|directory| directory.sync_all())
-            .map_err(|source| StoreError::io("sync", parent.display(), source))?;
-    }
-    Ok(opened)
-}
-
-/// What is wrong with a store that has rows and no journal.
-pub(crate) fn journal_missing(journal: &Path, rows: &Path) -> Option<Finding> {
-    (has_files(rows) && !has_files(journal)).then(|| Finding {
-        file: journal.display().to_string(),
-        offset: None,
-        what: "it is missing or empty, but the row store exists, so writes acknowledged since the \
-         last checkpoint are missing; restore the directory"
-            .to_owned(),
-        refuses_open: true,
-    })
-}
-
-/// Whether a directory of a store holds any data.
-pub(crate) fn has_files(directory: &Path) -> bool {
-    let mut entries = std::fs::read_dir(directory).into_iter().flatten().flatten();
-    entries.any(|entry| {
-        !matches!(
-            entry.file_name().to_str(),
-            Some("LOCK" | ferrymq_journal::RESERVE_FILE | "lost+found")
-        )
-    })
-}
-
-/// Whether the directory of a queue manager holds a store, or the remains of one.
-pub(crate) fn has_store(directory: &Path) -> bool {
-    has_files(&directory.join("journal")) || has_files(&directory.join("rows"))
-}
 
 /// A queue manager that was started.
 #[derive(Debug)]

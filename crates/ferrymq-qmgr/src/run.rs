@@ -1,7 +1,6 @@
 //! From a configuration to a running node, and back.
 
 use std::net::SocketAddr;
-use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -13,20 +12,32 @@ use ferrymq_transport::{
     CONNECTIONS_PER_ADDRESS_MAX, ListenError, Listener, ListenerHandle, ListenerSecurity,
     ServerLimits, server_builder,
 };
+use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 use tonic::service::Routes;
 use tracing::{info, warn};
 
-use crate::channels::{FRAME_BYTES_MAX, with_causes};
+use crate::autoconfig;
+use crate::channel_tls;
+use crate::channels::FRAME_BYTES_MAX;
 use crate::clock::Clock;
+use crate::commands;
+use crate::commands::CommandServer;
 use crate::config::NodeConfig;
-use crate::connections::{self, Connections, certificates};
+use crate::connections::{Connections, certificates};
+use crate::data_directory::{self, metadata_directory};
+use crate::data_permissions;
+use crate::descriptors;
+use crate::error::RunError;
+use crate::host::Host;
+use crate::metadata_store;
 use crate::metadata_store::CopyDefinitions;
+use crate::metrics;
 use crate::network::Network;
-use crate::node::{Node, data_directory, descriptors, health};
-use crate::queue_manager::StartError;
-use crate::replication::placement;
-use crate::security::{self, Security};
+use crate::node::{Node, health};
+use crate::queue_managers::QueueManagers;
+use crate::replication::{Replication, placement};
+use crate::security::{self, Gateway, Security};
 use crate::services::admin::auth::AuthService;
 use crate::services::admin::{AdminService, Callers};
 use crate::services::channel::ChannelService;
@@ -38,53 +49,8 @@ use crate::services::messaging::bindings;
 use crate::services::messaging::routes::{application_routes, messaging_routes};
 use crate::services::monitor::MonitorService;
 use crate::services::replication::ReplicationService;
+use crate::text::with_causes;
 use crate::web::{WebApp, WebListener};
-use crate::{autoconfig, channel_tls, commands, data_permissions, memory, metadata_store, metrics};
-
-/// Why a node does not run, or ended.
-#[derive(Debug, thiserror::Error)]
-pub enum RunError {
-    /// The configuration does not fit what is there.
-    #[error("{0}")]
-    Config(String),
-    /// A certificate, key or list cannot be used.
-    #[error("{}", with_causes(.0))]
-    Tls(#[from] ferrymq_tls::TlsError),
-    /// An address cannot be listened on.
-    #[error("{key}: {}", with_causes(source))]
-    Listen {
-        /// The configuration key.
-        key: &'static str,
-        /// The address and why.
-        source: ListenError,
-    },
-    /// The data directory cannot be used.
-    #[error("cannot use data directory {}: {source}", path.display())]
-    DataDirectory {
-        /// The directory.
-        path: PathBuf,
-        /// Why.
-        source: std::io::Error,
-    },
-    /// The definitions cannot be opened or changed.
-    #[error("definitions: {0}")]
-    Metadata(String),
-    /// A queue manager does not start.
-    #[error(transparent)]
-    QueueManager(#[from] StartError),
-    /// A queue manager failed while it ran: recovery at the next start decides what is in doubt.
-    #[error("the node stopped: {0}")]
-    Failed(String),
-    /// The node was asked to end before it was up.
-    #[error("the start was cancelled")]
-    Cancelled,
-}
-
-impl RunError {
-    pub(crate) fn metadata(error: &dyn std::error::Error) -> Self {
-        Self::Metadata(with_causes(error))
-    }
-}
 
 /// What a node that is up tells its caller.
 #[derive(Debug, Clone)]
@@ -188,8 +154,11 @@ pub(crate) async fn run_with(
     let identity = certificates::load(&config, joined.as_ref())?;
     let has_peers = identity.is_some() && (joined.is_some() || !config.cluster.peers.is_empty());
     let connections = Connections::new(identity, config.limits.clone());
-    let administrators = patterns(&config.auth.admin_peers)?;
-    let monitors = patterns(&config.metrics.peers)?;
+    let metrics_readers = [
+        patterns(&config.auth.admin_peers)?,
+        patterns(&config.metrics.peers)?,
+    ]
+    .concat();
     let network = Network::new(&config.cluster, connections.clone()).map_err(RunError::Config)?;
     let network = Arc::new(network);
     // Addresses first: a port that is in use is told before anything is opened or changed.
@@ -223,35 +192,39 @@ pub(crate) async fn run_with(
         .map(|metrics| metrics.with_http1().with_anonymous_plain_text());
     let web = WebListener::bind(app, &config, connections.security(), listen)?;
     let metadata = open_metadata(&config, joined, network.clone()).await?;
-    let clock = Clock::start();
-    let security = match Security::open(&config, metadata.0.clone(), clock) {
-        Ok(security) => security,
-        Err(cause) => {
-            metadata.0.shutdown().await;
-            return Err(RunError::Config(cause));
-        }
-    };
-    let node = Node::new(
+    let shutdown = shutdown.child_token();
+    let host = Host::new(
         config,
-        clock,
+        Clock::start(),
         metadata,
         network,
         connections,
-        (security, administrators, monitors),
-        shutdown.child_token(),
+        shutdown,
     );
-    connections::supervise(&node);
-    node.tasks().spawn(security::maintain(node.clone()));
-    node.tasks().spawn(memory::watch(node.clone()));
-    node.listener_limits()
+    let host = Arc::new(host);
+    let queue_managers = Arc::new(QueueManagers::new(host.clone()));
+    let running = queue_managers.clone();
+    let security = match Security::open(host.clone(), move || running.definitions()) {
+        Ok(security) => Arc::new(security),
+        Err(cause) => {
+            host.metadata().shutdown().await;
+            return Err(RunError::Config(cause));
+        }
+    };
+    let (first_takeovers, taken_over) = mpsc::unbounded_channel();
+    let replication = Arc::new(Replication::new(queue_managers.clone(), first_takeovers));
+    let node = Node::start(security.clone(), replication.clone());
+    let server = Arc::new(CommandServer::new(security, replication));
+    host.tasks()
+        .spawn(autoconfig::follow_takeovers(server.clone(), taken_over));
+    host.listener_limits()
         .watch("listen.mq", mq.stats(), budget);
-    let owner = node.clone();
     let mq = mq.with_channel_lookup(move |hint, options| {
-        channel_tls::adapt_handshake(&owner, hint, options)
+        channel_tls::adapt_handshake(&host, queue_managers.present(), hint, options)
     });
     // From here on somebody can see how far the start is, and at the end until all is stored.
     let metrics = metrics.map(|listener| {
-        let routes = Routes::from(metrics::routes(node.clone()));
+        let routes = Routes::from(metrics::routes(node.clone(), metrics_readers));
         listener.start(
             server_builder(&ServerLimits::default())
                 .accept_http1(true)
@@ -264,10 +237,10 @@ pub(crate) async fn run_with(
         metrics: metrics.as_ref().map(ListenerHandle::local_addr),
     };
     let on_ready = || on_ready(addresses);
-    let result = serve(&node, mq, peer, web, first_objects, on_ready).await;
+    let result = serve(&node, &server, mq, peer, web, first_objects, on_ready).await;
     node.stop().await;
     drop(metrics);
-    match node.failure() {
+    match node.queue_managers().failure() {
         Some(cause) => Err(RunError::Failed(cause)),
         None => result,
     }
@@ -280,11 +253,6 @@ fn create_data_directory(config: &NodeConfig) -> Result<(), RunError> {
     }
     ferrymq_journal::create_directory(&path)
         .map_err(|source| RunError::DataDirectory { path, source })
-}
-
-/// Where a node keeps its definitions.
-pub(crate) fn metadata_directory(config: &NodeConfig) -> PathBuf {
-    config.node.data_dir.join("metadata")
 }
 
 /// What this node was told when it joined a cluster, if it did: from then on it has the number that it was given.
@@ -433,19 +401,21 @@ pub(crate) fn metadata_config(config: &NodeConfig, joined: Option<Joined>) -> Me
 }
 
 async fn serve(
-    node: &Arc<Node>,
+    node: &Node,
+    server: &Arc<CommandServer>,
     mq: Listener,
     peer: Option<Listener>,
     web: Option<WebListener<'_>>,
     first_objects: Option<&'static str>,
     on_ready: impl FnOnce() + Send,
 ) -> Result<(), RunError> {
-    let bindings = bindings::bind(node)?;
+    let host = node.host();
+    let bindings = bindings::bind(node.security(), node.replication())?;
     // Replicas bound what they send ahead, and rely on windows that are larger.
     let peer_limits = ServerLimits::default();
-    let peer = peer.map(|listener| listener.start(router(node, &peer_limits, peer_routes(node))));
+    let peer = peer.map(|listener| listener.start(router(host, &peer_limits, peer_routes(server))));
     if peer.is_some() {
-        match node.metadata().bootstrap().await {
+        match host.metadata().bootstrap().await {
             // A removed node starts, so that it can be drained.
             Ok(_) | Err(InitializeError::Removed { .. }) => {}
             Err(error) => return Err(RunError::metadata(&error)),
@@ -453,37 +423,48 @@ async fn serve(
     }
     node.start_queue_managers().await?;
     if let Some(script) = first_objects {
-        commands::run_once(node, script).await?;
+        commands::run_once(server, script).await?;
     }
-    if !node.is_removed() {
-        autoconfig::run(node).await?;
-        placement::replicate_configured(node).await?;
+    if !host.is_removed() {
+        autoconfig::run(server).await?;
+        placement::replicate_configured(node.replication()).await?;
     }
-    let (mut reporter, routes) = mq_routes(node).await?;
+    let (mut reporter, routes) = mq_routes(server).await?;
     let web = match web {
-        Some(web) => Some(web.start(node, routes.clone()).await?),
+        Some(web) => {
+            let placement = Arc::new(AdminService::new(server.clone(), Callers::Administrators));
+            let gateway = Gateway::new(node.security().clone(), placement, routes.clone());
+            Some(web.start(host, gateway).await?)
+        }
         None => None,
     };
-    let limits = node.memory().sizes().server_limits();
-    let mq = mq.start(router(node, &limits, load_balancer::apply(node, routes)));
-    let bindings = bindings.map(|(listener, routes)| listener.start(router(node, &limits, routes)));
+    let limits = host.memory().sizes().server_limits();
+    let mq = mq.start(router(
+        host,
+        &limits,
+        load_balancer::apply(node.queue_managers(), routes),
+    ));
+    let bindings = bindings.map(|(listener, routes)| listener.start(router(host, &limits, routes)));
     info!(id = "FMQ9043I", mq = %mq.local_addr(), "the node is ready");
-    node.set_serving(true);
+    host.set_serving(true);
     on_ready();
     health::report_until_shutdown(node, &mut reporter).await;
     info!(id = "FMQ9044I", "the node is shutting down");
-    node.set_serving(false);
+    host.set_serving(false);
     // Who asked for it hears of the end (2161); the others go on for the grace period of the listener.
-    node.quiesce();
+    node.queue_managers().quiesce();
     // Active replicas hand over while the listeners still redirect their clients.
-    tokio::join!(node.stop_channels(), node.replication().stopped());
+    tokio::join!(
+        node.queue_managers().stop_channels(),
+        node.replication().registry().stopped()
+    );
     tokio::join!(
         stop_listener(Some(mq)),
         stop_listener(bindings),
         stop_listener(web)
     );
     // The streams of the other nodes end with Raft.
-    tokio::join!(stop_listener(peer), node.metadata().shutdown());
+    tokio::join!(stop_listener(peer), host.metadata().shutdown());
     Ok(())
 }
 
@@ -495,17 +476,18 @@ async fn stop_listener(listener: Option<ListenerHandle>) {
     }
 }
 
-fn router(node: &Node, limits: &ServerLimits, routes: Routes) -> tonic::transport::server::Router {
-    let memory = node.memory().clone();
-    server_builder(limits).add_routes(node.connections().limit_memory(routes, memory))
+fn router(host: &Host, limits: &ServerLimits, routes: Routes) -> tonic::transport::server::Router {
+    let memory = host.memory().clone();
+    server_builder(limits).add_routes(host.connections().limit_memory(routes, memory))
 }
 
-fn peer_routes(node: &Arc<Node>) -> Routes {
-    let admin = AdminService::new(node.clone(), Callers::Nodes);
+fn peer_routes(server: &Arc<CommandServer>) -> Routes {
+    let (security, replication) = (server.security(), server.replication());
+    let admin = AdminService::new(server.clone(), Callers::Nodes);
     let dlq = DlqService(admin.clone()).into_server();
-    security::accept_forwarded(node, messaging_routes(node))
-        .add_service(node.metadata().service())
-        .add_service(node.replicas().service())
+    security::accept_forwarded(security, messaging_routes(security, replication))
+        .add_service(server.host().metadata().service())
+        .add_service(replication.replicas().service())
         .add_service(MonitorService::server(&admin))
         .add_service(ReplicationService::server(&admin))
         .add_service(admin_v1::auth_server::AuthServer::new(AuthService(
@@ -516,42 +498,46 @@ fn peer_routes(node: &Arc<Node>) -> Routes {
 }
 
 async fn mq_routes(
-    node: &Arc<Node>,
+    server: &Arc<CommandServer>,
 ) -> Result<(tonic_health::server::HealthReporter, Routes), RunError> {
+    let (security, replication) = (server.security(), server.replication());
     let (health, health_service) = tonic_health::server::health_reporter();
     for service in ["", "ferrymq.v1.Messaging"] {
         health
             .set_service_status(service, tonic_health::ServingStatus::Serving)
             .await;
     }
-    for name in &node.config().node.qmgrs {
+    for name in &server.host().config().node.qmgrs {
         let service = format!("qmgr/{name}");
         health
             .set_service_status(service, tonic_health::ServingStatus::Serving)
             .await;
     }
-    let channel = channel_v1::channel_server::ChannelServer::new(ChannelService::new(node.clone()))
-        .max_decoding_message_size(FRAME_BYTES_MAX)
-        .max_encoding_message_size(FRAME_BYTES_MAX);
-    let admin = AdminService::new(node.clone(), Callers::Administrators);
+    let channel = channel_v1::channel_server::ChannelServer::new(ChannelService::new(
+        security.clone(),
+        replication.clone(),
+    ))
+    .max_decoding_message_size(FRAME_BYTES_MAX)
+    .max_encoding_message_size(FRAME_BYTES_MAX);
+    let admin = AdminService::new(server.clone(), Callers::Administrators);
     let dlq = DlqService(admin.clone()).into_server();
     let auth = admin_v1::auth_server::AuthServer::new(AuthService(admin.clone()));
     let monitor = MonitorService::server(&admin);
-    let replication = ReplicationService::server(&admin);
+    let replicas = ReplicationService::server(&admin);
     let cluster = ClusterService(admin.clone());
     let cluster = admin_v1::cluster_server::ClusterServer::new(cluster);
     let admin = admin_v1::admin_server::AdminServer::new(admin);
-    let routes = application_routes(node)
+    let routes = application_routes(security, replication)
         .map_err(|error| RunError::Config(format!("reflection: {error}")))?
         .add_service(channel)
         .add_service(admin)
         .add_service(dlq)
         .add_service(auth)
         .add_service(monitor)
-        .add_service(replication)
+        .add_service(replicas)
         .add_service(cluster);
-    let routes = security::guard(node, routes)
+    let routes = security::guard(security, routes)
         .add_service(health_service)
-        .add_service(DiscoveryService::server(node));
+        .add_service(DiscoveryService::server(replication));
     Ok((health, routes))
 }

@@ -18,11 +18,11 @@ mod tokens;
 pub(crate) mod users;
 mod verifier_pool;
 
+use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ferrymq_authority::{PeerPattern, Role, User};
-use ferrymq_metadata::Metadata;
+use ferrymq_authority::{PeerPattern, Role};
 use ferrymq_objects::QueueManager;
 use ferrymq_proto::status::CallError;
 use ferrymq_transport::PeerInfo;
@@ -30,15 +30,15 @@ use ferrymq_types::{QueueManagerName, ReasonCode};
 
 pub use crate::audit::Interface;
 use crate::audit::{Actor, AuditLog, Origin};
-use crate::clock::Clock;
 use crate::config::NodeConfig;
-use crate::node::Node;
+use crate::host::Host;
+use crate::text::shorten;
 use authenticator::Authenticator;
 pub(crate) use call::{Call, guard};
 pub(crate) use client::{Client, authorize_client};
 pub(crate) use explain::explain;
-pub(crate) use gateway::accept_forwarded;
 pub use gateway::{Gateway, SignedIn};
+pub(crate) use gateway::{Placement, accept_forwarded};
 pub(crate) use operations::{AdminRequest, FoundMessage, Operation, is_display};
 pub(crate) use operator::{authorize_forwarded, authorize_operation, has_role, identify};
 pub(crate) use partner::authorize_partner;
@@ -48,13 +48,20 @@ use tokens::TokenVerifier;
 const MAINTENANCE_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The security state of a node.
-#[derive(Debug)]
 pub(crate) struct Security {
-    metadata: Metadata,
+    host: Arc<Host>,
+    /// The definitions of the queue managers that run here.
+    running: Box<dyn Fn() -> Vec<Arc<QueueManager>> + Send + Sync>,
     certificate_roles: Vec<(PeerPattern, Role)>,
     authenticator: Authenticator,
     audit: Arc<AuditLog>,
     rule_changes: tokio::sync::Mutex<()>,
+}
+
+impl fmt::Debug for Security {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Security").finish_non_exhaustive()
+    }
 }
 
 impl Security {
@@ -70,10 +77,10 @@ impl Security {
     }
 
     pub(crate) fn open(
-        config: &NodeConfig,
-        metadata: Metadata,
-        clock: Clock,
+        host: Arc<Host>,
+        running: impl Fn() -> Vec<Arc<QueueManager>> + Send + Sync + 'static,
     ) -> Result<Self, String> {
+        let (config, metadata, clock) = (host.config(), host.metadata(), host.clock());
         let directory = config.node.data_dir.join("audit");
         let audit = AuditLog::open(directory.clone(), config.auth.audit_size.0, clock).map_err(
             |error| {
@@ -88,7 +95,8 @@ impl Security {
             authenticator: Authenticator::new(&config.auth, metadata.clone())?,
             audit: Arc::new(audit),
             rule_changes: tokio::sync::Mutex::default(),
-            metadata,
+            running: Box::new(running),
+            host,
         })
     }
 
@@ -107,7 +115,8 @@ impl Security {
 
     /// The newest definitions of a queue manager on any node.
     fn objects(&self, name: &QueueManagerName) -> Option<Arc<QueueManager>> {
-        self.metadata
+        self.host
+            .metadata()
             .definitions()
             .queue_managers
             .get(name)
@@ -116,12 +125,12 @@ impl Security {
 }
 
 /// Syncs the audit log and reloads token keys until the node stops.
-pub(crate) async fn maintain(node: Arc<Node>) {
+pub(crate) async fn maintain(security: Arc<Security>) {
     loop {
-        let is_last = tokio::time::timeout(MAINTENANCE_INTERVAL, node.cancelled())
+        let is_last = tokio::time::timeout(MAINTENANCE_INTERVAL, security.host.cancelled())
             .await
             .is_ok();
-        let security = Arc::clone(node.security());
+        let security = Arc::clone(&security);
         let work = tokio::task::spawn_blocking(move || {
             security.audit.sync(is_last);
             security.authenticator.reload_keys();
@@ -140,26 +149,6 @@ fn error(reason: ReasonCode, text: impl Into<String>) -> CallError {
     CallError {
         text: text.into(),
         ..CallError::new(reason, None, None)
-    }
-}
-
-/// Text without control characters, cut to `length_max` bytes at a character's end.
-pub(crate) fn shorten(text: &str, length_max: usize) -> String {
-    let mut out = String::new();
-    for c in text.chars().filter(|c| !c.is_control()) {
-        if out.len().saturating_add(c.len_utf8()) > length_max {
-            break;
-        }
-        out.push(c);
-    }
-    out
-}
-
-/// A user of whom nothing but the name is known: a channel or a record says that somebody is this one.
-pub(crate) fn user_named(name: &str) -> User {
-    User {
-        name: name.to_owned(),
-        ..User::default()
     }
 }
 

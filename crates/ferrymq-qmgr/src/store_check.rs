@@ -12,7 +12,7 @@ use ferrymq_types::ObjectId;
 
 use crate::known_stores::KnownStores;
 use crate::metadata_store;
-use crate::queue_manager::journal_missing;
+use crate::store_files::journal_missing;
 
 /// What was found in one store.
 #[derive(Debug, Clone)]
@@ -72,7 +72,7 @@ pub enum CheckError {
     #[error("{} holds no store: name the data directory of a node (data_dir), or of one of its queue managers", .0.display())]
     NoStore(PathBuf),
     /// It is in use, or cannot be read.
-    #[error("{}", crate::channels::with_causes(.0))]
+    #[error("{}", crate::text::with_causes(.0))]
     Store(#[from] StoreError),
 }
 
@@ -103,7 +103,7 @@ pub fn check_stores(directory: &Path) -> Result<Vec<StoreReport>, CheckError> {
         let name = path.file_name().unwrap_or_default().to_string_lossy();
         reports.push(report_of(&path, &name, nothing_known(vec![finding])));
     }
-    if let Some(finding) = crate::node::data_directory::incomplete(directory) {
+    if let Some(finding) = crate::data_directory::incomplete(directory) {
         match reports
             .iter_mut()
             .find(|report| report.directory == metadata)
@@ -165,7 +165,7 @@ fn found<T>(
         Ok(value) => Ok(Some(value)),
         Err(error @ StoreError::InUse { .. }) => Err(error),
         Err(error) => {
-            findings.push(damage(file, crate::channels::with_causes(&error)));
+            findings.push(damage(file, crate::text::with_causes(&error)));
             Ok(None)
         }
     }

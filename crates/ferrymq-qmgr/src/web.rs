@@ -1,6 +1,6 @@
 //! The listener for the console and the REST API. The binary supplies the application, so this crate does not depend on it.
 
-use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 
 use ferrymq_transport::{Listener, ListenerHandle, ListenerSecurity, server_builder};
@@ -11,9 +11,9 @@ use tracing::info;
 
 use crate::config::NodeConfig;
 use crate::connections::certificates;
+use crate::error::RunError;
+use crate::host::Host;
 use crate::memory::requests::gate_http;
-use crate::node::Node;
-use crate::run::RunError;
 use crate::security::Gateway;
 
 const KEY: &str = "listen.https";
@@ -31,7 +31,7 @@ pub trait WebApp: Sync {
 /// The node, as a [`WebApp`] sees it.
 #[derive(Debug, Clone)]
 pub struct WebNode {
-    node: Arc<Node>,
+    host: Arc<Host>,
     /// Signs users in and calls the node's services.
     pub gateway: Gateway,
     /// The listener's address.
@@ -46,13 +46,13 @@ impl WebNode {
     /// The node's configuration.
     #[must_use]
     pub fn config(&self) -> &NodeConfig {
-        self.node.config()
+        self.host.config()
     }
 
     /// The node waits for these tasks when it stops.
     #[must_use]
     pub fn tasks(&self) -> &TaskTracker {
-        self.node.tasks()
+        self.host.tasks()
     }
 
     /// Whether `listen.https_hosts` or one of the node's current certificates has this host name or IP address.
@@ -64,35 +64,9 @@ impl WebNode {
             .iter()
             .any(|listed| listed.eq_ignore_ascii_case(host))
             || self
-                .node
+                .host
                 .tls()
                 .is_some_and(|tls| certificates::is_for_host(&tls.current(), host))
-    }
-}
-
-/// Checks `listen.https` and `listen.https_hosts`.
-pub(crate) fn check_config(config: &NodeConfig) -> Result<(), String> {
-    let hosts = &config.listen.https_hosts;
-    let is_name = |host: &str| {
-        !host.is_empty()
-            && host
-                .bytes()
-                .all(|byte| byte.is_ascii_alphanumeric() || b"-._".contains(&byte))
-    };
-    if let Some(host) = hosts
-        .iter()
-        .find(|host| !is_name(host) && host.parse::<IpAddr>().is_err())
-    {
-        return Err(format!(
-            "listen.https_hosts: {host:?} must be a host name or an IP address, without scheme, port or wildcard"
-        ));
-    }
-    match config.listen.https {
-        None if !hosts.is_empty() => Err(format!("listen.https_hosts is set, but {KEY} is not")),
-        Some(address) if config.tls.is_none() && !address.ip().is_loopback() => Err(format!(
-            "{KEY} is {address}, which needs [tls]: plain HTTP is allowed only on loopback"
-        )),
-        Some(_) | None => Ok(()),
     }
 }
 
@@ -135,24 +109,22 @@ impl<'a> WebListener<'a> {
         }))
     }
 
-    /// `services` are those of the client listener.
     pub(crate) async fn start(
         self,
-        node: &Arc<Node>,
-        services: Routes,
+        host: &Arc<Host>,
+        gateway: Gateway,
     ) -> Result<ListenerHandle, RunError> {
         let Self { app, listener, tls } = self;
         let address = listener.local_addr();
         let shutdown = CancellationToken::new();
-        let (owner, stopping) = (Arc::clone(node), shutdown.clone());
-        node.tasks().spawn(async move {
+        let (owner, stopping) = (Arc::clone(host), shutdown.clone());
+        host.tasks().spawn(async move {
             owner.cancelled().await;
             stopping.cancel();
         });
-        let gateway = Gateway::new(Arc::clone(node), services);
         let routes = app
             .start(WebNode {
-                node: Arc::clone(node),
+                host: Arc::clone(host),
                 gateway,
                 address,
                 tls,
@@ -161,9 +133,9 @@ impl<'a> WebListener<'a> {
             .await?;
         info!(id = "FMQ9700I", %address, tls, "the console and the REST API are listening");
         Ok(listener.start(
-            server_builder(&node.memory().sizes().server_limits())
+            server_builder(&host.memory().sizes().server_limits())
                 .accept_http1(true)
-                .add_routes(gate_http(node.memory().clone(), routes)),
+                .add_routes(gate_http(host.memory().clone(), routes)),
         ))
     }
 }

@@ -8,7 +8,7 @@ use crate::support::*;
 
 fn put_with(descriptor: v1::MessageDescriptor, data: impl Into<bytes::Bytes>) -> v1::PutRequest {
     let mut put = put_to("A", data);
-    put.message.as_mut().unwrap().descriptor = Some(descriptor);
+    put.message.as_mut().expect("a message").descriptor = Some(descriptor);
     put
 }
 
@@ -31,7 +31,7 @@ fn put_call(descriptor: v1::MessageDescriptor) -> Call {
 }
 
 async fn got(stub: &mut Stub, get: v1::GetRequest) -> v1::Message {
-    match stub.get(get).await.unwrap().into_inner().result {
+    match stub.get(get).await.expect("a response").into_inner().result {
         Some(v1::get_response::Result::Message(message)) => message,
         other => panic!("{other:?}"),
     }

@@ -1,4 +1,4 @@
-//! The order of the modules in `ferrymq-engine`: each uses only those before it, so they form no cycle.
+//! The order of the modules in `ferrymq-engine` and in `ferrymq-qmgr`: each uses only those before it, so they form no cycle.
 
 use std::path::Path;
 
@@ -6,10 +6,85 @@ use super::sources::code_only;
 use super::{Finding, files_below, read};
 use crate::run::Outcome;
 
-const SOURCES: &str = "crates/ferrymq-engine/src";
+/// A crate whose modules have an order.
+struct Ordered {
+    sources: &'static str,
+    /// The modules, lowest first. ARCHITECTURE.md describes them.
+    order: &'static [&'static str],
+    /// What to do about a use of a higher module.
+    remedy: &'static str,
+}
 
-/// The modules, lowest first. ARCHITECTURE.md describes them.
-const ORDER: &[&str] = &[
+const ENGINE: Ordered = Ordered {
+    sources: "crates/ferrymq-engine/src",
+    order: ENGINE_ORDER,
+    remedy: "return a fact to the caller, or move the operation to a handler",
+};
+
+const RUNTIME: Ordered = Ordered {
+    sources: "crates/ferrymq-qmgr/src",
+    order: RUNTIME_ORDER,
+    remedy: "move what both need down, or take it as an argument",
+};
+
+const RUNTIME_ORDER: &[&str] = &[
+    // Configuration and the data directory.
+    "text",
+    "ids",
+    "clock",
+    "config",
+    "logging",
+    "error",
+    "small_file",
+    "store_files",
+    "known_stores",
+    "data_directory",
+    "data_permissions",
+    "descriptors",
+    // Queue-manager runtime.
+    "conversion",
+    "answers",
+    "sessions",
+    "instances",
+    "flusher",
+    "events",
+    "authority_cache",
+    "memory",
+    "engine_thread",
+    "queue_manager",
+    "metadata_store",
+    "store_check",
+    "connections",
+    "network",
+    "host",
+    // Security.
+    "audit",
+    "authorities",
+    "channel_tls",
+    "security",
+    // Channels and replication.
+    "channels",
+    "statistics",
+    "queue_managers",
+    "replication",
+    "backup",
+    // Node.
+    "node",
+    // Commands.
+    "commands",
+    "autoconfig",
+    // Listeners.
+    "services",
+    "metrics",
+    "web",
+    // Start-up.
+    "run",
+    "join",
+    "forced_recovery",
+    "dev",
+];
+
+const ENGINE_ORDER: &[&str] = &[
     // Shared types.
     "ordered",
     "limits",
@@ -58,7 +133,13 @@ const ORDER: &[&str] = &[
 ];
 
 pub(super) fn check(root: &Path) -> Result<Vec<Finding>, Outcome> {
-    let folder = root.join(SOURCES);
+    let mut findings = check_crate(root, &ENGINE)?;
+    findings.extend(check_crate(root, &RUNTIME)?);
+    Ok(findings)
+}
+
+fn check_crate(root: &Path, ordered: &Ordered) -> Result<Vec<Finding>, Outcome> {
+    let folder = root.join(ordered.sources);
     let mut findings = Vec::new();
     for path in files_below(&folder, "rs")? {
         let file = path
@@ -66,27 +147,32 @@ pub(super) fn check(root: &Path) -> Result<Vec<Finding>, Outcome> {
             .unwrap_or(&path)
             .to_string_lossy();
         if file != "lib.rs" && !file.starts_with("tests/") {
-            findings.extend(check_file(&file, &read(&path)?));
+            findings.extend(check_file(ordered, &file, &read(&path)?));
         }
     }
     Ok(findings)
 }
 
-/// The place in [`ORDER`] of the module that contains `path`.
-fn rank(path: &[&str]) -> Option<usize> {
+/// The place in `order` of the module that contains `path`.
+fn rank(order: &[&str], path: &[&str]) -> Option<usize> {
     let module = match path {
         ["handlers", "handler"] => "handlers".to_owned(),
         ["handlers", name, ..] => format!("handlers/{name}"),
         [name, ..] => (*name).to_owned(),
         [] => return None,
     };
-    ORDER.iter().position(|known| *known == module)
+    order.iter().position(|known| *known == module)
 }
 
-fn check_file(file: &str, text: &str) -> Vec<Finding> {
+fn check_file(ordered: &Ordered, file: &str, text: &str) -> Vec<Finding> {
+    let Ordered {
+        sources,
+        order,
+        remedy,
+    } = ordered;
     let finding = |line: usize, advice: String| {
         Finding::new(
-            format!("{SOURCES}/{file}:{line}"),
+            format!("{sources}/{file}:{line}"),
             "component order",
             advice,
         )
@@ -96,7 +182,7 @@ fn check_file(file: &str, text: &str) -> Vec<Finding> {
         .trim_end_matches("/mod")
         .split('/')
         .collect();
-    let Some(own) = rank(&module) else {
+    let Some(own) = rank(order, &module) else {
         return vec![finding(1, "has no place in the order: add it to xtask/src/tidy/components.rs and to ARCHITECTURE.md".to_owned())];
     };
     let code = code_only(text);
@@ -109,13 +195,11 @@ fn check_file(file: &str, text: &str) -> Vec<Finding> {
             let Some(target) = resolve(&module, path) else {
                 continue;
             };
-            let advice = match rank(&target) {
+            let advice = match rank(order, &target) {
                 Some(used) if used <= own => continue,
-                Some(_) => format!(
-                    "`{path}` is above this module: return a fact to the caller, or move the operation to a handler"
-                ),
+                Some(_) => format!("`{path}` is above this module: {remedy}"),
                 None => format!(
-                    "`{path}` hides which module is used: name it, as in `crate::api::Reply`"
+                    "`{path}` hides which module is used: name it, as in `crate::module::Item`"
                 ),
             };
             findings.push(finding(number, advice));
@@ -161,7 +245,7 @@ mod tests {
             ),
             ("ordered.rs", "mod tests {\n    use super::*;\n}"),
         ] {
-            assert_eq!(check_file(file, text), vec![], "{file}");
+            assert_eq!(check_file(&ENGINE, file, text), vec![], "{file}");
         }
     }
 
@@ -177,20 +261,27 @@ mod tests {
             ("handlers/commit.rs", "use super::get::get_handler;"),
             ("handlers/commit.rs", "use crate::handlers::*;"),
         ] {
-            let found = check_file(file, &format!("//! A module.\n{text}"));
+            let found = check_file(&ENGINE, file, &format!("//! A module.\n{text}"));
             let at: Vec<String> = found.into_iter().map(|finding| finding.at).collect();
-            assert_eq!(at, [format!("{SOURCES}/{file}:2")], "{text}");
+            assert_eq!(at, [format!("{}/{file}:2", ENGINE.sources)], "{text}");
         }
     }
 
     #[test]
-    fn a_new_module_needs_a_place() {
-        assert_eq!(check_file("streams/mod.rs", "").len(), 1);
-        assert_eq!(check_file("handlers/streams.rs", "").len(), 1);
+    fn a_floor_of_the_runtime_cannot_use_the_node() {
+        let text = "use crate::node::Node;";
+        assert_eq!(check_file(&RUNTIME, "replication/roles.rs", text).len(), 1);
+        assert_eq!(check_file(&RUNTIME, "run.rs", text), vec![]);
     }
 
     #[test]
-    fn the_engine_keeps_the_order() {
+    fn a_new_module_needs_a_place() {
+        assert_eq!(check_file(&ENGINE, "streams/mod.rs", "").len(), 1);
+        assert_eq!(check_file(&ENGINE, "handlers/streams.rs", "").len(), 1);
+    }
+
+    #[test]
+    fn the_engine_and_the_runtime_keep_their_order() {
         let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
         assert_eq!(check(&root).ok(), Some(vec![]));
     }

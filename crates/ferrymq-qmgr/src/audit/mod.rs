@@ -17,8 +17,7 @@ use serde::{Deserialize, Serialize};
 use tracing::error;
 
 use crate::clock::Clock;
-use crate::security::shorten;
-use crate::security::users::NAME_LENGTH_MAX;
+use crate::text::shorten;
 use chain::Chain;
 pub(crate) use chain::{Entry, Snapshot};
 use throttle::Throttle;
@@ -214,7 +213,7 @@ impl Actor {
 
     fn record(&self, action: Action<'_>, result: &str, detail_bytes_max: usize) {
         let entry = Entry {
-            user: shorten(&self.name, NAME_LENGTH_MAX),
+            user: shorten(&self.name, ferrymq_objects::ENTITY_LENGTH_MAX),
             address: self.origin.address.to_string(),
             interface: self.origin.interface.as_str().to_owned(),
             action: action.name.to_owned(),

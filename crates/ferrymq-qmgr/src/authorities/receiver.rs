@@ -6,7 +6,7 @@ use ferrymq_objects::{AuthorityObject, PutAuthority, ReceiverChannel};
 
 use super::{Access, Asker, Attempt, further_queues};
 use crate::audit::Actor;
-use crate::handle::QueueManagerHandle;
+use crate::engine_thread::handle::QueueManagerHandle;
 
 /// With whose authority a receiving channel puts. `MCAUSER`, `PUTAUT`.
 #[derive(Debug)]
@@ -99,7 +99,7 @@ impl ReceiverAuthority {
         }
         let destination = (&name.queue, name.queue_manager.as_ref());
         let message_user = self.by_context.then(|| {
-            let user = crate::security::user_named(put.descriptor.user_identifier.trim_end());
+            let user = super::user_named(put.descriptor.user_identifier.trim_end());
             Asker::new(user, String::new(), Access::default(), None)
         });
         let needs = needs_of_receiver(

@@ -17,8 +17,9 @@ use tracing::{error, info, warn};
 
 use super::{filled, read, run_commands, scripts_of};
 use crate::commands;
-use crate::node::{LocalQueueManager, Node};
-use crate::run::RunError;
+use crate::commands::CommandServer;
+use crate::error::RunError;
+use crate::queue_managers::LocalQueueManager;
 
 /// Pause before commands are repeated that found no quorum.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
@@ -47,20 +48,24 @@ struct Step {
 }
 
 /// Runs the scripts if the queue manager is new, or continues an unfinished run.
-pub(super) async fn run(node: &Arc<Node>, local: &LocalQueueManager) -> Result<(), RunError> {
-    if node.config().autoconfig.first_start.is_empty() {
+pub(super) async fn run(
+    server: &Arc<CommandServer>,
+    local: &LocalQueueManager,
+) -> Result<(), RunError> {
+    let host = server.host();
+    if host.config().autoconfig.first_start.is_empty() {
         return Ok(());
     }
     let name = local.handle.name();
     let file = format!("first-start.{}.json", name.as_str().replace('/', "&"));
-    let file = ProgressFile(node.config().node.data_dir.join(file));
+    let file = ProgressFile(host.config().node.data_dir.join(file));
     let deferred = match file.load()? {
         None if local.handle.is_replicated() || !commands::is_new(local) => return Ok(()),
         Some(Progress::Deferred(steps)) => steps,
         earlier @ (None | Some(Progress::Started)) => {
-            let steps = steps(node, local)?;
+            let steps = steps(server, local)?;
             file.save(Some(&Progress::Started))?;
-            apply(node, local, &steps, earlier.is_some()).await?
+            apply(server, local, &steps, earlier.is_some()).await?
         }
     };
     if deferred.is_empty() {
@@ -71,8 +76,8 @@ pub(super) async fn run(node: &Arc<Node>, local: &LocalQueueManager) -> Result<(
         id = "FMQ9101W", qmgr = %name, commands = deferred.len(),
         "some first-start definitions will be applied when every node of the cluster has started"
     );
-    let (owner, local) = (node.clone(), local.clone());
-    node.tasks().spawn(async move {
+    let (owner, local) = (server.clone(), local.clone());
+    host.tasks().spawn(async move {
         match apply_deferred(&owner, &local, deferred).await.and_then(|()| finish(&local, &file)) {
             Ok(()) | Err(RunError::Cancelled) => {}
             Err(cause) => error!(
@@ -91,8 +96,8 @@ fn finish(local: &LocalQueueManager, file: &ProgressFile) -> Result<(), RunError
 }
 
 /// Reads all scripts. A syntax error is reported before any command runs.
-fn steps(node: &Node, local: &LocalQueueManager) -> Result<Vec<Step>, RunError> {
-    let (section, name) = (&node.config().autoconfig, local.handle.name());
+fn steps(server: &CommandServer, local: &LocalQueueManager) -> Result<Vec<Step>, RunError> {
+    let (section, name) = (&server.host().config().autoconfig, local.handle.name());
     let mut steps = Vec::new();
     for entry in &section.first_start {
         for path in scripts_of(entry, name).map_err(|cause| failed(entry.display(), cause))? {
@@ -116,14 +121,14 @@ fn steps(node: &Node, local: &LocalQueueManager) -> Result<Vec<Step>, RunError> 
 }
 
 async fn apply_deferred(
-    node: &Arc<Node>,
+    server: &Arc<CommandServer>,
     local: &LocalQueueManager,
     mut steps: Vec<Step>,
 ) -> Result<(), RunError> {
     while !steps.is_empty() {
-        pause(node).await?;
-        if node.metadata().definitions().command_version >= Command::VERSION {
-            steps = apply(node, local, &steps, true).await?;
+        pause(server).await?;
+        if server.host().metadata().definitions().command_version >= Command::VERSION {
+            steps = apply(server, local, &steps, true).await?;
         }
     }
     Ok(())
@@ -131,7 +136,7 @@ async fn apply_deferred(
 
 /// Runs the steps, and returns those that have to wait for other nodes.
 async fn apply(
-    node: &Arc<Node>,
+    server: &Arc<CommandServer>,
     local: &LocalQueueManager,
     steps: &[Step],
     mut is_repeat: bool,
@@ -139,13 +144,16 @@ async fn apply(
     let commands: Vec<String> = steps.iter().map(|step| step.command.clone()).collect();
     'attempt: loop {
         let mut deferred = Vec::new();
-        for (step, answer) in steps.iter().zip(run_commands(node, local, &commands).await) {
+        for (step, answer) in steps
+            .iter()
+            .zip(run_commands(server, local, &commands).await)
+        {
             match answer.reason {
                 _ if answer.is_done() => {}
                 reason if is_repeat && ALREADY_EXISTS.contains(&reason) => {}
                 ReasonCode::NODES_TOO_OLD => deferred.push(step.clone()),
                 ReasonCode::NO_QUORUM | ReasonCode::IN_DOUBT | ReasonCode::STOPPING => {
-                    pause(node).await?;
+                    pause(server).await?;
                     is_repeat = true;
                     continue 'attempt;
                 }
@@ -156,9 +164,9 @@ async fn apply(
     }
 }
 
-async fn pause(node: &Node) -> Result<(), RunError> {
+async fn pause(server: &CommandServer) -> Result<(), RunError> {
     tokio::select! {
-        () = node.cancelled() => Err(RunError::Cancelled),
+        () = server.host().cancelled() => Err(RunError::Cancelled),
         () = tokio::time::sleep(RETRY_INTERVAL) => Ok(()),
     }
 }

@@ -10,18 +10,21 @@ use ferrymq_types::{Position, QueueManagerName};
 use tracing::{info, warn};
 
 use super::{BackupError, BackupStore, Freshness, Manifest, freshness, manifest, pace};
-use crate::node::Node;
-use crate::queue_manager;
+use crate::replication::Replication;
+use crate::store_files;
 
 /// Copies every queue manager of the node, then its definitions, which are then at least as new as what refers to them
 /// (rule U15), into a directory that does not exist yet. The node goes on meanwhile.
 ///
 /// # Errors
 /// [`BackupError`]. What was copied so far stays, and is no backup without its manifest.
-pub(crate) async fn create(node: &Arc<Node>, directory: PathBuf) -> Result<Manifest, BackupError> {
-    let copies = freshness::catch_up(node).await;
-    let node = node.clone();
-    let made = tokio::task::spawn_blocking(move || write(&node, &directory, &copies)).await;
+pub(crate) async fn create(
+    replication: &Arc<Replication>,
+    directory: PathBuf,
+) -> Result<Manifest, BackupError> {
+    let copies = freshness::catch_up(replication).await;
+    let replication = replication.clone();
+    let made = tokio::task::spawn_blocking(move || write(&replication, &directory, &copies)).await;
     made.unwrap_or_else(|error| {
         let cause = format!("the backup thread failed: {error}");
         Err(StoreError::Failed { cause }.into())
@@ -29,10 +32,11 @@ pub(crate) async fn create(node: &Arc<Node>, directory: PathBuf) -> Result<Manif
 }
 
 fn write(
-    node: &Arc<Node>,
+    replication: &Arc<Replication>,
     directory: &Path,
     copies: &[Freshness],
 ) -> Result<Manifest, BackupError> {
+    let host = replication.host();
     let refused = |what| BackupError::Target {
         path: directory.to_owned(),
         what,
@@ -42,14 +46,14 @@ fn write(
             "the path must be absolute, because the node writes the backup on its own machine",
         ));
     }
-    let mut locals = node.all_local();
-    locals.retain(|local| !node.is_replicated(local.handle.name()));
-    let mut singles = node.config().queue_managers().unwrap_or_default();
-    singles.retain(|name| !node.is_replicated(name));
-    let replicas = node
-        .replicated()
+    let mut locals = replication.queue_managers().all_local();
+    locals.retain(|local| !host.is_replicated(local.handle.name()));
+    let mut singles = host.config().queue_managers().unwrap_or_default();
+    singles.retain(|name| !host.is_replicated(name));
+    let replicas = replication
+        .held()
         .into_iter()
-        .map(|name| Some((node.replication().copier(&name)?, name)));
+        .map(|name| Some((replication.registry().copier(&name)?, name)));
     let Some(replicas) = replicas
         .collect::<Option<Vec<_>>>()
         .filter(|_| locals.len() >= singles.len())
@@ -66,11 +70,11 @@ fn write(
         Err(e) => return Err(StoreError::io("create", directory.display(), e).into()),
     }
     crate::data_permissions::restrict(directory);
-    let begun_ms = node.clock().now().as_millis();
+    let begun_ms = host.clock().now().as_millis();
     let mut stores = Vec::new();
     let mut copy = |name: &QueueManagerName,
                     write: &dyn Fn(&Path) -> Result<Position, StoreError>| {
-        let to = queue_manager::directory(directory, name);
+        let to = store_files::directory(directory, name);
         let position = write(&to)?;
         info!(id = "FMQ9061I", qmgr = %name, position = %position, "copied for a backup");
         let inside = to.strip_prefix(directory).unwrap_or(&to);
@@ -85,7 +89,7 @@ fn write(
         copy(local.handle.name(), &|to| {
             local.handle.copy_store(to, &mut pace)
         })?;
-        if node.is_replicated(local.handle.name()) {
+        if host.is_replicated(local.handle.name()) {
             return Err(refused(
                 "a queue manager was converted to replicas meanwhile; delete the directory and try again",
             ));
@@ -94,7 +98,7 @@ fn write(
     for (copier, name) in replicas {
         copy(&name, &|to| (copier.0)(to, &mut pace))?;
     }
-    node.copy_definitions()
+    host.copy_definitions()
         .copy(&directory.join("metadata"), &mut pace)?;
     freshness::write(directory, copies)?;
     for Freshness { qmgr, problem } in copies {
@@ -118,14 +122,14 @@ fn write(
             })
         })
         .collect::<Result<Vec<_>, _>>()?;
-    let config = node.config();
+    let config = host.config();
     let manifest = Manifest {
         format: Manifest::FORMAT,
         version: env!("CARGO_PKG_VERSION").to_owned(),
         node: config.node.name.clone(),
         node_id: config.node_id(),
         cluster: config.cluster.name.clone(),
-        members: node.metadata().nodes().len(),
+        members: host.metadata().nodes().len(),
         begun_ms,
         stores,
         files,
@@ -150,7 +154,7 @@ fn replace_link(path: &Path) -> Result<(), StoreError> {
     if linked.metadata().map_err(error)?.nlink() == 1 {
         return Ok(());
     }
-    queue_manager::small_file::write_with(path, |copy| {
+    crate::small_file::write_with(path, |copy| {
         let mut piece = vec![0; 1024 * 1024];
         loop {
             let length = linked.read(&mut piece)?;

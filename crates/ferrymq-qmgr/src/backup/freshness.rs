@@ -9,9 +9,9 @@ use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::BackupError;
-use crate::node::Node;
-use crate::queue_manager::small_file;
+use crate::replication::Replication;
 use crate::replication::copies;
+use crate::small_file;
 
 pub(super) const NAME: &str = "freshness.json";
 
@@ -53,16 +53,16 @@ pub(super) fn write(backup: &Path, copies: &[Freshness]) -> Result<(), StoreErro
 }
 
 /// Waits until the replicas and the definitions of this node have everything that is acknowledged now, and reports those that do not.
-pub(super) async fn catch_up(node: &Node) -> Vec<Freshness> {
-    let replicas = node.replicated().into_iter().map(|name| async move {
+pub(super) async fn catch_up(replication: &Replication) -> Vec<Freshness> {
+    let replicas = replication.held().into_iter().map(|name| async move {
         Freshness {
-            problem: catch_up_replica(node, &name).await.err(),
+            problem: catch_up_replica(replication, &name).await.err(),
             qmgr: Some(name.to_string()),
         }
     });
     let (mut copies, definitions) = tokio::join!(
         futures::future::join_all(replicas),
-        catch_up_definitions(node)
+        catch_up_definitions(replication)
     );
     copies.push(Freshness {
         qmgr: None,
@@ -71,11 +71,14 @@ pub(super) async fn catch_up(node: &Node) -> Vec<Freshness> {
     copies
 }
 
-async fn catch_up_replica(node: &Node, name: &QueueManagerName) -> Result<(), String> {
+async fn catch_up_replica(
+    replication: &Replication,
+    name: &QueueManagerName,
+) -> Result<(), String> {
     let deadline = Instant::now() + CATCH_UP_WAIT;
-    let mut target = copies::end_of_active(node, name).await;
+    let mut target = copies::end_of_active(replication, name).await;
     loop {
-        let store = node.replication().store(name);
+        let store = replication.registry().store(name);
         let own = store.map(|store| store.state()).unwrap_or_default();
         let problem = match &target {
             Ok(end) if (own.epoch.get(), own.position.get()) >= *end => return Ok(()),
@@ -90,22 +93,22 @@ async fn catch_up_replica(node: &Node, name: &QueueManagerName) -> Result<(), St
         }
         sleep(POLL_INTERVAL).await;
         if target.is_err() {
-            target = copies::end_of_active(node, name).await;
+            target = copies::end_of_active(replication, name).await;
         }
     }
 }
 
-async fn catch_up_definitions(node: &Node) -> Result<(), String> {
-    if node.metadata().nodes().len() == 1 && !node.is_removed() {
+async fn catch_up_definitions(replication: &Replication) -> Result<(), String> {
+    if replication.host().metadata().nodes().len() == 1 && !replication.host().is_removed() {
         return Ok(());
     }
-    let why = match timeout(CATCH_UP_WAIT, node.metadata().current()).await {
+    let why = match timeout(CATCH_UP_WAIT, replication.host().metadata().current()).await {
         Ok(Ok(_)) => return Ok(()),
         Ok(Err(error)) => error.to_string(),
         Err(_) => "this node reached no leader, or did not catch up with it".to_owned(),
     };
     Err(format!(
         "{why}; the copy ends at log entry {}",
-        node.applied()
+        replication.host().applied()
     ))
 }

@@ -67,7 +67,7 @@ pub enum BackupError {
         members: usize,
     },
     /// The disk, or the store.
-    #[error("{}", crate::channels::with_causes(.0))]
+    #[error("{}", crate::text::with_causes(.0))]
     Store(#[from] StoreError),
     /// The stores in it cannot be examined.
     #[error(transparent)]

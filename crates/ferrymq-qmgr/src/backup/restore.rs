@@ -8,8 +8,8 @@ use std::path::Path;
 use ferrymq_store::StoreError;
 
 use super::{BackupError, Manifest, create::sync_directories, freshness, manifest};
-use crate::node::data_directory::RESTORING;
-use crate::queue_manager::small_file;
+use crate::data_directory::RESTORING;
+use crate::small_file;
 use crate::store_check::{StoreReport, check_stores};
 
 /// What a backup holds, as far as looking at it says.

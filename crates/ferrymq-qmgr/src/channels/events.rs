@@ -11,7 +11,7 @@ use ferrymq_types::{
 };
 
 use crate::channels::{Shown, Status};
-use crate::handle::QueueManagerHandle;
+use crate::engine_thread::handle::QueueManagerHandle;
 
 /// `MQRQ_CHANNEL_STOPPED_OK`, `_ERROR`, `_RETRY` and `_DISABLED`.
 const OK: u64 = 7;

@@ -20,8 +20,8 @@ use crate::channels::requester_task::RequesterTask;
 use crate::channels::sender_task::SenderTask;
 use crate::channels::totals::Totals;
 use crate::channels::{Call, ConnectionStatus, Dialer, Instance, Shown, Status, events, ping};
+use crate::engine_thread::handle::{Connection, QueueManagerHandle};
 use crate::events::Triggered;
-use crate::handle::{Connection, QueueManagerHandle};
 use crate::ids;
 
 /// Why a channel command is refused.

@@ -33,7 +33,7 @@ pub(crate) use sender_epochs::{EPOCH_KEY, SenderEpochs};
 pub(crate) use sender_task::{Call, Dialer, Link};
 pub(crate) use totals::{Total, Totals};
 pub(crate) use wire::{
-    Assembler, FRAME_BYTES_MAX, close_to_wire, receiver_to_wire, sender_to_wire, with_causes,
+    Assembler, FRAME_BYTES_MAX, close_to_wire, receiver_to_wire, sender_to_wire,
 };
 
 /// What is known of a channel's connection beside what its machine knows.

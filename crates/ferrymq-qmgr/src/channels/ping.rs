@@ -13,6 +13,7 @@ use crate::channels::Dialer;
 use crate::channels::locator::{Destination, Locator};
 use crate::channels::sender_task::CONNECT_TIMEOUT;
 use crate::channels::wire;
+use crate::text::with_causes;
 
 /// Most bytes of test data that are sent back.
 pub(crate) const PING_BYTES_MAX: usize = 32_768;
@@ -129,7 +130,7 @@ async fn call(
         Err(_) => Err("no answer".to_owned()),
         Ok(Ok(response)) => Ok(response.into_inner()),
         Ok(Err(status)) => Err(match connection.failure() {
-            Some(error) => wire::with_causes(&error),
+            Some(error) => with_causes(&error),
             None => wire::explain(&status),
         }),
     }

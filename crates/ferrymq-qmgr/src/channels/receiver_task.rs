@@ -23,7 +23,7 @@ use tracing::error;
 use crate::authorities::ReceiverAuthority;
 use crate::channels::wire::{self, Assembler};
 use crate::channels::{ChannelInitiator, ConnectionStatus, Shown, Status as _, events, report};
-use crate::handle::{Asked, Connection, stopping};
+use crate::engine_thread::handle::{Asked, Connection, stopping};
 
 /// Frames that are handed in together at most.
 const GATHER_MAX: usize = 64;

@@ -20,10 +20,10 @@ use crate::channels::locator::{Destination, Locator};
 use crate::channels::receiver_task::{Bound, converse};
 use crate::channels::sender_task::{DialError, FRAMES_MAX, maybe, server_status};
 use crate::channels::{
-    Assembler, ChannelInitiator, FRAME_BYTES_MAX, Shown, Status as _, report, wire, with_causes,
+    Assembler, ChannelInitiator, FRAME_BYTES_MAX, Shown, Status as _, report, wire,
 };
 use crate::clock::Clock;
-use crate::security;
+use crate::text::with_causes;
 
 /// How long a partner may take to answer a call: it opens its transmission queue first, and may have to end an older conversation.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(30);
@@ -206,7 +206,7 @@ impl Calling {
             Some(SenderFrame::Bind(bind)) => {
                 let (peer, mut status) = server_status(&connection);
                 status.user.clone_from(&self.channel.mca_user);
-                let user = security::user_named(&self.channel.mca_user);
+                let user = crate::authorities::user_named(&self.channel.mca_user);
                 Ok(Answered::Bound(Box::new(Bound {
                     bind,
                     authority: ReceiverAuthority::new(&self.channel, user),

@@ -32,7 +32,8 @@ use crate::channels::{
     ConnectionStatus, EPOCH_KEY, Packing, Shown, Status as _, events, health, report, wire,
 };
 use crate::connections::Connections;
-use crate::handle::{Asked, Connection, QueueManagerHandle, stopping};
+use crate::engine_thread::handle::{Asked, Connection, QueueManagerHandle, stopping};
+use crate::text::with_causes;
 
 /// How long connecting and the TLS handshake may take.
 pub(super) const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
@@ -107,7 +108,7 @@ impl DialError {
             | ConnectError::Timeout { .. } => false,
         };
         Self {
-            text: wire::with_causes(&error),
+            text: with_causes(&error),
             refused,
         }
     }
@@ -581,7 +582,7 @@ async fn receive(incoming: Option<Incoming<'_>>) -> Result<ReceiverFrame, String
             error.to_string()
         }),
         Some(Err(status)) => Err(match connection.and_then(|c| c.failure()) {
-            Some(error) => wire::with_causes(&error),
+            Some(error) => with_causes(&error),
             None => wire::explain(&status),
         }),
         None => Err("the partner closed the connection".to_owned()),

@@ -19,6 +19,7 @@ use ferrymq_types::{
 use futures::StreamExt as _;
 
 use crate::channels::compression::{Packing, UnfoldError};
+use crate::text::with_causes;
 
 /// Data bytes of one frame.
 pub(crate) const CHUNK_BYTES: usize = 256 * 1024;
@@ -35,20 +36,6 @@ pub(super) async fn read_out<T>(mut frames: tonic::Streaming<T>) {
     let ended = async { while let Some(Ok(_)) = frames.next().await {} };
     // A partner that does not end it either has had its time.
     drop(tokio::time::timeout(LAST_WORDS_MAX, ended).await);
-}
-
-/// An error and its causes in one line.
-pub(crate) fn with_causes(error: &dyn std::error::Error) -> String {
-    let mut text = error.to_string();
-    let mut source = error.source();
-    while let Some(cause) = source {
-        let cause_text = cause.to_string();
-        if !text.ends_with(&cause_text) {
-            text = format!("{text}: {cause_text}");
-        }
-        source = cause.source();
-    }
-    text
 }
 
 /// Why a stream ended, for the operator.

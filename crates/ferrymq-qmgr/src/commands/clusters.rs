@@ -5,7 +5,7 @@ use ferrymq_mqsc::{Answer, ClusterNames, MemberName};
 use ferrymq_objects::{Action, AttributeValue, Channel, OperatorMessage};
 use ferrymq_types::{ChannelName, ClusterName, ReasonCode};
 
-use super::{Executor, alter_anywhere};
+use super::Executor;
 use crate::channels::Partner;
 
 impl Executor<'_> {
@@ -74,7 +74,7 @@ impl Executor<'_> {
         if self.asker.is_some() {
             return Answer::failed(ReasonCode::NOT_AUTHORIZED, cluster.as_str());
         }
-        let definitions = self.node.metadata().definitions();
+        let definitions = self.server.host().metadata().definitions();
         let mut all = definitions.queue_managers.values();
         let found = all.find(|q| match member {
             MemberName::Name(name) => q.attributes.name == *name,
@@ -95,7 +95,12 @@ impl Executor<'_> {
             }
         };
         for action in actions {
-            if let Err(reason) = alter_anywhere(self.node, name, action).await {
+            if let Err(reason) = self
+                .server
+                .queue_managers()
+                .alter_anywhere(name, action)
+                .await
+            {
                 return Answer::failed(reason, name.as_str());
             }
         }

@@ -18,7 +18,7 @@ impl Executor<'_> {
 
     /// Reloads the TLS files, and returns a warning if they are refused.
     pub(super) async fn reload_tls(&self) -> Option<OperatorMessage> {
-        let tls = self.node.connections().tls_watcher()?.clone();
+        let tls = self.server.host().connections().tls_watcher()?.clone();
         let reloaded = tokio::task::spawn_blocking(move || tls.reload()).await;
         let why = reloaded.unwrap_or_else(|error| Some(error.to_string()))?;
         Some(OperatorMessage {
@@ -40,7 +40,7 @@ impl Executor<'_> {
             _ => return None,
         };
         let label = attributes.get("CERTLABL")?.as_str()?;
-        (!channel_tls::has_label(self.node, label)).then(|| OperatorMessage {
+        (!channel_tls::has_label(self.server.host(), label)).then(|| OperatorMessage {
             id: "FMQ8201W",
             text: format!("This node has no certificate for this CERTLABL, so TLS channels that use it admit nobody. Add [tls.labels.{label:?}] to its configuration and restart it, or set CERTLABL(' ')."),
         })

@@ -6,7 +6,7 @@ use ferrymq_objects::{Action, AttributeValue, DeleteKind, ObjectKind, OperatorMe
 use ferrymq_types::QueueName;
 
 use super::Executor;
-use crate::services::dlq::ask;
+use crate::engine_thread::dead_letters::ask;
 
 impl Executor<'_> {
     /// After a successful change: releases a faulted queue on `GET(ENABLED)`, and warns of unusable targets and of removed dead letters.

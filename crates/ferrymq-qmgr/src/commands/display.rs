@@ -16,7 +16,6 @@ use super::channel_status::{
 };
 use super::{Executor, rights, topics};
 use crate::authorities::Asker;
-use crate::services::replication::replica_set;
 
 impl Executor<'_> {
     /// `DISPLAY`: of the definitions, and of what runs.
@@ -68,18 +67,18 @@ impl Executor<'_> {
     fn queue_manager_status(&self) -> QueueManagerStatus {
         QueueManagerStatus {
             started: Some(self.local.handle.started()),
-            listens_on: Some(self.node.config().listen.mq),
+            listens_on: Some(self.server.host().config().listen.mq),
             connections: self.local.handle.sessions().all(),
             open: Vec::new(),
         }
     }
 
     fn replica_summary(&self) -> Option<ReplicaSummary> {
-        let replicas = replica_set(self.node, self.name())?.replicas;
+        let replicas = self.server.replication().replica_set(self.name())?.replicas;
         let mut summary = ReplicaSummary::default();
         summary
             .active_node
-            .clone_from(&self.node.config().node.name);
+            .clone_from(&self.server.host().config().node.name);
         summary.in_sync = replicas.iter().filter(|replica| replica.in_sync).count();
         summary.total = replicas.len();
         summary.lag_bytes = replicas.iter().map(|replica| replica.lag_bytes).max()?;
@@ -110,7 +109,7 @@ impl Executor<'_> {
 
     /// What DISPLAY needs to know of the running queue manager.
     async fn status(&self, display: &Display) -> Result<RuntimeStatus, Failure> {
-        let now = self.node.clock().now();
+        let now = self.server.host().clock().now();
         let unexpected = || Failure {
             reason: ReasonCode::UNEXPECTED_ERROR,
             object: None,

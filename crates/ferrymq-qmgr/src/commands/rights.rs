@@ -14,7 +14,7 @@ use ferrymq_objects::{
 use ferrymq_types::{ChannelName, ProcessName, QueueName};
 
 use crate::authorities::{Asker, Attempt};
-use crate::handle::QueueManagerHandle;
+use crate::engine_thread::handle::QueueManagerHandle;
 
 /// An object and what is to be done with it.
 type Need = (AuthorityObject, String, Authority);

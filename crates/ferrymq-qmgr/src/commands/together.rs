@@ -9,7 +9,8 @@ use ferrymq_types::QueueName;
 
 use super::{Executor, forgotten, in_use, made, not_proposed, note, rights, run};
 use crate::authorities::Asker;
-use crate::node::{LocalQueueManager, Node};
+use crate::commands::CommandServer;
+use crate::queue_managers::LocalQueueManager;
 
 /// A definition that needs nothing but to be proposed.
 struct Definition<'a> {
@@ -22,7 +23,7 @@ struct Definition<'a> {
 
 /// Runs commands one after the other, as [`run`] runs each. At most [`ferrymq_metadata::PROPOSED_TOGETHER_MAX`].
 pub(crate) async fn run_all(
-    node: &Arc<Node>,
+    server: &Arc<CommandServer>,
     local: &LocalQueueManager,
     commands: &[String],
     who: &str,
@@ -30,11 +31,11 @@ pub(crate) async fn run_all(
     seen: Option<u64>,
 ) -> Vec<Answer> {
     let executor = || Executor {
-        node,
+        server,
         local,
         who,
         asker,
-        seen: seen.unwrap_or_else(|| node.applied()),
+        seen: seen.unwrap_or_else(|| server.host().applied()),
     };
     let mut answers = Vec::with_capacity(commands.len());
     let mut definitions: Vec<Definition<'_>> = Vec::new();
@@ -56,7 +57,7 @@ pub(crate) async fn run_all(
                 definitions.push(definition);
                 changed.extend(key);
             }
-            None => answers.push(Box::pin(run(node, local, command, who, asker, seen)).await),
+            None => answers.push(Box::pin(run(server, local, command, who, asker, seen)).await),
         }
     }
     answers.extend(executor().define_all(definitions).await);
@@ -113,7 +114,7 @@ impl Executor<'_> {
             let mut answers = Vec::with_capacity(definitions.len());
             for one in &definitions {
                 let (who, asker, seen) = (self.who, self.asker, Some(self.seen));
-                let answer = run(self.node, self.local, one.command, who, asker, seen);
+                let answer = run(self.server, self.local, one.command, who, asker, seen);
                 answers.push(Box::pin(answer).await);
             }
             return answers;
@@ -124,7 +125,7 @@ impl Executor<'_> {
             Ok(commands) => commands,
             Err(answer) => return vec![*answer; definitions.len()],
         };
-        let proposed = self.node.metadata().propose_all(&commands).await;
+        let proposed = self.server.host().metadata().propose_all(&commands).await;
         let indexes = proposed.iter().flatten().map(|committed| committed.index);
         let is_served = match indexes.max() {
             Some(last) => self.is_served(last).await,

@@ -6,6 +6,7 @@ mod additions;
 mod advertise;
 mod auth;
 mod cluster;
+mod https;
 mod limits;
 mod node;
 mod replication;
@@ -28,6 +29,9 @@ pub use replication::ReplicationSection;
 pub use tls::{LabelConfig, TlsConfig};
 pub(crate) use trust::TrustEntry;
 pub use units::{ByteSize, Interval};
+
+/// A write set takes at most this part of the journal (rule U20).
+pub(crate) const WRITE_SETS_IN_JOURNAL: u64 = 4;
 
 /// Why a configuration is refused.
 #[derive(Debug, thiserror::Error)]

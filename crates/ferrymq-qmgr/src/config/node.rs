@@ -9,8 +9,6 @@ use ferrymq_journal::SEGMENTS_MAX;
 use ferrymq_types::QueueManagerName;
 use serde::Deserialize;
 
-use crate::queue_manager::WRITE_SETS_IN_JOURNAL;
-
 use super::additions::Additions;
 use super::advertise::AdvertiseSection;
 use super::{
@@ -362,7 +360,7 @@ impl NodeConfig {
                 self.listen.mq
             ));
         }
-        crate::web::check_config(self)?;
+        super::https::check(self)?;
         if let Some(address) = self.listen.metrics.filter(|a| !a.ip().is_loopback())
             && self.tls.is_none()
         {
@@ -393,7 +391,7 @@ impl NodeConfig {
         self.limits.validate(storage.max_message)?;
         // A message has up to 1 MiB of properties and descriptor beside its data.
         let largest = storage.max_message.0.saturating_add(1 << 20);
-        if storage.journal.0 / WRITE_SETS_IN_JOURNAL < largest {
+        if storage.journal.0 / super::WRITE_SETS_IN_JOURNAL < largest {
             return Err(
                 "storage.journal must be at least four times storage.max_message plus 4MiB, \
                  because a unit of work can use only a quarter of the journal"

@@ -5,7 +5,7 @@ use ferrymq_metadata::Joined;
 use ferrymq_tls::{ClientVerification, ProblemKind, TlsError, TlsIdentity, TlsOptions, TlsProblem};
 
 use crate::config::{NodeConfig, TlsConfig, TrustEntry};
-use crate::run::RunError;
+use crate::error::RunError;
 
 /// The longest chain that webpki builds.
 const CHAIN_LENGTH_MAX: usize = 8;

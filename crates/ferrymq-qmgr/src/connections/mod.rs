@@ -1,7 +1,7 @@
 //! A node's connections: their TLS identity, their limits, and the checks that continue after the handshake.
 
 pub(crate) mod certificates;
-mod recheck;
+pub(crate) mod reload;
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -20,9 +20,7 @@ use tower::util::MapRequestLayer;
 
 use crate::config::LimitsSection;
 use crate::memory::{self, Memory};
-use crate::node::Node;
-use crate::reload::{self, TlsWatcher};
-use crate::services::messaging::routes::is_messaging;
+use reload::TlsWatcher;
 
 /// State shared by all listeners and outgoing connections of a node.
 #[derive(Debug)]
@@ -80,6 +78,11 @@ impl Connections {
             .with_connections_per_address(self.limits.connections_per_address)
     }
 
+    /// The open connections of all listeners, and those that this node opened.
+    pub(crate) fn registry(&self) -> &ConnectionRegistry {
+        &self.registry
+    }
+
     pub(crate) fn listener_stats(&self) -> BTreeMap<&'static str, Arc<ListenerStats>> {
         self.listeners
             .lock()
@@ -112,10 +115,9 @@ impl Connections {
     }
 }
 
-/// Starts the tasks that reload the TLS files and recheck open connections. They end with the node.
-pub(crate) fn supervise(node: &Arc<Node>) {
-    node.tasks().spawn(reload::run(node.clone()));
-    node.tasks().spawn(recheck::run(node.clone()));
+/// Whether a request is for the service of applications.
+pub(crate) fn is_messaging(uri: &http::Uri) -> bool {
+    uri.path().starts_with("/ferrymq.v1.Messaging/")
 }
 
 fn out_of_memory(bytes_max: usize) -> Status {

@@ -8,7 +8,7 @@ use ferrymq_engine::{Engine, Request};
 use ferrymq_types::Timestamp;
 
 use crate::clock::{Clock, shifted};
-use crate::queue_manager::ExpiryShifts;
+use crate::engine_thread::ExpiryShifts;
 
 /// For this long after a step, a request may still carry a time from before it.
 const IN_FLIGHT_MAX: Duration = Duration::from_secs(10);

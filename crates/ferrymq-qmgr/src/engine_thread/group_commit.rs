@@ -11,7 +11,7 @@ use tokio::sync::mpsc;
 
 use super::commit::{Progress, Room};
 use super::{Condition, Held};
-use crate::channels::with_causes;
+use crate::text::with_causes;
 
 /// With this many batches uncommitted, the next one gathers: that is the group commit.
 const BATCHES_IN_FLIGHT_MAX: usize = 2;

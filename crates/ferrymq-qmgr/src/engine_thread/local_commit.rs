@@ -12,9 +12,9 @@ use tokio::time::Instant;
 use super::Condition;
 use super::commit::{Progress, Room};
 use super::sync_delay::SyncDelay;
-use crate::channels::with_causes;
+use crate::engine_thread::handle::CopyStore;
 use crate::flusher::Flusher;
-use crate::handle::CopyStore;
+use crate::text::with_causes;
 
 /// How long nothing comes before the guard is written (rule U12); under load the journal writes it by itself.
 const GUARD_IDLE: Duration = Duration::from_millis(500);

@@ -11,8 +11,8 @@ use ferrymq_store::{Reader, StoreError};
 use ferrymq_store_rocksdb::RocksRows;
 use ferrymq_types::{Message, MessageRow, ObjectId, Sequence};
 
-use crate::queue_manager::ExpiryShifts;
-use crate::spill::Spill;
+use crate::engine_thread::ExpiryShifts;
+use crate::engine_thread::spill::Spill;
 
 /// Pause before a read that found no file descriptor, or the store suspended, is tried again.
 const RETRY_PAUSE: Duration = Duration::from_millis(100);

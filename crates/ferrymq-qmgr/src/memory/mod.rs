@@ -13,11 +13,11 @@ use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio_util::sync::CancellationToken;
 use tracing::{info, warn};
 
 use crate::config::NodeConfig;
-use crate::node::{Node, descriptors};
-use crate::services::discovery::present;
+use crate::descriptors;
 
 pub(crate) use room::{Room, put_bytes};
 pub(crate) use sizes::Sizes;
@@ -228,9 +228,12 @@ impl Drop for ReadBytes {
     }
 }
 
-/// Measures the node's memory and reports shortages, until the node ends.
-pub(crate) async fn watch(node: Arc<Node>) {
-    let memory = node.memory();
+/// Measures the node's memory and reports shortages, until the node ends. `stores` counts the stores on this node.
+pub(crate) async fn watch(
+    memory: Arc<Memory>,
+    stores: impl Fn() -> usize,
+    shutdown: CancellationToken,
+) {
     info!(
         id = "FMQ9520I",
         limit_mib = memory.limit / MIB,
@@ -238,7 +241,7 @@ pub(crate) async fn watch(node: Arc<Node>) {
     );
     let planned = memory.stores.load(Relaxed);
     let mut last_short = None;
-    while tokio::time::timeout(SAMPLE_INTERVAL, node.cancelled())
+    while tokio::time::timeout(SAMPLE_INTERVAL, shutdown.cancelled())
         .await
         .is_err()
     {
@@ -250,7 +253,7 @@ pub(crate) async fn watch(node: Arc<Node>) {
         }
         memory.measure();
         // Replicas can be added while the node runs.
-        let stores = present(&node).len() as u64;
+        let stores = stores() as u64;
         memory.stores.store(stores.max(planned), Relaxed);
         if memory.has_stopped_message.swap(false, Relaxed) || memory.pressure() > Pressure::None {
             last_short = Some(Instant::now());

@@ -6,7 +6,7 @@ use ferrymq_transport::{STREAM_WINDOW_BYTES, ServerLimits};
 
 use super::MIB;
 use crate::config::NodeConfig;
-use crate::node::descriptors;
+use crate::descriptors;
 
 /// The memory of a queued message's index entry, with room for the growth of its collections.
 const INDEX_BYTES: u64 = 128;

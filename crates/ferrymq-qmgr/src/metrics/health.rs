@@ -49,6 +49,7 @@ const LOG_DROPPED: Metric = Metric {
 };
 
 pub(super) fn read(node: &Node, reading: &mut Reading) {
+    let host = node.host();
     for check in health::checks(node) {
         reading.add(
             DEGRADED,
@@ -56,23 +57,24 @@ pub(super) fn read(node: &Node, reading: &mut Reading) {
             check.problem.is_some().into(),
         );
     }
-    for name in node.config().queue_managers().unwrap_or_default() {
+    for name in host.config().queue_managers().unwrap_or_default() {
         let runs_elsewhere = node
+            .replication()
             .not_active(&name)
             .is_some_and(|answer| answer.reason == ReasonCode::STANDBY_Q_MGR);
         reading.add(
             QMGR_UP,
             vec![("qmgr", name.to_string())],
-            (node.local(&name).is_some() || runs_elsewhere).into(),
+            (node.queue_managers().local(&name).is_some() || runs_elsewhere).into(),
         );
     }
     for (member, is_up) in node.observations().members() {
         reading.add(MEMBER_UP, vec![("member", member)], is_up.into());
     }
-    if let Some(bytes) = OsDisk::existing(&node.config().node.data_dir).free_bytes() {
+    if let Some(bytes) = OsDisk::existing(&host.config().node.data_dir).free_bytes() {
         reading.add(DISK_FREE, Vec::new(), bytes as f64);
     }
-    let memory = node.memory();
+    let memory = host.memory();
     for (metric, value) in [
         (MEMORY_LIMIT, memory.limit()),
         (MEMORY_USED, memory.used()),

@@ -13,8 +13,9 @@ use super::Wanted;
 use super::reading::{Kind, Labels, Metric, Reading};
 use crate::commands::channel_state;
 use crate::config::MetricsSection;
-use crate::node::{LocalQueueManager, Node};
-use crate::services::messaging::unexpected;
+use crate::engine_thread::handle::unexpected;
+use crate::queue_managers::LocalQueueManager;
+use crate::queue_managers::QueueManagers;
 
 /// How long a scrape waits for one queue manager: half of Prometheus' default timeout.
 const ANSWER_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(5);
@@ -208,12 +209,15 @@ fn age(since: Option<Timestamp>, now: Timestamp) -> f64 {
 }
 
 /// Reads everything that is wanted.
-pub(super) async fn read(node: &Node, wanted: &Wanted) -> Result<Reading, String> {
+pub(super) async fn read(
+    queue_managers: &QueueManagers,
+    wanted: &Wanted,
+) -> Result<Reading, String> {
     let mut reading = Reading::of(wanted.family.clone());
-    of_node(node, &mut reading);
-    for local in node.all_local() {
+    of_node(queue_managers, &mut reading);
+    for local in queue_managers.all_local() {
         // One that is stalled or has just failed is left out: `degraded` and `qmgr_up` say so.
-        let read = of_queue_manager(node, &local, wanted, &mut reading);
+        let read = of_queue_manager(queue_managers, &local, wanted, &mut reading);
         if let Ok(Err(failure)) = tokio::time::timeout(ANSWER_TIMEOUT, read).await
             && ![ReasonCode::STOPPING, ReasonCode::IN_DOUBT].contains(&failure.reason)
         {
@@ -223,14 +227,15 @@ pub(super) async fn read(node: &Node, wanted: &Wanted) -> Result<Reading, String
     Ok(reading)
 }
 
-fn of_node(node: &Node, reading: &mut Reading) {
+fn of_node(queue_managers: &QueueManagers, reading: &mut Reading) {
+    let host = queue_managers.host();
     let version = ("version", env!("CARGO_PKG_VERSION").to_owned());
     reading.add(BUILD, vec![version], 1.0);
-    if let Some(tls) = node.tls() {
+    if let Some(tls) = host.tls() {
         let ends = tls.current().certificate().not_after.as_millis() / 1000;
         reading.add(CERTIFICATE, Vec::new(), number(ends));
     }
-    let status = node.metadata().status();
+    let status = host.metadata().status();
     let flag = |is_so| f64::from(u8::from(is_so));
     reading.add(LEADER, Vec::new(), flag(status.role == Role::Leader));
     reading.add(QUORUM, Vec::new(), flag(status.has_quorum));
@@ -241,11 +246,12 @@ fn of_node(node: &Node, reading: &mut Reading) {
 }
 
 async fn of_queue_manager(
-    node: &Node,
+    queue_managers: &QueueManagers,
     local: &LocalQueueManager,
     wanted: &Wanted,
     reading: &mut Reading,
 ) -> Result<(), ferrymq_engine::Failure> {
+    let host = queue_managers.host();
     let connection = local.handle.connect();
     let Reply::Queues(queues) = connection
         .ask(Request::QueueStatistics {
@@ -261,15 +267,15 @@ async fn of_queue_manager(
     let Reply::Jobs(jobs) = connection.ask(Request::Jobs).await? else {
         return Err(unexpected());
     };
-    let dead = crate::services::dlq::statistics(&connection).await?;
+    let dead = crate::engine_thread::dead_letters::statistics(&connection).await?;
     let name = local.handle.name().to_string();
     let labels = |more: Labels| {
         let mut labels = vec![("qmgr", name.clone())];
         labels.extend(more);
         labels
     };
-    let section = &node.config().metrics;
-    let now = node.clock().now();
+    let section = &host.config().metrics;
+    let now = host.clock().now();
     let is_wanted = |name: &str| is_wanted(section, wanted, name);
     super::dead_letters::add(&dead, &queues, &is_wanted, &labels, reading);
     let queues = queues.iter().filter(|(name, _)| is_wanted(name.as_str()));

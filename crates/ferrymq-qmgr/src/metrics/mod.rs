@@ -14,6 +14,7 @@ use axum::extract::{Query, Request, State};
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
+use ferrymq_authority::PeerPattern;
 use ferrymq_transport::PeerInfo;
 use serde::{Deserialize, Serialize};
 
@@ -45,9 +46,11 @@ struct Check {
     why: String,
 }
 
-pub(crate) fn routes(node: Arc<Node>) -> Router {
+/// `readers` may read the metrics over TLS.
+pub(crate) fn routes(node: Arc<Node>, readers: Vec<PeerPattern>) -> Router {
+    let for_metrics = (node.clone(), readers.into());
     Router::new()
-        .route("/metrics", get(metrics))
+        .route("/metrics", get(metrics).with_state(for_metrics))
         .route("/livez", get(live))
         .route("/startupz", get(started))
         .route("/readyz", get(ready))
@@ -56,31 +59,28 @@ pub(crate) fn routes(node: Arc<Node>) -> Router {
 
 /// Off loopback, metrics are for administrators and for whom `metrics.peers` names: they tell the names of objects.
 async fn metrics(
-    State(node): State<Arc<Node>>,
+    State((node, readers)): State<(Arc<Node>, Arc<[PeerPattern]>)>,
     Query(wanted): Query<Wanted>,
     request: Request,
 ) -> Response {
+    let host = node.host();
     let peer = request.extensions().get::<PeerInfo>();
-    let is_local = node
+    let is_local = host
         .config()
         .listen
         .metrics
         .is_some_and(|address| address.ip().is_loopback());
-    let may_read = peer.is_some_and(|peer| {
-        is_local
-            || security::is_administrator(node.administrators(), peer)
-            || security::is_administrator(node.monitors(), peer)
-    });
+    let may_read = peer.is_some_and(|peer| is_local || security::is_administrator(&readers, peer));
     if !may_read {
         let why = "metrics need HTTPS with a certificate that matches metrics.peers or auth.admin_peers\n";
         return (StatusCode::FORBIDDEN, why).into_response();
     }
-    let read = measures::read(&node, &wanted).await;
+    let read = measures::read(node.queue_managers(), &wanted).await;
     let text = read.and_then(|mut reading| {
-        connections::read(node.connections(), &mut reading);
+        connections::read(host.connections(), &mut reading);
         health::read(&node, &mut reading);
-        replicas::read(&node, &mut reading);
-        reading.into_text(node.config())
+        replicas::read(node.replication(), &mut reading);
+        reading.into_text(host.config())
     });
     match text {
         Ok(text) => ([(header::CONTENT_TYPE, OPEN_METRICS)], text).into_response(),
@@ -90,7 +90,8 @@ async fn metrics(
 
 /// Fails when only a restart helps: Raft has stopped after a failed write.
 async fn live(State(node): State<Arc<Node>>) -> Response {
-    let stopped = node.metadata().status().stopped.filter(|_| node.serves());
+    let host = node.host();
+    let stopped = host.metadata().status().stopped.filter(|_| host.serves());
     answer(vec![check("process", stopped.map_or(Ok(()), Err))])
 }
 
@@ -124,7 +125,7 @@ async fn ready(
 }
 
 fn serves(node: &Node) -> Check {
-    let serves = node.serves().then_some(());
+    let serves = node.host().serves().then_some(());
     check(
         "queue managers",
         serves.ok_or_else(|| "starting or stopping".to_owned()),

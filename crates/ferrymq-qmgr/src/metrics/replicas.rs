@@ -2,9 +2,8 @@
 
 use super::measures::{counter, gauge};
 use super::reading::{Metric, Reading};
-use crate::node::Node;
 use crate::replication::Fault;
-use crate::services::replication::replica_set;
+use crate::replication::Replication;
 
 const ACTIVE: Metric = gauge(
     "replica_active",
@@ -32,18 +31,18 @@ const FAULTS: Metric = counter(
     "Stores of the replica on this node that were found damaged, or diverged from the other replicas",
 );
 
-pub(super) fn read(node: &Node, reading: &mut Reading) {
-    for name in node.replicated() {
-        let Some(set) = replica_set(node, &name) else {
+pub(super) fn read(replication: &Replication, reading: &mut Reading) {
+    for name in replication.held() {
+        let Some(set) = replication.replica_set(&name) else {
             continue;
         };
         let qmgr = || ("qmgr", name.to_string());
-        let is_active = node.local(&name).is_some();
+        let is_active = replication.queue_managers().local(&name).is_some();
         reading.add(ACTIVE, vec![qmgr()], is_active.into());
         reading.add(QUORUM, vec![qmgr()], set.quorum.into());
         reading.add(EPOCH, vec![qmgr()], set.epoch as f64);
         for (fault, kind) in [(Fault::Damaged, "damaged"), (Fault::Diverged, "diverged")] {
-            let count = node.replication().faults(&name, fault);
+            let count = replication.registry().faults(&name, fault);
             reading.add(
                 FAULTS,
                 vec![qmgr(), ("kind", kind.to_owned())],

@@ -26,18 +26,19 @@ pub(crate) struct HealthCheck {
 
 /// All checks. None waits for a queue manager or the disk.
 pub(crate) fn checks(node: &Node) -> Vec<HealthCheck> {
+    let host = node.host();
     let joined = |problems: Vec<String>| (!problems.is_empty()).then(|| problems.join("; "));
     let of_stores = |problem: fn(&Condition) -> Option<String>| {
-        let all = node.all_local().into_iter();
+        let all = node.queue_managers().all_local().into_iter();
         joined(
             all.filter_map(|l| Some(format!("{}: {}", l.handle.name(), problem(&l.condition)?)))
                 .collect(),
         )
     };
-    let down = if node.serves() {
+    let down = if host.serves() {
         joined(
-            node.failed
-                .borrow()
+            node.queue_managers()
+                .failures()
                 .iter()
                 .map(|(name, why)| format!("{name} is down: {why}"))
                 .collect(),
@@ -59,23 +60,26 @@ pub(crate) fn checks(node: &Node) -> Vec<HealthCheck> {
     };
     let mut checks = vec![
         vital("queue managers", down),
-        vital("definitions", node.metadata.status().stopped),
-        vital("membership", node.is_removed().then(|| removed.to_owned())),
+        vital("definitions", host.metadata().status().stopped),
+        vital("membership", host.is_removed().then(|| removed.to_owned())),
         vital("storage", of_stores(Condition::storage_problem)),
-        vital("connections", node.listener_limits.problem()),
-        advisory("definition changes", node.metadata.shortage()),
+        vital("connections", host.listener_limits().problem()),
+        advisory("definition changes", host.metadata().shortage()),
         advisory("integrity", of_stores(Condition::damage)),
         // Consumers must reach the node to free its memory.
-        advisory("memory", node.memory.problem()),
+        advisory("memory", host.memory().problem()),
         advisory("log", logging::problem()),
         advisory("clock", node.observations.clock_step()),
     ];
     // Not vital: a node that is unready loses its place in a load balancer, also for its other queue managers.
-    if !node.replicated().is_empty() {
-        checks.push(advisory("replication", joined(node.replication.problems())));
+    if !node.replication().held().is_empty() {
+        checks.push(advisory(
+            "replication",
+            joined(node.replication().registry().problems()),
+        ));
     }
     checks.extend(
-        node.connections
+        host.connections()
             .tls_watcher()
             .map(|tls| vital("tls", tls.status().outage)),
     );
@@ -85,9 +89,10 @@ pub(crate) fn checks(node: &Node) -> Vec<HealthCheck> {
 /// Fails from the start of the node until all its replicas are in sync. Later trouble does not count: it would make the pods of
 /// a cluster unready together.
 pub(crate) fn first_sync(node: &Node) -> HealthCheck {
-    let own = &node.config.node.name;
+    let host = node.host();
+    let own = &host.config().node.name;
     let is_in_sync = |name: &QueueManagerName| {
-        node.replication_status(name).is_some_and(|status| {
+        node.replication().status(name).is_some_and(|status| {
             let mut voters = status
                 .replicas
                 .iter()
@@ -95,8 +100,8 @@ pub(crate) fn first_sync(node: &Node) -> HealthCheck {
             status.quorum && voters.any(|replica| replica.node == *own && replica.in_sync)
         })
     };
-    let serves = node.serves();
-    let definitions = node.metadata.definitions();
+    let serves = host.serves();
+    let definitions = host.metadata().definitions();
     let all = definitions.queue_managers.iter();
     let behind: Vec<_> = all
         .filter(|(name, q)| q.attributes.replicas().contains(own) && !is_in_sync(name))
@@ -120,7 +125,7 @@ pub(crate) fn first_sync(node: &Node) -> HealthCheck {
 /// Keeps the gRPC health service current until the node is to end. Then every name becomes `NOT_SERVING`, and watchers' streams end.
 pub(crate) async fn report_until_shutdown(node: &Node, reporter: &mut HealthReporter) {
     let service = |name: QueueManagerName, status| (format!("qmgr/{name}"), (Some(name), status));
-    let qmgrs = node.config.queue_managers().unwrap_or_default();
+    let qmgrs = node.host().config().queue_managers().unwrap_or_default();
     let general = ["", "ferrymq.v1.Messaging"]
         .map(|service| (service.to_owned(), (None, ServingStatus::Serving)));
     let mut services = BTreeMap::from(general);
@@ -129,11 +134,12 @@ pub(crate) async fn report_until_shutdown(node: &Node, reporter: &mut HealthRepo
             .into_iter()
             .map(|name| service(name, ServingStatus::Serving)),
     );
-    while !node.shutdown.is_cancelled() {
+    while !node.host().is_stopping() {
         // So that the result does not depend on when a probe asks.
         first_sync(node);
         for (name, state) in node
-            .replicated()
+            .replication()
+            .held()
             .into_iter()
             .map(|name| service(name, ServingStatus::Unknown))
         {
@@ -141,10 +147,13 @@ pub(crate) async fn report_until_shutdown(node: &Node, reporter: &mut HealthRepo
         }
         for (service, (qmgr, reported)) in &mut services {
             let runs = qmgr.as_ref().map_or_else(
-                || !node.all_local().is_empty() || !node.replicated().is_empty(),
-                |name| node.local(name).is_some(),
+                || {
+                    !node.queue_managers().all_local().is_empty()
+                        || !node.replication().held().is_empty()
+                },
+                |name| node.queue_managers().local(name).is_some(),
             );
-            let status = if runs && !node.is_removed() {
+            let status = if runs && !node.host().is_removed() {
                 ServingStatus::Serving
             } else {
                 ServingStatus::NotServing
@@ -153,7 +162,7 @@ pub(crate) async fn report_until_shutdown(node: &Node, reporter: &mut HealthRepo
                 reporter.set_service_status(service.as_str(), status).await;
             }
         }
-        drop(tokio::time::timeout(REPORT_INTERVAL, node.cancelled()).await);
+        drop(tokio::time::timeout(REPORT_INTERVAL, node.host().cancelled()).await);
     }
     for service in services.keys() {
         reporter

@@ -6,10 +6,11 @@ use std::time::{Duration, Instant};
 
 use tracing::warn;
 
-use super::Node;
 use crate::clock::Clock;
+use crate::data_directory::{REMOVED, metadata_directory};
 use crate::logging;
-use crate::queue_manager::small_file;
+use crate::queue_managers::QueueManagers;
+use crate::small_file;
 
 const MACHINE_INTERVAL: Duration = Duration::from_millis(500);
 const MEMBER_INTERVAL: Duration = Duration::from_secs(1);
@@ -19,9 +20,6 @@ const STEP_SHOWN: Duration = Duration::from_secs(60);
 
 /// Channels to a member that is back are retried after 1, 2, 4, ... up to this many probes: its recovery may take a while.
 const RETRY_PROBES_MAX: u64 = 256;
-
-/// Exists in the metadata directory of a node that was removed from its cluster.
-pub(crate) const REMOVED: &str = "removed";
 
 #[derive(Debug, Default)]
 struct State {
@@ -62,25 +60,25 @@ impl Observations {
 }
 
 /// Watches until the node ends.
-pub(super) async fn run(node: Arc<Node>) {
+pub(super) async fn run(queue_managers: Arc<QueueManagers>, observations: Arc<Observations>) {
     tokio::select! {
-        () = node.cancelled() => {}
-        () = watch_machine(&node) => {}
-        () = watch_members(&node) => {}
+        () = queue_managers.host().cancelled() => {}
+        () = watch_machine(&queue_managers, &observations) => {}
+        () = watch_members(&queue_managers, &observations) => {}
     }
 }
 
-async fn watch_machine(node: &Node) {
+async fn watch_machine(queue_managers: &QueueManagers, observations: &Observations) {
     let (mut offset, mut reported) = (Clock::offset(), 0);
     loop {
-        node.clock.follow_wall();
+        queue_managers.host().clock().follow_wall();
         let step_ms = Clock::offset() - offset;
         if step_ms != 0 {
             offset += step_ms;
-            for local in node.all_local() {
+            for local in queue_managers.all_local() {
                 local.handle.clock_stepped();
             }
-            node.observations.state().clock_step = Some((step_ms, Instant::now()));
+            observations.state().clock_step = Some((step_ms, Instant::now()));
             warn!(
                 id = "FMQ9506W",
                 step_ms,
@@ -99,35 +97,35 @@ async fn watch_machine(node: &Node) {
     }
 }
 
-async fn watch_members(node: &Node) {
+async fn watch_members(queue_managers: &QueueManagers, observations: &Observations) {
     // For members that were missing: the probes that they have answered since.
     let mut answered: BTreeMap<u64, u64> = BTreeMap::new();
-    while !node.is_removed() {
-        let members = node.metadata.members().await.members;
+    while !queue_managers.host().is_removed() {
+        let members = queue_managers.host().metadata().members().await.members;
         for status in &members {
             if !status.reachable {
                 answered.insert(status.member.id, 0);
             } else if let Some(probes) = answered.get_mut(&status.member.id) {
                 *probes += 1;
                 if probes.is_power_of_two() && *probes <= RETRY_PROBES_MAX {
-                    retry_channels(node, status.member.id);
+                    retry_channels(queue_managers, status.member.id);
                 }
             }
         }
-        node.observations.state().members = members
+        observations.state().members = members
             .into_iter()
             .map(|m| (m.member.name, m.reachable))
             .collect();
-        if !node.is_removed() {
+        if !queue_managers.host().is_removed() {
             tokio::time::sleep(MEMBER_INTERVAL).await;
         }
     }
-    node.observations.state().members.clear();
-    for local in node.all_local() {
+    observations.state().members.clear();
+    for local in queue_managers.all_local() {
         local.channels.stop_receiving();
         local.handle.drain();
     }
-    let marker = crate::run::metadata_directory(&node.config).join(REMOVED);
+    let marker = metadata_directory(queue_managers.host().config()).join(REMOVED);
     while !marker.exists() && small_file::write(&marker, "").is_err() {
         tokio::time::sleep(MEMBER_INTERVAL).await;
     }
@@ -135,15 +133,15 @@ async fn watch_members(node: &Node) {
 }
 
 /// Retries the channels to a member at once. Both ends of a channel have the same name.
-fn retry_channels(node: &Node, member: u64) {
-    let definitions = node.metadata.definitions();
+fn retry_channels(queue_managers: &QueueManagers, member: u64) {
+    let definitions = queue_managers.host().metadata().definitions();
     let hosted = || {
         definitions
             .queue_managers
             .values()
             .filter(|q| q.node == member)
     };
-    for local in node.all_local() {
+    for local in queue_managers.all_local() {
         local
             .channels
             .retry_now(|channel| hosted().any(|q| q.has_channel(channel)));

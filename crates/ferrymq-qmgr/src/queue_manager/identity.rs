@@ -8,7 +8,7 @@ use ferrymq_objects::{Queue, QueueManager};
 use ferrymq_store::{RecoveredRow, StoreError};
 use ferrymq_types::{ObjectId, QueueName};
 
-use super::small_file;
+use crate::small_file;
 
 /// Holds the id of the queue manager (`QMID`). A store without the file is judged by its queues alone.
 pub(super) const FILE: &str = "qmid";

@@ -12,7 +12,7 @@ use tokio::time::{Instant, sleep, timeout};
 use tonic::Code;
 
 use super::{POLL_INTERVAL, ReplicaRole};
-use crate::node::Node;
+use crate::replication::Replication;
 
 /// How long a node waits for its own disk, or for the first examination of its store.
 const LOCAL_WAIT: Duration = Duration::from_secs(1);
@@ -91,21 +91,22 @@ pub(super) async fn end_of(store: &ReplicaStore) -> (Epoch, Position) {
 }
 
 async fn summary_of_open(
-    node: &Node,
+    replication: &Replication,
     name: &QueueManagerName,
     store: &ReplicaStore,
 ) -> CopySummary {
+    let host = replication.host();
     let end = Some(end_of(store).await);
-    let status = node.replication_status(name).unwrap_or_default();
+    let status = replication.status(name).unwrap_or_default();
     let votes = status
         .replicas
         .iter()
-        .any(|r| r.node == node.config().node.name && r.role != ReplicaRole::Learner);
+        .any(|r| r.node == host.config().node.name && r.role != ReplicaRole::Learner);
     let state = if store.health().damage.is_some() {
         CopyState::Damaged
     } else if end == CopySummary::EMPTY.end {
         CopyState::Empty
-    } else if status.quorum && status.active.as_ref() == Some(&node.config().node.name) {
+    } else if status.quorum && status.active.as_ref() == Some(&host.config().node.name) {
         CopyState::Active
     } else if votes && store.is_recovering() {
         CopyState::Recovering
@@ -118,13 +119,14 @@ async fn summary_of_open(
 }
 
 /// The copy on this node.
-pub(crate) async fn local(node: &Node, name: &QueueManagerName) -> pb::StoredCopy {
-    let (registry, deadline) = (node.replication(), Instant::now() + LOCAL_WAIT);
+pub(crate) async fn local(replication: &Replication, name: &QueueManagerName) -> pb::StoredCopy {
+    let host = replication.host();
+    let (registry, deadline) = (replication.registry(), Instant::now() + LOCAL_WAIT);
     let (summary, problem) = loop {
         if let Some(store) = registry.store(name) {
             let health = store.health();
             let problem = health.damage.or(health.problem).or(health.slow);
-            break (summary_of_open(node, name, &store).await, problem);
+            break (summary_of_open(replication, name, &store).await, problem);
         }
         if let Some(summary) = registry.closed_copy(name) {
             break (summary, registry.problem(name));
@@ -137,19 +139,19 @@ pub(crate) async fn local(node: &Node, name: &QueueManagerName) -> pb::StoredCop
         sleep(POLL_INTERVAL).await;
     };
     pb::StoredCopy {
-        definitions_index: node.applied(),
-        ..summary.into_wire(&node.config().node.name, problem)
+        definitions_index: host.applied(),
+        ..summary.into_wire(&host.config().node.name, problem)
     }
 }
 
 /// Asks another node for its copy.
 pub(super) async fn remote(
-    node: &Node,
+    replication: &Replication,
     name: &QueueManagerName,
     member: &Member,
 ) -> pb::StoredCopy {
     let ask = async {
-        let channel = node.network().connect(member).await;
+        let channel = replication.host().network().connect(member).await;
         let channel = channel.map_err(|error| (CopyState::Unreachable, error.to_string()))?;
         let request = pb::ListCopiesRequest {
             queue_manager: name.to_string(),
@@ -177,17 +179,18 @@ pub(super) async fn remote(
 
 /// The epoch and position of the active replica's last write set, or why they are unknown.
 pub(crate) async fn end_of_active(
-    node: &Node,
+    replication: &Replication,
     name: &QueueManagerName,
 ) -> Result<(u64, u64), String> {
-    let active = super::leader(node, name).await;
-    let mut members = node.metadata().nodes().into_iter();
+    let host = replication.host();
+    let active = super::leader(replication, name).await;
+    let mut members = host.metadata().nodes().into_iter();
     let member = members.find(|member| Some(member.id) == active);
     let member = member.ok_or("this node reached no active replica to compare with")?;
-    let copy = if member.id == node.config().node_id() {
-        local(node, name).await
+    let copy = if member.id == host.config().node_id() {
+        local(replication, name).await
     } else {
-        remote(node, name, &member).await
+        remote(replication, name, &member).await
     };
     match copy.position {
         Some(_) => Ok(rank(&copy)),
@@ -199,23 +202,23 @@ pub(crate) async fn end_of_active(
 }
 
 /// The copies on the nodes that have or should have a replica, sorted by node.
-pub(crate) async fn all(node: &Node, name: &QueueManagerName) -> Vec<pb::StoredCopy> {
-    let replicas = node.replication_status(name).unwrap_or_default().replicas;
-    let mut holders = node.replica_nodes(name);
+pub(crate) async fn all(replication: &Replication, name: &QueueManagerName) -> Vec<pb::StoredCopy> {
+    let replicas = replication.status(name).unwrap_or_default().replicas;
+    let mut holders = replication.host().replica_nodes(name);
     holders.extend(replicas.into_iter().map(|replica| replica.node));
-    if node.replicated().contains(name) {
-        holders.push(node.config().node.name.clone());
+    if replication.held().contains(name) {
+        holders.push(replication.host().config().node.name.clone());
     }
-    let mut members = node.metadata().nodes();
+    let mut members = replication.host().metadata().nodes();
     members.retain(|member| holders.contains(&member.name));
     // A node that is joining again is a member twice, and the higher id is the new one.
     members.sort_by_key(|member| (member.name.clone(), std::cmp::Reverse(member.id)));
     members.dedup_by(|later, first| later.name == first.name);
     let copies = members.iter().map(|member| async move {
-        if member.id == node.config().node_id() {
-            local(node, name).await
+        if member.id == replication.host().config().node_id() {
+            local(replication, name).await
         } else {
-            remote(node, name, member).await
+            remote(replication, name, member).await
         }
     });
     futures::future::join_all(copies).await

@@ -7,8 +7,9 @@ use ferrymq_replica::{Replica, ReplicaStore};
 use ferrymq_types::QueueManagerName;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::{Note, POLL_INTERVAL, copies};
-use crate::node::Node;
+use super::{POLL_INTERVAL, copies};
+use crate::engine_thread::Note;
+use crate::replication::Replication;
 
 /// How long a standby may lack the active replica's definitions before it reports that it cannot take over.
 const LAG_MAX: Duration = Duration::from_secs(1);
@@ -17,15 +18,16 @@ const LAG_MAX: Duration = Duration::from_secs(1);
 const SWITCH_WAIT: Duration = Duration::from_secs(3);
 
 /// Whether this node has the definitions up to `index` within `time`.
-pub(super) async fn wait_for(node: &Node, index: u64, time: Duration) -> bool {
-    let mut applied = node.metadata().watch();
-    let is_sound = !node.metadata().has_diverged();
+pub(super) async fn wait_for(replication: &Replication, index: u64, time: Duration) -> bool {
+    let host = replication.host();
+    let mut applied = host.metadata().watch();
+    let is_sound = !host.metadata().has_diverged();
     tokio::select! {
         biased;
         true = async { applied.wait_for(|a| a.index >= index).await.is_ok() }, if is_sound => true,
         // Definitions that were restored or made again may never reach that index.
-        Ok(_) = node.metadata().current() => true,
-        _ = timeout(time, node.cancelled()) => false,
+        Ok(_) = host.metadata().current() => true,
+        _ = timeout(time, host.cancelled()) => false,
     }
 }
 
@@ -36,13 +38,23 @@ fn behind(has: u64, needs: u64) -> String {
 }
 
 /// Tells the group while this node lacks the definitions of the active replica.
-pub(super) async fn report_lag(node: &Node, store: &ReplicaStore, replica: &Replica) -> Infallible {
+pub(super) async fn report_lag(
+    replication: &Replication,
+    store: &ReplicaStore,
+    replica: &Replica,
+) -> Infallible {
     let mut verified = None;
     loop {
         let needed = Note::from_bytes(&store.state().note).map_or(0, |note| note.definitions);
         if verified != Some(needed) {
-            verified = wait_for(node, needed, LAG_MAX).await.then_some(needed);
-            replica.set_obstacle(verified.is_none().then(|| behind(node.applied(), needed)));
+            verified = wait_for(replication, needed, LAG_MAX)
+                .await
+                .then_some(needed);
+            replica.set_obstacle(
+                verified
+                    .is_none()
+                    .then(|| behind(replication.host().applied(), needed)),
+            );
         }
         sleep(POLL_INTERVAL).await;
     }
@@ -51,16 +63,19 @@ pub(super) async fn report_lag(node: &Node, store: &ReplicaStore, replica: &Repl
 /// Waits until node `successor` has the definitions that this node has now. [`report_lag`] is too late for a change that was just
 /// made. A node that does not say, such as one of an older release, passes.
 pub(super) async fn check_successor(
-    node: &Node,
+    replication: &Replication,
     name: &QueueManagerName,
     successor: u64,
 ) -> Result<(), String> {
-    let (needed, deadline) = (node.applied(), Instant::now() + SWITCH_WAIT);
-    let mut members = node.metadata().nodes().into_iter();
+    let host = replication.host();
+    let (needed, deadline) = (host.applied(), Instant::now() + SWITCH_WAIT);
+    let mut members = host.metadata().nodes().into_iter();
     let member = members.find(|member| member.id == successor);
     let member = member.ok_or("it is not a member of the cluster")?;
     loop {
-        let has = copies::remote(node, name, &member).await.definitions_index;
+        let has = copies::remote(replication, name, &member)
+            .await
+            .definitions_index;
         if has == 0 || has >= needed {
             return Ok(());
         }

@@ -7,26 +7,27 @@ use ferrymq_replica::{ReplicaStore, StoreKind};
 use ferrymq_store::StoreError;
 use ferrymq_types::{Epoch, Position, QueueManagerName};
 
-use super::Note;
-use crate::handle::CopyStore;
+use crate::engine_thread::Note;
+use crate::engine_thread::handle::CopyStore;
+use crate::host::Host;
 use crate::known_stores::KnownStores;
-use crate::node::Node;
 use crate::queue_manager::{self, Identity};
+use crate::store_files;
 
 /// In the data directory: stores that were replaced, kept for the operator.
 const SET_ASIDE: &str = "set-aside";
 
 #[derive(Debug, Clone)]
 pub(super) struct ReplicaDirectory {
-    node: Arc<Node>,
+    host: Arc<Host>,
     name: QueueManagerName,
     path: PathBuf,
 }
 
 impl ReplicaDirectory {
-    pub(super) fn new(node: Arc<Node>, name: QueueManagerName) -> Self {
-        let path = queue_manager::directory(&node.config().node.data_dir, &name);
-        Self { node, name, path }
+    pub(super) fn new(host: Arc<Host>, name: QueueManagerName) -> Self {
+        let path = store_files::directory(&host.config().node.data_dir, &name);
+        Self { host, name, path }
     }
 
     /// Calls one of the other methods on a thread that may block.
@@ -42,11 +43,11 @@ impl ReplicaDirectory {
     }
 
     fn data_dir(&self) -> &Path {
-        &self.node.config().node.data_dir
+        &self.host.config().node.data_dir
     }
 
     pub(super) fn inspect(&self) -> Result<StoreKind, StoreError> {
-        match queue_manager::journal_missing(&self.path.join("journal"), &self.path.join("rows")) {
+        match store_files::journal_missing(&self.path.join("journal"), &self.path.join("rows")) {
             Some(finding) => Err(StoreError::corrupt(finding.file, None, finding.what)),
             None => ferrymq_replica::inspect(&self.path),
         }
@@ -61,7 +62,7 @@ impl ReplicaDirectory {
     /// Opens the store, creates an empty one, or converts a single copy.
     pub(super) fn open(&self) -> Result<ReplicaStore, StoreError> {
         create(&self.path)?;
-        let definitions = self.node.metadata().definitions();
+        let definitions = self.host.metadata().definitions();
         if let Some(objects) = definitions.queue_managers.get(&self.name) {
             let identity = match Identity::read(&self.path, objects, definitions.next_object_id) {
                 // Whether the id is damaged or the store is another's, the peers have the right one.
@@ -78,7 +79,7 @@ impl ReplicaDirectory {
         ReplicaStore::open(
             &self.path,
             self.name.clone(),
-            queue_manager::replica_options(self.node.config()),
+            queue_manager::replica_options(self.host.config()),
         )
     }
 
@@ -87,7 +88,7 @@ impl ReplicaDirectory {
         let parent = self.data_dir().join(SET_ASIDE);
         create(&parent)?;
         let mut name = self.path.file_name().unwrap_or_default().to_owned();
-        name.push(format!(".{}", self.node.clock().now().as_millis()));
+        name.push(format!(".{}", self.host.clock().now().as_millis()));
         let target = parent.join(name);
         KnownStores::forget(self.data_dir(), &self.path)?;
         let moved = std::fs::rename(&self.path, &target).and_then(|()| {

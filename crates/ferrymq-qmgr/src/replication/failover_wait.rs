@@ -7,7 +7,7 @@ use ferrymq_types::QueueManagerName;
 use tokio::time::{Instant, sleep};
 
 use super::placement::wanted;
-use crate::node::Node;
+use crate::replication::Replication;
 
 /// How many election timeouts a call waits for a leader.
 const ELECTION_TIMEOUTS: u32 = 25;
@@ -22,17 +22,18 @@ fn can_elect(status: &GroupStatus) -> bool {
     voters.clone().filter(|m| m.connected).count() > voters.count() / 2
 }
 
-impl Node {
+impl Replication {
     /// The id of another node that says now that it leads a replicated queue manager. `None` if the queue manager runs here, or no
     /// majority is connected, or the wait is over.
     pub(crate) async fn wait_for_active(&self, name: &QueueManagerName) -> Option<u64> {
-        let election_wait = self.config().replication.election_timeout.0 * ELECTION_TIMEOUTS;
+        let host = self.host();
+        let election_wait = host.config().replication.election_timeout.0 * ELECTION_TIMEOUTS;
         let started = Instant::now();
-        while self.local(name).is_none() && !self.is_stopping() {
+        while self.queue_managers().local(name).is_none() && !host.is_stopping() {
             let nodes = wanted(self, name);
             let status = self.replicas().status_of(name.as_str(), &nodes).await?;
             let wait = match status.active.filter(|active| *active == status.node) {
-                Some(leader) if leader != self.config().node_id() => return Some(leader),
+                Some(leader) if leader != host.config().node_id() => return Some(leader),
                 Some(_) => TAKEOVER_WAIT,
                 None if can_elect(&status) => election_wait,
                 None => return None,

@@ -5,7 +5,6 @@ mod damage;
 mod definitions;
 mod directory;
 mod failover_wait;
-mod note;
 pub(crate) mod placement;
 mod registry;
 mod replica_task;
@@ -13,19 +12,22 @@ mod roles;
 mod sick_leader;
 mod status;
 
+use std::fmt;
+use std::sync::Arc;
 use std::time::Duration;
 
 use ferrymq_proto::admin_v1 as pb;
 use ferrymq_proto::status::CallError;
-use ferrymq_replica::Survey;
+use ferrymq_replica::{Replicas, Survey};
 use ferrymq_types::mqrccf::COMMAND_FAILED;
 use ferrymq_types::{QueueManagerName, ReasonCode};
-use tokio::sync::oneshot;
+use tokio::sync::{mpsc, oneshot};
 
-use crate::node::Node;
+use crate::engine_thread::handle::QueueManagerHandle;
+use crate::host::Host;
+use crate::queue_managers::QueueManagers;
 
 pub(crate) use failover_wait::TAKEOVER_WAIT;
-pub(crate) use note::Note;
 use registry::Order;
 pub(crate) use registry::{Fault, Registry};
 pub(crate) use status::{ReplicaRole, ReplicationStatus};
@@ -34,24 +36,30 @@ pub(crate) use status::{ReplicaRole, ReplicationStatus};
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// The node that leads a majority of the replicas, as the nodes answer now.
-async fn leader(node: &Node, name: &QueueManagerName) -> Option<u64> {
-    let nodes = placement::wanted(node, name);
-    let status = node.replicas().status_of(name.as_str(), &nodes).await?;
+async fn leader(replication: &Replication, name: &QueueManagerName) -> Option<u64> {
+    let nodes = placement::wanted(replication, name);
+    let status = replication
+        .replicas()
+        .status_of(name.as_str(), &nodes)
+        .await?;
     status.active.filter(|_| status.quorum)
 }
 
-async fn has_quorum_elsewhere(node: &Node, name: &QueueManagerName) -> bool {
-    leader(node, name)
+async fn has_quorum_elsewhere(replication: &Replication, name: &QueueManagerName) -> bool {
+    leader(replication, name)
         .await
-        .is_some_and(|id| id != node.config().node_id())
+        .is_some_and(|id| id != replication.host().config().node_id())
 }
 
 /// Refuses a forced recovery while the group has a majority.
-async fn check_no_majority(node: &Node, name: &QueueManagerName) -> Result<(), String> {
-    match leader(node, name).await {
+async fn check_no_majority(
+    replication: &Replication,
+    name: &QueueManagerName,
+) -> Result<(), String> {
+    match leader(replication, name).await {
         Some(id) => Err(format!(
             "{name} has a majority of its replicas and is active on node {}; it needs no forced recovery",
-            status::node_name(node, id)
+            status::node_name(replication, id)
         )),
         None => Ok(()),
     }
@@ -59,20 +67,21 @@ async fn check_no_majority(node: &Node, name: &QueueManagerName) -> Result<(), S
 
 /// Refuses a forced recovery if the group finds a majority within the time of an election, or another copy is later.
 async fn check_recovery(
-    node: &Node,
+    replication: &Replication,
     name: &QueueManagerName,
     discard_later_data: bool,
 ) -> Result<pb::RecoverFromCopyResponse, String> {
-    let deadline = tokio::time::Instant::now() + node.config().replication.election_timeout.0 * 6;
+    let host = replication.host();
+    let deadline = tokio::time::Instant::now() + host.config().replication.election_timeout.0 * 6;
     while tokio::time::Instant::now() < deadline {
-        check_no_majority(node, name).await?;
+        check_no_majority(replication, name).await?;
         tokio::time::sleep(POLL_INTERVAL).await;
     }
-    let mut others = copies::all(node, name).await;
+    let mut others = copies::all(replication, name).await;
     let own = others
         .iter()
-        .position(|copy| copy.node == node.config().node.name);
-    let source = others.remove(own.ok_or_else(|| no_replica(node, name))?);
+        .position(|copy| copy.node == host.config().node.name);
+    let source = others.remove(own.ok_or_else(|| no_replica(replication, name))?);
     if !discard_later_data {
         copies::check_latest(name, &source, &others)?;
     }
@@ -80,15 +89,18 @@ async fn check_recovery(
     Ok(pb::RecoverFromCopyResponse { source, others })
 }
 
-fn no_replica(node: &Node, name: &QueueManagerName) -> String {
-    let node = &node.config().node.name;
-    format!("node {node} runs no replica of {name}; check DISPLAY QMGR REPLICAS")
+fn no_replica(replication: &Replication, name: &QueueManagerName) -> String {
+    let own = &replication.host().config().node.name;
+    format!("node {own} runs no replica of {name}; check DISPLAY QMGR REPLICAS")
 }
 
 /// An empty replica may begin a new group only if all others are known to be empty too.
-async fn check_empty_recovery(node: &Node, name: &QueueManagerName) -> Result<(), String> {
-    let nodes = placement::wanted(node, name);
-    match node.replicas().survey(name.as_str(), &nodes).await {
+async fn check_empty_recovery(
+    replication: &Replication,
+    name: &QueueManagerName,
+) -> Result<(), String> {
+    let nodes = placement::wanted(replication, name);
+    match replication.replicas().survey(name.as_str(), &nodes).await {
         Survey::NoGroup => Ok(()),
         Survey::Exists | Survey::Unknown(_) => Err(format!(
             "the replica of {name} on this node is empty; recover on a node that has its messages, or restore a backup here first"
@@ -103,37 +115,94 @@ fn call_error(reason: ReasonCode, name: &QueueManagerName, text: String) -> Call
     }
 }
 
-impl Node {
-    /// `REPLICAS` of a queue manager; empty for a single copy.
-    pub(crate) fn replica_nodes(&self, name: &QueueManagerName) -> Vec<String> {
-        let definitions = self.metadata().definitions();
-        let objects = definitions.queue_managers.get(name);
-        objects.map_or_else(Vec::new, |q| q.attributes.replicas().to_vec())
+/// The replicas of this node, and its view of the other groups.
+pub(crate) struct Replication {
+    queue_managers: Arc<QueueManagers>,
+    registry: Registry,
+    replicas: Replicas,
+    first_takeovers: mpsc::UnboundedSender<QueueManagerName>,
+}
+
+impl fmt::Debug for Replication {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Replication").finish_non_exhaustive()
+    }
+}
+
+impl Replication {
+    /// `first_takeovers` receives the name of each replica that becomes active for the first time since its task began.
+    pub(crate) fn new(
+        queue_managers: Arc<QueueManagers>,
+        first_takeovers: mpsc::UnboundedSender<QueueManagerName>,
+    ) -> Self {
+        Self {
+            replicas: Replicas::of_cluster(queue_managers.host().metadata()),
+            queue_managers,
+            registry: Registry::default(),
+            first_takeovers,
+        }
     }
 
-    pub(crate) fn is_replicated(&self, name: &QueueManagerName) -> bool {
-        !self.replica_nodes(name).is_empty()
+    pub(crate) fn host(&self) -> &Arc<Host> {
+        self.queue_managers.host()
+    }
+
+    pub(crate) fn queue_managers(&self) -> &Arc<QueueManagers> {
+        &self.queue_managers
+    }
+
+    pub(crate) fn registry(&self) -> &Registry {
+        &self.registry
+    }
+
+    /// The Raft groups of this node's replicas.
+    pub(crate) fn replicas(&self) -> &Replicas {
+        &self.replicas
+    }
+
+    /// The queue manager that a caller means: by name, or the only one.
+    pub(crate) fn queue_manager(&self, name: &str) -> Result<QueueManagerHandle, CallError> {
+        let host = self.host();
+        let unknown = || CallError::new(ReasonCode::Q_MGR_NAME_ERROR, None, None);
+        let name = host.resolve_name(name).ok_or_else(unknown)?;
+        if let Some(error) = self.not_active(&name) {
+            return Err(error);
+        }
+        match self.queue_managers().local(&name) {
+            Some(local) => Ok(local.handle),
+            None if host.is_configured(&name) || host.is_replicated(&name) => Err(CallError::new(
+                ReasonCode::Q_MGR_NOT_AVAILABLE,
+                None,
+                Some(name.to_string()),
+            )),
+            None => Err(unknown()),
+        }
     }
 
     /// The queue managers that have a replica on this node.
-    pub(crate) fn replicated(&self) -> Vec<QueueManagerName> {
-        self.replication().held()
+    pub(crate) fn held(&self) -> Vec<QueueManagerName> {
+        self.registry().held()
     }
 
     /// This node's view of a replicated queue manager; `None` for a single copy.
-    pub(crate) fn replication_status(&self, name: &QueueManagerName) -> Option<ReplicationStatus> {
-        let status = self.replication().status(name);
-        status.or_else(|| self.is_replicated(name).then(ReplicationStatus::default))
+    pub(crate) fn status(&self, name: &QueueManagerName) -> Option<ReplicationStatus> {
+        let status = self.registry().status(name);
+        status.or_else(|| {
+            self.host()
+                .is_replicated(name)
+                .then(ReplicationStatus::default)
+        })
     }
 
     /// Why a replicated queue manager takes no calls here: 2543 with the address of the active replica as its object, or 2059.
     pub(crate) fn not_active(&self, name: &QueueManagerName) -> Option<CallError> {
-        if self.local(name).is_some() {
+        let host = self.host();
+        if self.queue_managers().local(name).is_some() {
             return None;
         }
-        let status = self.replication_status(name)?;
+        let status = self.status(name)?;
         let text = match status.active.filter(|_| status.quorum) {
-            Some(active) if active != self.config().node.name => {
+            Some(active) if active != host.config().node.name => {
                 let text = format!(
                     "{name} is active on node {active}; connect there, or give the client the addresses of all replicas and an SSLPEER that matches them all"
                 );
@@ -145,7 +214,7 @@ impl Node {
             Some(_) => format!("{name} is changing its active replica; try again"),
             None => format!(
                 "{name} has no active replica: an election is in progress, or no majority of its nodes ({}) is reachable; try again, and check `ferrymq status`",
-                self.replica_nodes(name).join(", ")
+                host.replica_nodes(name).join(", ")
             ),
         };
         Some(call_error(ReasonCode::Q_MGR_NOT_AVAILABLE, name, text))
@@ -179,7 +248,7 @@ impl Node {
         order: impl FnOnce(oneshot::Sender<Result<T, String>>) -> Order,
     ) -> Result<T, CallError> {
         let (done, result) = oneshot::channel();
-        self.replication().send(name, order(done)).await;
+        self.registry().send(name, order(done)).await;
         let result = result.await.unwrap_or_else(|_| Err(no_replica(self, name)));
         result.map_err(|text| call_error(COMMAND_FAILED, name, text))
     }

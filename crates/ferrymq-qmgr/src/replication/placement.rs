@@ -10,17 +10,18 @@ use tracing::info;
 
 use super::replica_task::ReplicaTask;
 use super::{POLL_INTERVAL, ReplicationStatus};
-use crate::node::Node;
-use crate::node::supervisor::End;
-use crate::run::RunError;
-use crate::{commands, queue_manager};
+use crate::error::RunError;
+use crate::queue_managers::supervisor::End;
+use crate::replication::Replication;
+use crate::store_files;
 
 /// The supervisors of single copies. Each ends when its queue manager gets `REPLICAS`, and returns the engine if that runs.
 pub(crate) type SingleCopies = BTreeMap<QueueManagerName, JoinHandle<Option<End>>>;
 
 /// The ids of the nodes in `REPLICAS` that are cluster members. A node that rejoins keeps its name and gets a new id.
-pub(super) fn wanted(node: &Node, name: &QueueManagerName) -> Vec<u64> {
-    let members = node.metadata().nodes();
+pub(super) fn wanted(replication: &Replication, name: &QueueManagerName) -> Vec<u64> {
+    let host = replication.host();
+    let members = host.metadata().nodes();
     let id = |wanted: &String| {
         members
             .iter()
@@ -28,11 +29,11 @@ pub(super) fn wanted(node: &Node, name: &QueueManagerName) -> Vec<u64> {
             .map(|m| m.id)
             .max()
     };
-    node.replica_nodes(name).iter().filter_map(id).collect()
+    host.replica_nodes(name).iter().filter_map(id).collect()
 }
 
-fn replicated_in_cluster(node: &Node) -> Vec<QueueManagerName> {
-    let definitions = node.metadata().definitions();
+fn replicated_in_cluster(replication: &Replication) -> Vec<QueueManagerName> {
+    let definitions = replication.host().metadata().definitions();
     let all = definitions.queue_managers.iter();
     all.filter(|(_, q)| q.attributes.is_replicated())
         .map(|(name, _)| name.clone())
@@ -40,31 +41,32 @@ fn replicated_in_cluster(node: &Node) -> Vec<QueueManagerName> {
 }
 
 /// Runs a task for each replica that this node has or should have, until the node ends.
-pub(crate) async fn follow(node: Arc<Node>, singles: SingleCopies) {
+pub(crate) async fn follow(replication: Arc<Replication>, singles: SingleCopies) {
     tokio::select! {
         biased;
-        () = node.cancelled() => {}
-        () = start_replicas(&node, singles) => {}
-        () = poll_other_groups(&node) => {}
+        () = replication.host().cancelled() => {}
+        () = start_replicas(&replication, singles) => {}
+        () = poll_other_groups(&replication) => {}
     }
 }
 
-async fn start_replicas(node: &Arc<Node>, mut singles: SingleCopies) {
-    let mut definitions = node.metadata().watch();
+async fn start_replicas(replication: &Arc<Replication>, mut singles: SingleCopies) {
+    let host = replication.host();
+    let mut definitions = host.metadata().watch();
     loop {
-        let held = node.replicated();
-        for name in replicated_in_cluster(node)
+        let held = replication.held();
+        for name in replicated_in_cluster(replication)
             .into_iter()
             .filter(|name| !held.contains(name))
         {
-            let directory = queue_manager::directory(&node.config().node.data_dir, &name);
-            let is_wanted = wanted(node, &name).contains(&node.config().node_id());
-            if (is_wanted || queue_manager::has_store(&directory))
-                && let Some(orders) = node.replication().claim(&name)
+            let directory = store_files::directory(&host.config().node.data_dir, &name);
+            let is_wanted = wanted(replication, &name).contains(&host.config().node_id());
+            if (is_wanted || store_files::has_store(&directory))
+                && let Some(orders) = replication.registry().claim(&name)
             {
                 let single = singles.remove(&name);
-                node.tasks().spawn(Box::pin(
-                    ReplicaTask::new(node.clone(), name, orders).run(single),
+                host.tasks().spawn(Box::pin(
+                    ReplicaTask::new(replication.clone(), name, orders).run(single),
                 ));
             }
         }
@@ -76,19 +78,19 @@ async fn start_replicas(node: &Arc<Node>, mut singles: SingleCopies) {
 }
 
 /// A node without a running replica must know the active one too, to redirect clients and forward commands.
-async fn poll_other_groups(node: &Node) {
-    let registry = node.replication();
+async fn poll_other_groups(replication: &Replication) {
+    let registry = replication.registry();
     loop {
-        let others = replicated_in_cluster(node)
+        let others = replicated_in_cluster(replication)
             .into_iter()
             .filter(|name| !registry.is_open(name));
         let polls = others.map(|name| async move {
-            let group = node
+            let group = replication
                 .replicas()
-                .status_of(name.as_str(), &wanted(node, &name))
+                .status_of(name.as_str(), &wanted(replication, &name))
                 .await;
             if !registry.is_open(&name) {
-                let status = group.map(|group| ReplicationStatus::of(node, &group));
+                let status = group.map(|group| ReplicationStatus::of(replication, &group));
                 registry.set_status(&name, status.unwrap_or_default());
             }
         });
@@ -99,41 +101,48 @@ async fn poll_other_groups(node: &Node) {
 
 /// Gives the single copies of this node the replicas of `replication.nodes`, and waits until those vote: the node must not
 /// acknowledge a message that only one disk has.
-pub(crate) async fn replicate_configured(node: &Node) -> Result<(), RunError> {
-    let nodes = &node.config().replication.nodes;
+pub(crate) async fn replicate_configured(replication: &Replication) -> Result<(), RunError> {
+    let host = replication.host();
+    let nodes = &host.config().replication.nodes;
     if nodes.is_empty() {
         return Ok(());
     }
-    for local in node
+    for local in replication
+        .queue_managers()
         .all_local()
         .iter()
         .filter(|local| !local.handle.is_replicated())
     {
         let name = local.handle.name();
         let mut reported = String::new();
-        while let Err(why) = replicate(node, name, nodes).await {
+        while let Err(why) = replicate(replication, name, nodes).await {
             if why != reported {
                 info!(id = "FMQ9861I", qmgr = %name, "waiting for the replicas of replication.nodes: {why}");
                 reported = why;
             }
-            node.pause().await?;
+            host.pause().await?;
         }
     }
     Ok(())
 }
 
-async fn replicate(node: &Node, name: &QueueManagerName, nodes: &[String]) -> Result<(), String> {
-    if !node.is_replicated(name) {
-        check_nodes(node, name, nodes).await?;
+async fn replicate(
+    replication: &Replication,
+    name: &QueueManagerName,
+    nodes: &[String],
+) -> Result<(), String> {
+    if !replication.host().is_replicated(name) {
+        check_nodes(replication, name, nodes).await?;
         let attributes = [(REPLICAS.to_owned(), AttributeValue::List(nodes.to_vec()))]
             .into_iter()
             .collect();
-        let altered = commands::alter(node, name, Action::AlterQueueManager { attributes }).await;
+        let altered = replication
+            .queue_managers()
+            .alter(name, Action::AlterQueueManager { attributes })
+            .await;
         altered.map_err(|reason| reason.to_string())?;
     }
-    let status = node
-        .replication_status(name)
-        .filter(|status| status.settled);
+    let status = replication.status(name).filter(|status| status.settled);
     status
         .map(drop)
         .ok_or_else(|| "they are catching up".to_owned())
@@ -141,15 +150,16 @@ async fn replicate(node: &Node, name: &QueueManagerName, nodes: &[String]) -> Re
 
 /// Checks a new value of `REPLICAS` for a queue manager that runs here.
 pub(crate) async fn check_nodes(
-    node: &Node,
+    replication: &Replication,
     name: &QueueManagerName,
     nodes: &[String],
 ) -> Result<(), String> {
+    let host = replication.host();
     let (members, own) = (
-        node.metadata().members().await.members,
-        &node.config().node.name,
+        host.metadata().members().await.members,
+        &host.config().node.name,
     );
-    let before = node.replica_nodes(name);
+    let before = host.replica_nodes(name);
     for wanted in nodes {
         let Some(found) = members.iter().find(|m| m.member.name == *wanted) else {
             let names: Vec<&str> = members.iter().map(|m| m.member.name.as_str()).collect();
@@ -162,7 +172,8 @@ pub(crate) async fn check_nodes(
             return Err(format!("node {wanted} is not reachable; start it first"));
         }
     }
-    let is_single = node
+    let is_single = replication
+        .queue_managers()
         .local(name)
         .is_some_and(|local| !local.handle.is_replicated());
     if is_single && !nodes.is_empty() && !nodes.contains(own) {
@@ -174,14 +185,14 @@ pub(crate) async fn check_nodes(
 }
 
 /// Refuses to remove a node from the cluster while a replicated queue manager counts on it.
-pub(crate) fn check_leave(node: &Node, leaving: &String) -> Result<(), String> {
-    for name in replicated_in_cluster(node) {
-        if node.replica_nodes(&name).contains(leaving) {
+pub(crate) fn check_leave(replication: &Replication, leaving: &String) -> Result<(), String> {
+    for name in replicated_in_cluster(replication) {
+        if replication.host().replica_nodes(&name).contains(leaving) {
             return Err(format!(
                 "node {leaving} holds a replica of {name}; first move it with ALTER QMGR REPLICAS"
             ));
         }
-        let status = node.replication_status(&name).unwrap_or_default();
+        let status = replication.status(&name).unwrap_or_default();
         if status
             .replicas
             .iter()

@@ -9,7 +9,7 @@ use tokio::sync::{mpsc, oneshot};
 
 use super::ReplicationStatus;
 use super::copies::CopySummary;
-use crate::handle::CopyStore;
+use crate::engine_thread::handle::CopyStore;
 
 /// An operator's request to the task of a replica.
 #[derive(Debug)]

@@ -16,9 +16,10 @@ use super::placement::wanted;
 use super::registry::{Fault, Order};
 use super::roles::{Duties, Exit, Roles};
 use super::{check_empty_recovery, check_no_majority, has_quorum_elsewhere};
-use crate::channels::with_causes;
 use crate::engine_thread::Conversion;
-use crate::node::{Node, supervisor};
+use crate::queue_managers::supervisor;
+use crate::replication::Replication;
+use crate::text::with_causes;
 
 /// After a setback the pause is a quarter of the time that the replica has been down, within these bounds.
 const RETRY_PAUSE_MIN: Duration = Duration::from_millis(100);
@@ -46,7 +47,7 @@ impl From<StoreError> for Setback {
 }
 
 pub(super) struct ReplicaTask {
-    node: Arc<Node>,
+    replication: Arc<Replication>,
     name: QueueManagerName,
     directory: ReplicaDirectory,
     duties: Duties,
@@ -54,14 +55,14 @@ pub(super) struct ReplicaTask {
 
 impl ReplicaTask {
     pub(super) fn new(
-        node: Arc<Node>,
+        replication: Arc<Replication>,
         name: QueueManagerName,
         orders: mpsc::Receiver<Order>,
     ) -> Self {
         Self {
-            directory: ReplicaDirectory::new(node.clone(), name.clone()),
+            directory: ReplicaDirectory::new(replication.host().clone(), name.clone()),
             duties: Duties::new(orders),
-            node,
+            replication,
             name,
         }
     }
@@ -72,7 +73,7 @@ impl ReplicaTask {
             self.duties.engine = single.await.ok().flatten();
         }
         let mut down_since = Instant::now();
-        while !self.node.is_stopping() {
+        while !self.replication.host().is_stopping() {
             let since = Instant::now();
             let result = match self.plan().await {
                 Ok(Some(start)) => self.open_and_serve(start).await,
@@ -92,13 +93,14 @@ impl ReplicaTask {
                     .await;
             }
         }
-        self.node.replication().set_problem(&self.name, None);
+        self.replication.registry().set_problem(&self.name, None);
     }
 
     /// How the replica starts; `None` if there is to be none.
     async fn plan(&self) -> Result<Option<Start>, Setback> {
-        let (name, own) = (&self.name, self.node.config().node_id());
-        let wanted = wanted(&self.node, name);
+        let host = self.replication.host();
+        let (name, own) = (&self.name, host.config().node_id());
+        let wanted = wanted(&self.replication, name);
         let kind = match self.duties.engine {
             Some(_) => StoreKind::Single,
             None => self.directory.run(ReplicaDirectory::inspect).await?,
@@ -106,7 +108,7 @@ impl ReplicaTask {
         self.examine(kind).await;
         if self.duties.recovery.is_some() {
             if matches!(kind, StoreKind::Empty) {
-                check_empty_recovery(&self.node, name)
+                check_empty_recovery(&self.replication, name)
                     .await
                     .map_err(Setback::Failed)?;
             }
@@ -118,12 +120,12 @@ impl ReplicaTask {
             StoreKind::Single => {}
         }
         // A single copy may be a restored backup, which must not become a second group.
-        let definitions = self.node.metadata().definitions();
+        let definitions = host.metadata().definitions();
         let is_home = definitions
             .queue_managers
             .get(name)
             .is_some_and(|q| q.node == own);
-        match self.node.replicas().survey(name.as_str(), &wanted).await {
+        match self.replication.replicas().survey(name.as_str(), &wanted).await {
             Survey::NoGroup if is_home && wanted.contains(&own) => Ok(Some(Start::Found)),
             Survey::NoGroup => Err(Setback::Failed("this node has a restored copy, and no replica has any data; continue from it with `ferrymq replica recover`".into())),
             Survey::Exists => Err(Setback::Unusable("its store is a single copy, such as a restored backup, but the queue manager has replicas".into())),
@@ -133,7 +135,7 @@ impl ReplicaTask {
 
     /// Records what a store holds that may not be opened as a replica.
     async fn examine(&self, kind: StoreKind) {
-        let registry = self.node.replication();
+        let registry = self.replication.registry();
         let is_known = registry
             .closed_copy(&self.name)
             .is_some_and(|copy| copy.state == CopyState::Restored);
@@ -155,7 +157,7 @@ impl ReplicaTask {
     }
 
     async fn open_and_serve(&mut self, start: Start) -> Result<(), Setback> {
-        if let Some(local) = self.node.local(&self.name) {
+        if let Some(local) = self.replication.queue_managers().local(&self.name) {
             let ((closed, is_closed), (resume, group)) = (oneshot::channel(), oneshot::channel());
             local.handle.convert(Conversion { closed, group });
             is_closed
@@ -175,7 +177,7 @@ impl ReplicaTask {
             Exit::Ended(Ended::Failed(why)) => Err(Setback::Failed(why)),
             Exit::Ended(Ended::Removed) => {
                 self.directory.run(ReplicaDirectory::delete).await?;
-                self.node.replication().store_removed(&self.name);
+                self.replication.registry().store_removed(&self.name);
                 info!(id = "FMQ9854I", qmgr = %self.name, "deleted this node's replica, which is no longer in the group");
                 Ok(())
             }
@@ -183,24 +185,27 @@ impl ReplicaTask {
     }
 
     async fn serve(&mut self, store: &ReplicaStore, start: Start) -> Result<Exit, Setback> {
-        let (node, name) = (&self.node, &self.name);
-        let definitions = node.metadata().definitions();
+        let (replication, name) = (&self.replication, &self.name);
+        let definitions = replication.host().metadata().definitions();
         let id = definitions
             .queue_managers
             .get(name)
             .map(|q| q.attributes.id.to_string());
         let mut config = ReplicaConfig::new(name.to_string(), id.unwrap_or_default());
-        config.election_timeout = node.config().replication.election_timeout.0;
-        config.wanted = wanted(node, name);
-        config.client_address = node.client_address();
-        let replica = node.replicas().start(config, store.clone(), start).await;
+        config.election_timeout = replication.host().config().replication.election_timeout.0;
+        config.wanted = wanted(replication, name);
+        config.client_address = replication.host().client_address();
+        let replica = replication
+            .replicas()
+            .start(config, store.clone(), start)
+            .await;
         let replica = replica.map_err(|error| Setback::Failed(with_causes(&error)))?;
-        let registry = node.replication();
+        let registry = replication.registry();
         registry.set_problem(name, None);
         let copier = self.directory.copier(store.clone());
         registry.set_open(name, Some((store.clone(), copier)));
         let roles = Roles {
-            node,
+            replication,
             name,
             store,
             replica: &replica,
@@ -220,23 +225,24 @@ impl ReplicaTask {
     }
 
     async fn handle(&mut self, setback: Setback) {
-        let (node, qmgr) = (&self.node, &self.name);
+        let (replication, qmgr) = (&self.replication, &self.name);
         let why = match setback {
             // A single copy goes on serving meanwhile.
             Setback::Waiting(why) => {
-                if node
+                if replication
+                    .queue_managers()
                     .local(qmgr)
                     .is_some_and(|local| local.handle.ended().is_cancelled())
                 {
-                    self.duties.stop_engine(node, qmgr).await;
+                    self.duties.stop_engine(replication, qmgr).await;
                 }
-                if node.replication().set_problem(qmgr, Some(&why)) {
+                if replication.registry().set_problem(qmgr, Some(&why)) {
                     info!(id = "FMQ9859I", %qmgr, "{why}");
                 }
                 return;
             }
             Setback::Corrupt(ref why) => {
-                let registry = node.replication();
+                let registry = replication.registry();
                 registry.count_fault(qmgr, Fault::Damaged);
                 let end = registry.closed_copy(qmgr).and_then(|copy| copy.end);
                 let state = CopyState::Damaged;
@@ -245,7 +251,7 @@ impl ReplicaTask {
             }
             Setback::Failed(ref why) | Setback::Unusable(ref why) => why.clone(),
         };
-        self.duties.stop_engine(node, qmgr).await;
+        self.duties.stop_engine(replication, qmgr).await;
         if let Some(done) = self.duties.recovery.take() {
             drop(done.send(Err(format!(
                 "{why}; recover from another node's copy, or restore a backup if none is usable"
@@ -253,12 +259,12 @@ impl ReplicaTask {
         }
         let problem = match setback {
             Setback::Unusable(_) | Setback::Corrupt(_)
-                if has_quorum_elsewhere(node, qmgr).await =>
+                if has_quorum_elsewhere(replication, qmgr).await =>
             {
                 match self.directory.run(ReplicaDirectory::set_aside).await {
                     Ok(kept) => {
                         self.duties.damage.store_replaced();
-                        node.replication().store_removed(qmgr);
+                        replication.registry().store_removed(qmgr);
                         warn!(id = "FMQ9853W", %qmgr, kept = %kept.display(), "rebuilding this node's replica from its peers; delete the old store once the new one is in sync: {why}");
                         return;
                     }
@@ -269,12 +275,12 @@ impl ReplicaTask {
                 }
             }
             Setback::Unusable(_) | Setback::Corrupt(_) => {
-                node.replicas().report_unusable(qmgr.as_str());
+                replication.replicas().report_unusable(qmgr.as_str());
                 format!("{why}; it is rebuilt once the other replicas have a majority")
             }
             Setback::Failed(_) | Setback::Waiting(_) => why,
         };
-        if node.replication().set_problem(qmgr, Some(&problem)) {
+        if replication.registry().set_problem(qmgr, Some(&problem)) {
             error!(id = "FMQ9852E", %qmgr, "this node's replica is down: {problem}");
         }
     }
@@ -282,7 +288,7 @@ impl ReplicaTask {
     /// Pauses while the replica is down. A forced recovery is possible even then.
     async fn wait(&mut self, pause: Duration) {
         let order = tokio::select! {
-            () = self.node.cancelled() => return,
+            () = self.replication.host().cancelled() => return,
             () = tokio::time::sleep(pause) => return,
             Some(order) = self.duties.orders.recv() => order,
         };
@@ -291,7 +297,8 @@ impl ReplicaTask {
                 "the replica of {} on this node is not running; see /readyz",
                 self.name
             )))),
-            Order::Recover { done } => match check_no_majority(&self.node, &self.name).await {
+            Order::Recover { done } => match check_no_majority(&self.replication, &self.name).await
+            {
                 Ok(()) => self.duties.recovery = Some(done),
                 Err(why) => drop(done.send(Err(why))),
             },

@@ -16,15 +16,13 @@ use super::registry::{Fault, Order};
 use super::sick_leader::{Peer, SickLeaderPolicy};
 use super::status::node_name;
 use super::{
-    Note, POLL_INTERVAL, ReplicationStatus, check_empty_recovery, check_no_majority, definitions,
-    leader,
+    POLL_INTERVAL, ReplicationStatus, check_empty_recovery, check_no_majority, definitions, leader,
 };
-use crate::autoconfig;
-use crate::channels::with_causes;
-use crate::engine_thread::GroupCommit;
-use crate::node::Node;
-use crate::node::supervisor::{self, End};
+use crate::engine_thread::{GroupCommit, Note};
 use crate::queue_manager::Takeover;
+use crate::queue_managers::supervisor::{self, End};
+use crate::replication::Replication;
+use crate::text::with_causes;
 
 /// How long a new leader waits for its predecessor's definitions before it lets another replica try.
 const DEFINITIONS_WAIT: Duration = Duration::from_secs(5);
@@ -68,16 +66,18 @@ impl Duties {
     }
 
     /// Stops taking calls, lets the engine commit and answer what it has begun, and waits for its end.
-    pub(super) async fn stop_engine(&mut self, node: &Node, name: &QueueManagerName) {
+    pub(super) async fn stop_engine(&mut self, replication: &Replication, name: &QueueManagerName) {
         self.conversion = None;
-        if let Some(local) = supervisor::withdraw(node, name) {
+        if let Some(local) = supervisor::withdraw(replication.queue_managers(), name) {
             local.handle.quiesce();
             local.channels.quiesce();
             if self.engine.is_some() {
                 drop(
                     timeout(
                         CHANNEL_GRACE,
-                        node.wait_channels(std::slice::from_ref(&local)),
+                        replication
+                            .queue_managers()
+                            .wait_channels(std::slice::from_ref(&local)),
                     )
                     .await,
                 );
@@ -105,7 +105,7 @@ fn can_take_over(member: &MemberStatus) -> bool {
 }
 
 pub(super) struct Roles<'a> {
-    pub(super) node: &'a Arc<Node>,
+    pub(super) replication: &'a Arc<Replication>,
     pub(super) name: &'a QueueManagerName,
     pub(super) store: &'a ReplicaStore,
     pub(super) replica: &'a Replica,
@@ -118,7 +118,7 @@ impl Roles<'_> {
         let work = async {
             let exit = self.follow_role(duties, &handed_over).await;
             self.replica.set_electable(false);
-            duties.stop_engine(self.node, self.name).await;
+            duties.stop_engine(self.replication, self.name).await;
             if !matches!(exit, Exit::Ended(_)) {
                 self.step_down().await;
             }
@@ -128,7 +128,7 @@ impl Roles<'_> {
             exit = work => exit,
             never = self.publish() => match never {},
             never = self.hand_over_when_sick(&handed_over) => match never {},
-            never = definitions::report_lag(self.node, self.store, self.replica) => match never {},
+            never = definitions::report_lag(self.replication, self.store, self.replica) => match never {},
         }
     }
 
@@ -137,15 +137,16 @@ impl Roles<'_> {
         let diverged = self.store.divergence().map(|_| Fault::Diverged);
         if let Some(fault) = diverged.or_else(|| self.store.health().damage.map(|_| Fault::Damaged))
         {
-            self.node.replication().count_fault(self.name, fault);
+            self.replication.registry().count_fault(self.name, fault);
         }
     }
 
     /// Runs beside the other work, because a takeover or the engine's stop may be waiting for the same disk. For that reason the
     /// lead moves first, which ends the engine's commits.
     async fn hand_over_when_sick(&self, handed_over: &Notify) -> Infallible {
-        let (qmgr, own) = (self.name, self.node.config().node_id());
-        let mut policy = SickLeaderPolicy::new(self.node.config().replication.election_timeout.0);
+        let host = self.replication.host();
+        let (qmgr, own) = (self.name, host.config().node_id());
+        let mut policy = SickLeaderPolicy::new(host.config().replication.election_timeout.0);
         loop {
             sleep(POLL_INTERVAL).await;
             let members = self.replica.status().members;
@@ -176,12 +177,13 @@ impl Roles<'_> {
 
     /// Tells the node the state of the group, and the group its wanted nodes.
     async fn publish(&self) -> Infallible {
-        let (mut group, mut definitions) = (self.replica.watch(), self.node.metadata().watch());
+        let host = self.replication.host();
+        let (mut group, mut definitions) = (self.replica.watch(), host.metadata().watch());
         let mut told = Vec::new();
         loop {
-            let nodes = wanted(self.node, self.name);
+            let nodes = wanted(self.replication, self.name);
             // While a node rejoins, its name is missing for a moment. The group must not shrink for that.
-            if nodes != told && nodes.len() == self.node.replica_nodes(self.name).len() {
+            if nodes != told && nodes.len() == host.replica_nodes(self.name).len() {
                 self.replica.set_wanted(nodes.clone());
                 told = nodes;
             }
@@ -189,14 +191,14 @@ impl Roles<'_> {
             // A replica whose disk hangs cannot store its vote, so Raft does not tell it of a new leader.
             if !seen.quorum && self.store.health().slow.is_some() {
                 let asked = self
-                    .node
+                    .replication
                     .replicas()
                     .status_of(self.name.as_str(), &told)
                     .await;
                 seen = asked.unwrap_or(seen);
             }
-            let status = ReplicationStatus::of(self.node, &seen);
-            self.node.replication().set_status(self.name, status);
+            let status = ReplicationStatus::of(self.replication, &seen);
+            self.replication.registry().set_status(self.name, status);
             self.count_fault();
             tokio::select! {
                 Ok(()) = group.changed() => {}
@@ -211,13 +213,13 @@ impl Roles<'_> {
             let is_active = duties.engine.is_some() && duties.conversion.is_none();
             tokio::select! {
                 biased;
-                () = self.node.cancelled() => return Exit::Requested,
+                () = self.replication.host().cancelled() => return Exit::Requested,
                 ended = self.replica.ended() => return Exit::Ended(ended),
                 cause = engine_ended(&mut duties.engine) => {
                     warn!(id = "FMQ9851W", qmgr = %self.name, "this replica is no longer active: {cause}");
-                    duties.stop_engine(self.node, self.name).await;
+                    duties.stop_engine(self.replication, self.name).await;
                 }
-                () = handed_over.notified() => duties.stop_engine(self.node, self.name).await,
+                () = handed_over.notified() => duties.stop_engine(self.replication, self.name).await,
                 damage = self.repairable_damage(duties.damage.beyond_repair()) => {
                     duties.damage.closed_for(damage.clone());
                     return Exit::Damaged(damage);
@@ -246,6 +248,7 @@ impl Roles<'_> {
     }
 
     async fn elected(&self, duties: &mut Duties, leadership: Leadership) {
+        let host = self.replication.host();
         let (qmgr, epoch) = (self.name, leadership.epoch());
         let result = self.take_over(duties, leadership).await;
         if let Some(done) = duties.recovery.take() {
@@ -256,13 +259,13 @@ impl Roles<'_> {
             info!(id = "FMQ9850I", %qmgr, %epoch, "this replica is active");
             return;
         };
-        if !self.leads() || self.node.is_stopping() {
+        if !self.leads() || host.is_stopping() {
             warn!(id = "FMQ9851W", %qmgr, "this replica lost the lead while it took over: {why}");
             return;
         }
         error!(id = "FMQ9855E", %qmgr, "this replica cannot take over: {why}");
         self.step_down().await;
-        drop(timeout(TAKEOVER_PAUSE, self.node.cancelled()).await);
+        drop(timeout(TAKEOVER_PAUSE, host.cancelled()).await);
     }
 
     async fn take_over(&self, duties: &mut Duties, leadership: Leadership) -> Result<(), String> {
@@ -282,34 +285,37 @@ impl Roles<'_> {
         if duties.recovery.is_none() {
             self.wait_for_definitions(note.definitions).await?;
         }
-        let started = supervisor::start(self.node, self.name, Some(Takeover { group, note })).await;
+        let started = supervisor::start(
+            self.replication.queue_managers(),
+            self.name,
+            Some(Takeover { group, note }),
+        )
+        .await;
         duties.engine = Some(started.map_err(|error| error.to_string())?);
         if !std::mem::replace(&mut duties.has_been_active, true) {
-            self.node.tasks().spawn(autoconfig::run_after_takeover(
-                self.node.clone(),
-                self.name.clone(),
-            ));
+            // A failure means that the node is stopping.
+            drop(self.replication.first_takeovers.send(self.name.clone()));
         }
         Ok(())
     }
 
     async fn wait_for_definitions(&self, index: u64) -> Result<(), String> {
-        if definitions::wait_for(self.node, index, DEFINITIONS_WAIT).await {
+        if definitions::wait_for(self.replication, index, DEFINITIONS_WAIT).await {
             return Ok(());
         }
         Err(format!(
             "its node has the definitions up to index {}, but the previous active replica had {index}; check `ferrymq cluster health`",
-            self.node.applied()
+            self.replication.host().applied()
         ))
     }
 
     fn leads(&self) -> bool {
         let status = self.replica.status();
-        status.quorum && status.active == Some(self.node.config().node_id())
+        status.quorum && status.active == Some(self.replication.host().config().node_id())
     }
 
     async fn switch(&self, duties: &mut Duties, to: Option<&str>) -> Result<String, String> {
-        let (name, own) = (self.name, &self.node.config().node.name);
+        let (name, own) = (self.name, &self.replication.host().config().node.name);
         if duties.engine.is_none() {
             return Err(format!("{name} is not active on node {own}; try again"));
         }
@@ -318,20 +324,22 @@ impl Roles<'_> {
         }
         let successor = self.choose_successor(to).await?;
         if self.store.health().slow.is_none() {
-            duties.stop_engine(self.node, name).await;
+            duties.stop_engine(self.replication, name).await;
             return self.transfer(Some(successor)).await;
         }
         // An orderly stop would wait for the disk.
         let successor = self.transfer(Some(successor)).await?;
-        duties.stop_engine(self.node, name).await;
+        duties.stop_engine(self.replication, name).await;
         Ok(successor)
     }
 
     /// The node of replica `to`, or of any other, if it can take over. Otherwise the error says why not.
     async fn choose_successor(&self, to: Option<&str>) -> Result<u64, String> {
-        let (name, own) = (self.name, self.node.config().node_id());
+        let (name, own) = (self.name, self.replication.host().config().node_id());
         let mut members = self.replica.status().members;
-        members.retain(|m| m.node != own && to.is_none_or(|to| node_name(self.node, m.node) == to));
+        members.retain(|m| {
+            m.node != own && to.is_none_or(|to| node_name(self.replication, m.node) == to)
+        });
         members.sort_by_key(|member| member.sick.is_some());
         let mut causes = String::new();
         for member in members {
@@ -339,7 +347,7 @@ impl Roles<'_> {
                 // It would hand the queue manager over again.
                 Some(cause) if self.store.health().disk_problem().is_none() => Err(cause),
                 _ if can_take_over(&member) => {
-                    definitions::check_successor(self.node, name, member.node).await
+                    definitions::check_successor(self.replication, name, member.node).await
                 }
                 _ => Err(member.problem.unwrap_or_default()),
             };
@@ -347,7 +355,7 @@ impl Roles<'_> {
                 Ok(()) => return Ok(member.node),
                 Err(cause) if cause.is_empty() => {}
                 Err(cause) => {
-                    causes += &format!(" ({}: {cause})", node_name(self.node, member.node))
+                    causes += &format!(" ({}: {cause})", node_name(self.replication, member.node))
                 }
             }
         }
@@ -365,12 +373,12 @@ impl Roles<'_> {
         let successor = match self.replica.transfer(to).await {
             Ok(successor) => successor,
             // With a hung disk, this replica does not learn the result.
-            Err(error) => leader(self.node, self.name)
+            Err(error) => leader(self.replication, self.name)
                 .await
                 .filter(|leader| Some(*leader) == to)
                 .ok_or_else(|| with_causes(&error))?,
         };
-        let successor = node_name(self.node, successor);
+        let successor = node_name(self.replication, successor);
         info!(id = "FMQ9857I", qmgr = %self.name, to = successor, "handed the queue manager over");
         Ok(successor)
     }
@@ -394,8 +402,8 @@ impl Roles<'_> {
     async fn wanted_successor(&self) -> String {
         loop {
             sleep(POLL_INTERVAL).await;
-            let nodes = wanted(self.node, self.name);
-            if !nodes.contains(&self.node.config().node_id())
+            let nodes = wanted(self.replication, self.name);
+            if !nodes.contains(&self.replication.host().config().node_id())
                 && let Some(member) = self
                     .replica
                     .status()
@@ -403,7 +411,7 @@ impl Roles<'_> {
                     .iter()
                     .find(|m| can_take_over(m) && m.sick.is_none() && nodes.contains(&m.node))
             {
-                return node_name(self.node, member.node);
+                return node_name(self.replication, member.node);
             }
         }
     }
@@ -419,7 +427,7 @@ impl Roles<'_> {
             {
                 let mut voters = self.replica.status().members;
                 voters.retain(|m| !matches!(m.role, Role::Learner));
-                let own = self.node.config().node_id();
+                let own = self.replication.host().config().node_id();
                 let sound = voters
                     .iter()
                     .filter(|m| m.node != own && m.connected && m.in_sync && m.problem.is_none());
@@ -432,9 +440,9 @@ impl Roles<'_> {
     }
 
     async fn check_survivor(&self) -> Result<(), String> {
-        check_no_majority(self.node, self.name).await?;
+        check_no_majority(self.replication, self.name).await?;
         if self.store.state().epoch == Epoch::ZERO {
-            check_empty_recovery(self.node, self.name).await?;
+            check_empty_recovery(self.replication, self.name).await?;
         }
         Ok(())
     }

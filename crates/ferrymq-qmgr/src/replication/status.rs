@@ -1,8 +1,11 @@
 //! The state of a replicated queue manager, as operators and clients are told it.
 
+use ferrymq_channel::{Address, parse_connection_name};
+use ferrymq_proto::admin_v1 as pb;
 use ferrymq_replica::{GroupStatus, Role};
+use ferrymq_types::QueueManagerName;
 
-use crate::node::Node;
+use crate::replication::Replication;
 
 /// One node's view of the replicas of a queue manager.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -42,19 +45,24 @@ pub(crate) enum ReplicaRole {
 }
 
 /// The name of a node; its number if it has left the cluster.
-pub(super) fn node_name(node: &Node, id: u64) -> String {
-    let member = node.metadata().nodes().into_iter().find(|m| m.id == id);
+pub(super) fn node_name(replication: &Replication, id: u64) -> String {
+    let member = replication
+        .host()
+        .metadata()
+        .nodes()
+        .into_iter()
+        .find(|m| m.id == id);
     member.map_or_else(|| format!("#{id}"), |member| member.name)
 }
 
 impl ReplicationStatus {
-    pub(super) fn of(node: &Node, group: &GroupStatus) -> Self {
+    pub(super) fn of(replication: &Replication, group: &GroupStatus) -> Self {
         let active = group
             .members
             .iter()
             .find(|m| Some(m.node) == group.active && m.connected && !m.client_address.is_empty());
         let replicas = group.members.iter().map(|member| ReplicaStatus {
-            node: node_name(node, member.node),
+            node: node_name(replication, member.node),
             address: member.client_address.clone(),
             role: match member.role {
                 Role::Active => ReplicaRole::Active,
@@ -69,12 +77,64 @@ impl ReplicationStatus {
             problem: member.problem.clone(),
         });
         Self {
-            active: group.active.map(|id| node_name(node, id)),
+            active: group.active.map(|id| node_name(replication, id)),
             active_address: active.map(|member| member.client_address.clone()),
             quorum: group.quorum,
             epoch: group.epoch,
             settled: group.settled,
             replicas: replicas.collect(),
         }
+    }
+}
+
+impl Replication {
+    /// The client addresses of a queue manager's replicas, as far as they are known here.
+    pub(crate) fn replica_addresses(&self, name: &QueueManagerName) -> Vec<Address> {
+        let replicas = self.status(name).unwrap_or_default().replicas;
+        let parsed = replicas
+            .iter()
+            .filter_map(|replica| parse_connection_name(&replica.address).ok());
+        let mut addresses: Vec<_> = parsed.flatten().collect();
+        addresses.sort();
+        addresses.dedup();
+        addresses
+    }
+
+    /// This node's view, with one entry for each node that has or should have a replica. `None` for a single copy.
+    pub(crate) fn replica_set(&self, name: &QueueManagerName) -> Option<pb::ReplicaSet> {
+        let status = self.status(name)?;
+        let configured_nodes = self.host().replica_nodes(name);
+        let members = status.replicas.into_iter().map(|replica| pb::Replica {
+            role: match replica.role {
+                ReplicaRole::Active if status.quorum => "active",
+                ReplicaRole::Active | ReplicaRole::Replica => "replica",
+                ReplicaRole::Learner => "learner",
+            }
+            .to_owned(),
+            node: replica.node,
+            connected: replica.connected,
+            in_sync: replica.in_sync && replica.role != ReplicaRole::Learner,
+            lag_entries: replica.lag_entries,
+            lag_bytes: replica.lag_bytes,
+            problem: replica.problem.unwrap_or_default(),
+        });
+        let missing = configured_nodes.iter().map(|node| pb::Replica {
+            node: node.clone(),
+            role: "missing".to_owned(),
+            ..pb::Replica::default()
+        });
+        let mut replicas: Vec<_> = members.chain(missing).collect();
+        // During a rebuild a node is a member twice. The connected one is the new replica.
+        replicas.sort_by_key(|replica| (replica.node.clone(), !replica.connected));
+        replicas.dedup_by(|later, first| later.node == first.node);
+        Some(pb::ReplicaSet {
+            queue_manager: name.to_string(),
+            active_node: status.active.filter(|_| status.quorum).unwrap_or_default(),
+            quorum: status.quorum,
+            epoch: status.epoch,
+            configured_nodes,
+            settled: status.settled,
+            replicas,
+        })
     }
 }

@@ -19,7 +19,6 @@ use tonic::{Code, Status};
 use super::principal::Credentials;
 use super::{Operation, Security, SignedIn, refused};
 use crate::audit::{Action, Actor, Interface, Origin};
-use crate::node::Node;
 
 /// The security context of one call, in the request's extensions. It lives until the response has been sent.
 #[derive(Debug)]
@@ -76,8 +75,8 @@ impl Call {
 }
 
 /// Gives every call to `routes` its [`Call`].
-pub(crate) fn guard(node: &Node, routes: Routes) -> Routes {
-    let layer = from_fn_with_state(Arc::clone(node.security()), serve);
+pub(crate) fn guard(security: &Arc<Security>, routes: Routes) -> Routes {
+    let layer = from_fn_with_state(Arc::clone(security), serve);
     routes.into_axum_router().route_layer(layer).into()
 }
 

@@ -21,9 +21,8 @@ use super::principal::{Credentials, Principal};
 use super::{Call, Security, refused, shorten, subject};
 use crate::audit::{Action, Actor, Interface};
 use crate::authorities::{Access, Asker, Attempt};
-use crate::handle::QueueManagerHandle;
+use crate::engine_thread::handle::QueueManagerHandle;
 use crate::instances::{Connected, Instance, Limits, Traffic, Unavailable};
-use crate::node::Node;
 
 /// Metadata key of the server-connection channel that a client uses.
 const CHANNEL_KEY: &str = "ferrymq-channel";
@@ -90,11 +89,11 @@ impl Client {
 /// # Errors
 /// 2035; 2537 if the channel is full or stopped.
 pub(crate) fn authorize_client<T>(
-    node: &Node,
+    security: &Arc<Security>,
     handle: &QueueManagerHandle,
     request: &Request<T>,
 ) -> Result<Client, CallError> {
-    let (security, call) = (node.security(), Call::of(request)?);
+    let call = Call::of(request)?;
     let application = shorten(
         text(request.metadata(), APPLICATION_KEY),
         APPLICATION_LENGTH_MAX,

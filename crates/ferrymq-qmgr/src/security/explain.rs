@@ -17,25 +17,27 @@ use ferrymq_transport::PeerInfo;
 use ferrymq_types::{ChannelName, ReasonCode, Timestamp};
 use tokio_util::sync::CancellationToken;
 
+use super::Security;
 use super::admission::{Admitted, Applicant, Check, Denial, assigned, only_warns};
 use super::principal::{Credentials, Principal};
 use super::{error, subject};
 use crate::authorities::{Access, Asker};
-use crate::handle::QueueManagerHandle;
-use crate::node::Node;
+use crate::engine_thread::handle::QueueManagerHandle;
 
 /// Evaluates a request step by step, up to the first admission check that fails.
 ///
 /// # Errors
 /// 2046 for a field that cannot be parsed.
 pub(crate) fn explain(
-    node: &Node,
+    security: &Security,
     handle: &QueueManagerHandle,
+    is_stopped: &dyn Fn(&ChannelName) -> bool,
     request: &pb::ExplainAccessRequest,
 ) -> Result<pb::ExplainAccessResponse, CallError> {
     let mut explanation = Explanation {
-        node,
+        security,
         handle,
+        is_stopped,
         request,
         steps: Vec::new(),
     };
@@ -50,8 +52,10 @@ pub(crate) fn explain(
 }
 
 struct Explanation<'a> {
-    node: &'a Node,
+    security: &'a Security,
     handle: &'a QueueManagerHandle,
+    /// Whether a channel was stopped.
+    is_stopped: &'a dyn Fn(&ChannelName) -> bool,
     request: &'a pb::ExplainAccessRequest,
     steps: Vec<pb::AccessStep>,
 }
@@ -95,7 +99,7 @@ impl Explanation<'_> {
     }
 
     fn applicant(&self) -> Result<Applicant, String> {
-        let (request, security) = (self.request, self.node.security());
+        let (request, security) = (self.request, self.security);
         let address = match request.address.as_str() {
             "" => IpAddr::from([127, 0, 0, 1]),
             text => text
@@ -113,11 +117,13 @@ impl Explanation<'_> {
             .iter()
             .map(|der| der.to_vec().into())
             .collect();
-        peer.scope = Arc::new(match self.node.tls().filter(|_| !peer.chain.is_empty()) {
-            Some(tls) => tls.current().scope_of(PeerRole::Client, &peer.chain),
-            None => TrustScope::everything(),
-        });
-        peer.tls = self.node.tls().is_some() || peer.certificate.is_some();
+        peer.scope = Arc::new(
+            match self.security.host.tls().filter(|_| !peer.chain.is_empty()) {
+                Some(tls) => tls.current().scope_of(PeerRole::Client, &peer.chain),
+                None => TrustScope::everything(),
+            },
+        );
+        peer.tls = self.security.host.tls().is_some() || peer.certificate.is_some();
         Ok(Applicant {
             own: Arc::new(Principal::of_peer(&peer, &security.certificate_roles)),
             peer,
@@ -132,7 +138,8 @@ impl Explanation<'_> {
     fn check_certificate(&mut self, peer: &PeerInfo) -> bool {
         let name = subject(peer);
         let verified = self
-            .node
+            .security
+            .host
             .tls()
             .filter(|_| !peer.chain.is_empty())
             .map(|tls| tls.current().verify_client_again(&peer.chain));
@@ -178,11 +185,7 @@ impl Explanation<'_> {
                 quoted(base.name.as_str()),
                 format!("ALTER CHANNEL('{}') CHLTYPE(SVRCONN)", base.name),
             );
-            if self
-                .node
-                .local(self.handle.name())
-                .is_some_and(|local| local.channels.is_stopped(&base.name))
-            {
+            if (self.is_stopped)(&base.name) {
                 self.fail(
                     "channel",
                     "the channel is stopped".to_owned(),
@@ -246,7 +249,8 @@ impl Explanation<'_> {
         let channel = format!("CHANNEL({}) CHLTYPE(SVRCONN)", quoted(&applicant.channel));
         let user = format!("'{}'", self.request.user.replace('\'', "'\\''"));
         let exists = self
-            .node
+            .security
+            .host
             .metadata()
             .users()
             .contains_key(&self.request.user);

@@ -12,6 +12,7 @@ use axum::response::Response;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use ferrymq_authority::{Permission, Role};
+use ferrymq_metadata::Member;
 use ferrymq_proto::admin_v1 as pb;
 use ferrymq_transport::PeerInfo;
 use ferrymq_types::QueueManagerName;
@@ -19,6 +20,7 @@ use http::HeaderValue;
 use serde::{Deserialize, Serialize};
 use tonic::Status;
 use tonic::service::Routes;
+use tonic::transport::Channel;
 use tower::{ServiceExt as _, service_fn};
 
 use super::admission::{Denial, check_address};
@@ -26,8 +28,6 @@ use super::operator::failure_delay;
 use super::principal::{Credentials, Mechanism, Principal};
 use super::{Security, guard, refused, users};
 use crate::audit::{Action, Interface, Origin};
-use crate::node::Node;
-use crate::services::admin::{AdminService, Callers, Place};
 
 /// The header in which a node names the user of a messaging call that it forwards.
 const FORWARDED_USER: &str = "ferrymq-forwarded-user";
@@ -114,18 +114,34 @@ impl SignedIn {
     }
 }
 
+/// Where queue managers run.
+#[tonic::async_trait]
+pub(crate) trait Placement: std::fmt::Debug + Send + Sync {
+    /// The other node that runs a queue manager; `None` if this one does.
+    fn elsewhere(&self, queue_manager: &str) -> Result<Option<Member>, Status>;
+
+    /// A connection to the peer listener of another node.
+    async fn connect(&self, member: &Member) -> Result<Channel, Status>;
+}
+
 /// Signs users in and calls the node's services on their behalf.
 #[derive(Debug, Clone)]
 pub struct Gateway {
-    node: Arc<Node>,
+    security: Arc<Security>,
+    placement: Arc<dyn Placement>,
     routes: Routes,
 }
 
 impl Gateway {
     /// `routes` are the guarded services of the client listener.
-    pub(crate) fn new(node: Arc<Node>, routes: Routes) -> Self {
+    pub(crate) fn new(
+        security: Arc<Security>,
+        placement: Arc<dyn Placement>,
+        routes: Routes,
+    ) -> Self {
         Self {
-            node,
+            security,
+            placement,
             routes: routes.prepare(),
         }
     }
@@ -157,7 +173,7 @@ impl Gateway {
     }
 
     fn address_checks(&self, from: SocketAddr) -> Vec<AddressCheck> {
-        let definitions = self.node.metadata().definitions();
+        let definitions = self.security.host.metadata().definitions();
         let all = definitions.queue_managers.iter();
         all.map(|(name, objects)| (name.clone(), check_address(objects, from.ip())))
             .collect()
@@ -171,10 +187,7 @@ impl Gateway {
     ) -> Result<(), Status> {
         checks.into_iter().try_for_each(|(name, checked)| {
             checked.map_err(|denial| {
-                let actor = self
-                    .node
-                    .security()
-                    .actor("", Origin { address, interface });
+                let actor = self.security.actor("", Origin { address, interface });
                 let action = Action {
                     name: "sign-in",
                     queue_manager: name.as_str(),
@@ -196,8 +209,7 @@ impl Gateway {
         interface: Interface,
     ) -> Result<SignedIn, Status> {
         let verified = self
-            .node
-            .security()
+            .security
             .authenticator
             .authenticate(authorization, from)
             .await;
@@ -209,7 +221,7 @@ impl Gateway {
             },
         );
         if signed_in.is_err() {
-            tokio::time::sleep(failure_delay(&self.node)).await;
+            tokio::time::sleep(failure_delay(&self.security)).await;
         }
         signed_in
     }
@@ -225,7 +237,7 @@ impl Gateway {
         interface: Interface,
     ) -> Result<SignedIn, Status> {
         self.accept(
-            self.node.security().authenticator.assume(user),
+            self.security.authenticator.assume(user),
             Origin {
                 address: from,
                 interface,
@@ -235,8 +247,7 @@ impl Gateway {
 
     fn accept(&self, credentials: Credentials, origin: Origin) -> Result<SignedIn, Status> {
         let actor = self
-            .node
-            .security()
+            .security
             .actor(credentials.user().unwrap_or_default(), origin);
         match credentials {
             Credentials::Valid(principal) => {
@@ -272,16 +283,18 @@ impl Gateway {
             grant_roles: vec![Role::Administrator.as_str().to_owned()],
             ..pb::UpdateUserRequest::default()
         };
-        let stored = Box::pin(users::store(&self.node, change, users::Mode::AddOrUpdate)).await;
+        let stored = Box::pin(users::store(
+            &self.security,
+            change,
+            users::Mode::AddOrUpdate,
+        ))
+        .await;
         stored.map(drop).map_err(|error| error.to_status())
     }
 
     /// False once the user's account has changed or the token has expired.
     pub fn is_current(&self, user: &SignedIn) -> bool {
-        self.node
-            .security()
-            .authenticator
-            .is_current(&user.principal)
+        self.security.authenticator.is_current(&user.principal)
     }
 
     /// A transport for the generated gRPC clients. Administrative calls reach the queue managers of all nodes.
@@ -315,15 +328,14 @@ impl Gateway {
     /// # Errors
     /// 2058 for an unknown queue manager, 2059 if its node is unreachable, 2035 if the user is not current.
     pub async fn messaging(&self, user: &SignedIn, queue_manager: &str) -> Result<Routes, Status> {
-        let admin = AdminService::new(Arc::clone(&self.node), Callers::Administrators);
-        let Place::There(member) = admin.place(queue_manager)? else {
+        let Some(member) = self.placement.elsewhere(queue_manager)? else {
             return Ok(self.services(user));
         };
         let header = user
             .to_header()
             .filter(|_| self.is_current(user))
             .ok_or_else(|| refused().to_status())?;
-        let channel = admin.channel_to(&member).await?;
+        let channel = self.placement.connect(&member).await?;
         let service = service_fn(move |mut request: Request| {
             request.headers_mut().insert(FORWARDED_USER, header.clone());
             let response = channel.clone().oneshot(request.map(tonic::body::Body::new));
@@ -339,21 +351,21 @@ impl Gateway {
 }
 
 /// Serves `routes` on the peer listener, for the users of another node's [`Gateway`].
-pub(crate) fn accept_forwarded(node: &Arc<Node>, routes: Routes) -> Routes {
-    let layer = from_fn_with_state(Arc::clone(node), serve_forwarded);
-    guard(node, routes)
+pub(crate) fn accept_forwarded(security: &Arc<Security>, routes: Routes) -> Routes {
+    let layer = from_fn_with_state(Arc::clone(security), serve_forwarded);
+    guard(security, routes)
         .into_axum_router()
         .route_layer(layer)
         .into()
 }
 
 async fn serve_forwarded(
-    State(node): State<Arc<Node>>,
+    State(security): State<Arc<Security>>,
     mut request: Request,
     next: Next,
 ) -> Response {
-    let is_node = node.network().is_a_node(
-        &node.metadata().nodes(),
+    let is_node = security.host.network().is_a_node(
+        &security.host.metadata().nodes(),
         request.extensions().get::<PeerInfo>(),
     );
     let header = request.headers().get(FORWARDED_USER).filter(|_| is_node);

@@ -10,21 +10,21 @@ use ferrymq_proto::status::CallError;
 use ferrymq_transport::PeerInfo;
 use tonic::Request;
 
+use super::Security;
 use super::admission::{Check, Denial, check_address};
 use super::operations::{Operation, Target};
 use super::principal::{Credentials, Mechanism, Principal};
 use super::{Call, refused, subject};
 use crate::audit::{Action, Actor, Interface, Origin};
 use crate::authorities::is_dead_letter_queue;
-use crate::node::Node;
 
 /// Establishes who makes an administrative call: the user of its credentials, else its certificate, else the local administrator.
 /// Credentials are checked whatever `CONNAUTH` says.
 pub(crate) fn identify<T>(
-    node: &Node,
+    security: &Security,
     request: &Request<T>,
 ) -> Result<(Arc<Principal>, Actor), CallError> {
-    let (security, call) = (node.security(), Call::of(request)?);
+    let call = Call::of(request)?;
     let actor = |name: &str| security.actor(name, call.origin());
     let sign_in = Action {
         name: "sign-in",
@@ -35,7 +35,7 @@ pub(crate) fn identify<T>(
             return Ok((Arc::clone(principal), actor(&principal.name)));
         }
         Credentials::Invalid { user, cause } => {
-            call.delay_response(failure_delay(node));
+            call.delay_response(failure_delay(security));
             return Err(Denial::invalid_credentials(user, cause).report(&actor(user), sign_in));
         }
         Credentials::Absent => {}
@@ -44,7 +44,7 @@ pub(crate) fn identify<T>(
     let principal = Principal::of_peer(peer, &security.certificate_roles);
     if principal.mechanism == Mechanism::Local {
         let actor = actor(&principal.name);
-        check_local(node).map_err(|denial| denial.report(&actor, sign_in))?;
+        check_local(security).map_err(|denial| denial.report(&actor, sign_in))?;
         return Ok((Arc::new(principal), actor));
     }
     let actor = actor(&subject(peer));
@@ -55,7 +55,7 @@ pub(crate) fn identify<T>(
 }
 
 /// Whether the caller's credentials or certificate carry any role. Records nothing.
-pub(crate) fn has_role<T>(node: &Node, request: &Request<T>) -> bool {
+pub(crate) fn has_role<T>(security: &Security, request: &Request<T>) -> bool {
     let peer = request
         .extensions()
         .get::<PeerInfo>()
@@ -64,7 +64,7 @@ pub(crate) fn has_role<T>(node: &Node, request: &Request<T>) -> bool {
         Credentials::Valid(principal) => !principal.roles.is_empty(),
         Credentials::Invalid { .. } => false,
         Credentials::Absent => peer.is_some_and(|peer| {
-            !Principal::of_peer(peer, &node.security().certificate_roles)
+            !Principal::of_peer(peer, &security.certificate_roles)
                 .roles
                 .is_empty()
         }),
@@ -73,12 +73,12 @@ pub(crate) fn has_role<T>(node: &Node, request: &Request<T>) -> bool {
 
 /// Checks that the caller's roles allow an operation, and records it in the audit log.
 pub(crate) fn authorize_operation<T>(
-    node: &Node,
+    security: &Arc<Security>,
     request: &Request<T>,
     mut operation: Operation,
 ) -> Result<Actor, CallError> {
-    let (call, (principal, actor)) = (Call::of(request)?, identify(node, request)?);
-    let objects = resolve(node, &mut operation);
+    let (call, (principal, actor)) = (Call::of(request)?, identify(security, request)?);
+    let objects = resolve(security, &mut operation);
     let has_credentials = matches!(call.credentials(), Credentials::Valid(_));
     let mut checked = check_roles(&principal, &operation, objects.as_deref());
     // `admin_peers` and the local administrator are exempt, so that a wrong record can be removed.
@@ -93,7 +93,7 @@ pub(crate) fn authorize_operation<T>(
         && !operation.changes_user
         && let Some(peer) = request.extensions().get::<PeerInfo>()
     {
-        let security = Arc::clone(node.security());
+        let security = Arc::clone(security);
         call.keep(peer.require(move || security.authenticator.check_account(&principal)));
     }
     if operation.is_audited {
@@ -105,17 +105,20 @@ pub(crate) fn authorize_operation<T>(
 
 /// Accepts an operation that another node has authorised for the user `asked_by`.
 pub(crate) fn authorize_forwarded(
-    node: &Node,
+    security: &Security,
     peer: Option<&PeerInfo>,
     asked_by: Option<String>,
     operation: &Operation,
 ) -> Result<Actor, CallError> {
-    let is_node = node.network().is_a_node(&node.metadata().nodes(), peer);
+    let is_node = security
+        .host
+        .network()
+        .is_a_node(&security.host.metadata().nodes(), peer);
     let peer = peer.ok_or_else(refused)?;
     let name = asked_by
         .filter(|_| is_node)
         .unwrap_or_else(|| subject(peer));
-    let actor = node.security().actor(
+    let actor = security.actor(
         &name,
         Origin {
             address: peer.address,
@@ -136,11 +139,10 @@ pub(crate) fn authorize_forwarded(
 }
 
 /// The longest `FAILDLAY` of the node's queue managers.
-pub(super) fn failure_delay(node: &Node) -> Duration {
-    let delays = node
-        .all_local()
+pub(super) fn failure_delay(security: &Security) -> Duration {
+    let delays = (security.running)()
         .into_iter()
-        .map(|local| failure_delay_of(&local.handle.objects()));
+        .map(|objects| failure_delay_of(&objects));
     delays
         .max()
         .unwrap_or(ConnectionAuthentication::OFF.failure_delay)
@@ -154,15 +156,15 @@ pub(super) fn failure_delay_of(objects: &QueueManager) -> Duration {
 }
 
 /// `CHCKLOCL` closes local administration once some administrator has a password. Before that, nobody could create one.
-fn check_local(node: &Node) -> Result<(), Denial> {
+fn check_local(security: &Security) -> Result<(), Denial> {
     // A node without TLS is alone, so all queue managers are its own.
-    let definitions = node.metadata().definitions();
+    let definitions = security.host.metadata().definitions();
     let mut settings = definitions
         .queue_managers
         .values()
         .filter_map(|objects| objects.connection_authentication().ok());
     let has_administrator = || {
-        node.metadata().users().values().any(|user| {
+        security.host.metadata().users().values().any(|user| {
             !user.disabled
                 && user.password_hash.is_some()
                 && user.roles.contains(Role::Administrator.as_str())
@@ -180,10 +182,10 @@ fn check_local(node: &Node) -> Result<(), Denial> {
 }
 
 /// The definitions of the operation's queue manager. Fills in its name if the caller left it out.
-fn resolve(node: &Node, operation: &mut Operation) -> Option<Arc<QueueManager>> {
-    let name = node.resolve_name(&operation.queue_manager)?;
+fn resolve(security: &Security, operation: &mut Operation) -> Option<Arc<QueueManager>> {
+    let name = security.host.resolve_name(&operation.queue_manager)?;
     operation.queue_manager = name.to_string();
-    node.security().objects(&name)
+    security.objects(&name)
 }
 
 fn check_roles(

@@ -10,10 +10,10 @@ use ferrymq_proto::admin_v1 as pb;
 use ferrymq_proto::status::CallError;
 use ferrymq_types::{ReasonCode, mqrccf};
 
+use super::Security;
 use super::principal::LOCAL;
 use super::{error, shorten};
 use crate::ids;
-use crate::node::Node;
 
 /// Bytes of a user or group name. An authority record can name each of them.
 pub(crate) const NAME_LENGTH_MAX: usize = ENTITY_LENGTH_MAX;
@@ -33,17 +33,17 @@ pub(crate) enum Mode {
 
 /// Applies a change to a user's account on all nodes.
 pub(crate) async fn store(
-    node: &Node,
+    security: &Security,
     change: pb::UpdateUserRequest,
     mode: Mode,
 ) -> Result<pb::User, CallError> {
     validate(&change).map_err(|text| error(mqrccf::ATTR_VALUE_ERROR, text))?;
     let name = change.name.as_str();
     let hash = match change.password {
-        Some(password) => Some(node.security().authenticator.hash(password).await?),
+        Some(password) => Some(security.authenticator.hash(password).await?),
         None => None,
     };
-    let users = current(node).await?;
+    let users = current(security).await?;
     let before = users.get(name).map(Arc::as_ref);
     match (before, mode) {
         (Some(_), Mode::Add) => {
@@ -82,16 +82,16 @@ pub(crate) async fn store(
     if before != Some(&account) {
         let random = ids::random().map_err(|failure| CallError::new(failure.reason, None, None))?;
         account.revision = u64::from_le_bytes(random);
-        account.altered = node.clock().now();
-        replace(node, name, before, Some(&account)).await?;
+        account.altered = security.host.clock().now();
+        replace(security, name, before, Some(&account)).await?;
     }
     Ok(describe(name, &account))
 }
 
-pub(crate) async fn remove(node: &Node, name: &str) -> Result<(), CallError> {
-    let users = current(node).await?;
+pub(crate) async fn remove(security: &Security, name: &str) -> Result<(), CallError> {
+    let users = current(security).await?;
     let before = users.get(name).ok_or_else(|| not_found(name))?;
-    replace(node, name, Some(before), None).await
+    replace(security, name, Some(before), None).await
 }
 
 /// An account without its password hash.
@@ -107,29 +107,30 @@ pub(crate) fn describe(name: &str, account: &UserAccount) -> pb::User {
 }
 
 /// The users with every change that was acknowledged before this call.
-async fn current(node: &Node) -> Result<Arc<Users>, CallError> {
-    let mut applied = node.metadata().watch();
+async fn current(security: &Security) -> Result<Arc<Users>, CallError> {
+    let mut applied = security.host.metadata().watch();
     let supported = applied
         .wait_for(|applied| applied.definitions.command_version >= Command::VERSION_OF_USERS);
     // After a timeout, the proposal reports that some node is too old.
     drop(tokio::time::timeout(VERSION_TIMEOUT, supported).await);
-    let read = node.metadata().current().await;
+    let read = security.host.metadata().current().await;
     read.map_err(|cause| {
         error(
             ReasonCode::NO_QUORUM,
             format!("users cannot be changed now: {cause}"),
         )
     })?;
-    Ok(node.metadata().users())
+    Ok(security.host.metadata().users())
 }
 
 async fn replace(
-    node: &Node,
+    security: &Security,
     name: &str,
     before: Option<&UserAccount>,
     after: Option<&UserAccount>,
 ) -> Result<(), CallError> {
-    match node
+    match security
+        .host
         .metadata()
         .replace_user(name, before.map(|account| account.revision), after)
         .await

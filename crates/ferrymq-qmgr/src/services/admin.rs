@@ -20,12 +20,14 @@ use tonic::{Request, Response, Status};
 
 use crate::audit::Actor;
 use crate::backup::{self, BackupError};
-use crate::handle::Connection;
-use crate::node::{LocalQueueManager, Node};
+use crate::commands::CommandServer;
+use crate::engine_thread::handle::Connection;
+use crate::queue_managers::LocalQueueManager;
 use crate::security::{self, AdminRequest, Operation};
 use crate::services::dlq::log::LogReader;
 use crate::services::messaging::unexpected;
 use crate::services::status;
+use crate::text::shorten;
 
 /// Items that one page of a dump or of the account holds.
 const PAGE: u32 = 256;
@@ -42,7 +44,7 @@ const ASKED_BY_LENGTH_MAX: usize = 1024;
 /// A call as it is passed on to the node that hosts the queue manager.
 pub(crate) fn passed_on<T>(call: T, asked_by: &str) -> Request<T> {
     let mut request = Request::new(call);
-    let name = security::shorten(asked_by, ASKED_BY_LENGTH_MAX);
+    let name = shorten(asked_by, ASKED_BY_LENGTH_MAX);
     let name = BinaryMetadataValue::from_bytes(name.as_bytes());
     request.metadata_mut().insert_bin(ASKED_BY_KEY, name);
     request
@@ -51,7 +53,7 @@ pub(crate) fn passed_on<T>(call: T, asked_by: &str) -> Request<T> {
 /// Who asked the node that passes a call on; `None` if it does not say.
 fn asked_by(metadata: &MetadataMap) -> Option<String> {
     let name = metadata.get_bin(ASKED_BY_KEY)?.to_bytes().ok()?;
-    let name = security::shorten(core::str::from_utf8(&name).ok()?, ASKED_BY_LENGTH_MAX);
+    let name = shorten(core::str::from_utf8(&name).ok()?, ASKED_BY_LENGTH_MAX);
     (!name.is_empty()).then_some(name)
 }
 
@@ -67,7 +69,7 @@ pub(crate) enum Callers {
 /// The service of one listener.
 #[derive(Debug, Clone)]
 pub(crate) struct AdminService {
-    pub(crate) node: Arc<Node>,
+    pub(crate) server: Arc<CommandServer>,
     callers: Callers,
 }
 
@@ -77,9 +79,23 @@ pub(crate) enum Place {
     There(Box<Member>),
 }
 
+#[tonic::async_trait]
+impl security::Placement for AdminService {
+    fn elsewhere(&self, queue_manager: &str) -> Result<Option<Member>, Status> {
+        Ok(match self.place(queue_manager)? {
+            Place::Here(_) => None,
+            Place::There(member) => Some(*member),
+        })
+    }
+
+    async fn connect(&self, member: &Member) -> Result<tonic::transport::Channel, Status> {
+        self.channel_to(member).await
+    }
+}
+
 impl AdminService {
-    pub(crate) fn new(node: Arc<Node>, callers: Callers) -> Self {
-        Self { node, callers }
+    pub(crate) fn new(server: Arc<CommandServer>, callers: Callers) -> Self {
+        Self { server, callers }
     }
 
     /// Authorises and audits a request. Returns the name of the caller, or of the user whose call a node forwards.
@@ -91,12 +107,12 @@ impl AdminService {
     fn authorize<T>(&self, request: &Request<T>, operation: Operation) -> Result<Actor, Status> {
         let authorized = match self.callers {
             Callers::Administrators => {
-                security::authorize_operation(&self.node, request, operation)
+                security::authorize_operation(self.server.security(), request, operation)
             }
             Callers::Nodes => {
                 let peer = request.extensions().get::<PeerInfo>();
                 security::authorize_forwarded(
-                    &self.node,
+                    self.server.security(),
                     peer,
                     asked_by(request.metadata()),
                     &operation,
@@ -112,26 +128,23 @@ impl AdminService {
         &self,
         commands: impl Future<Output = T> + Send + 'static,
     ) -> Result<T, Status> {
-        let running = self.node.tasks().spawn(commands);
+        let running = self.server.host().tasks().spawn(commands);
         running.await.map_err(|e| Status::internal(e.to_string()))
     }
 
     /// As [`Self::place`], and fills in an empty name, which another node would take for its own queue manager. During a failover it
     /// waits for the next active replica.
     pub(crate) async fn route(&self, name: &mut String) -> Result<Place, Status> {
-        let Some(resolved) = self.node.resolve_name(name) else {
+        let host = self.server.host();
+        let Some(resolved) = host.resolve_name(name) else {
             return self.place(name);
         };
         *name = resolved.to_string();
-        if self.node.is_replicated(&resolved)
-            && let Some(leader) = Box::pin(self.node.wait_for_active(&resolved)).await
+        if host.is_replicated(&resolved)
+            && let Some(leader) =
+                Box::pin(self.server.replication().wait_for_active(&resolved)).await
             && self.callers == Callers::Administrators
-            && let Some(member) = self
-                .node
-                .metadata()
-                .nodes()
-                .into_iter()
-                .find(|m| m.id == leader)
+            && let Some(member) = host.metadata().nodes().into_iter().find(|m| m.id == leader)
         {
             return Ok(Place::There(Box::new(member)));
         }
@@ -140,24 +153,24 @@ impl AdminService {
 
     /// Where a queue manager is.
     pub(crate) fn place(&self, name: &str) -> Result<Place, Status> {
-        if let Ok(handle) = self.node.queue_manager(name)
-            && let Some(local) = self.node.local(handle.name())
+        if let Ok(handle) = self.server.replication().queue_manager(name)
+            && let Some(local) = self.server.queue_managers().local(handle.name())
         {
             return Ok(Place::Here(local));
         }
         let unknown = || unknown_queue_manager(name).to_status();
         let name = QueueManagerName::new(name).map_err(|_| unknown())?;
-        if self.node.is_replicated(&name) {
+        if self.server.host().is_replicated(&name) {
             return self.active_replica(&name);
         }
-        let definitions = self.node.metadata().definitions();
+        let definitions = self.server.host().metadata().definitions();
         let host = definitions
             .queue_managers
             .get(&name)
             .ok_or_else(unknown)?
             .node;
-        let nodes = self.node.metadata().nodes().into_iter();
-        let mut others = nodes.filter(|n| n.id != self.node.config().node_id());
+        let nodes = self.server.host().metadata().nodes().into_iter();
+        let mut others = nodes.filter(|n| n.id != self.server.host().config().node_id());
         // The host of a queue manager that is starting up here is this node: not there yet. Another may have left the cluster.
         let member = others.find(|n| n.id == host).ok_or_else(|| {
             let name = Some(name.to_string());
@@ -168,18 +181,20 @@ impl AdminService {
 
     /// A call is forwarded only once: during a failover, two nodes may each take the other for the active one.
     fn active_replica(&self, name: &QueueManagerName) -> Result<Place, Status> {
-        let status = self.node.replication_status(name).unwrap_or_default();
+        let host = self.server.host();
+        let status = self.server.replication().status(name).unwrap_or_default();
         let may_forward = status.quorum && self.callers == Callers::Administrators;
         let active = status
             .active
-            .filter(|active| may_forward && *active != self.node.config().node.name);
-        let mut members = self.node.metadata().nodes().into_iter();
+            .filter(|active| may_forward && *active != host.config().node.name);
+        let mut members = host.metadata().nodes().into_iter();
         if let Some(member) = members.find(|m| Some(&m.name) == active.as_ref()) {
             return Ok(Place::There(Box::new(member)));
         }
         let reason = ReasonCode::Q_MGR_NOT_AVAILABLE;
         let error = self
-            .node
+            .server
+            .replication()
             .not_active(name)
             .filter(|error| error.reason == reason);
         Err(error
@@ -204,18 +219,23 @@ impl AdminService {
         member: &Member,
     ) -> Result<tonic::transport::Channel, Status> {
         use ferrymq_metadata::PeerNetwork as _;
-        self.node.network().connect(member).await.map_err(|error| {
-            let text = format!(
-                "node {} hosts it and cannot be reached: {error}",
-                member.name
-            );
-            let reason = ReasonCode::Q_MGR_NOT_AVAILABLE;
-            CallError {
-                text,
-                ..CallError::new(reason, None, None)
-            }
-            .to_status()
-        })
+        self.server
+            .host()
+            .network()
+            .connect(member)
+            .await
+            .map_err(|error| {
+                let text = format!(
+                    "node {} hosts it and cannot be reached: {error}",
+                    member.name
+                );
+                let reason = ReasonCode::Q_MGR_NOT_AVAILABLE;
+                CallError {
+                    text,
+                    ..CallError::new(reason, None, None)
+                }
+                .to_status()
+            })
     }
 
     /// A client to what is for dead messages on another node.
@@ -277,7 +297,7 @@ impl pb::admin_server::Admin for AdminService {
         match self.route(&mut request.queue_manager).await? {
             Place::Here(local) => {
                 // Before the definitions are read: they are at least as new.
-                let seen = self.node.served();
+                let seen = self.server.queue_managers().served();
                 let objects = local.handle.objects();
                 let lines = tokio::task::spawn_blocking(move || ferrymq_mqsc::export(&objects));
                 let lines = lines.await.map_err(|e| Status::internal(e.to_string()))?;
@@ -311,7 +331,7 @@ impl pb::admin_server::Admin for AdminService {
                 return self.other(&member).await?.get_autoconfig(request).await;
             }
         };
-        let scripts = self.node.autoconfig(local.handle.name()).into_iter();
+        let scripts = self.server.autoconfig(local.handle.name()).into_iter();
         let scripts = scripts.map(|script| pb::ConfiguredScript {
             path: script.path.display().to_string(),
             commands: script.commands,
@@ -336,7 +356,7 @@ impl pb::admin_server::Admin for AdminService {
         request: Request<pb::ListMembersRequest>,
     ) -> Result<Response<pb::ListMembersResponse>, Status> {
         self.admit(&request)?;
-        let status = self.node.metadata().members().await;
+        let status = self.server.host().metadata().members().await;
         let is_alone = status.members.len() < 2;
         let members = status.members.into_iter().map(|m| {
             let role = match (m.reachable || m.member.id == status.node, m.leader, m.voter) {
@@ -346,7 +366,10 @@ impl pb::admin_server::Admin for AdminService {
                 (true, false, false) => "learner",
             };
             pb::Member {
-                queue_managers: super::replication::running_on(&self.node, &m.member),
+                queue_managers: super::replication::running_on(
+                    self.server.replication(),
+                    &m.member,
+                ),
                 id: m.member.id,
                 name: m.member.name,
                 peer_address: m.member.address,
@@ -432,7 +455,7 @@ impl pb::admin_server::Admin for AdminService {
         let who = self.admit(&request)?;
         let directory = request.into_inner().directory;
         tracing::info!(id = "FMQ9060I", who, directory, "backup started");
-        let manifest = backup::create(&self.node, directory.into())
+        let manifest = backup::create(self.server.replication(), directory.into())
             .await
             .map_err(|error| backup_refused(&error))?;
         let stores = manifest.stores.iter().map(|store| pb::BackupStore {

@@ -24,9 +24,8 @@ use crate::channels::{
     self, Assembler, Bound, Call, ChannelInitiator, ConnectionStatus, EPOCH_KEY, Link,
     PING_BYTES_MAX, Packing, SenderEpochs, close_to_wire, receiver_to_wire, sender_to_wire,
 };
-use crate::node::Node;
-use crate::security;
-use crate::services::discovery;
+use crate::replication::Replication;
+use crate::security::{self, Security};
 
 /// How long a caller may take to send its bind.
 const BIND_TIMEOUT: Duration = Duration::from_secs(10);
@@ -37,14 +36,16 @@ const FRAMES_MAX: usize = 64;
 /// The service.
 #[derive(Debug, Clone)]
 pub(crate) struct ChannelService {
-    node: Arc<Node>,
+    security: Arc<Security>,
+    replication: Arc<Replication>,
     epochs: Arc<SenderEpochs>,
 }
 
 impl ChannelService {
-    pub(crate) fn new(node: Arc<Node>) -> Self {
+    pub(crate) fn new(security: Arc<Security>, replication: Arc<Replication>) -> Self {
         Self {
-            node,
+            security,
+            replication,
             epochs: Arc::default(),
         }
     }
@@ -89,8 +90,12 @@ pub(super) enum Wish {
 
 impl Wish {
     /// The queue manager that a caller means who names only the channel. A node may hold replicas of both its ends.
-    pub(super) fn partner(self, node: &Node, channel: &ChannelName) -> Option<QueueManagerName> {
-        let mut present = discovery::present(node).into_iter();
+    pub(super) fn partner(
+        self,
+        replication: &Replication,
+        channel: &ChannelName,
+    ) -> Option<QueueManagerName> {
+        let mut present = replication.queue_managers().present().into_iter();
         let found = present.find(|objects| {
             objects
                 .channels
@@ -179,10 +184,10 @@ impl pb::channel_server::Channel for ChannelService {
     ) -> Result<Response<Self::RunStream>, Status> {
         let inbound = Inbound::of(&request)?;
         let (responses, receiver) = mpsc::channel(FRAMES_MAX);
-        let Self { node, epochs } = self.clone();
+        let service = self.clone();
         let frames = request.into_inner();
-        self.node.tasks().spawn(async move {
-            if let Err(close) = converse(&node, &epochs, &inbound, frames, &responses).await {
+        self.replication.host().tasks().spawn(async move {
+            if let Err(close) = converse(&service, &inbound, frames, &responses).await {
                 let frame = receiver_to_wire(ReceiverFrame::Close(close));
                 // A failure means that the caller is gone.
                 drop(responses.send(Ok(frame)).await);
@@ -199,12 +204,16 @@ impl pb::channel_server::Channel for ChannelService {
     ) -> Result<Response<Self::ServeStream>, Status> {
         let inbound = Inbound::of(&request)?;
         let (send, receiver) = mpsc::channel(FRAMES_MAX);
-        let node = self.node.clone();
+        let service = self.clone();
         let frames = request.into_inner();
-        self.node.tasks().spawn(async move {
-            if let Err(close) = answer_call(&node, &inbound, frames, send.clone()).await {
+        self.replication.host().tasks().spawn(async move {
+            if let Err(close) = answer_call(&service, &inbound, frames, send.clone()).await {
                 let close = SenderFrame::Close(close);
-                for frame in sender_to_wire(close, node.clock().now(), &Packing::default()) {
+                for frame in sender_to_wire(
+                    close,
+                    service.replication.host().clock().now(),
+                    &Packing::default(),
+                ) {
                     // A failure means that the caller is gone.
                     drop(send.send(frame).await);
                 }
@@ -221,7 +230,7 @@ impl pb::channel_server::Channel for ChannelService {
     ) -> Result<Response<pb::PingResponse>, Status> {
         use pb::ping_response::Result as Answer;
         let inbound = Inbound::of(&request)?;
-        let result = match ping(&self.node, &inbound, request.into_inner()) {
+        let result = match ping(self, &inbound, request.into_inner()) {
             Ok(data) => Answer::Data(data),
             Err(close) => Answer::Close(close_to_wire(close)),
         };
@@ -233,8 +242,7 @@ impl pb::channel_server::Channel for ChannelService {
 
 /// Runs a conversation, or says why there is none.
 async fn converse(
-    node: &Arc<Node>,
-    epochs: &SenderEpochs,
+    service: &ChannelService,
     inbound: &Inbound,
     mut frames: Streaming<pb::RunRequest>,
     responses: &Responses,
@@ -248,7 +256,7 @@ async fn converse(
         return Ok(());
     };
     let frame = assembler
-        .take(first, node.clock().now())
+        .take(first, service.replication.host().clock().now())
         .map_err(|error| protocol(error.to_string()))?;
     let Some(SenderFrame::Bind(bind)) = frame else {
         return Err(protocol("the first frame must be a bind".to_owned()));
@@ -259,8 +267,10 @@ async fn converse(
         queue_manager: &bind.queue_manager,
         partner: bind.partner.as_ref(),
     };
-    let (initiator, channel, user, partner) = admit(node, &applicant, inbound)?;
-    let _fence = epochs.bind(bind.queue_manager_id, &bind.channel, inbound.epoch)?;
+    let (initiator, channel, user, partner) = admit(service, &applicant, inbound)?;
+    let _fence = service
+        .epochs
+        .bind(bind.queue_manager_id, &bind.channel, inbound.epoch)?;
     let peer = &inbound.peer;
     let definition = channel.receiving().map(Cow::into_owned);
     let definition = definition.ok_or_else(|| not_valid("the channel's type"))?;
@@ -284,7 +294,7 @@ async fn converse(
 
 /// Hands a requester's connection to the channel that it calls, or says why not.
 async fn answer_call(
-    node: &Arc<Node>,
+    service: &ChannelService,
     inbound: &Inbound,
     mut frames: Streaming<pb::RunResponse>,
     send: mpsc::Sender<pb::RunRequest>,
@@ -304,7 +314,7 @@ async fn answer_call(
         &call.queue_manager,
         &call.partner,
     )?;
-    let (initiator, ..) = admit(node, &names.applicant(Wish::Receive), inbound)?;
+    let (initiator, ..) = admit(service, &names.applicant(Wish::Receive), inbound)?;
     let peer = &inbound.peer;
     let (subject, status) = ConnectionStatus::accepted(peer, "");
     let link = Link {
@@ -322,33 +332,37 @@ async fn answer_call(
 }
 
 /// Sends the data of a ping back, or says why a bind would be refused.
-fn ping(node: &Arc<Node>, inbound: &Inbound, request: pb::PingRequest) -> Result<Bytes, Close> {
+fn ping(
+    service: &ChannelService,
+    inbound: &Inbound,
+    request: pb::PingRequest,
+) -> Result<Bytes, Close> {
     if request.data.len() > PING_BYTES_MAX {
         return Err(not_valid("the length of the data"));
     }
     let (channel, partner) = (&request.channel, &request.partner);
     let names = Names::read(request.version, channel, &request.queue_manager, partner)?;
-    admit(node, &names.applicant(Wish::Send), inbound)?;
+    admit(service, &names.applicant(Wish::Send), inbound)?;
     Ok(request.data)
 }
 
 /// Finds the queue manager and the channel that somebody asks for, and checks that he may use it.
 fn admit(
-    node: &Arc<Node>,
+    service: &ChannelService,
     caller: &Applicant<'_>,
     inbound: &Inbound,
 ) -> Result<(Arc<ChannelInitiator>, Channel, User, Actor), Close> {
-    let who = caller.wish.who();
+    let (replication, who) = (&service.replication, caller.wish.who());
     let peer = &inbound.peer;
     let meant = caller
         .partner
         .cloned()
-        .or_else(|| caller.wish.partner(node, caller.channel));
-    if let Some(standby) = meant.as_ref().and_then(|name| node.not_active(name)) {
+        .or_else(|| caller.wish.partner(replication, caller.channel));
+    if let Some(standby) = meant.as_ref().and_then(|name| replication.not_active(name)) {
         // A reason that every release knows: the caller goes on to its next address.
         return Err(Close::new(CloseReason::QueueManagerStopping, standby.text));
     }
-    let candidates = node.initiators_for(meant.as_ref());
+    let candidates = replication.queue_managers().initiators_for(meant.as_ref());
     if let Some(wanted) = caller.partner
         && candidates.is_empty()
     {
@@ -383,7 +397,7 @@ fn admit(
     }
     let objects = initiator.handle().objects();
     let (user, partner) = security::authorize_partner(
-        node.security(),
+        &service.security,
         &objects,
         &channel,
         caller.queue_manager,

@@ -9,8 +9,8 @@ use ferrymq_types::mqrccf;
 use tonic::{Request, Response, Status};
 use tracing::info;
 
+use crate::host::Host;
 use crate::network::subject_pattern;
-use crate::node::Node;
 use crate::replication::placement;
 use crate::services::admin::{AdminService, hosted};
 
@@ -31,8 +31,8 @@ fn failed(error: &MembershipError) -> Status {
 }
 
 /// The member with this name or number.
-pub(super) fn find_member(node: &Node, called: &str) -> Result<Member, Status> {
-    let nodes = node.metadata().nodes();
+pub(super) fn find_member(host: &Host, called: &str) -> Result<Member, Status> {
+    let nodes = host.metadata().nodes();
     let names: Vec<String> = nodes.iter().map(|n| n.name.clone()).collect();
     let by_name = nodes.iter().find(|n| n.name == called);
     let by_number = || nodes.iter().find(|n| n.id.to_string() == called);
@@ -54,10 +54,11 @@ impl pb::cluster_server::Cluster for ClusterService {
         let request = request.into_inner();
         let replaces = match request.replaces.as_str() {
             "" => None,
-            called => Some(find_member(&self.0.node, called)?.id),
+            called => Some(find_member(self.0.server.host(), called)?.id),
         };
-        let node = &self.0.node;
-        let tls = node
+        let server = &self.0.server;
+        let tls = server
+            .host()
             .tls()
             .ok_or_else(|| refused("[tls] is missing: cluster nodes require mutual TLS"))?;
         let terms = TokenTerms {
@@ -66,7 +67,7 @@ impl pb::cluster_server::Cluster for ClusterService {
             certificate: subject_pattern(tls.current().certificate()).map_err(refused)?,
             authorities: tls.current().trusted_fingerprints(),
         };
-        let token = node.metadata().create_token(&terms).await;
+        let token = server.host().metadata().create_token(&terms).await;
         let token = token.map_err(|error| failed(&error))?;
         info!(
             id = "FMQ9073I",
@@ -84,10 +85,11 @@ impl pb::cluster_server::Cluster for ClusterService {
         &self,
         request: Request<pb::RemoveMemberRequest>,
     ) -> Result<Response<pb::RemoveMemberResponse>, Status> {
+        let host = self.0.server.host();
         let who = self.0.admit(&request)?;
-        let member = find_member(&self.0.node, &request.into_inner().member)?;
-        placement::check_leave(&self.0.node, &member.name).map_err(refused)?;
-        let metadata = self.0.node.metadata();
+        let member = find_member(host, &request.into_inner().member)?;
+        placement::check_leave(self.0.server.replication(), &member.name).map_err(refused)?;
+        let metadata = host.metadata();
         let removed = metadata.remove(member.id).await;
         removed.map_err(|error| failed(&error))?;
         info!(
@@ -107,8 +109,9 @@ impl pb::cluster_server::Cluster for ClusterService {
         &self,
         request: Request<pb::MoveLeadershipRequest>,
     ) -> Result<Response<pb::MoveLeadershipResponse>, Status> {
+        let host = self.0.server.host();
         self.0.admit(&request)?;
-        let metadata = self.0.node.metadata();
+        let metadata = host.metadata();
         let to = match request.into_inner().member.as_str() {
             "" => {
                 let members = metadata.members().await.members.into_iter();
@@ -116,7 +119,7 @@ impl pb::cluster_server::Cluster for ClusterService {
                 let next = others.next().map(|m| m.member.id);
                 next.ok_or_else(|| refused("no other voter is reachable"))?
             }
-            called => find_member(&self.0.node, called)?.id,
+            called => find_member(host, called)?.id,
         };
         metadata.lead(to).await.map_err(|error| failed(&error))?;
         Ok(Response::new(pb::MoveLeadershipResponse { node_id: to }))
@@ -127,7 +130,7 @@ impl pb::cluster_server::Cluster for ClusterService {
         request: Request<pb::CreateSnapshotRequest>,
     ) -> Result<Response<pb::CreateSnapshotResponse>, Status> {
         self.0.admit(&request)?;
-        let index = self.0.node.metadata().snapshot().await;
+        let index = self.0.server.host().metadata().snapshot().await;
         let index = index.map_err(|error| failed(&error))?;
         Ok(Response::new(pb::CreateSnapshotResponse { index }))
     }

@@ -11,15 +11,15 @@ use std::convert::identity;
 use std::pin::Pin;
 
 use ferrymq_engine::{
-    DeadGroupPlace, DeadLetterReply, DeadLetterRequest, DeadLetterStatistics, Failure, Reply,
-    Request as Ask,
+    DeadGroupPlace, DeadLetterReply, DeadLetterRequest, Failure, Reply, Request as Ask,
 };
 use ferrymq_proto::admin_v1 as pb;
 use ferrymq_types::{MessageId, QueueManagerName, ReasonCode};
 use futures::Stream;
 use tonic::{Request, Response, Status};
 
-use crate::handle::Connection;
+use crate::engine_thread::dead_letters::{ask, statistics};
+use crate::engine_thread::handle::Connection;
 use crate::security::FoundMessage;
 use crate::services::admin::{AdminService, Place, passed_on};
 use crate::services::messaging::unexpected;
@@ -35,7 +35,8 @@ impl DlqService {
     pub(crate) fn into_server(self) -> pb::dlq_server::DlqServer<Self> {
         let largest = self
             .0
-            .node
+            .server
+            .host()
             .config()
             .storage
             .max_message
@@ -261,24 +262,6 @@ impl pb::dlq_server::Dlq for DlqService {
         });
         let alerts = alerts.collect();
         Ok(Response::new(pb::ListAlertsResponse { alerts }))
-    }
-}
-
-/// Asks the engine about dead letters.
-pub(crate) async fn ask(
-    connection: &Connection,
-    request: DeadLetterRequest,
-) -> Result<DeadLetterReply, Failure> {
-    match connection.ask(Ask::DeadLetters(Box::new(request))).await? {
-        Reply::DeadLetters(reply) => Ok(*reply),
-        _ => Err(unexpected()),
-    }
-}
-
-pub(crate) async fn statistics(connection: &Connection) -> Result<DeadLetterStatistics, Failure> {
-    match ask(connection, DeadLetterRequest::Statistics).await? {
-        DeadLetterReply::Statistics(statistics) => Ok(statistics),
-        _ => Err(unexpected()),
     }
 }
 

@@ -16,25 +16,31 @@ use ferrymq_types::{QueueManagerName, ReasonCode};
 use tonic::service::Routes;
 
 use super::messaging::QUEUE_MANAGER_KEY;
-use super::messaging::routes::is_messaging;
-use crate::node::Node;
+use crate::connections::is_messaging;
+use crate::queue_managers::QueueManagers;
 
 /// Marks a request that was sent to one of `advertise.load_balancers`.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Balanced;
 
 /// Applies `advertise.load_balancers` to the routes of `listen.mq`.
-pub(crate) fn apply(node: &Arc<Node>, routes: Routes) -> Routes {
-    let balancers: Arc<[Target]> = node.config().additions().advertise.load_balancers().into();
+pub(crate) fn apply(queue_managers: &Arc<QueueManagers>, routes: Routes) -> Routes {
+    let balancers: Arc<[Target]> = queue_managers
+        .host()
+        .config()
+        .additions()
+        .advertise
+        .load_balancers()
+        .into();
     if balancers.is_empty() {
         return routes;
     }
-    let layer = from_fn_with_state((node.clone(), balancers), serve);
+    let layer = from_fn_with_state((queue_managers.clone(), balancers), serve);
     routes.into_axum_router().layer(layer).into()
 }
 
 async fn serve(
-    State((node, balancers)): State<(Arc<Node>, Arc<[Target]>)>,
+    State((queue_managers, balancers)): State<(Arc<QueueManagers>, Arc<[Target]>)>,
     mut request: Request,
     next: Next,
 ) -> Response {
@@ -48,7 +54,7 @@ async fn serve(
         let name = request.headers().get(QUEUE_MANAGER_KEY);
         let name = name.and_then(|name| QueueManagerName::new(name.to_str().ok()?).ok());
         if let Some(name) = name.filter(|_| is_messaging(request.uri()))
-            && is_single_copy_elsewhere(&node, &name)
+            && is_single_copy_elsewhere(&queue_managers, &name)
         {
             return connect_again(&name).to_descriptive_status().into_http();
         }
@@ -57,18 +63,22 @@ async fn serve(
     next.run(request).await
 }
 
-fn is_single_copy_elsewhere(node: &Node, name: &QueueManagerName) -> bool {
-    let definitions = node.metadata().definitions();
+fn is_single_copy_elsewhere(queue_managers: &QueueManagers, name: &QueueManagerName) -> bool {
+    let host = queue_managers.host();
+    let definitions = host.metadata().definitions();
     let objects = definitions.queue_managers.get(name);
-    objects.is_some_and(|q| !q.attributes.is_replicated() && q.node != node.config().node_id())
+    objects.is_some_and(|q| !q.attributes.is_replicated() && q.node != host.config().node_id())
 }
 
 /// Whether a single-copy queue manager runs here. `None` if the cluster has none of this name.
-pub(super) fn single_copy_location(node: &Node, name: &QueueManagerName) -> Option<v1::Location> {
-    let definitions = node.metadata().definitions();
+pub(super) fn single_copy_location(
+    queue_managers: &QueueManagers,
+    name: &QueueManagerName,
+) -> Option<v1::Location> {
+    let definitions = queue_managers.host().metadata().definitions();
     definitions.queue_managers.get(name).map(|_| v1::Location {
         queue_manager: name.to_string(),
-        active: node.local(name).is_some(),
+        active: queue_managers.local(name).is_some(),
         ..v1::Location::default()
     })
 }

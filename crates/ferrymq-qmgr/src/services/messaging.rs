@@ -28,7 +28,8 @@ use ferrymq_types::{
 
 use crate::authorities::Attempt;
 use crate::conversion::{Reading, wanted};
-use crate::handle::Connection;
+use crate::engine_thread::handle::Connection;
+pub(super) use crate::engine_thread::handle::unexpected;
 use crate::security::Client;
 use crate::services::properties::{present, property_option};
 use crate::services::{message_token, no_message, topics};
@@ -469,14 +470,6 @@ pub(crate) fn put_response(reply: Reply) -> Result<v1::PutResponse, Failure> {
             message_sequence_number
         },
     })
-}
-
-/// The engine answered with another kind of reply than the request has: a fault of ours, told and not hidden.
-pub(crate) fn unexpected() -> Failure {
-    Failure {
-        reason: ReasonCode::UNEXPECTED_ERROR,
-        object: None,
-    }
 }
 
 fn failed(reason: ReasonCode, queue: Option<&QueueName>) -> Failure {

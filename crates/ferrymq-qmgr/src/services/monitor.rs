@@ -16,8 +16,8 @@ use tonic::transport::Channel;
 use tonic::{Request, Response, Status};
 
 use crate::commands::channel_state;
-use crate::handle::Connection;
-use crate::node::LocalQueueManager;
+use crate::engine_thread::handle::Connection;
+use crate::queue_managers::LocalQueueManager;
 use crate::services::admin::{AdminService, Place};
 use crate::services::messaging::unexpected;
 use crate::services::status;

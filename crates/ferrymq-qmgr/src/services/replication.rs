@@ -13,8 +13,7 @@ use tonic::{Code, Request, Response, Status};
 
 use super::admin::{AdminService, Callers, Place, passed_on, unknown_queue_manager};
 use super::cluster::{find_member, refused};
-use crate::node::Node;
-use crate::replication::{ReplicaRole, TAKEOVER_WAIT, copies};
+use crate::replication::{TAKEOVER_WAIT, copies};
 
 /// How often a switch or recovery checks whether the queue manager serves.
 const PROBE_INTERVAL: Duration = Duration::from_millis(50);
@@ -28,7 +27,7 @@ impl ReplicationService {
     }
 
     fn defined(&self, name: &str) -> Result<QueueManagerName, Status> {
-        let definitions = self.0.node.metadata().definitions();
+        let definitions = self.0.server.host().metadata().definitions();
         let mut unknown = unknown_queue_manager(name);
         let name = QueueManagerName::new(name).ok();
         unknown.object = name.as_ref().map(ToString::to_string);
@@ -41,7 +40,7 @@ impl ReplicationService {
         mut request: pb::SwitchActiveRequest,
         who: &str,
     ) -> Result<pb::SwitchActiveResponse, Status> {
-        let node = &self.0.node;
+        let server = &self.0.server;
         let name = match self.0.route(&mut request.queue_manager).await? {
             Place::Here(local) => local.handle.name().clone(),
             Place::There(member) => {
@@ -55,9 +54,12 @@ impl ReplicationService {
         self.check_replicated(&name)?;
         let target = match request.node.as_str() {
             "" => None,
-            target => Some(find_member(node, target)?.name),
+            target => Some(find_member(server.host(), target)?.name),
         };
-        let switched = node.switch_active(&name, target.as_deref()).await;
+        let switched = server
+            .replication()
+            .switch_active(&name, target.as_deref())
+            .await;
         let switched = switched.map_err(|error| error.to_status())?;
         Ok(pb::SwitchActiveResponse {
             queue_manager: name.to_string(),
@@ -70,12 +72,17 @@ impl ReplicationService {
         request: pb::RecoverFromCopyRequest,
         who: &str,
     ) -> Result<pb::RecoverFromCopyResponse, Status> {
-        let node = &self.0.node;
+        let server = &self.0.server;
         let name = self.defined(&request.queue_manager)?;
         self.check_replicated(&name)?;
-        let survivor = find_member(node, &request.node)?;
-        let recovered = if survivor.id == node.config().node_id() {
-            let recovered = Box::pin(node.force_recovery(&name, request.discard_later_data)).await;
+        let survivor = find_member(server.host(), &request.node)?;
+        let recovered = if survivor.id == server.host().config().node_id() {
+            let recovered = Box::pin(
+                server
+                    .replication()
+                    .force_recovery(&name, request.discard_later_data),
+            )
+            .await;
             recovered.map_err(|error| error.to_status())?
         } else {
             self.recover_on(&survivor, request, who).await?
@@ -129,10 +136,10 @@ impl ReplicationService {
 
     async fn serving_node(&self, name: &str) -> Result<String, Status> {
         // The service of the peer listener would not look beyond this node.
-        let admin = AdminService::new(self.0.node.clone(), Callers::Administrators);
+        let admin = AdminService::new(self.0.server.clone(), Callers::Administrators);
         let mut queue_manager = name.to_owned();
         let Place::There(member) = admin.route(&mut queue_manager).await? else {
-            return Ok(self.0.node.config().node.name.clone());
+            return Ok(self.0.server.host().config().node.name.clone());
         };
         let mut other = MonitorClient::new(admin.channel_to(&member).await?);
         other
@@ -142,7 +149,7 @@ impl ReplicationService {
     }
 
     fn check_replicated(&self, name: &QueueManagerName) -> Result<(), Status> {
-        match self.0.node.replication_status(name) {
+        match self.0.server.replication().status(name) {
             Some(_) => Ok(()),
             None => Err(refused(format!(
                 "{name} is not replicated; convert it with ALTER QMGR REPLICAS"
@@ -158,9 +165,10 @@ impl Replication for ReplicationService {
         request: Request<pb::ListReplicasRequest>,
     ) -> Result<Response<pb::ListReplicasResponse>, Status> {
         self.0.admit(&request)?;
-        let node = &self.0.node;
+        let server = &self.0.server;
         let names = match request.get_ref().queue_manager.as_str() {
-            "" => node
+            "" => server
+                .host()
                 .metadata()
                 .definitions()
                 .queue_managers
@@ -171,7 +179,7 @@ impl Replication for ReplicationService {
         };
         let replica_sets = names
             .iter()
-            .filter_map(|name| replica_set(node, name))
+            .filter_map(|name| server.replication().replica_set(name))
             .collect();
         Ok(Response::new(pb::ListReplicasResponse { replica_sets }))
     }
@@ -210,13 +218,13 @@ impl Replication for ReplicationService {
         request: Request<pb::ListCopiesRequest>,
     ) -> Result<Response<pb::ListCopiesResponse>, Status> {
         self.0.admit(&request)?;
-        let (node, request) = (&self.0.node, request.into_inner());
+        let (server, request) = (&self.0.server, request.into_inner());
         let name = self.defined(&request.queue_manager)?;
         self.check_replicated(&name)?;
         let copies = if request.this_node_only {
-            vec![copies::local(node, &name).await]
+            vec![copies::local(server.replication(), &name).await]
         } else {
-            copies::all(node, &name).await
+            copies::all(server.replication(), &name).await
         };
         Ok(Response::new(pb::ListCopiesResponse { copies }))
     }
@@ -233,53 +241,16 @@ impl Replication for ReplicationService {
 }
 
 /// The queue managers that run on a member. One without an active replica counts for the first node of its `REPLICAS`.
-pub(super) fn running_on(node: &Node, member: &Member) -> Vec<String> {
-    let definitions = node.metadata().definitions();
+pub(super) fn running_on(
+    replication: &crate::replication::Replication,
+    member: &Member,
+) -> Vec<String> {
+    let definitions = replication.host().metadata().definitions();
     let all = definitions.queue_managers.iter();
     let running = all.filter(|(name, defined)| {
-        let active = node
-            .replication_status(name)
-            .and_then(|status| status.active);
+        let active = replication.status(name).and_then(|status| status.active);
         let replica = active.as_ref().or(defined.attributes.replicas().first());
         replica.map_or(defined.node == member.id, |replica| *replica == member.name)
     });
     running.map(|(name, _)| name.to_string()).collect()
-}
-
-/// This node's view, with one entry for each node that has or should have a replica. `None` for a single copy.
-pub(crate) fn replica_set(node: &Node, name: &QueueManagerName) -> Option<pb::ReplicaSet> {
-    let status = node.replication_status(name)?;
-    let configured_nodes = node.replica_nodes(name);
-    let members = status.replicas.into_iter().map(|replica| pb::Replica {
-        role: match replica.role {
-            ReplicaRole::Active if status.quorum => "active",
-            ReplicaRole::Active | ReplicaRole::Replica => "replica",
-            ReplicaRole::Learner => "learner",
-        }
-        .to_owned(),
-        node: replica.node,
-        connected: replica.connected,
-        in_sync: replica.in_sync && replica.role != ReplicaRole::Learner,
-        lag_entries: replica.lag_entries,
-        lag_bytes: replica.lag_bytes,
-        problem: replica.problem.unwrap_or_default(),
-    });
-    let missing = configured_nodes.iter().map(|node| pb::Replica {
-        node: node.clone(),
-        role: "missing".to_owned(),
-        ..pb::Replica::default()
-    });
-    let mut replicas: Vec<_> = members.chain(missing).collect();
-    // During a rebuild a node is a member twice. The connected one is the new replica.
-    replicas.sort_by_key(|replica| (replica.node.clone(), !replica.connected));
-    replicas.dedup_by(|later, first| later.node == first.node);
-    Some(pb::ReplicaSet {
-        queue_manager: name.to_string(),
-        active_node: status.active.filter(|_| status.quorum).unwrap_or_default(),
-        quorum: status.quorum,
-        epoch: status.epoch,
-        configured_nodes,
-        settled: status.settled,
-        replicas,
-    })
 }

@@ -43,7 +43,7 @@ impl AuthService {
         &self,
         read: impl FnOnce(&Snapshot) -> std::io::Result<T> + Send + 'static,
     ) -> Result<T, Status> {
-        let log = self.0.node.security().audit().snapshot();
+        let log = self.0.server.security().audit().snapshot();
         let result = tokio::task::spawn_blocking(move || read(&log)).await;
         result
             .map_err(std::io::Error::other)
@@ -63,7 +63,7 @@ impl AuthService {
         change: pb::UpdateUserRequest,
         mode: users::Mode,
     ) -> Result<pb::User, Status> {
-        Box::pin(users::store(&self.0.node, change, mode))
+        Box::pin(users::store(self.0.server.security(), change, mode))
             .await
             .map_err(|error| error.to_status())
     }
@@ -76,8 +76,8 @@ impl pb::auth_server::Auth for AuthService {
         request: Request<pb::WhoAmIRequest>,
     ) -> Result<Response<pb::WhoAmIResponse>, Status> {
         let name = self.0.admit(&request)?;
-        let (principal, _) =
-            security::identify(&self.0.node, &request).map_err(|error| error.to_status())?;
+        let (principal, _) = security::identify(self.0.server.security(), &request)
+            .map_err(|error| error.to_status())?;
         Ok(Response::new(pb::WhoAmIResponse {
             name,
             roles: principal.role_names(),
@@ -90,7 +90,7 @@ impl pb::auth_server::Auth for AuthService {
         request: Request<pb::ListUsersRequest>,
     ) -> Result<Response<pb::ListUsersResponse>, Status> {
         self.0.admit(&request)?;
-        let accounts = self.0.node.metadata().users();
+        let accounts = self.0.server.host().metadata().users();
         let users = accounts
             .iter()
             .map(|(name, account)| users::describe(name, account))
@@ -132,7 +132,7 @@ impl pb::auth_server::Auth for AuthService {
         request: Request<pb::RemoveUserRequest>,
     ) -> Result<Response<pb::RemoveUserResponse>, Status> {
         self.0.admit(&request)?;
-        users::remove(&self.0.node, &request.get_ref().name)
+        users::remove(self.0.server.security(), &request.get_ref().name)
             .await
             .map_err(|error| error.to_status())?;
         Ok(Response::new(pb::RemoveUserResponse {}))
@@ -145,9 +145,14 @@ impl pb::auth_server::Auth for AuthService {
         let who = self.0.admit(&request)?;
         let mut request = request.into_inner();
         match self.0.route(&mut request.queue_manager).await? {
-            Place::Here(local) => security::explain(&self.0.node, &local.handle, &request)
-                .map(Response::new)
-                .map_err(|error| error.to_status()),
+            Place::Here(local) => security::explain(
+                self.0.server.security(),
+                &local.handle,
+                &|name| local.channels.is_stopped(name),
+                &request,
+            )
+            .map(Response::new)
+            .map_err(|error| error.to_status()),
             Place::There(member) => {
                 self.client(&member)
                     .await?
@@ -173,7 +178,7 @@ impl pb::auth_server::Auth for AuthService {
         let entries = self.read_audit(move |log| page(log, &request)).await?;
         Ok(Response::new(pb::ListAuditResponse {
             entries,
-            node: self.0.node.config().node.name.clone(),
+            node: self.0.server.host().config().node.name.clone(),
         }))
     }
 
@@ -196,7 +201,7 @@ impl pb::auth_server::Auth for AuthService {
             entries: verification.entries,
             last_sequence: verification.last_sequence,
             last_hash: verification.last_hash,
-            node: self.0.node.config().node.name.clone(),
+            node: self.0.server.host().config().node.name.clone(),
         }))
     }
 }

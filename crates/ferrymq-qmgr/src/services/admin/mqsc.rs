@@ -8,7 +8,7 @@ use tonic::{Request, Status};
 use super::{AdminService, Callers, Place, passed_on, run_response};
 use crate::audit::{Action, Actor};
 use crate::commands;
-use crate::handle::QueueManagerHandle;
+use crate::engine_thread::handle::QueueManagerHandle;
 use crate::security::{self, Client, Operation, is_display};
 
 /// A caller who may run commands.
@@ -113,7 +113,7 @@ impl AdminService {
         match self.route(&mut request.queue_manager).await? {
             Place::Here(local) => {
                 let answer = commands::run(
-                    &self.node,
+                    &self.server,
                     &local,
                     &request.command,
                     who,
@@ -143,7 +143,7 @@ impl AdminService {
         match self.route(&mut request.queue_manager).await? {
             Place::Here(local) => {
                 let answers =
-                    commands::run_all(&self.node, &local, &request.commands, who, asker, None);
+                    commands::run_all(&self.server, &local, &request.commands, who, asker, None);
                 Ok(Box::pin(answers)
                     .await
                     .into_iter()
@@ -177,7 +177,7 @@ impl AdminService {
             request,
             change.map_or(Permission::Display, |_| Permission::Administer),
         )?;
-        let handle = self.node.queue_manager(queue_manager).ok();
+        let handle = self.server.replication().queue_manager(queue_manager).ok();
         let by_records = match &handle {
             Some(handle) if !by_role => self.connect_for_records(request, handle)?,
             _ => None,
@@ -216,17 +216,17 @@ impl AdminService {
         if !Client::can_connect(request) || !records_decide(&handle.objects()) {
             return Ok(None);
         }
-        let client = security::authorize_client(&self.node, handle, request)
+        let client = security::authorize_client(self.server.security(), handle, request)
             .map_err(|error| error.to_status())?;
-        let (principal, caller) =
-            security::identify(&self.node, request).map_err(|error| error.to_status())?;
+        let (principal, caller) = security::identify(self.server.security(), request)
+            .map_err(|error| error.to_status())?;
         // A channel that does not adopt the credentials runs as the certificate or as MCAUSER. That must neither make the caller an
         // administrator nor lift the limits of a role.
         let user = &client.asker.user;
         if user.administrator || (!principal.roles.is_empty() && user.name != principal.name) {
             return Ok(None);
         }
-        let actor = self.node.security().actor(&user.name, caller.origin());
+        let actor = self.server.security().actor(&user.name, caller.origin());
         Ok(Some((actor, client)))
     }
 
@@ -235,8 +235,8 @@ impl AdminService {
         if self.callers == Callers::Nodes {
             return Ok(true);
         }
-        let (principal, _) =
-            security::identify(&self.node, request).map_err(|error| error.to_status())?;
+        let (principal, _) = security::identify(self.server.security(), request)
+            .map_err(|error| error.to_status())?;
         Ok(principal.may(permission))
     }
 }

@@ -11,7 +11,7 @@ use similar::TextDiff;
 use super::pages::page;
 use super::{asked, reading};
 use crate::authorities::retry_destinations;
-use crate::handle::Connection;
+use crate::engine_thread::handle::Connection;
 use crate::services::messaging::unexpected;
 
 /// Bytes of a difference that are kept.

@@ -5,7 +5,7 @@ use ferrymq_proto::admin_v1 as pb;
 use ferrymq_types::{JobFilter, JobOrder, JobRow, ReasonCode, Timestamp};
 
 use super::asked::{expiry_of, filter_of, queue};
-use crate::handle::Connection;
+use crate::engine_thread::handle::Connection;
 use crate::services::messaging::unexpected;
 
 /// Groups of messages that go first, at most.

@@ -10,7 +10,7 @@ use ferrymq_types::{AccountEntry, ReasonCode, Timestamp};
 use tonic::Status;
 
 use super::operation_text;
-use crate::handle::Connection;
+use crate::engine_thread::handle::Connection;
 use crate::services::messaging::unexpected;
 use crate::services::status;
 

@@ -18,8 +18,10 @@ use tonic::service::Routes;
 use tracing::warn;
 
 use super::routes::application_routes;
-use crate::node::{Node, descriptors::Budget};
-use crate::{RunError, security};
+use crate::descriptors::Budget;
+use crate::error::RunError;
+use crate::replication::Replication;
+use crate::security::{self, Security};
 
 const KEY: &str = "listen.bindings";
 
@@ -30,11 +32,15 @@ const SOCKET_MODE: u32 = 0o660;
 const CACHE_TIME: Duration = Duration::from_secs(10);
 
 /// Binds the socket, if one is configured. Its routes are those of applications: administration is not served there.
-pub(crate) fn bind(node: &Arc<Node>) -> Result<Option<(Listener, Routes)>, RunError> {
-    let Some(path) = &node.config().listen.bindings else {
+pub(crate) fn bind(
+    security: &Arc<Security>,
+    replication: &Arc<Replication>,
+) -> Result<Option<(Listener, Routes)>, RunError> {
+    let host = replication.host();
+    let Some(path) = &host.config().listen.bindings else {
         return Ok(None);
     };
-    let (connections, budget) = (node.connections(), Budget::of(node.config()));
+    let (connections, budget) = (host.connections(), Budget::of(host.config()));
     let limits = ServerLimits {
         connections_max: budget.connections_max(KEY),
         ..connections.server_limits()
@@ -49,11 +55,11 @@ pub(crate) fn bind(node: &Arc<Node>) -> Result<Option<(Listener, Routes)>, RunEr
     let listener = connections
         .manage(KEY, listener)
         .with_connections_per_address(CONNECTIONS_MAX);
-    node.listener_limits().watch(KEY, listener.stats(), budget);
-    let routes = application_routes(node)
+    host.listener_limits().watch(KEY, listener.stats(), budget);
+    let routes = application_routes(security, replication)
         .map_err(|error| RunError::Config(format!("reflection: {error}")))?;
     let layer = map_request_with_state(Arc::new(OsUsers::default()), identify);
-    let routes = security::guard(node, routes)
+    let routes = security::guard(security, routes)
         .into_axum_router()
         .route_layer(layer)
         .fallback(async || not_served());

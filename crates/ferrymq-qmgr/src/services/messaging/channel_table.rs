@@ -7,16 +7,15 @@ use ferrymq_objects::ClientConnection;
 use ferrymq_types::QueueManagerName;
 use serde_json::{Value, json};
 
-use crate::node::Node;
-use crate::services::discovery::replica_addresses;
+use crate::replication::Replication;
 
 const TEMPLATE_PREFIX: &str = "SYSTEM.DEF.";
 const PORT_DEFAULT: u16 = 1414;
 
 /// The CLNTCONN definitions of all queue managers, sorted by channel name. Definitions that differ only in their description appear once:
 /// a duplicate would double that entry's weight.
-pub(super) fn json(node: &Node) -> String {
-    let definitions = node.metadata().definitions();
+pub(super) fn json(replication: &Replication) -> String {
+    let definitions = replication.host().metadata().definitions();
     let mut entries = BTreeMap::new();
     for object in definitions
         .queue_managers
@@ -33,7 +32,7 @@ pub(super) fn json(node: &Node) -> String {
         }
         let target = QueueManagerName::new(channel.queue_manager).ok();
         let replicas = target
-            .map(|name| replica_addresses(node, &name))
+            .map(|name| replication.replica_addresses(&name))
             .unwrap_or_default();
         let mut entry = entry(
             name,

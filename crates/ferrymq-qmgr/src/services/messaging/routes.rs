@@ -10,23 +10,20 @@ use tonic::service::Routes;
 use tonic::{Code, Status};
 
 use super::MessagingService;
-use crate::node::Node;
+use crate::replication::Replication;
+use crate::security::Security;
 
 /// Bytes of a request beside the data of its message.
 const ENVELOPE_BYTES: usize = 64 * 1024;
 
-/// Whether a request is for the service of applications.
-pub(crate) fn is_messaging(uri: &http::Uri) -> bool {
-    uri.path().starts_with("/ferrymq.v1.Messaging/")
-}
-
-pub(crate) fn messaging_routes(node: &Arc<Node>) -> Routes {
-    let request_max = usize::try_from(node.config().storage.max_message.0)
+pub(crate) fn messaging_routes(security: &Arc<Security>, replication: &Arc<Replication>) -> Routes {
+    let request_max = usize::try_from(replication.host().config().storage.max_message.0)
         .unwrap_or(usize::MAX)
         .saturating_add(ENVELOPE_BYTES);
     // Responses have no limit here: one that could not be sent would lose its message. Gets check the client's limit beforehand.
-    let messaging = MessagingServer::new(MessagingService::new(node.clone()))
-        .max_decoding_message_size(request_max);
+    let messaging =
+        MessagingServer::new(MessagingService::new(security.clone(), replication.clone()))
+            .max_decoding_message_size(request_max);
     Routes::new(messaging)
         .into_axum_router()
         .route_layer(axum::middleware::map_response(describe_response))
@@ -34,7 +31,8 @@ pub(crate) fn messaging_routes(node: &Arc<Node>) -> Routes {
 }
 
 pub(crate) fn application_routes(
-    node: &Arc<Node>,
+    security: &Arc<Security>,
+    replication: &Arc<Replication>,
 ) -> Result<Routes, tonic_reflection::server::Error> {
     let reflection = || {
         tonic_reflection::server::Builder::configure()
@@ -42,7 +40,7 @@ pub(crate) fn application_routes(
             .register_encoded_file_descriptor_set(ERROR_DESCRIPTOR_SET)
             .register_encoded_file_descriptor_set(tonic_health::pb::FILE_DESCRIPTOR_SET)
     };
-    Ok(messaging_routes(node)
+    Ok(messaging_routes(security, replication)
         .add_service(reflection().build_v1()?)
         .add_service(reflection().build_v1alpha()?))
 }

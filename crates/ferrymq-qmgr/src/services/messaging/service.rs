@@ -25,9 +25,9 @@ use super::{
     queue_name, selector, unexpected, unit_of_work_id, validation,
 };
 use crate::conversion::Reading;
-use crate::handle::QueueManagerHandle;
-use crate::node::Node;
-use crate::security::{self, Client};
+use crate::engine_thread::handle::QueueManagerHandle;
+use crate::replication::Replication;
+use crate::security::{self, Client, Security};
 use crate::services::properties::property_option;
 use crate::services::{discovery, session, status};
 
@@ -39,7 +39,8 @@ type Responses<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;
 /// The service of one listener.
 #[derive(Debug, Clone)]
 pub(crate) struct MessagingService {
-    node: Arc<Node>,
+    security: Arc<Security>,
+    replication: Arc<Replication>,
     unscoped_ids: Arc<UnscopedIds>,
 }
 
@@ -53,9 +54,10 @@ fn named_in_metadata<T>(request: &Request<T>) -> &str {
 }
 
 impl MessagingService {
-    pub(crate) fn new(node: Arc<Node>) -> Self {
+    pub(crate) fn new(security: Arc<Security>, replication: Arc<Replication>) -> Self {
         Self {
-            node,
+            security,
+            replication,
             unscoped_ids: Arc::default(),
         }
     }
@@ -71,14 +73,14 @@ impl MessagingService {
             name => name,
         };
         let handle = self
-            .node
+            .replication
             .queue_manager(name)
             .map_err(|error| match error.reason {
                 ReasonCode::Q_MGR_NAME_ERROR => validation::not_hosted(name).to_status(),
                 _ => error.to_status(),
             })?;
-        let client =
-            security::authorize_client(&self.node, &handle, request).map_err(|e| e.to_status())?;
+        let client = security::authorize_client(&self.security, &handle, request)
+            .map_err(|e| e.to_status())?;
         validation::queue_manager(field, handle.name()).map_err(|e| e.to_status())?;
         Ok((handle, client))
     }
@@ -130,7 +132,13 @@ impl MessagingService {
         );
         let requests = stream::iter(first.map(Ok)).chain(rest).boxed();
         Ok(listed.until_stopped(|listed| {
-            session::run(self.node.clone(), caller, listed, requests, strict_commit)
+            session::run(
+                self.replication.queue_managers().clone(),
+                caller,
+                listed,
+                requests,
+                strict_commit,
+            )
         }))
     }
 }
@@ -177,7 +185,7 @@ impl v1::messaging_server::Messaging for MessagingService {
         request: Request<v1::HandshakeRequest>,
     ) -> Result<Response<v1::HandshakeResponse>, Status> {
         let (handle, client) = self.admit(&request, &request.get_ref().queue_manager)?;
-        if !self.node.serves() {
+        if !self.replication.host().serves() {
             return Err(*status(ReasonCode::Q_MGR_QUIESCING.into(), handle.name()));
         }
         let objects = handle.objects();
@@ -188,7 +196,7 @@ impl v1::messaging_server::Messaging for MessagingService {
             user: client.asker.user.name.clone(),
             max_message_length: objects.attributes.max_message_length.min(channel_max),
             version: env!("CARGO_PKG_VERSION").to_owned(),
-            location: discovery::location(&self.node, handle.name()),
+            location: discovery::location(&self.replication, handle.name()),
         }))
     }
 
@@ -196,10 +204,10 @@ impl v1::messaging_server::Messaging for MessagingService {
         &self,
         request: Request<v1::GetChannelTableRequest>,
     ) -> Result<Response<v1::GetChannelTableResponse>, Status> {
-        if !security::has_role(&self.node, &request) {
+        if !security::has_role(&self.security, &request) {
             let field = &request.get_ref().queue_manager;
             let mut admitted = self.admit(&request, field);
-            let hosted = &self.node.config().node.qmgrs;
+            let hosted = &self.replication.host().config().node.qmgrs;
             if field.is_empty() && named_in_metadata(&request).is_empty() && hosted.len() > 1 {
                 for name in hosted {
                     admitted = admitted.or_else(|_| self.admit(&request, name));
@@ -207,7 +215,7 @@ impl v1::messaging_server::Messaging for MessagingService {
             }
             admitted?;
         }
-        let json = channel_table::json(&self.node);
+        let json = channel_table::json(&self.replication);
         Ok(Response::new(v1::GetChannelTableResponse { json }))
     }
 
@@ -237,7 +245,13 @@ impl v1::messaging_server::Messaging for MessagingService {
             .connect(&request, &request.get_ref().queue_manager)
             .await?;
         caller.receive = caller.receive.for_unary();
-        let response = unary_get::get(&self.node, &caller, request.get_ref(), deadline).await?;
+        let response = unary_get::get(
+            self.replication.host().tasks(),
+            &caller,
+            request.get_ref(),
+            deadline,
+        )
+        .await?;
         Ok(Response::new(response))
     }
 
@@ -297,7 +311,9 @@ impl v1::messaging_server::Messaging for MessagingService {
     ) -> Result<Response<Self::SessionStream>, Status> {
         let (metadata, extensions, mut frames) = request.into_parts();
         let request = Request::from_parts(metadata, extensions, ());
-        if !named_in_metadata(&request).is_empty() || self.node.config().node.qmgrs.len() <= 1 {
+        if !named_in_metadata(&request).is_empty()
+            || self.replication.host().config().node.qmgrs.len() <= 1
+        {
             return Ok(Response::new(
                 self.start_session(&request, None, frames).await?,
             ));

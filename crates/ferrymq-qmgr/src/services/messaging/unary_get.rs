@@ -5,13 +5,13 @@ use std::time::{Duration, Instant};
 use ferrymq_engine::{ClientRequest, Got, Reply, Request, Source};
 use ferrymq_proto::v1;
 use ferrymq_types::QueueName;
+use tokio_util::task::TaskTracker;
 use tonic::Status;
 use tonic::metadata::MetadataMap;
 use tracing::error;
 
 use super::{Caller, queue_name, validation};
-use crate::handle::{Answering, QueueManagerHandle, stopping};
-use crate::node::Node;
+use crate::engine_thread::handle::{Answering, QueueManagerHandle, stopping};
 use crate::services::status;
 
 /// With a shorter deadline no message is taken.
@@ -73,7 +73,7 @@ fn too_late(queue: &QueueName) -> Status {
 }
 
 pub(super) async fn get(
-    node: &Node,
+    tasks: &TaskTracker,
     caller: &Caller,
     request: &v1::GetRequest,
     deadline: Option<Deadline>,
@@ -95,7 +95,7 @@ pub(super) async fn get(
         .await
         .map_err(fail)?;
     let mut guard = RestoreOnDrop {
-        node,
+        tasks,
         handle,
         queue: &queue,
         answer: None,
@@ -114,8 +114,7 @@ pub(super) async fn get(
     };
     match reply {
         Ok(Reply::Got(got)) if deadline.is_some_and(Deadline::is_too_close) => {
-            node.tasks()
-                .spawn(restore(handle.clone(), queue.clone(), got));
+            tasks.spawn(restore(handle.clone(), queue.clone(), got));
             Err(too_late(&queue))
         }
         reply => {
@@ -127,7 +126,7 @@ pub(super) async fn get(
 
 /// Returns the message to its queue if the call is dropped while the removal is being synced.
 struct RestoreOnDrop<'a> {
-    node: &'a Node,
+    tasks: &'a TaskTracker,
     handle: &'a QueueManagerHandle,
     queue: &'a QueueName,
     answer: Option<Answering>,
@@ -146,8 +145,7 @@ impl RestoreOnDrop<'_> {
 impl Drop for RestoreOnDrop<'_> {
     fn drop(&mut self) {
         if let Some(got) = self.got.take() {
-            self.node
-                .tasks()
+            self.tasks
                 .spawn(restore(self.handle.clone(), self.queue.clone(), got));
         }
         let Some(answer) = self.answer.take() else {
@@ -155,7 +153,7 @@ impl Drop for RestoreOnDrop<'_> {
         };
         let (handle, queue) = (self.handle.clone(), self.queue.clone());
         // A get that still waits is cancelled with the call, which answers it too.
-        self.node.tasks().spawn(async move {
+        self.tasks.spawn(async move {
             if let Ok(Ok(Reply::Got(got))) = answer.await {
                 restore(handle, queue, got).await;
             }

@@ -9,7 +9,7 @@ use ring::digest::{Context, SHA256};
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::{unexpected, unit_of_work_id};
-use crate::handle::Connection;
+use crate::engine_thread::handle::Connection;
 
 /// The ids of outcomes that an older release stored without a user. They stay unscoped, so that a put that is repeated across the
 /// upgrade takes effect once.

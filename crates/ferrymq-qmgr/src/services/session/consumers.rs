@@ -14,7 +14,7 @@ use super::calls::{back_out_cause, input_use};
 use super::{Calls, FOR_EVER, Session, failure};
 use crate::answers::{CallTag, Kind};
 use crate::conversion::Reading;
-use crate::handle::{AnswerTo, Asking};
+use crate::engine_thread::handle::{AnswerTo, Asking};
 use crate::ids;
 use crate::services::messaging::queue_name;
 
@@ -136,7 +136,9 @@ impl Session {
             state: State::Running,
         };
         let permit = self.permits.acquire().await;
-        permit.map_err(|_| crate::handle::stopping())?.forget();
+        permit
+            .map_err(|_| crate::engine_thread::handle::stopping())?
+            .forget();
         let mut calls = self.calls();
         let refusal = if calls.consumers.contains_key(&call_id) {
             Some(ReasonCode::OPTIONS_ERROR)

@@ -24,10 +24,9 @@ use tokio_util::sync::CancellationToken;
 use tonic::Status;
 
 use crate::answers::{Answers, CallTag, CallUnit, Kind};
-use crate::commands;
-use crate::handle::{AnswerTo, Asking};
+use crate::engine_thread::handle::{AnswerTo, Asking};
 use crate::memory::put_bytes;
-use crate::node::Node;
+use crate::queue_managers::QueueManagers;
 use crate::services::attributes;
 use crate::services::messaging::{Caller, routes, unexpected, validation};
 use crate::sessions::Listed;
@@ -54,7 +53,7 @@ type Frames = BoxStream<'static, Result<v1::SessionRequest, Status>>;
 /// What both directions of a session know.
 #[derive(Debug)]
 struct Session {
-    node: Arc<Node>,
+    queue_managers: Arc<QueueManagers>,
     caller: Caller,
     /// Its line in `DISPLAY CONN`.
     _listed: Listed,
@@ -112,15 +111,15 @@ fn failure(reason: ReasonCode) -> Failure {
 
 /// Runs a session until its stream ends.
 pub(crate) fn run(
-    node: Arc<Node>,
+    queue_managers: Arc<QueueManagers>,
     caller: Caller,
     listed: Listed,
     requests: Frames,
     strict_commit: bool,
 ) -> impl Stream<Item = Result<v1::SessionResponse, Status>> + Send + use<> {
-    let tasks = node.tasks().clone();
+    let tasks = queue_managers.host().tasks().clone();
     let session = Arc::new(Session {
-        node,
+        queue_managers,
         caller,
         _listed: listed,
         answers: Arc::default(),
@@ -298,7 +297,9 @@ impl Session {
                 requests.push(next);
             }
             let permits = self.permits.acquire_many(weights).await;
-            permits.map_err(|_| crate::handle::stopping())?.forget();
+            permits
+                .map_err(|_| crate::engine_thread::handle::stopping())?
+                .forget();
             let count = u32::try_from(requests.len()).unwrap_or(u32::MAX);
             let connection = &self.caller.connection;
             let permit = connection.ready_for(count, bytes).await?;
@@ -381,7 +382,7 @@ impl Session {
                     attributes,
                 };
                 let queue_manager = connection.queue_manager().name();
-                let altered = commands::alter(&self.node, queue_manager, action).await;
+                let altered = self.queue_managers.alter(queue_manager, action).await;
                 altered.map_err(|reason| Failure {
                     reason,
                     object: Some(name),

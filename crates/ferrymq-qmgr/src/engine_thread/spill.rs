@@ -19,7 +19,7 @@ use ferrymq_types::{BodyId, Message, MessageRow, ReasonCode, Sequence};
 use tracing::{error, info};
 use xxhash_rust::xxh3::Xxh3;
 
-use crate::handle::Job;
+use crate::engine_thread::handle::Job;
 
 /// A file takes no more messages once it has this many bytes: 16 MiB.
 const FILE_BYTES: u64 = 16 * 1024 * 1024;
@@ -400,7 +400,7 @@ pub(crate) fn start(
                         qmgr = name,
                         "non-persistent messages cannot be spilled to disk; those that do not fit \
                      in memory are refused: {}",
-                        crate::channels::with_causes(error)
+                        crate::text::with_causes(error)
                     ),
                     (Ok(()), true) => info!(
                         id = "FMQ9016I",

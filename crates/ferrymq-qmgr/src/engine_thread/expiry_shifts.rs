@@ -7,10 +7,10 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use ferrymq_store::StoreError;
 use ferrymq_types::{MessageRow, Sequence};
 
-use super::small_file;
 use crate::clock::shifted;
+use crate::small_file;
 
-pub(super) const FILE: &str = "clock-steps";
+pub(crate) const FILE: &str = "clock-steps";
 
 /// Keeps the steps within the size of a group's note.
 const STEPS_MAX: usize = 512;
@@ -37,7 +37,7 @@ pub(crate) struct ExpiryShifts {
 
 impl ExpiryShifts {
     /// The steps of a group's note, if there is one, take the place of the file.
-    pub(super) fn read(directory: &Path, noted: Option<String>) -> Result<Self, StoreError> {
+    pub(crate) fn read(directory: &Path, noted: Option<String>) -> Result<Self, StoreError> {
         let file = directory.join(FILE);
         let step = |line: &str| {
             let (up_to, millis) = line.split_once(' ')?;
@@ -87,7 +87,7 @@ impl ExpiryShifts {
     }
 
     /// After recovery has read all rows: drops the steps that none needs.
-    pub(super) fn prune(&self) {
+    pub(crate) fn prune(&self) {
         let mut state = self.state();
         state.is_saved = state.steps.iter().all(|s| s.applied_to == Some(s.up_to));
         state.steps.retain_mut(|step| {

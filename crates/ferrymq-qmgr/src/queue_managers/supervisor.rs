@@ -10,12 +10,13 @@ use ferrymq_types::{QueueManagerName, QueueName, ReasonCode};
 use tokio::sync::oneshot;
 use tracing::{error, info, warn};
 
-use super::{LocalQueueManager, Node};
+use super::{LocalQueueManager, QueueManagers};
 use crate::channels::{ChannelInitiator, Dialer};
-use crate::handle::QueueManagerHandle;
+use crate::engine_thread::handle::QueueManagerHandle;
+use crate::error::RunError;
+use crate::events;
 use crate::queue_manager::{self, Started, Takeover};
-use crate::run::RunError;
-use crate::{commands, events, statistics};
+use crate::statistics;
 
 /// The pause before a restart doubles from the first to the second.
 const RESTART_PAUSES: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(30));
@@ -25,16 +26,20 @@ pub(crate) type End = oneshot::Receiver<Result<(), String>>;
 
 /// Recovers a single copy, or a replica that takes over, and lets it serve.
 pub(crate) async fn start(
-    node: &Arc<Node>,
+    queue_managers: &Arc<QueueManagers>,
     name: &QueueManagerName,
     takeover: Option<Takeover>,
 ) -> Result<End, RunError> {
-    let applied = node.metadata.watch().borrow().clone();
+    let applied = queue_managers.host().metadata().watch().borrow().clone();
     let objects = applied.definitions.known_by(name);
     let objects = objects
         .ok_or_else(|| RunError::Metadata(format!("queue manager {name} is not defined")))?;
     let (events, received) = queue_manager::events();
-    let (config, memory, clock) = (node.config.clone(), node.memory.clone(), node.clock);
+    let (config, memory, clock) = (
+        queue_managers.host().config().clone(),
+        queue_managers.host().memory().clone(),
+        queue_managers.host().clock(),
+    );
     let runtime = tokio::runtime::Handle::current();
     // Opening reads the whole journal: not on a thread of the runtime.
     let started = tokio::task::spawn_blocking(move || {
@@ -51,27 +56,41 @@ pub(crate) async fn start(
         reopen_queues(&handle, std::mem::take(&mut closed)).await;
     }
     let (triggers, triggered) = tokio::sync::mpsc::unbounded_channel();
-    node.tasks
+    queue_managers
+        .host()
+        .tasks()
         .spawn(events::run(name.clone(), received, triggers));
     let dialer = Dialer {
-        connections: node.connections.clone(),
+        connections: queue_managers.host().connections().clone(),
         handle: handle.clone(),
     };
-    let channels = ChannelInitiator::start(handle.clone(), dialer, node.tasks.clone())
-        .await
-        .map_err(|failure| RunError::Metadata(failure.reason.to_string()))?;
-    node.tasks.spawn(channels.clone().follow(triggered));
-    node.tasks
+    let channels = ChannelInitiator::start(
+        handle.clone(),
+        dialer,
+        queue_managers.host().tasks().clone(),
+    )
+    .await
+    .map_err(|failure| RunError::Metadata(failure.reason.to_string()))?;
+    queue_managers
+        .host()
+        .tasks()
+        .spawn(channels.clone().follow(triggered));
+    queue_managers
+        .host()
+        .tasks()
         .spawn(statistics::run(channels.clone(), handle.ended()));
-    let mut local = node.local.write().unwrap_or_else(PoisonError::into_inner);
+    let mut local = queue_managers
+        .local
+        .write()
+        .unwrap_or_else(PoisonError::into_inner);
     // It catches up with what happened during its recovery, before a client can find it.
     handle.clock_stepped();
-    if node.is_removed() {
+    if queue_managers.host().is_removed() {
         channels.stop_receiving();
         handle.drain();
     }
-    node.tasks.spawn(fence_and_reopen_queues(
-        node.clone(),
+    queue_managers.host().tasks().spawn(fence_and_reopen_queues(
+        queue_managers.clone(),
         handle.clone(),
         closed,
     ));
@@ -83,7 +102,9 @@ pub(crate) async fn start(
             condition,
         },
     );
-    node.failed.send_modify(|failed| drop(failed.remove(name)));
+    queue_managers
+        .failed
+        .send_modify(|failed| drop(failed.remove(name)));
     Ok(end)
 }
 
@@ -109,10 +130,11 @@ async fn reopen_queues(handle: &QueueManagerHandle, closed: Vec<QueueName>) {
 /// The previous active replica's `DELETE` may still be on its way. An empty `ALTER` makes it fail (9014); until that is committed,
 /// the queue stays closed.
 async fn fence_and_reopen_queues(
-    node: Arc<Node>,
+    queue_managers: Arc<QueueManagers>,
     handle: QueueManagerHandle,
     closed: Vec<QueueName>,
 ) {
+    let host = queue_managers.host();
     for queue in closed {
         let fence = Action::Alter {
             kind: ObjectKind::LocalQueue,
@@ -120,36 +142,42 @@ async fn fence_and_reopen_queues(
             attributes: Attributes::default(),
         };
         while let Err(ReasonCode::NO_QUORUM | ReasonCode::IN_DOUBT | ReasonCode::STOPPING) =
-            commands::alter(&node, handle.name(), fence.clone()).await
+            queue_managers.alter(handle.name(), fence.clone()).await
         {
-            if node.pause().await.is_err() || handle.ended().is_cancelled() {
+            if host.pause().await.is_err() || handle.ended().is_cancelled() {
                 return;
             }
         }
         // If the deletion won, the engine must hear of it first.
-        if node.wait_served(node.applied()).await && handle.objects().queues.contains_key(&queue) {
+        if queue_managers.wait_served(host.applied()).await
+            && handle.objects().queues.contains_key(&queue)
+        {
             reopen_queues(&handle, vec![queue]).await;
         }
     }
 }
 
 /// From now on callers do not find the queue manager here.
-pub(crate) fn withdraw(node: &Node, name: &QueueManagerName) -> Option<LocalQueueManager> {
-    let local = node
+pub(crate) fn withdraw(
+    queue_managers: &QueueManagers,
+    name: &QueueManagerName,
+) -> Option<LocalQueueManager> {
+    let local = queue_managers
         .local
         .write()
         .unwrap_or_else(PoisonError::into_inner)
         .remove(name);
-    node.failed.send_modify(|_| {});
+    queue_managers.failed.send_modify(|_| {});
     local
 }
 
 /// Keeps a single copy running until the node ends or the queue manager gets `REPLICAS`. Then it returns the engine, if that runs.
-pub(super) async fn supervise(
-    node: Arc<Node>,
+pub(crate) async fn supervise(
+    queue_managers: Arc<QueueManagers>,
     name: QueueManagerName,
     mut started: Result<End, RunError>,
 ) -> Option<End> {
+    let host = queue_managers.host();
     let (shortest, longest) = RESTART_PAUSES;
     let mut pause = shortest;
     loop {
@@ -157,7 +185,7 @@ pub(super) async fn supervise(
         let cause = match started {
             Ok(mut end) => {
                 let replicated =
-                    node.wait_for_queue_manager(&name, |q| q.attributes.is_replicated());
+                    host.wait_for_queue_manager(&name, |q| q.attributes.is_replicated());
                 let ended = tokio::select! {
                     ended = &mut end => ended,
                     Ok(_) = replicated => return Some(end),
@@ -175,25 +203,28 @@ pub(super) async fn supervise(
             pause = shortest;
         }
         error!(id = "FMQ9505E", qmgr = %name, retry_s = pause.as_secs(), "the queue manager is down and will be restarted: {cause}");
-        node.failed
+        queue_managers
+            .failed
             .send_modify(|failed| drop(failed.insert(name.clone(), cause)));
-        if let Some(local) = withdraw(&node, &name) {
+        if let Some(local) = withdraw(&queue_managers, &name) {
             local.handle.ended().cancel();
             local.channels.quiesce();
             local.channels.break_off();
         }
         tokio::select! {
-            () = node.cancelled() => return None,
+            () = host.cancelled() => return None,
             () = tokio::time::sleep(pause) => pause = (pause * 2).min(longest),
         }
-        let _one_at_a_time = node.restarting.lock().await;
-        if node.shutdown.is_cancelled() {
+        let _one_at_a_time = queue_managers.restarting.lock().await;
+        if host.is_stopping() {
             return None;
         }
-        if node.is_replicated(&name) {
-            node.failed.send_modify(|failed| drop(failed.remove(&name)));
+        if host.is_replicated(&name) {
+            queue_managers
+                .failed
+                .send_modify(|failed| drop(failed.remove(&name)));
             return None;
         }
-        started = start(&node, &name, None).await;
+        started = start(&queue_managers, &name, None).await;
     }
 }

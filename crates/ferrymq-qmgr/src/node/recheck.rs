@@ -10,7 +10,7 @@ use ferrymq_transport::{OpenConnection, PeerInfo};
 use ferrymq_types::Timestamp;
 use tracing::warn;
 
-use crate::node::Node;
+use crate::queue_managers::QueueManagers;
 use crate::security;
 
 /// How often new connections, changed definitions and reloaded TLS files are noticed.
@@ -20,20 +20,20 @@ const CONDITIONS_INTERVAL: Duration = Duration::from_secs(5);
 /// How often all chains are verified without a reload: intermediate certificates expire.
 const CHAINS_INTERVAL: Duration = Duration::from_secs(300);
 
-pub(super) async fn run(node: Arc<Node>) {
+pub(super) async fn run(queue_managers: Arc<QueueManagers>) {
     let (mut conditions, mut chains) = (ConditionCheck::default(), ChainCheck::default());
     loop {
         tokio::select! {
-            () = node.cancelled() => return,
+            () = queue_managers.host().cancelled() => return,
             () = tokio::time::sleep(TICK) => {}
         }
-        let node = node.clone();
+        let queue_managers = queue_managers.clone();
         // Thousands of signatures must not occupy a thread that serves clients.
         let checked = tokio::task::spawn_blocking(move || {
-            let open = node.connections().registry.open();
-            conditions.run(&open, node.served());
-            if let Some(tls) = node.tls() {
-                chains.run(&open, tls.current(), node.clock().now());
+            let open = queue_managers.host().connections().registry().open();
+            conditions.run(&open, queue_managers.served());
+            if let Some(tls) = queue_managers.host().tls() {
+                chains.run(&open, tls.current(), queue_managers.host().clock().now());
             }
             (conditions, chains)
         });

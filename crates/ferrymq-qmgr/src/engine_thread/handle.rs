@@ -16,7 +16,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot, watch};
 use tokio_util::sync::CancellationToken;
 
 use crate::answers::{Answers, CallTag};
-use crate::authorities::Authorities;
+use crate::authority_cache::Authorities;
 use crate::clock::Clock;
 use crate::engine_thread::Conversion;
 use crate::instances::Instances;
@@ -573,6 +573,14 @@ impl Drop for Asked {
 pub(crate) fn stopping() -> Failure {
     Failure {
         reason: ReasonCode::STOPPING,
+        object: None,
+    }
+}
+
+/// The engine answered with another kind of reply than the request has: a fault of ours, told and not hidden.
+pub(crate) fn unexpected() -> Failure {
+    Failure {
+        reason: ReasonCode::UNEXPECTED_ERROR,
         object: None,
     }
 }

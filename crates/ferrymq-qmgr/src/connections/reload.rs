@@ -5,13 +5,15 @@ use std::os::unix::fs::MetadataExt;
 use std::sync::{Arc, LazyLock, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
+use ferrymq_metadata::Metadata;
 use ferrymq_tls::{TlsIdentity, TlsReloader};
 use tokio::sync::watch;
+use tokio_util::sync::CancellationToken;
 use tracing::{error, warn};
 
-use crate::channels::with_causes;
+use crate::config::NodeConfig;
 use crate::connections::certificates;
-use crate::node::Node;
+use crate::text::with_causes;
 
 /// How often the files are polled. A change is loaded when two polls agree.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
@@ -109,7 +111,7 @@ struct Poller {
 }
 
 impl Poller {
-    fn poll(&mut self, node: &Node, tls: &TlsWatcher, requested: bool) {
+    fn poll(&mut self, node: &(NodeConfig, Metadata), tls: &TlsWatcher, requested: bool) {
         let previous = std::mem::replace(&mut self.seen, stamps(&tls.reloader));
         let changed = self.seen == previous && self.seen != self.loaded;
         if !requested
@@ -132,7 +134,12 @@ impl Poller {
         self.reviewed = Some(Instant::now());
     }
 
-    fn review(&mut self, node: &Node, tls: &TlsWatcher, failure: Option<String>) {
+    fn review(
+        &mut self,
+        (config, metadata): &(NodeConfig, Metadata),
+        tls: &TlsWatcher,
+        failure: Option<String>,
+    ) {
         let before = std::mem::take(&mut self.logged);
         let mut is_news = |text: String| {
             let recent = before
@@ -147,7 +154,7 @@ impl Poller {
         let problems = identity.problems();
         let outage = problems
             .iter()
-            .find(|problem| certificates::blocks_clients(problem, &identity, node.config()));
+            .find(|problem| certificates::blocks_clients(problem, &identity, config));
         tls.locked().outage = outage.map(ToString::to_string);
         if let Some(text) = failure.filter(|text| is_news(text.clone())) {
             error!(
@@ -159,7 +166,7 @@ impl Poller {
             .iter()
             .filter(|problem| is_news(problem.to_string()))
         {
-            if certificates::is_error(problem, node.metadata().nodes().len() > 1) {
+            if certificates::is_error(problem, metadata.nodes().len() > 1) {
                 error!(id = "FMQ9402E", "{problem}");
             } else {
                 warn!(id = "FMQ9401W", "{problem}");
@@ -169,10 +176,13 @@ impl Poller {
 }
 
 /// Watches the files until the node ends.
-pub(crate) async fn run(node: Arc<Node>) {
-    let Some(tls) = node.connections().tls_watcher() else {
-        return;
-    };
+pub(crate) async fn run(
+    tls: Arc<TlsWatcher>,
+    config: NodeConfig,
+    metadata: Metadata,
+    shutdown: CancellationToken,
+) {
+    let node = Arc::new((config, metadata));
     let mut poller = Poller {
         loaded: tls.initial.clone(),
         ..Poller::default()
@@ -186,7 +196,7 @@ pub(crate) async fn run(node: Arc<Node>) {
         });
         poller = polled.await.unwrap_or_default();
         requested = tokio::select! {
-            () = node.cancelled() => return,
+            () = shutdown.cancelled() => return,
             Ok(()) = requests.changed() => true,
             () = tokio::time::sleep(POLL_INTERVAL) => false,
         };

@@ -2,18 +2,21 @@
 
 use std::fs::{File, TryLockError};
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use ferrymq_store::{Finding, StoreError};
 use nix::unistd::{AccessFlags, access};
 
 use crate::config::NodeConfig;
+use crate::error::RunError;
 use crate::known_stores::KnownStores;
-use crate::queue_manager::{has_files, has_store};
-use crate::run::{RunError, metadata_directory};
+use crate::store_files::{has_files, has_store};
 
 /// Exists while a backup is being restored.
 pub(crate) const RESTORING: &str = "restore-in-progress";
+
+/// Exists in the metadata directory of a node that was removed from its cluster.
+pub(crate) const REMOVED: &str = "removed";
 
 /// Why a node must not start with this data directory.
 pub(crate) fn incomplete(data_dir: &Path) -> Option<Finding> {
@@ -101,4 +104,9 @@ pub(crate) fn check_may_create(config: &NodeConfig, directory: &Path) -> Result<
         directory.display(),
         io::Error::new(io::ErrorKind::NotFound, why),
     ))
+}
+
+/// Where a node keeps its definitions.
+pub(crate) fn metadata_directory(config: &NodeConfig) -> PathBuf {
+    config.node.data_dir.join("metadata")
 }

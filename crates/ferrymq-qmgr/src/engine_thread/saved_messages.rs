@@ -17,8 +17,8 @@ use ferrymq_types::{BodyId, DeliveryCount, Message, MessageRow, ObjectId, Positi
 use tracing::error;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
-use super::small_file;
-use crate::spill::Spill;
+use crate::engine_thread::spill::Spill;
+use crate::small_file;
 
 const FILE: &str = "non-persistent.saved";
 const HEADER_BYTES: usize = 40;
@@ -34,7 +34,7 @@ pub(crate) fn save(directory: &Path, engine: &Engine, read: &ReadSpilled<'_>) {
 }
 
 fn report_loss(directory: &Path, error: &dyn std::error::Error) {
-    let (file, cause) = (directory.join(FILE), crate::channels::with_causes(error));
+    let (file, cause) = (directory.join(FILE), crate::text::with_causes(error));
     error!(id = "FMQ9503E", file = %file.display(), "non-persistent messages of NPMCLASS(HIGH) queues are lost: {cause}");
 }
 
@@ -85,7 +85,7 @@ fn write(directory: &Path, engine: &Engine, read: &ReadSpilled<'_>) -> Result<()
 type InMemory = Vec<(ObjectId, Sequence, Message)>;
 
 /// Gives the saved messages to a new engine, with their data in spill files, and removes the file.
-pub(super) fn restore(
+pub(crate) fn restore(
     directory: &Path,
     position: Position,
     builder: &mut EngineBuilder,

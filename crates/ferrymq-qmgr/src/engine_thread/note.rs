@@ -21,7 +21,7 @@ pub(crate) struct Note {
 }
 
 impl Note {
-    pub(super) fn from_bytes(bytes: &[u8]) -> Result<Self, String> {
+    pub(crate) fn from_bytes(bytes: &[u8]) -> Result<Self, String> {
         Self::decode(bytes)
             .map_err(|error| format!("read the state of the previous active replica: {error}"))
     }

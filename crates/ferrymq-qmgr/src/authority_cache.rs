@@ -1,0 +1,138 @@
+//! What a queue manager remembers of its users' authorities: the answers of the records, and who made each dynamic queue.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex, PoisonError};
+
+use ferrymq_authority::{ObjectName, Refusal, User, is_own_queue_name, topic_objects};
+use ferrymq_objects::{Authority, AuthorityObject, QueueManager, TopicTree};
+use ferrymq_types::QueueName;
+
+/// Answers that are kept; beyond it all are forgotten and found again.
+const ANSWERS_MAX: usize = 10_000;
+
+/// Dynamic queues of which it is known who made them; beyond it the first by name is forgotten, and records alone decide of it.
+const MAKERS_MAX: usize = 100_000;
+
+/// What was asked before, for the definitions as they are.
+#[derive(Debug, Default)]
+struct Answers {
+    objects: Option<Arc<QueueManager>>,
+    rights: BTreeMap<(Arc<User>, ObjectName), Arc<BTreeSet<Authority>>>,
+    topics: Option<Arc<TopicTree>>,
+}
+
+impl Answers {
+    /// Forgets what was found for other definitions.
+    fn renew(&mut self, objects: &Arc<QueueManager>) {
+        let is_same = self.objects.as_ref();
+        if !is_same.is_some_and(|o| Arc::ptr_eq(o, objects)) {
+            *self = Self {
+                objects: Some(Arc::clone(objects)),
+                ..Self::default()
+            };
+        }
+    }
+}
+
+/// The authorities of a queue manager's users.
+#[derive(Debug, Default)]
+pub(crate) struct Authorities {
+    answers: Mutex<Answers>,
+    /// Who made a dynamic queue may do everything with it.
+    makers: Mutex<BTreeMap<QueueName, Arc<User>>>,
+}
+
+impl Authorities {
+    /// Forgets what was found. `REFRESH SECURITY`.
+    pub(crate) fn forget(&self) {
+        *self.answers() = Answers::default();
+    }
+
+    fn answers(&self) -> std::sync::MutexGuard<'_, Answers> {
+        self.answers.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn makers(&self) -> std::sync::MutexGuard<'_, BTreeMap<QueueName, Arc<User>>> {
+        self.makers.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Remembers who made a dynamic queue: it may do everything with it, as long as this process runs.
+    ///
+    /// Source: IBM MQ, "Authorizations for MQI calls": the user who opens a model queue is given all authorities for the new one.
+    pub(crate) fn made(&self, queue: QueueName, user: &Arc<User>) {
+        let mut makers = self.makers();
+        makers.insert(queue, Arc::clone(user));
+        if makers.len() > MAKERS_MAX {
+            makers.pop_first();
+        }
+    }
+
+    pub(crate) fn has_made(
+        &self,
+        objects: &QueueManager,
+        user: &User,
+        (kind, name): &ObjectName,
+    ) -> bool {
+        // What a command defined is not what was made once under its name.
+        *kind == AuthorityObject::Queue
+            && QueueName::new(name).is_ok_and(|name| {
+                let maker = self.makers().get(&name).cloned();
+                maker.is_some_and(|m| m.name == user.name)
+                    && !objects.queues.contains_key(&name)
+                    && !is_own_queue_name(objects, &name)
+            })
+    }
+
+    fn rights(
+        &self,
+        objects: &Arc<QueueManager>,
+        user: &Arc<User>,
+        object: &ObjectName,
+    ) -> Arc<BTreeSet<Authority>> {
+        let mut answers = self.answers();
+        answers.renew(objects);
+        if answers.rights.len() >= ANSWERS_MAX {
+            answers.rights.clear();
+        }
+        let question = (Arc::clone(user), object.clone());
+        let answer = answers.rights.entry(question).or_insert_with(|| {
+            let (kind, name) = object;
+            Arc::new(ferrymq_authority::rights(objects, user, *kind, name))
+        });
+        Arc::clone(answer)
+    }
+
+    /// [`topic_objects`], with a cached tree.
+    pub(crate) fn topic_objects(
+        &self,
+        objects: &Arc<QueueManager>,
+        topic: &str,
+    ) -> Vec<ObjectName> {
+        let tree = {
+            let mut answers = self.answers();
+            answers.renew(objects);
+            let topics = &mut answers.topics;
+            Arc::clone(topics.get_or_insert_with(|| Arc::new(TopicTree::new(objects))))
+        };
+        topic_objects(&tree, topic)
+    }
+
+    /// Whether a user may do all of `wanted` with an object, which any one of `names` decides.
+    pub(crate) fn check(
+        &self,
+        objects: &Arc<QueueManager>,
+        user: &Arc<User>,
+        names: &[ObjectName],
+        wanted: &BTreeSet<Authority>,
+    ) -> Result<(), Refusal> {
+        let allows = |name| {
+            self.rights(objects, user, name).is_superset(wanted)
+                // With CHG, the creator could name any queue as `BOQNAME`.
+                || (!wanted.contains(&Authority::Change) && self.has_made(objects, user, name))
+        };
+        if names.iter().any(allows) {
+            return Ok(());
+        }
+        ferrymq_authority::check(objects, user, names, wanted)
+    }
+}

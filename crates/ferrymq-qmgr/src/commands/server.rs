@@ -1,0 +1,80 @@
+//! The command server: what MQSC commands act on, and the results of the scripts that ran at the start.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::sync::{Arc, PoisonError, RwLock};
+
+use ferrymq_types::QueueManagerName;
+
+use crate::host::Host;
+use crate::queue_managers::QueueManagers;
+use crate::replication::Replication;
+use crate::security::Security;
+
+/// What became of a script.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct ScriptReport {
+    pub(crate) path: PathBuf,
+    /// Commands that were run, and those that were refused or not understood.
+    pub(crate) commands: u64,
+    pub(crate) failed: u64,
+    pub(crate) failures: Vec<FailedCommand>,
+    /// Why it could not be read at all.
+    pub(crate) unreadable: Option<String>,
+}
+
+/// A command that was not done.
+#[derive(Debug, Clone)]
+pub(crate) struct FailedCommand {
+    /// Where it begins in its file.
+    pub(crate) line: u64,
+    /// The beginning of it, without passwords.
+    pub(crate) command: String,
+    pub(crate) answer: Vec<String>,
+}
+
+/// Runs the commands of operators and scripts.
+#[derive(Debug)]
+pub(crate) struct CommandServer {
+    security: Arc<Security>,
+    replication: Arc<Replication>,
+    reports: RwLock<BTreeMap<QueueManagerName, Vec<ScriptReport>>>,
+}
+
+impl CommandServer {
+    pub(crate) fn new(security: Arc<Security>, replication: Arc<Replication>) -> Self {
+        Self {
+            security,
+            replication,
+            reports: RwLock::default(),
+        }
+    }
+
+    pub(crate) fn host(&self) -> &Arc<Host> {
+        self.replication.host()
+    }
+
+    pub(crate) fn security(&self) -> &Arc<Security> {
+        &self.security
+    }
+
+    pub(crate) fn queue_managers(&self) -> &Arc<QueueManagers> {
+        self.replication.queue_managers()
+    }
+
+    pub(crate) fn replication(&self) -> &Arc<Replication> {
+        &self.replication
+    }
+
+    /// The scripts that are run at the start were run.
+    pub(crate) fn configured(&self, name: &QueueManagerName, reports: Vec<ScriptReport>) {
+        let mut all = self.reports.write().unwrap_or_else(PoisonError::into_inner);
+        all.insert(name.clone(), reports);
+    }
+
+    /// What became of the scripts that were run on a queue manager at the start.
+    pub(crate) fn autoconfig(&self, name: &QueueManagerName) -> Vec<ScriptReport> {
+        let all = self.reports.read().unwrap_or_else(PoisonError::into_inner);
+        all.get(name).cloned().unwrap_or_default()
+    }
+}

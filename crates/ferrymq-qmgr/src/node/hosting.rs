@@ -1,0 +1,189 @@
+//! Makes this node the host of the queue managers that its configuration names, and starts them.
+
+use ferrymq_metadata::{ProposeError, ReadError};
+use ferrymq_objects::{Action, Command, CommandError};
+use ferrymq_types::{QueueManagerId, QueueManagerName};
+use tracing::{info, warn};
+
+use super::{Node, monitor};
+use crate::error::RunError;
+use crate::ids;
+use crate::queue_managers::supervisor;
+use crate::replication::placement;
+
+impl Node {
+    /// Makes the queue managers of the configuration that do not exist yet, and starts those of this node. It fails only if none
+    /// starts; the others are tried again.
+    pub(crate) async fn start_queue_managers(&self) -> Result<(), RunError> {
+        let names = self
+            .host()
+            .config()
+            .queue_managers()
+            .map_err(RunError::Config)?;
+        let mut started = Vec::new();
+        for name in names {
+            if !self.host().is_removed() && !self.is_created_elsewhere(&name) {
+                self.become_host(&name).await?;
+            }
+            if !self.host().is_replicated(&name) && !self.is_created_elsewhere(&name) {
+                let result = supervisor::start(self.queue_managers(), &name, None).await;
+                started.push((name, result));
+            }
+        }
+        let definitions = self.host().metadata().definitions();
+        let mut all = definitions.queue_managers.values();
+        let has_replicas = all.any(|q| {
+            q.attributes
+                .replicas()
+                .contains(&self.host().config().node.name)
+        });
+        if !has_replicas && !started.is_empty() && started.iter().all(|(_, result)| result.is_err())
+        {
+            return started
+                .into_iter()
+                .try_for_each(|(_, result)| result.map(drop));
+        }
+        let singles = started.into_iter().map(|(name, result)| {
+            (
+                name.clone(),
+                self.host().tasks().spawn(supervisor::supervise(
+                    self.queue_managers().clone(),
+                    name,
+                    result,
+                )),
+            )
+        });
+        self.host().tasks().spawn(placement::follow(
+            self.replication.clone(),
+            singles.collect(),
+        ));
+        self.host().tasks().spawn(monitor::run(
+            self.queue_managers().clone(),
+            self.observations.clone(),
+        ));
+        self.queue_managers().follow_definitions();
+        Ok(())
+    }
+
+    /// Whether `replication.nodes` leaves a queue manager to another node until it is replicated.
+    fn is_created_elsewhere(&self, name: &QueueManagerName) -> bool {
+        let first = self.host().config().replication.nodes.first();
+        let host = self
+            .host()
+            .metadata()
+            .definitions()
+            .queue_managers
+            .get(name)
+            .map(|q| q.node);
+        first.is_some_and(|first| *first != self.host().config().node.name)
+            && host != Some(self.host().config().node_id())
+    }
+
+    /// Makes this node the host of a queue manager in the definitions.
+    async fn become_host(&self, name: &QueueManagerName) -> Result<(), RunError> {
+        let host = self.host();
+        if !host
+            .metadata()
+            .definitions()
+            .queue_managers
+            .contains_key(name)
+        {
+            self.create(name).await?;
+        }
+        let objects = host.wait_for_queue_manager(name, |_| true).await?;
+        if objects.node != host.config().node_id() && !objects.attributes.is_replicated() {
+            self.take_over(name, objects.node).await?;
+        }
+        Ok(())
+    }
+
+    /// Makes a queue manager, unless another node does so at the same time.
+    async fn create(&self, name: &QueueManagerName) -> Result<(), RunError> {
+        let id = ids::random().map_err(|_| no_random_bytes())?;
+        let action = Action::CreateQueueManager {
+            id: QueueManagerId::new(id),
+            node: self.host().config().node_id(),
+        };
+        self.propose(name, action).await
+    }
+
+    /// Takes a queue manager over from a node that is no longer part of the cluster.
+    async fn take_over(&self, name: &QueueManagerName, from: u64) -> Result<(), RunError> {
+        let host = self.host();
+        // Who is part of the cluster is known once this node has everything that was changed before.
+        while let Err(error) = host.metadata().current().await {
+            if matches!(error, ReadError::Stopped(_)) {
+                return Err(RunError::metadata(&error));
+            }
+            info!(id = "FMQ9040I", qmgr = %name, "the queue manager is waiting for the cluster: {error}");
+            host.pause().await?;
+        }
+        // The other replicas have its messages, whatever is in this node's directory.
+        if host.is_replicated(name) {
+            return Ok(());
+        }
+        if host.metadata().nodes().iter().any(|node| node.id == from) {
+            return Err(RunError::Config(format!(
+                "node.qmgrs names {name}, but node {from} hosts it; remove it from one of the two"
+            )));
+        }
+        let node = host.config().node_id();
+        self.propose(name, Action::HostQueueManager { from, node })
+            .await?;
+        let objects = host
+            .wait_for_queue_manager(name, |q| q.node != from)
+            .await?;
+        if objects.node != node {
+            return Err(RunError::Config(format!(
+                "node.qmgrs names {name}, which node {} has taken over",
+                objects.node
+            )));
+        }
+        warn!(
+            id = "FMQ9052W", qmgr = %name, from,
+            "this node took over the queue manager, with the data in its local directory, \
+             because its previous node left the cluster"
+        );
+        Ok(())
+    }
+
+    /// Proposes a change until it is made, or another node was first: at the first start of a cluster there may be no majority for a
+    /// while.
+    async fn propose(&self, name: &QueueManagerName, action: Action) -> Result<(), RunError> {
+        let host = self.host();
+        let command = Command::new(
+            name.clone(),
+            host.clock().now(),
+            ids::random().map_err(|_| no_random_bytes())?,
+            None,
+            action,
+        );
+        loop {
+            match host.metadata().propose(&command).await {
+                Ok(_) | Err(ProposeError::Refused(CommandError::QueueManagerExists { .. })) => {
+                    return Ok(());
+                }
+                Err(error) if is_transient(&error) => {
+                    info!(id = "FMQ9040I", qmgr = %name, "the queue manager is waiting for the cluster: {error}");
+                }
+                Err(error) => return Err(RunError::Metadata(error.to_string())),
+            }
+            host.pause().await?;
+        }
+    }
+}
+
+fn no_random_bytes() -> RunError {
+    RunError::Config("the operating system provides no random bytes".into())
+}
+
+/// Whether proposing again may help.
+fn is_transient(error: &ProposeError) -> bool {
+    match error {
+        ProposeError::NoQuorum(_) | ProposeError::InDoubt(_) => true,
+        ProposeError::Refused(_)
+        | ProposeError::TooLarge { .. }
+        | ProposeError::Format(_)
+        | ProposeError::Stopped(_) => false,
+    }
+}

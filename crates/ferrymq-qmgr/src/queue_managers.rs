@@ -1,0 +1,280 @@
+//! The queue managers that run on this node, with their channels.
+
+pub(crate) mod supervisor;
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, PoisonError, RwLock};
+use std::time::Duration;
+
+use ferrymq_metadata::AppliedDefinitions;
+use ferrymq_objects::{Action, Command, QueueManager};
+use ferrymq_types::{QueueManagerName, ReasonCode};
+use tokio::sync::watch;
+use tracing::{error, info};
+
+use crate::channels::ChannelInitiator;
+use crate::engine_thread::Condition;
+use crate::engine_thread::handle::QueueManagerHandle;
+use crate::host::Host;
+use crate::ids;
+
+/// How long a definition may take from the leader to the queue manager that it concerns.
+pub(crate) const APPLY_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// A queue manager that runs here.
+#[derive(Debug, Clone)]
+pub(crate) struct LocalQueueManager {
+    pub(crate) handle: QueueManagerHandle,
+    pub(crate) channels: Arc<ChannelInitiator>,
+    pub(crate) condition: Arc<Condition>,
+}
+
+/// The running queue managers: single copies, and replicas while they are active.
+#[derive(Debug)]
+pub(crate) struct QueueManagers {
+    host: Arc<Host>,
+    local: RwLock<BTreeMap<QueueManagerName, LocalQueueManager>>,
+    /// The index of the last command that every local queue manager has.
+    served: watch::Sender<u64>,
+    /// The queue managers that are down, and why. Changes with every start and failure.
+    failed: watch::Sender<BTreeMap<QueueManagerName, String>>,
+    /// Held while a queue manager is restarted.
+    restarting: tokio::sync::Mutex<()>,
+}
+
+impl QueueManagers {
+    pub(crate) fn new(host: Arc<Host>) -> Self {
+        Self {
+            host,
+            local: RwLock::default(),
+            served: watch::Sender::new(0),
+            failed: watch::Sender::default(),
+            restarting: tokio::sync::Mutex::default(),
+        }
+    }
+
+    pub(crate) fn host(&self) -> &Arc<Host> {
+        &self.host
+    }
+
+    /// The definitions that the running queue managers have.
+    pub(crate) fn definitions(&self) -> Vec<Arc<QueueManager>> {
+        self.all_local()
+            .iter()
+            .map(|local| local.handle.objects())
+            .collect()
+    }
+
+    /// The queue managers that are down, and why.
+    pub(crate) fn failures(&self) -> BTreeMap<QueueManagerName, String> {
+        self.failed.borrow().clone()
+    }
+
+    /// Changes when a queue manager starts or ends here.
+    pub(crate) fn role_changes(&self) -> watch::Receiver<BTreeMap<QueueManagerName, String>> {
+        self.failed.subscribe()
+    }
+
+    /// The queue managers that run here.
+    pub(crate) fn all_local(&self) -> Vec<LocalQueueManager> {
+        let local = self.local.read().unwrap_or_else(PoisonError::into_inner);
+        local.values().cloned().collect()
+    }
+
+    /// A queue manager that runs here.
+    pub(crate) fn local(&self, name: &QueueManagerName) -> Option<LocalQueueManager> {
+        let local = self.local.read().unwrap_or_else(PoisonError::into_inner);
+        local.get(name).cloned()
+    }
+
+    /// Why a queue manager is down, if one is.
+    pub(crate) fn failure(&self) -> Option<String> {
+        self.failed.borrow().values().next().cloned()
+    }
+
+    /// Queue managers that a sender may mean.
+    pub(crate) fn initiators_for(
+        &self,
+        partner: Option<&QueueManagerName>,
+    ) -> Vec<Arc<ChannelInitiator>> {
+        if self.host.is_stopping() || self.host.is_removed() {
+            return Vec::new();
+        }
+        self.all_local()
+            .into_iter()
+            .filter(|local| partner.is_none_or(|p| p == local.handle.name()))
+            .map(|local| local.channels)
+            .collect()
+    }
+
+    /// Gives every local queue manager the definitions as they are applied.
+    pub(crate) fn follow_definitions(self: &Arc<Self>) {
+        let this = self.clone();
+        let mut definitions = self.host.metadata().watch();
+        self.host.tasks().spawn(async move {
+            let mut served = BTreeMap::new();
+            let mut restarts = this.failed.subscribe();
+            loop {
+                let current = definitions.borrow_and_update().clone();
+                this.serve_definitions(&current, &mut served).await;
+                tokio::select! {
+                    () = this.host.cancelled() => return,
+                    changed = definitions.changed() => if changed.is_err() { return },
+                    _ = restarts.changed() => served.clear(),
+                }
+            }
+        });
+    }
+
+    /// `served` is what each queue manager was given last, without what it knows of others.
+    async fn serve_definitions(
+        &self,
+        applied: &AppliedDefinitions,
+        served: &mut BTreeMap<QueueManagerName, Arc<QueueManager>>,
+    ) {
+        for local in self.all_local() {
+            let name = local.handle.name();
+            let Some(own) = applied.definitions.queue_managers.get(name) else {
+                continue;
+            };
+            let clusters = applied.definitions.clusters_of(own);
+            let before = served.insert(name.clone(), own.clone());
+            let current = local.handle.objects();
+            let is_served = Arc::ptr_eq(own, &current)
+                || before.is_some_and(|before| Arc::ptr_eq(&before, own));
+            if is_served && *current.clusters == clusters {
+                continue;
+            }
+            let objects = own.knowing(clusters);
+            if let Err(failure) = local
+                .handle
+                .set_objects(objects.clone(), applied.index)
+                .await
+            {
+                // The next active replica starts with them.
+                if local.handle.is_replicated() {
+                    continue;
+                }
+                error!(
+                    id = "FMQ9041E", qmgr = %local.handle.name(),
+                    "new definitions did not reach the queue manager: {}", failure.reason
+                );
+                continue;
+            }
+            local.channels.definitions_changed(&objects);
+        }
+        self.served.send_replace(applied.index);
+    }
+
+    /// The index of the last command that every local queue manager has; 0 at the very start.
+    pub(crate) fn served(&self) -> u64 {
+        *self.served.borrow()
+    }
+
+    /// Waits until every local queue manager has the command at `index`.
+    pub(crate) async fn wait_served(&self, index: u64) -> bool {
+        let mut served = self.served.subscribe();
+        let wait = served.wait_for(|at| *at >= index);
+        matches!(tokio::time::timeout(APPLY_TIMEOUT, wait).await, Ok(Ok(_)))
+    }
+
+    /// Lets queue managers quiesce, before what serves clients ends.
+    pub(crate) fn quiesce(&self) {
+        for local in self.all_local() {
+            local.handle.quiesce();
+        }
+    }
+
+    /// Ends all channels in good order. Receivers need their listener for that.
+    pub(crate) async fn stop_channels(&self) {
+        let locals = self.all_local();
+        for local in &locals {
+            local.channels.quiesce();
+        }
+        // Channels finish their batch; whoever does not answer in time is backed out by recovery or at the next bind.
+        let quiesced = tokio::time::timeout(Duration::from_secs(5), self.wait_channels(&locals));
+        if quiesced.await.is_err() {
+            info!(
+                id = "FMQ9042I",
+                "some channels did not end in time; their batches are settled at the next start"
+            );
+            for local in &locals {
+                local.channels.break_off();
+            }
+            // They say what is lost with them.
+            drop(tokio::time::timeout(Duration::from_secs(1), self.wait_channels(&locals)).await);
+        }
+    }
+
+    pub(crate) async fn wait_channels(&self, locals: &[LocalQueueManager]) {
+        while locals.iter().any(|local| local.channels.any_active()) {
+            tokio::time::sleep(Duration::from_millis(20)).await;
+        }
+    }
+
+    /// The queue managers that run or have a standby on this node: those of `node.qmgrs` first, then by name. The order does not
+    /// depend on where they are active.
+    pub(crate) fn present(&self) -> Vec<Arc<QueueManager>> {
+        let own = &self.host.config().node;
+        let definitions = self.host.metadata().definitions();
+        let all = definitions.queue_managers.iter();
+        let mut present: Vec<_> = all
+            .filter_map(|(name, defined)| match self.local(name) {
+                Some(local) => Some(local.handle.objects()),
+                None => defined
+                    .attributes
+                    .replicas()
+                    .contains(&own.name)
+                    .then(|| defined.clone()),
+            })
+            .collect();
+        present.sort_by_key(|objects| !self.host.is_configured(&objects.attributes.name));
+        present
+    }
+
+    /// Alters an object of a queue manager of this node on behalf of a program: proposed, applied everywhere, and done when the
+    /// queue manager has it.
+    pub(crate) async fn alter(
+        &self,
+        queue_manager: &QueueManagerName,
+        action: Action,
+    ) -> Result<(), ReasonCode> {
+        self.alter_anywhere(queue_manager, action).await?;
+        match self.local(queue_manager) {
+            Some(local) if local.handle.confirm().await => Ok(()),
+            _ => Err(ReasonCode::IN_DOUBT),
+        }
+    }
+
+    /// Alters an object of any queue manager, running or not. Done when the queue managers of this node have the change.
+    pub(crate) async fn alter_anywhere(
+        &self,
+        queue_manager: &QueueManagerName,
+        action: Action,
+    ) -> Result<(), ReasonCode> {
+        let request = ids::random().map_err(|failure| failure.reason)?;
+        let now = self.host.clock().now();
+        let command = Command::new(queue_manager.clone(), now, request, None, action);
+        let committed = self.host.metadata().propose(&command).await;
+        let committed = committed.map_err(|error| error.reason())?;
+        if self.wait_served(committed.index).await {
+            Ok(())
+        } else {
+            Err(ReasonCode::IN_DOUBT)
+        }
+    }
+
+    /// Stops channels, then queue managers, each in good order. The node must be stopping.
+    pub(crate) async fn stop(&self) {
+        let _no_restart = self.restarting.lock().await;
+        self.host.tasks().close();
+        self.stop_channels().await;
+        let locals = self.all_local();
+        for local in &locals {
+            local.handle.stop();
+        }
+        for local in &locals {
+            local.handle.stopped().await;
+        }
+    }
+}
