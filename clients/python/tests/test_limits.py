@@ -1,6 +1,7 @@
 """Time limits, heartbeats, the limit on open deliveries, retries and callbacks."""
 
 import contextlib
+import functools
 import pickle
 import re
 import time
@@ -70,6 +71,34 @@ def test_a_stalled_upload_does_not_hold_up_close(dev, orders):
         with fails(9002):
             connection.put(orders, bytes(32 << 20), timeout=0)
         background(connection.close).result(PATIENCE)
+
+
+def test_closing_an_object_ends_its_calls_that_a_node_does_not_answer(dev, orders, monkeypatch):
+    monkeypatch.setattr("ferrymq._link._CLOSE_SECONDS", 0.05)
+    monkeypatch.setattr("ferrymq._job._CLOSE_SECONDS", 0.05)
+    options = {"heartbeat_timeout": 3600, "call_timeout": 3600}
+    with (
+        contextlib.closing(Proxy(dev.port)) as proxy,
+        dev.connect(url=f"http://127.0.0.1:{proxy.port}", **options) as connection,
+    ):
+        requester, queue = connection.requester(), connection.open(orders, put=True, get=True)
+        consumer = connection.consume(orders)
+        proxy.lose_requests()
+
+        def closed_while_waiting(resource, call, *arguments):
+            before = proxy.lost_bytes
+            result = background(call, *arguments)
+            wait_until(lambda: proxy.lost_bytes > before + (5000 if len(arguments) > 1 else 40))
+            resource.close()
+            return result
+
+        request = functools.partial(requester.request, timeout=3600)
+        in_doubt = [
+            closed_while_waiting(requester, request, orders, bytes(5000)),
+            closed_while_waiting(queue, connection.put, queue, bytes(5000)),
+        ]
+        assert [call.exception(PATIENCE).reason for call in in_doubt] == [9002, 9002]
+        assert closed_while_waiting(consumer, consumer.receive, 0).result(PATIENCE) is None
 
 
 def test_a_named_queue_manager_may_pause_although_it_has_two_addresses(dev, orders, closed_port):

@@ -34,6 +34,8 @@ from .message import (
 )
 from .v1 import messaging_pb2 as pb
 
+_CLOSED = (Reason.HCONN_ERROR, Reason.HOBJ_ERROR)
+
 
 class Autocommit:
     """The puts and gets of a connection."""
@@ -122,7 +124,7 @@ class Autocommit:
             await wait(task)
         except Interrupted as interruption:
             cause = interruption.error
-            if not isinstance(cause, TimeLimitError) and cause.reason != Reason.HCONN_ERROR:
+            if not isinstance(cause, TimeLimitError) and cause.reason not in _CLOSED:
                 self._unseen.keep(get, taken, task)
                 raise
             # The caller still waits, and gets the message with an `InDoubtError`.

@@ -134,7 +134,7 @@ class Feed:
         """End the calls that wait, and refuse further ones."""
         self._stopped = True
         self._link.unregister(self)
-        self.calls.stop(_closed_error)
+        self._link.end_calls(self.calls, _closed_error)
         self.end_loop()
 
     def close(self) -> Future[None]:

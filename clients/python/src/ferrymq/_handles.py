@@ -85,7 +85,7 @@ class Handle(ABC, Generic[_State]):
     def close(self) -> Future[None]:
         if not self._closing:
             self.link.unregister(self)
-            self.calls.stop(_closed_error)
+            self.link.end_calls(self.calls, _closed_error)
             self._closing = self.link.clean_up(self._close())
         return self._closing
 

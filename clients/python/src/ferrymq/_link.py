@@ -157,6 +157,12 @@ class Link:
     def unregister(self, resource: Resource) -> None:
         self._resources.pop(resource, None)
 
+    def end_calls(self, calls: Scope, error: Callable[[], MQError]) -> None:
+        """An object closes. Its calls that were sent get as long as when the connection closes."""
+        calls.stop(error)
+        if calls.is_busy():
+            self.host.later(_CLOSE_SECONDS, lambda: calls.cancel(error))
+
     def warn(self, text: str, *arguments: object) -> None:
         self.host.notify(_log.warning, text, *arguments)
 
