@@ -622,7 +622,7 @@ impl QueueState {
         merged(resting, held, of_sequence)
     }
 
-    /// The persistent messages behind `from`, in the order of delivery, with the bytes of each.
+    /// The messages behind `from`, in the order of delivery, with the bytes of each.
     pub(super) fn upcoming(&self, from: Key) -> impl Iterator<Item = (Key, u32)> {
         let grouped = self.grouped.iter();
         let grouped = grouped.flat_map(move |grouped| grouped.upcoming(from));

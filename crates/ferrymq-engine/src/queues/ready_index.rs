@@ -280,10 +280,9 @@ impl RestingMessages {
         self.behind(after).map(|(key, _)| key)
     }
 
-    /// The persistent messages behind `from`, in the order of delivery, with the bytes of each.
+    /// The messages behind `from`, in the order of delivery, with the bytes of each.
     pub(super) fn upcoming(&self, from: Key) -> impl Iterator<Item = (Key, u32)> {
         self.behind(Some(from))
-            .filter(|(_, resting)| resting.marks & PERSISTENT != 0)
             .map(|(key, resting)| (key, resting.length))
     }
 

@@ -45,6 +45,26 @@ fn u16_messages_beyond_the_limit_are_written_aside_and_come_back_in_order() {
 }
 
 #[test]
+fn regression_spilled_messages_are_read_ahead() {
+    let mut w = small();
+    for n in 0..10 {
+        w.put(put_np("A", &text(n)));
+    }
+    for n in 0..3 {
+        assert_eq!(w.get_text("A"), text(n));
+    }
+    w.reads = false;
+    w.ask(C1, Request::Get(get("A")));
+    w.read();
+    w.read_ahead();
+    // No further read is answered.
+    for n in 4..10 {
+        assert_eq!(w.get_text("A"), text(n));
+    }
+    assert!(w.disk.is_empty());
+}
+
+#[test]
 fn n1_what_was_written_aside_is_gone_after_a_crash() {
     let mut w = small();
     for n in 0..10 {
