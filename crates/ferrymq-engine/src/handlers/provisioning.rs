@@ -118,9 +118,10 @@ impl ProvisioningHandler<'_> {
 
     /// The name of a new dynamic queue, and a number that no other has.
     pub(crate) fn dynamic_name(&mut self, asked: &str) -> Result<(QueueName, Sequence), Failure> {
-        let asked = match asked.trim_end_matches(' ') {
-            "" => DEFAULT_NAME,
-            asked => asked,
+        let asked = if asked.is_empty() {
+            DEFAULT_NAME
+        } else {
+            asked.trim_end_matches(' ')
         };
         let error = || Failure::from(ReasonCode::DYNAMIC_Q_NAME_ERROR);
         let Some(prefix) = asked.strip_suffix('*') else {
