@@ -57,4 +57,11 @@ async fn following_the_printed_commands_admits_the_client() {
     );
     let text = cli(&nodes, &explain.replace("app.crt", "foreign/app.crt"));
     assert!(text.starts_with("certificate  REFUSED"), "{text}");
+
+    nodes
+        .define(1, "DEFINE CHANNEL(PARTNER) CHLTYPE(RCVR)")
+        .await;
+    let output = nodes.run(1, &["auth", "explain", "alice", "Q", "--via", "PARTNER"]);
+    let text = String::from_utf8_lossy(&output.stderr);
+    assert!(text.contains("PARTNER links queue managers"), "{text}");
 }

@@ -198,7 +198,7 @@ impl Memory {
 
     fn shortage(&self) -> String {
         format!(
-            "puts are refused with 2071 for lack of memory: {} MiB of {} MiB are in use, and a replicated queue manager may hold {} messages; drain the queues or raise the limit",
+            "puts are refused with 2071 for lack of memory: {} MiB of {} MiB are in use. Puts stop when that and the messages on their way reach {REFUSE_PERCENT}%, when too many large messages arrive at once, or when a replicated queue manager holds {} messages; drain deep queues, send fewer large messages at once, or raise the limit",
             self.used() / MIB,
             self.limit / MIB,
             self.sizes().replicated_messages(),

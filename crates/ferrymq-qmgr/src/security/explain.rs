@@ -8,7 +8,8 @@ use ferrymq_authority::{
     AddressPattern, PeerPattern, describe_rule, parse_distinguished_name, takes_precedence,
 };
 use ferrymq_objects::{
-    Authority, AuthorityObject, ChannelRule, ChannelRuleType, QUEUE_MANAGER_PROFILE, UserSource,
+    Authority, AuthorityObject, Channel, ChannelRule, ChannelRuleType, QUEUE_MANAGER_PROFILE,
+    UserSource,
 };
 use ferrymq_proto::admin_v1 as pb;
 use ferrymq_proto::status::CallError;
@@ -107,8 +108,18 @@ impl Explanation<'_> {
                 .map_err(|_| "the address is not an IPv4 or IPv6 address")?,
         };
         if !request.channel.is_empty() {
-            ChannelName::new(&request.channel)
+            let name = ChannelName::new(&request.channel)
                 .map_err(|cause| format!("invalid channel name: {cause}"))?;
+            let objects = self.handle.objects();
+            if objects
+                .channels
+                .get(&name)
+                .is_some_and(|channel| !matches!(channel, Channel::ServerConnection(_)))
+            {
+                return Err(format!(
+                    "{name} links queue managers, and only server-connection channels can be explained; run PING CHANNEL at the sending end, and explain the channel's MCAUSER without a channel"
+                ));
+            }
         }
         let mut peer = PeerInfo::new(SocketAddr::new(address, 0), None, CancellationToken::new());
         peer.certificate = certificate(request)?.map(Arc::new);
