@@ -11,6 +11,7 @@ import pytest
 from harness import PATIENCE, Proxy, background, contents, fails, wait_until
 
 import ferrymq
+from ferrymq._thread_host import ThreadHost
 
 
 def test_an_outage_ends_no_loop_and_bounds_each_call_by_its_own_limit(cluster, qm1, define):
@@ -164,3 +165,10 @@ def test_an_invalid_expiry_names_its_argument(local, orders):
 def test_a_request_needs_a_timeout(local, orders):
     with local.requester() as requester, pytest.raises(TypeError, match="timeout must be"):
         requester.request(orders, "x", timeout=None)
+
+
+def test_a_reader_whose_wait_is_over_before_it_sleeps_goes_on(monkeypatch):
+    monkeypatch.setattr("ferrymq._thread_host._LINGER_SECONDS", 1e-9)
+    host = ThreadHost()
+    host.has_calls = lambda: False
+    assert not any(background(lambda: [host.linger() for _ in range(1000)]).result(PATIENCE))

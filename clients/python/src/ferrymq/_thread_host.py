@@ -2,10 +2,8 @@
 
 from __future__ import annotations
 
-import contextlib
 import functools
 import logging
-import queue
 import sys
 import threading
 import time
@@ -24,14 +22,34 @@ _LINGER_SECONDS = 0.001
 _log = logging.getLogger("ferrymq")
 
 
+class Bell:
+    """Wakes one thread. Safe in a signal handler or finalizer.
+
+    Not a `SimpleQueue`, whose `get` can wait for ever if a short timeout passes before it sleeps.
+    """
+
+    def __init__(self) -> None:
+        self._lock = threading.Lock()
+        self._lock.acquire()
+
+    def ring(self) -> None:
+        try:
+            self._lock.release()
+        except RuntimeError:  # It has been rung already.
+            return
+
+    def wait(self, seconds: float) -> bool:
+        return self._lock.acquire(True, seconds)
+
+
 class ThreadHost(Host):
     def __init__(self) -> None:
         super().__init__()
         _check_gevent()
         self.has_calls: Callable[[], bool] = lambda: True
         self._posted: deque[Callback] = deque()
-        self._bell: queue.SimpleQueue[None] = queue.SimpleQueue()
-        self._reader_bell: queue.SimpleQueue[None] = queue.SimpleQueue()
+        self._bell = Bell()
+        self._reader_bell = Bell()
         self._lingering = threading.Lock()
         self._soon: deque[Callback] = deque()
         self._turn = threading.Lock()
@@ -52,7 +70,7 @@ class ThreadHost(Host):
 
     def post(self, callback: Callback) -> None:
         self._posted.append(callback)
-        (self._reader_bell if self._lingering.locked() else self._bell).put(None)
+        (self._reader_bell if self._lingering.locked() else self._bell).ring()
         if self._stopped:
             self._drain()
 
@@ -64,14 +82,11 @@ class ThreadHost(Host):
         if self.has_calls() or not self._lingering.acquire(blocking=False):
             return False
         try:
-            self._reader_bell.get(True, _LINGER_SECONDS)
-        except queue.Empty:
-            return False
+            return self._reader_bell.wait(_LINGER_SECONDS)
         finally:
             # In this order, nothing that was posted for the reader is left behind.
             self._lingering.release()
             self._run_posted()
-        return True
 
     def soon(self, callback: Callback) -> None:
         if self._stopped:
@@ -114,7 +129,7 @@ class ThreadHost(Host):
         self._set_alarm()
 
     def _set_alarm(self) -> None:
-        self._bell.put(None)
+        self._bell.ring()
 
     def _run(self) -> None:
         while not self._stopping:
@@ -122,8 +137,7 @@ class ThreadHost(Host):
             if delay <= 0:
                 self.run_now(self._fire_timers)
                 continue
-            with contextlib.suppress(queue.Empty):
-                self._bell.get(True, min(delay, _SLEEP_SECONDS_MAX))
+            self._bell.wait(min(delay, _SLEEP_SECONDS_MAX))
             self._run_posted()
         with self._turn:
             self._stopped = True
