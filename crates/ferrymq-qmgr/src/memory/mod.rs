@@ -266,3 +266,64 @@ pub(crate) async fn watch(
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use ferrymq_engine::Request;
+    use ferrymq_proto::status::CallError;
+    use ferrymq_types::{ReasonCode, UnitOfWorkId};
+
+    use super::*;
+
+    const LIMIT: u64 = 500 * MIB;
+
+    fn using(percent: u64) -> Arc<Memory> {
+        Arc::new(Memory {
+            limit: LIMIT,
+            stores: 1.into(),
+            used: (LIMIT / 100 * percent).into(),
+            arrived: 0.into(),
+            uncommitted: 0.into(),
+            read: 0.into(),
+            uploads: Arc::new(Semaphore::new(1024)),
+            refused_puts: 0.into(),
+            has_stopped_message: false.into(),
+            is_short: false.into(),
+        })
+    }
+
+    #[test]
+    fn long_requests_and_uploads_are_cut_off_from_85_percent() {
+        let (below, at) = (using(84), using(85));
+        assert!(below.reserve_upload(1).is_some());
+        assert!(at.reserve_upload(1).is_none());
+        assert!(requests::grpc_gate(below)(1).is_ok());
+        let refusal = requests::grpc_gate(at)(1).unwrap_err();
+        assert_eq!(
+            CallError::from_status(&refusal).reason,
+            ReasonCode::STORAGE_NOT_AVAILABLE
+        );
+    }
+
+    #[test]
+    fn the_depth_of_a_replicated_queue_manager_stops_applications_and_then_channels() {
+        let room = Room::new(using(10));
+        let cap = room.memory().sizes().replicated_messages();
+        let batch = Request::Begin {
+            id: UnitOfWorkId::new([1; 16]),
+        };
+        for (depth, pressure, holds_channels) in [
+            (cap - 1, Pressure::None, false),
+            (cap, Pressure::RefusePuts, false),
+            (cap + cap / 8, Pressure::HoldChannels, true),
+            (0, Pressure::None, false),
+        ] {
+            room.set_replicated_messages(depth);
+            assert_eq!(
+                (room.pressure(0), room.holds_back(&batch)),
+                (pressure, holds_channels),
+                "{depth}"
+            );
+        }
+    }
+}
