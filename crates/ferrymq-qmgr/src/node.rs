@@ -18,7 +18,6 @@ use monitor::Observations;
 /// A running node. Modules take the parts that they need, not the whole.
 #[derive(Debug)]
 pub(crate) struct Node {
-    security: Arc<Security>,
     replication: Arc<Replication>,
     observations: Arc<Observations>,
 }
@@ -37,11 +36,10 @@ impl Node {
             ));
         }
         tasks.spawn(recheck::run(queue_managers.clone()));
-        tasks.spawn(security::maintain(security.clone()));
+        tasks.spawn(security::maintain(security));
         let stores = move || queue_managers.present().len();
         tasks.spawn(memory::watch(host.memory().clone(), stores, shutdown()));
         Arc::new(Self {
-            security,
             replication,
             observations: Arc::default(),
         })
@@ -49,10 +47,6 @@ impl Node {
 
     pub(crate) fn host(&self) -> &Arc<Host> {
         self.replication.host()
-    }
-
-    pub(crate) fn security(&self) -> &Arc<Security> {
-        &self.security
     }
 
     pub(crate) fn queue_managers(&self) -> &Arc<QueueManagers> {

@@ -410,7 +410,7 @@ async fn serve(
     on_ready: impl FnOnce() + Send,
 ) -> Result<(), RunError> {
     let host = node.host();
-    let bindings = bindings::bind(node.security(), node.replication())?;
+    let bindings = bindings::bind(server.security(), node.replication())?;
     // Replicas bound what they send ahead, and rely on windows that are larger.
     let peer_limits = ServerLimits::default();
     let peer = peer.map(|listener| listener.start(router(host, &peer_limits, peer_routes(server))));
@@ -433,7 +433,7 @@ async fn serve(
     let web = match web {
         Some(web) => {
             let placement = Arc::new(AdminService::new(server.clone(), Callers::Administrators));
-            let gateway = Gateway::new(node.security().clone(), placement, routes.clone());
+            let gateway = Gateway::new(server.security().clone(), placement, routes.clone());
             Some(web.start(host, gateway).await?)
         }
         None => None,
