@@ -2,14 +2,12 @@
 
 use ferrymq_proto::admin_v1::{
     BackupFreshness, ConfiguredScript, CreateBackupRequest, CreateBackupResponse,
-    DescribeBackupRequest, DescribeBackupResponse, DumpRequest, DumpResponse,
-    ExportDefinitionsRequest, GetAutoconfigRequest, ListAccountRequest, ListAccountResponse,
-    ListMembersRequest, ListMembersResponse, RunMqscCommandsRequest, RunMqscRequest,
-    RunMqscResponse,
+    DescribeBackupRequest, DumpRequest, DumpResponse, ExportDefinitionsRequest,
+    GetAutoconfigRequest, ListAccountRequest, ListAccountResponse, ListMembersRequest,
+    ListMembersResponse, RunMqscCommandsRequest, RunMqscRequest, RunMqscResponse,
 };
-use tonic::Response;
 
-use crate::error::is_unknown_call;
+use crate::connect::call;
 use crate::{Client, ClientError, Responses};
 
 /// Most commands that [`Admin::run_mqsc_commands`] takes.
@@ -18,14 +16,10 @@ pub const COMMANDS_TOGETHER_MAX: usize = 500;
 /// Administration over a client's connection.
 #[derive(Debug)]
 pub struct Admin<'a> {
-    client: &'a Client,
+    pub(crate) client: &'a Client,
 }
 
-impl<'a> Admin<'a> {
-    pub(crate) fn new(client: &'a Client) -> Self {
-        Self { client }
-    }
-
+impl Admin<'_> {
     /// Runs one MQSC command, continuation lines joined, on `queue_manager` (empty is the only one of the node). A
     /// command that the queue manager refuses is an answer, not an error: see its `completion_code` and `reason`.
     ///
@@ -51,13 +45,12 @@ impl<'a> Admin<'a> {
         command: &str,
         seen: Option<u64>,
     ) -> Result<RunMqscResponse, ClientError> {
-        let request = self.client.request(RunMqscRequest {
+        let request = RunMqscRequest {
             queue_manager: queue_manager.to_owned(),
             command: command.to_owned(),
             seen,
-        });
-        let mut admin = self.client.administration();
-        self.client.answer(admin.run_mqsc(request)).await
+        };
+        call!(self.client, administration.run_mqsc(request))
     }
 
     /// Runs MQSC commands one after the other, as [`Admin::run_mqsc`] runs each; definitions that follow each other are made together.
@@ -71,12 +64,11 @@ impl<'a> Admin<'a> {
         commands: Vec<String>,
     ) -> Result<Vec<RunMqscResponse>, ClientError> {
         let count = commands.len();
-        let request = self.client.request(RunMqscCommandsRequest {
+        let request = RunMqscCommandsRequest {
             queue_manager: queue_manager.to_owned(),
             commands,
-        });
-        let mut admin = self.client.administration();
-        let answered = self.client.answer(admin.run_mqsc_commands(request)).await?;
+        };
+        let answered = call!(self.client, administration.run_mqsc_commands(request))?;
         if answered.answers.len() == count {
             Ok(answered.answers)
         } else {
@@ -93,14 +85,10 @@ impl<'a> Admin<'a> {
         &self,
         queue_manager: &str,
     ) -> Result<(Vec<String>, u64), ClientError> {
-        let request = self.client.request(ExportDefinitionsRequest {
+        let request = ExportDefinitionsRequest {
             queue_manager: queue_manager.to_owned(),
-        });
-        let mut admin = self.client.administration();
-        let stream = self
-            .client
-            .answer(admin.export_definitions(request))
-            .await?;
+        };
+        let stream = call!(self.client, administration.export_definitions(request))?;
         let mut answers = Responses::new(stream, self.client.deadline());
         let (mut lines, mut seen) = (Vec::new(), 0);
         while let Some(answer) = answers.next().await? {
@@ -118,11 +106,10 @@ impl<'a> Admin<'a> {
         &self,
         queue_manager: &str,
     ) -> Result<Vec<ConfiguredScript>, ClientError> {
-        let request = self.client.request(GetAutoconfigRequest {
+        let request = GetAutoconfigRequest {
             queue_manager: queue_manager.to_owned(),
-        });
-        let mut admin = self.client.administration();
-        let answer = self.client.answer(admin.get_autoconfig(request)).await?;
+        };
+        let answer = call!(self.client, administration.get_autoconfig(request))?;
         Ok(answer.scripts)
     }
 
@@ -131,9 +118,8 @@ impl<'a> Admin<'a> {
     /// # Errors
     /// [`ClientError::Refused`], such as 2035.
     pub async fn members(&self) -> Result<ListMembersResponse, ClientError> {
-        let request = self.client.request(ListMembersRequest {});
-        let mut admin = self.client.administration();
-        self.client.answer(admin.list_members(request)).await
+        let request = ListMembersRequest {};
+        call!(self.client, administration.list_members(request))
     }
 
     /// Lets the node make a backup of itself in `directory`, an absolute path on its own machine that does not exist yet.
@@ -144,11 +130,10 @@ impl<'a> Admin<'a> {
         &self,
         directory: &str,
     ) -> Result<CreateBackupResponse, ClientError> {
-        let request = self.client.request(CreateBackupRequest {
+        let request = CreateBackupRequest {
             directory: directory.to_owned(),
-        });
-        let mut admin = self.client.administration();
-        self.client.answer(admin.create_backup(request)).await
+        };
+        call!(self.client, administration.create_backup(request))
     }
 
     /// How current each replica and the definitions were in the backup in `directory`, on the node's machine. Empty if the node
@@ -160,19 +145,11 @@ impl<'a> Admin<'a> {
         &self,
         directory: &str,
     ) -> Result<Vec<BackupFreshness>, ClientError> {
-        let request = self.client.request(DescribeBackupRequest {
+        let request = DescribeBackupRequest {
             directory: directory.to_owned(),
-        });
-        let mut admin = self.client.administration();
-        let call = async {
-            match admin.describe_backup(request).await {
-                Err(status) if is_unknown_call(&status) => {
-                    Ok(Response::new(DescribeBackupResponse::default()))
-                }
-                answer => answer,
-            }
         };
-        Ok(Box::pin(self.client.answer(call)).await?.copies)
+        let client = self.client;
+        Ok(call!(client, administration.describe_backup(request), or_default)?.copies)
     }
 
     /// Every message of every queue of `queue_manager`. Reads and changes nothing.
@@ -196,11 +173,7 @@ impl<'a> Admin<'a> {
         &self,
         wanted: ListAccountRequest,
     ) -> Result<Responses<ListAccountResponse>, ClientError> {
-        let mut admin = self.client.administration();
-        let stream = self
-            .client
-            .answer(admin.list_account(self.client.request(wanted)))
-            .await?;
+        let stream = call!(self.client, administration.list_account(wanted))?;
         Ok(Responses::new(stream, self.client.deadline()))
     }
 }

@@ -7,19 +7,16 @@ use ferrymq_proto::admin_v1::{
     RemoveMemberResponse,
 };
 
+use crate::connect::call;
 use crate::{Client, ClientError};
 
 /// Changes of the cluster, over a client's connection to any of its nodes. Nodes are called by name or by number.
 #[derive(Debug)]
 pub struct Cluster<'a> {
-    client: &'a Client,
+    pub(crate) client: &'a Client,
 }
 
-impl<'a> Cluster<'a> {
-    pub(crate) fn new(client: &'a Client) -> Self {
-        Self { client }
-    }
-
+impl Cluster<'_> {
     /// Makes a token with which one machine can join the cluster, within `valid_for`; in place of the node `replaces`, if it is not empty.
     /// A secret.
     ///
@@ -30,13 +27,11 @@ impl<'a> Cluster<'a> {
         valid_for: Duration,
         replaces: &str,
     ) -> Result<String, ClientError> {
-        let request = self.client.request(CreateJoinTokenRequest {
+        let request = CreateJoinTokenRequest {
             valid_ms: u64::try_from(valid_for.as_millis()).unwrap_or(u64::MAX),
             replaces: replaces.to_owned(),
-        });
-        let mut cluster = self.client.membership();
-        let answer = self.client.answer(cluster.create_join_token(request));
-        Ok(answer.await?.token)
+        };
+        Ok(call!(self.client, membership.create_join_token(request))?.token)
     }
 
     /// Takes a node out of the cluster.
@@ -44,11 +39,10 @@ impl<'a> Cluster<'a> {
     /// # Errors
     /// [`ClientError::Refused`]: 3008 for the last one that votes and for one without which there is no majority, 2035, 9001, 9002.
     pub async fn remove(&self, member: &str) -> Result<RemoveMemberResponse, ClientError> {
-        let request = self.client.request(RemoveMemberRequest {
+        let request = RemoveMemberRequest {
             member: member.to_owned(),
-        });
-        let mut cluster = self.client.membership();
-        self.client.answer(cluster.remove_member(request)).await
+        };
+        call!(self.client, membership.remove_member(request))
     }
 
     /// Hands leadership to a node, or to any other if `member` is empty, and returns the number of the one that leads now.
@@ -56,12 +50,10 @@ impl<'a> Cluster<'a> {
     /// # Errors
     /// [`ClientError::Refused`], such as 2035, 3008 for a node that does not vote, or 9001.
     pub async fn lead(&self, member: &str) -> Result<u64, ClientError> {
-        let request = self.client.request(MoveLeadershipRequest {
+        let request = MoveLeadershipRequest {
             member: member.to_owned(),
-        });
-        let mut cluster = self.client.membership();
-        let answer = self.client.answer(cluster.move_leadership(request));
-        Ok(answer.await?.node_id)
+        };
+        Ok(call!(self.client, membership.move_leadership(request))?.node_id)
     }
 
     /// Has the node make a snapshot of its definitions, and returns the last log entry that is in it.
@@ -69,9 +61,7 @@ impl<'a> Cluster<'a> {
     /// # Errors
     /// [`ClientError::Refused`], such as 2035.
     pub async fn snapshot(&self) -> Result<u64, ClientError> {
-        let request = self.client.request(CreateSnapshotRequest {});
-        let mut cluster = self.client.membership();
-        let answer = self.client.answer(cluster.create_snapshot(request));
-        Ok(answer.await?.index)
+        let request = CreateSnapshotRequest {};
+        Ok(call!(self.client, membership.create_snapshot(request))?.index)
     }
 }

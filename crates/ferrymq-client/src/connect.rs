@@ -13,11 +13,13 @@ use tonic::{Code, Request, Response, Status};
 use ferrymq_proto::admin_v1::admin_client::AdminClient;
 use ferrymq_proto::admin_v1::cluster_client::ClusterClient;
 use ferrymq_proto::admin_v1::dlq_client::DlqClient;
+use ferrymq_proto::admin_v1::replication_client::ReplicationClient;
 use ferrymq_proto::v1::messaging_client::MessagingClient;
 use ferrymq_tls::{ClientFiles, ClientTls, ServerRule};
 use ferrymq_transport::{ConnectError, Connection, connect};
 use ferrymq_types::{ChannelName, MESSAGE_LENGTH_MAX};
 
+use crate::error::is_unknown_call;
 use crate::{Admin, ClientError, Cluster, ConnectionError, Credentials, Dlq, ServerUrl};
 
 /// Bytes of a gRPC message beside the data of the message that it carries: descriptor, headers, framing.
@@ -174,6 +176,28 @@ impl Interceptor for Introduction {
 
 type Service = InterceptedService<GrpcChannel, Introduction>;
 
+/// Calls a method of one of a client's services within its deadline, and waits for the answer. With `or_default`, the answer of a
+/// node that is too old for the method is empty.
+macro_rules! call {
+    ($client:expr, $service:ident.$method:ident($message:expr) $(, $adapt:ident)?) => {{
+        let (request, mut service) = ($client.request($message), $client.$service());
+        let call = service.$method(request);
+        $(let call = $crate::connect::$adapt(call);)?
+        Box::pin($client.answer(call)).await
+    }};
+}
+pub(crate) use call;
+
+/// For `call!`.
+pub(crate) async fn or_default<T: Default>(
+    call: impl Future<Output = Result<Response<T>, Status>>,
+) -> Result<Response<T>, Status> {
+    match call.await {
+        Err(status) if is_unknown_call(&status) => Ok(Response::new(T::default())),
+        answer => answer,
+    }
+}
+
 /// A connection to a queue manager. Clones share it.
 #[derive(Debug, Clone)]
 pub struct Client {
@@ -266,19 +290,19 @@ impl Client {
     /// Administration over this connection.
     #[must_use]
     pub fn admin(&self) -> Admin<'_> {
-        Admin::new(self)
+        Admin { client: self }
     }
 
     /// Who is part of the cluster, over this connection.
     #[must_use]
     pub fn cluster(&self) -> Cluster<'_> {
-        Cluster::new(self)
+        Cluster { client: self }
     }
 
     /// What is for dead messages, over this connection.
     #[must_use]
     pub fn dlq(&self) -> Dlq<'_> {
-        Dlq::new(self)
+        Dlq { client: self }
     }
 
     /// This client with a new limit for how long its calls may take together, counted from now; `None` is no limit.
@@ -306,6 +330,10 @@ impl Client {
 
     pub(crate) fn dead_letters(&self) -> DlqClient<Service> {
         DlqClient::new(self.service()).max_decoding_message_size(RECEIVE_MAX)
+    }
+
+    pub(crate) fn replicas(&self) -> ReplicationClient<Service> {
+        ReplicationClient::new(self.service())
     }
 
     pub(crate) fn deadline(&self) -> Option<Deadline> {

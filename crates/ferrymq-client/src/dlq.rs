@@ -10,30 +10,26 @@ use ferrymq_proto::admin_v1::{
 };
 use ferrymq_types::MessageId;
 
+use crate::connect::call;
 use crate::{Client, ClientError, Responses};
 
 /// What is for dead messages, over a client's connection.
 #[derive(Debug)]
 pub struct Dlq<'a> {
-    client: &'a Client,
+    pub(crate) client: &'a Client,
 }
 
-impl<'a> Dlq<'a> {
-    pub(crate) fn new(client: &'a Client) -> Self {
-        Self { client }
-    }
-
+impl Dlq<'_> {
     /// The dead messages of `queue_manager` (empty is the only one of the node) by origin, reason and cause, the groups of a queue
     /// together.
     ///
     /// # Errors
     /// [`ClientError::Refused`], such as 2035 or 2058.
     pub async fn groups(&self, queue_manager: &str) -> Result<Vec<DeadGroup>, ClientError> {
-        let request = self.client.request(ListGroupsRequest {
+        let request = ListGroupsRequest {
             queue_manager: queue_manager.to_owned(),
-        });
-        let mut dlq = self.client.dead_letters();
-        let stream = self.client.answer(dlq.list_groups(request)).await?;
+        };
+        let stream = call!(self.client, dead_letters.list_groups(request))?;
         let mut pages = Responses::new(stream, self.client.deadline());
         let mut groups = Vec::new();
         while let Some(page) = pages.next().await? {
@@ -52,12 +48,11 @@ impl<'a> Dlq<'a> {
         queue_manager: &str,
         id: MessageId,
     ) -> Result<ReadMessageResponse, ClientError> {
-        let request = self.client.request(ReadMessageRequest {
+        let request = ReadMessageRequest {
             queue_manager: queue_manager.to_owned(),
             message_id: Bytes::copy_from_slice(id.as_bytes()),
-        });
-        let mut dlq = self.client.dead_letters();
-        self.client.answer(dlq.read_message(request)).await
+        };
+        call!(self.client, dead_letters.read_message(request))
     }
 
     /// Shows messages of a queue as a filter chooses them, whole and with their records. The last answer has no message and says how
@@ -69,9 +64,7 @@ impl<'a> Dlq<'a> {
         &self,
         request: BrowseMessagesRequest,
     ) -> Result<Responses<BrowseMessagesResponse>, ClientError> {
-        let request = self.client.request(request);
-        let mut dlq = self.client.dead_letters();
-        let stream = self.client.answer(dlq.browse_messages(request)).await?;
+        let stream = call!(self.client, dead_letters.browse_messages(request))?;
         Ok(Responses::new(stream, self.client.deadline()))
     }
 
@@ -84,9 +77,7 @@ impl<'a> Dlq<'a> {
         &self,
         request: MoveMessagesRequest,
     ) -> Result<Responses<MoveMessagesResponse>, ClientError> {
-        let request = self.client.request(request);
-        let mut dlq = self.client.dead_letters();
-        let stream = Box::pin(self.client.answer(dlq.move_messages(request))).await?;
+        let stream = call!(self.client, dead_letters.move_messages(request))?;
         Ok(Responses::new(stream, self.client.deadline()))
     }
 
@@ -95,9 +86,7 @@ impl<'a> Dlq<'a> {
     /// # Errors
     /// [`ClientError::Refused`], such as 2035, 2085, or 2046 for what cannot be meant.
     pub async fn plan_job(&self, request: PlanJobRequest) -> Result<Job, ClientError> {
-        let request = self.client.request(request);
-        let mut dlq = self.client.dead_letters();
-        let planned = Box::pin(self.client.answer(dlq.plan_job(request))).await?;
+        let planned = call!(self.client, dead_letters.plan_job(request))?;
         planned.job.ok_or(ClientError::UnexpectedAnswer)
     }
 
@@ -112,13 +101,12 @@ impl<'a> Dlq<'a> {
         id: u32,
         control: JobControl,
     ) -> Result<Job, ClientError> {
-        let request = self.client.request(ControlJobRequest {
+        let request = ControlJobRequest {
             queue_manager: queue_manager.to_owned(),
             id,
             control: control.into(),
-        });
-        let mut dlq = self.client.dead_letters();
-        let controlled = self.client.answer(dlq.control_job(request)).await?;
+        };
+        let controlled = call!(self.client, dead_letters.control_job(request))?;
         controlled.job.ok_or(ClientError::UnexpectedAnswer)
     }
 
@@ -127,11 +115,10 @@ impl<'a> Dlq<'a> {
     /// # Errors
     /// [`ClientError::Refused`], such as 2035 or 2058.
     pub async fn jobs(&self, queue_manager: &str) -> Result<Vec<Job>, ClientError> {
-        let request = self.client.request(ListJobsRequest {
+        let request = ListJobsRequest {
             queue_manager: queue_manager.to_owned(),
-        });
-        let mut dlq = self.client.dead_letters();
-        Ok(self.client.answer(dlq.list_jobs(request)).await?.jobs)
+        };
+        Ok(call!(self.client, dead_letters.list_jobs(request))?.jobs)
     }
 
     /// Sends a dead message on its way as `request` has it, and removes the old one.
@@ -139,9 +126,7 @@ impl<'a> Dlq<'a> {
     /// # Errors
     /// [`ClientError::Refused`]: 2033 if it is not there any more, or such as 2053.
     pub async fn edit_message(&self, request: EditMessageRequest) -> Result<(), ClientError> {
-        let request = self.client.request(request);
-        let mut dlq = self.client.dead_letters();
-        Box::pin(self.client.answer(dlq.edit_message(request))).await?;
+        call!(self.client, dead_letters.edit_message(request))?;
         Ok(())
     }
 
@@ -153,12 +138,11 @@ impl<'a> Dlq<'a> {
         &self,
         edit: EditMessageRequest,
     ) -> Result<PreviewEditResponse, ClientError> {
-        let request = self.client.request(PreviewEditRequest {
+        let request = PreviewEditRequest {
             queue_manager: edit.queue_manager.clone(),
             edit: Some(edit),
-        });
-        let mut dlq = self.client.dead_letters();
-        Box::pin(self.client.answer(dlq.preview_edit(request))).await
+        };
+        call!(self.client, dead_letters.preview_edit(request))
     }
 
     /// Puts exported messages on a queue, up to the first that the queue refuses.
@@ -169,9 +153,7 @@ impl<'a> Dlq<'a> {
         &self,
         request: ImportMessagesRequest,
     ) -> Result<ImportMessagesResponse, ClientError> {
-        let request = self.client.request(request);
-        let mut dlq = self.client.dead_letters();
-        Box::pin(self.client.answer(dlq.import_messages(request))).await
+        call!(self.client, dead_letters.import_messages(request))
     }
 
     /// How far back the message log of `queue_manager` reaches.
@@ -182,11 +164,10 @@ impl<'a> Dlq<'a> {
         &self,
         queue_manager: &str,
     ) -> Result<DescribeLogResponse, ClientError> {
-        let request = self.client.request(DescribeLogRequest {
+        let request = DescribeLogRequest {
             queue_manager: queue_manager.to_owned(),
-        });
-        let mut dlq = self.client.dead_letters();
-        self.client.answer(dlq.describe_log(request)).await
+        };
+        call!(self.client, dead_letters.describe_log(request))
     }
 
     /// The queues of `queue_manager` that operators are to look at.
@@ -194,10 +175,9 @@ impl<'a> Dlq<'a> {
     /// # Errors
     /// [`ClientError::Refused`], such as 2035 or 2058.
     pub async fn alerts(&self, queue_manager: &str) -> Result<Vec<Alert>, ClientError> {
-        let request = self.client.request(ListAlertsRequest {
+        let request = ListAlertsRequest {
             queue_manager: queue_manager.to_owned(),
-        });
-        let mut dlq = self.client.dead_letters();
-        Ok(self.client.answer(dlq.list_alerts(request)).await?.alerts)
+        };
+        Ok(call!(self.client, dead_letters.list_alerts(request))?.alerts)
     }
 }

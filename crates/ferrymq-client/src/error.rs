@@ -81,28 +81,19 @@ impl ClientError {
     /// The object concerned, if the queue manager named one.
     #[must_use]
     pub fn object(&self) -> Option<&str> {
-        match self {
-            Self::Refused(error) => error.object.as_deref(),
-            Self::Connect(_)
-            | Self::NoAuthorities
-            | Self::TlsFiles(_)
-            | Self::Broken(_)
-            | Self::TimedOut(_)
-            | Self::UnexpectedAnswer => None,
-        }
+        self.refusal()?.object.as_deref()
     }
 
     /// Bytes of the data of a message that was too long: 2080. `DataLength`.
     #[must_use]
     pub fn message_length(&self) -> Option<u32> {
+        self.refusal()?.message_length
+    }
+
+    const fn refusal(&self) -> Option<&CallError> {
         match self {
-            Self::Refused(error) => error.message_length,
-            Self::Connect(_)
-            | Self::NoAuthorities
-            | Self::TlsFiles(_)
-            | Self::Broken(_)
-            | Self::TimedOut(_)
-            | Self::UnexpectedAnswer => None,
+            Self::Refused(error) => Some(error),
+            _ => None,
         }
     }
 

@@ -9,6 +9,7 @@ use ferrymq_proto::v1::{
     PutRequest, PutResponse, ResolveUnitOfWorkRequest, ResolveUnitOfWorkResponse, get_response,
 };
 
+use crate::connect::call;
 use crate::{Client, ClientError, Responses};
 
 impl Client {
@@ -57,11 +58,8 @@ impl Client {
     /// # Errors
     /// [`ClientError::Refused`] with the queue manager's reason.
     pub async fn channel_table(&self) -> Result<String, ClientError> {
-        let request = self.request(GetChannelTableRequest::default());
-        let mut messaging = self.messaging();
-        Ok(Box::pin(self.answer(messaging.get_channel_table(request)))
-            .await?
-            .json)
+        let request = GetChannelTableRequest::default();
+        Ok(call!(self, messaging.get_channel_table(request))?.json)
     }
 
     /// The final outcome of a put or commit whose answer was lost. Unless it has committed, it is backed out now.
@@ -72,9 +70,7 @@ impl Client {
         &self,
         of: ResolveUnitOfWorkRequest,
     ) -> Result<ResolveUnitOfWorkResponse, ClientError> {
-        let request = self.request(of);
-        let mut messaging = self.messaging();
-        Box::pin(self.answer(messaging.resolve_unit_of_work(request))).await
+        call!(self, messaging.resolve_unit_of_work(of))
     }
 
     /// Puts one message outside a unit of work. The answer comes when a persistent message is durable.
@@ -85,9 +81,7 @@ impl Client {
     /// [`ClientError::Refused`] with the queue manager's reason, such as 2053 for a full queue.
     /// After [`ClientError::Broken`] and [`ClientError::TimedOut`] the message may be on the queue.
     pub async fn put(&self, put: PutRequest) -> Result<PutResponse, ClientError> {
-        let request = self.request(put);
-        let mut messaging = self.messaging();
-        Box::pin(self.answer(messaging.put(request))).await
+        call!(self, messaging.put(put))
     }
 
     /// Gets one message outside a unit of work; `None` if there is none within the wait (2033).
@@ -97,9 +91,7 @@ impl Client {
     /// After [`ClientError::Broken`] and [`ClientError::TimedOut`] a message may be gone: use a [`crate::Session`] and
     /// a unit of work where that matters.
     pub async fn get(&self, get: GetRequest) -> Result<Option<Message>, ClientError> {
-        let request = self.request(get);
-        let mut messaging = self.messaging();
-        match Box::pin(self.answer(messaging.get(request))).await?.result {
+        match call!(self, messaging.get(get))?.result {
             Some(get_response::Result::Message(message)) => Ok(Some(message)),
             Some(get_response::Result::None(_)) => Ok(None),
             None => Err(ClientError::UnexpectedAnswer),
@@ -127,8 +119,6 @@ impl Client {
         &self,
         of: GetUnitOfWorkRequest,
     ) -> Result<GetUnitOfWorkResponse, ClientError> {
-        let request = self.request(of);
-        let mut messaging = self.messaging();
-        self.answer(messaging.get_unit_of_work(request)).await
+        call!(self, messaging.get_unit_of_work(of))
     }
 }

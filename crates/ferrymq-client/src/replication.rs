@@ -2,13 +2,12 @@
 
 use tonic::Response;
 
-use ferrymq_proto::admin_v1::replication_client::ReplicationClient;
 use ferrymq_proto::admin_v1::{
-    ForceRecoveryRequest, ListCopiesRequest, ListCopiesResponse, ListReplicasRequest,
-    ListReplicasResponse, RecoverFromCopyRequest, RecoverFromCopyResponse, ReplicaSet, StoredCopy,
-    SwitchActiveRequest, SwitchActiveResponse,
+    ForceRecoveryRequest, ListCopiesRequest, ListReplicasRequest, RecoverFromCopyRequest,
+    RecoverFromCopyResponse, ReplicaSet, StoredCopy, SwitchActiveRequest, SwitchActiveResponse,
 };
 
+use crate::connect::call;
 use crate::error::is_unknown_call;
 use crate::{Client, ClientError};
 
@@ -33,19 +32,10 @@ impl Replication<'_> {
     /// # Errors
     /// [`ClientError::Refused`], such as 2035 or 2058.
     pub async fn list(&self, queue_manager: &str) -> Result<Vec<ReplicaSet>, ClientError> {
-        let request = self.client.request(ListReplicasRequest {
+        let request = ListReplicasRequest {
             queue_manager: queue_manager.to_owned(),
-        });
-        let mut service = ReplicationClient::new(self.client.service());
-        let call = async {
-            match service.list_replicas(request).await {
-                Err(status) if is_unknown_call(&status) => {
-                    Ok(Response::new(ListReplicasResponse::default()))
-                }
-                answer => answer,
-            }
         };
-        Ok(Box::pin(self.client.answer(call)).await?.replica_sets)
+        Ok(call!(self.client, replicas.list_replicas(request), or_default)?.replica_sets)
     }
 
     /// Makes the replica on `node` the active one, or any other if `node` is empty.
@@ -57,12 +47,11 @@ impl Replication<'_> {
         queue_manager: &str,
         node: &str,
     ) -> Result<SwitchActiveResponse, ClientError> {
-        let request = self.client.request(SwitchActiveRequest {
+        let request = SwitchActiveRequest {
             queue_manager: queue_manager.to_owned(),
             node: node.to_owned(),
-        });
-        let mut service = ReplicationClient::new(self.client.service());
-        Box::pin(self.client.answer(service.switch_active(request))).await
+        };
+        call!(self.client, replicas.switch_active(request))
     }
 
     /// Restarts a queue manager from the replica on `node` alone. Acknowledged messages may be missing, and consumed ones may return.
@@ -70,14 +59,11 @@ impl Replication<'_> {
     /// # Errors
     /// [`ClientError::Refused`], also while a majority of the replicas is reachable, or a reachable node has later data.
     pub async fn force_recovery(&self, queue_manager: &str, node: &str) -> Result<(), ClientError> {
-        let request = self.client.request(ForceRecoveryRequest {
+        let request = ForceRecoveryRequest {
             queue_manager: queue_manager.to_owned(),
             node: node.to_owned(),
-        });
-        let mut service = ReplicationClient::new(self.client.service());
-        Box::pin(self.client.answer(service.force_recovery(request)))
-            .await
-            .map(drop)
+        };
+        call!(self.client, replicas.force_recovery(request)).map(drop)
     }
 
     /// The stored copy of a queue manager on each of its nodes. It needs no majority. A node of an older release reports none.
@@ -85,20 +71,11 @@ impl Replication<'_> {
     /// # Errors
     /// [`ClientError::Refused`], such as 2035 or 2058.
     pub async fn copies(&self, queue_manager: &str) -> Result<Vec<StoredCopy>, ClientError> {
-        let request = self.client.request(ListCopiesRequest {
+        let request = ListCopiesRequest {
             queue_manager: queue_manager.to_owned(),
             this_node_only: false,
-        });
-        let mut service = ReplicationClient::new(self.client.service());
-        let call = async {
-            match service.list_copies(request).await {
-                Err(status) if is_unknown_call(&status) => {
-                    Ok(Response::new(ListCopiesResponse::default()))
-                }
-                answer => answer,
-            }
         };
-        Ok(Box::pin(self.client.answer(call)).await?.copies)
+        Ok(call!(self.client, replicas.list_copies(request), or_default)?.copies)
     }
 
     /// As [`Self::force_recovery`], and returns the copies that were compared. With `discard_later_data` it continues even if a
@@ -117,7 +94,7 @@ impl Replication<'_> {
             node: node.to_owned(),
             discard_later_data,
         });
-        let mut service = ReplicationClient::new(self.client.service());
+        let mut service = self.client.replicas();
         let call = async {
             match service.recover_from_copy(request).await {
                 Err(status) if is_unknown_call(&status) => Ok(Response::new(None)),

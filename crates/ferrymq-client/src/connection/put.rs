@@ -12,6 +12,7 @@ use ferrymq_types::{CorrelationId, UnitOfWorkId};
 
 use super::link::{Fault, Link};
 use super::{Connection, InDoubt, Outcome, QueueHandle};
+use crate::session::descriptor_of;
 use crate::{ClientError, ConnectionError};
 
 /// How often a put is sent, in case it is what breaks the connection.
@@ -183,12 +184,7 @@ impl Connection {
 /// Generates a requested correlation id here: one from the queue manager would be lost with the answer.
 fn with_correlation_id(mut put: PutRequest) -> PutRequest {
     if std::mem::take(&mut put.new_correlation_id) {
-        let descriptor = put
-            .message
-            .get_or_insert_default()
-            .descriptor
-            .get_or_insert_default();
-        descriptor.correlation_id =
+        descriptor_of(&mut put).correlation_id =
             Bytes::copy_from_slice(&rand::random::<[u8; CorrelationId::LENGTH]>());
     }
     put

@@ -4,11 +4,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
-use ferrymq_proto::v1::{
-    GetRequest, MessageDescriptor, Persistence, Property, PutRequest, property,
-};
+use ferrymq_proto::v1::{GetRequest, Persistence, Property, PutRequest, property};
 
-use crate::session::expiry_of;
+use crate::session::{descriptor_of, expiry_of};
 
 /// A message and its destination.
 #[derive(Debug, Clone, Default)]
@@ -52,25 +50,26 @@ impl Put {
 
     /// Text, in UTF-8 and with the format `MQSTR`.
     pub fn text(mut self, text: impl Into<String>) -> Self {
-        self.descriptor().format = ferrymq_types::MessageDescriptor::FORMAT_STRING.to_owned();
+        descriptor_of(&mut self.0).format =
+            ferrymq_types::MessageDescriptor::FORMAT_STRING.to_owned();
         self.data(text.into())
     }
 
     /// The message survives a restart. Default: as the queue's `DEFPSIST` says.
     pub fn persistent(mut self) -> Self {
-        self.descriptor().set_persistence(Persistence::Persistent);
+        descriptor_of(&mut self.0).set_persistence(Persistence::Persistent);
         self
     }
 
     /// 0 to 9. Default: the queue's `DEFPRTY`.
     pub fn priority(mut self, priority: u32) -> Self {
-        self.descriptor().priority = Some(priority);
+        descriptor_of(&mut self.0).priority = Some(priority);
         self
     }
 
     /// The message expires after this time.
     pub fn expiry(mut self, expiry: Duration) -> Self {
-        self.descriptor().expiry = expiry_of(expiry);
+        descriptor_of(&mut self.0).expiry = expiry_of(expiry);
         self
     }
 
@@ -83,19 +82,11 @@ impl Put {
     /// Adds a string property.
     pub fn property(mut self, name: impl Into<String>, value: impl Into<String>) -> Self {
         let value = Some(property::Value::String(value.into()));
-        self.descriptor().properties.push(Property {
+        descriptor_of(&mut self.0).properties.push(Property {
             name: name.into(),
             value,
         });
         self
-    }
-
-    fn descriptor(&mut self) -> &mut MessageDescriptor {
-        self.0
-            .message
-            .get_or_insert_default()
-            .descriptor
-            .get_or_insert_default()
     }
 }
 

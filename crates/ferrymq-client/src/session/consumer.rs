@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use tokio::sync::mpsc;
 
-use ferrymq_proto::v1::session_answer::Answer as Response;
 use ferrymq_proto::v1::session_call::Call;
 use ferrymq_proto::v1::{
     CancelCall, ConsumeCall, CreditCall, GetRequest, Message, SettleCall, Settlement,
@@ -12,7 +11,7 @@ use ferrymq_proto::v1::{
 use ferrymq_types::{ReasonCode, UnitOfWorkId};
 
 use super::answers::Delivered as Sent;
-use super::{Answer, Line, Session, bytes_of, send};
+use super::{Answer, Line, Session, bytes_of, done, send};
 use crate::ClientError;
 use crate::connect::Deadline;
 
@@ -289,8 +288,7 @@ impl Consumer {
     }
 
     async fn send_settlement(&self, settle: SettleCall) -> Result<Answer<()>, ClientError> {
-        let read = |response| matches!(response, Response::Done(_)).then_some(());
-        send(&self.line, self.deadline, Call::Settle(settle), read).await
+        send(&self.line, self.deadline, Call::Settle(settle), done).await
     }
 
     /// Ends it: what it holds and has not settled is backed out. Returns the messages that were on their way.

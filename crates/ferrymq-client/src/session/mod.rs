@@ -30,7 +30,7 @@ use crate::{Client, ClientError};
 pub use consumer::{ConsumeMode, Consumer, Delivered};
 pub use queue::{GotMessage, Queue};
 pub use request_reply::{Reply, ReplyQueue, Requester, reply_to};
-pub(crate) use request_reply::{ReplyQueueType, expiry_of, passes_correlation_id};
+pub(crate) use request_reply::{ReplyQueueType, descriptor_of, expiry_of, passes_correlation_id};
 pub use subscription::Subscription;
 
 /// A stream of calls on one connection. Each method sends at once and returns when the answer is there; the `send_`
@@ -168,7 +168,7 @@ impl Session {
             Response::Begin(begun) => UnitOfWorkId::from_slice(&begun.unit_of_work_id),
             _ => None,
         };
-        self.send(begin, read).await?.wait().await
+        self.ask(begin, read).await
     }
 
     /// Sends a put, in a unit of work if given.
@@ -268,10 +268,7 @@ impl Session {
     /// 2003 if it was backed out instead. After [`ClientError::Broken`] and [`ClientError::TimedOut`] ask
     /// [`Client::get_unit_of_work`] what became of it.
     pub async fn commit(&self, unit_of_work: UnitOfWorkId) -> Result<(), ClientError> {
-        let unit_of_work_id = bytes_of(Some(unit_of_work));
-        let commit = Call::Commit(CommitCall { unit_of_work_id });
-        let read = |response| matches!(response, Response::Done(_)).then_some(());
-        self.send(commit, read).await?.wait().await
+        self.send_commit(unit_of_work).await?.wait().await
     }
 
     /// Backs a unit of work out: its puts vanish, its gets return to their places with a backout count one higher.
@@ -299,8 +296,7 @@ impl Session {
             reject,
             release: false,
         });
-        let read = |response| matches!(response, Response::Done(_)).then_some(());
-        self.send(back, read).await?.wait().await
+        self.ask(back, done).await
     }
 
     /// As [`Session::back`], but nobody failed, as when an application stops: the messages return as they were. A message can be
@@ -314,8 +310,7 @@ impl Session {
             release: true,
             ..BackCall::default()
         });
-        let read = |response| matches!(response, Response::Done(_)).then_some(());
-        self.send(back, read).await?.wait().await
+        self.ask(back, done).await
     }
 
     /// Begins a unit of work of this id without waiting for the answer: calls that belong to it may follow at once.
@@ -335,8 +330,7 @@ impl Session {
     /// What ended the session. What the queue manager says comes with the answer.
     pub async fn send_commit(&self, unit_of_work: UnitOfWorkId) -> Result<Answer<()>, ClientError> {
         let unit_of_work_id = bytes_of(Some(unit_of_work));
-        let read = |response| matches!(response, Response::Done(_)).then_some(());
-        self.send(Call::Commit(CommitCall { unit_of_work_id }), read)
+        self.send(Call::Commit(CommitCall { unit_of_work_id }), done)
             .await
     }
 
@@ -389,6 +383,16 @@ impl Session {
     ) -> Result<Answer<T>, ClientError> {
         send(&self.line, self.deadline, call, read).await
     }
+
+    /// Sends a call and waits for its answer.
+    async fn ask<T>(&self, call: Call, read: fn(Response) -> Option<T>) -> Result<T, ClientError> {
+        self.send(call, read).await?.wait().await
+    }
+}
+
+/// Reads an answer that only confirms.
+fn done(response: Response) -> Option<()> {
+    matches!(response, Response::Done(_)).then_some(())
 }
 
 async fn send<T>(

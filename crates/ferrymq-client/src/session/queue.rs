@@ -11,7 +11,7 @@ use ferrymq_proto::v1::{
 };
 use ferrymq_types::{ReasonCode, UnitOfWorkId};
 
-use super::{ConsumeMode, Consumer, Session, bytes_of};
+use super::{ConsumeMode, Consumer, Session, bytes_of, done};
 use crate::ClientError;
 
 /// An open queue. It is closed with its session, or by [`Queue::close`].
@@ -62,10 +62,6 @@ fn counted(response: Response) -> Option<(Option<GotMessage>, u64)> {
     }
 }
 
-fn got(response: Response) -> Option<Option<GotMessage>> {
-    counted(response).map(|(got, _)| got)
-}
-
 impl Session {
     /// As [`Session::get`], and says how many messages the selector judged, also if none satisfies it; 0 without one.
     ///
@@ -81,7 +77,7 @@ impl Session {
             syncpoint: bytes_of(syncpoint),
             ..GetCall::default()
         };
-        self.send(Call::Get(get), counted).await?.wait().await
+        self.ask(Call::Get(get), counted).await
     }
 
     /// Opens a queue.
@@ -94,7 +90,7 @@ impl Session {
             Response::Open(open) => Some(open),
             _ => None,
         };
-        let opened = self.send(Call::Open(open), read).await?.wait().await?;
+        let opened = self.ask(Call::Open(open), read).await?;
         Ok(Queue {
             session: self,
             handle: opened.handle,
@@ -102,9 +98,7 @@ impl Session {
             resolved_queue_manager: opened.resolved_queue_manager,
         })
     }
-}
 
-impl Session {
     /// Asks for attributes of the queue manager. `MQINQ`.
     ///
     /// # Errors
@@ -126,7 +120,7 @@ impl Session {
             Response::Inquire(answer) => Some(answer),
             _ => None,
         };
-        self.send(Call::Inquire(inquire), read).await?.wait().await
+        self.ask(Call::Inquire(inquire), read).await
     }
 }
 
@@ -208,7 +202,7 @@ impl Queue<'_> {
             Response::Put(put) => Some(put),
             _ => None,
         };
-        self.session.send(Call::Put(put), read).await?.wait().await
+        self.session.ask(Call::Put(put), read).await
     }
 
     /// Gets a message; `None` if there is none within the wait (2033). The queue in `get` does not count, nor does the handle.
@@ -216,12 +210,7 @@ impl Queue<'_> {
     /// # Errors
     /// As [`crate::Client::get`]; 2037 if the queue is not open for input; 2034 if the message under the cursor is gone.
     pub async fn get(&self, get: GetCall) -> Result<Option<GotMessage>, ClientError> {
-        let get = GetCall {
-            get: Some(get.get.unwrap_or_default()),
-            handle: self.handle,
-            ..get
-        };
-        self.session.send(Call::Get(get), got).await?.wait().await
+        Ok(self.get_counted(get).await?.0)
     }
 
     /// As [`Queue::get`], and says how many messages the selector of the handle judged, also if none satisfies it; 0 without one.
@@ -237,8 +226,7 @@ impl Queue<'_> {
             handle: self.handle,
             ..get
         };
-        let answer = self.session.send(Call::Get(get), counted).await?;
-        answer.wait().await
+        self.session.ask(Call::Get(get), counted).await
     }
 
     /// Looks at a message, where the cursor then stands; `None` if there is none. With `lock` nobody else has it until the
@@ -271,8 +259,7 @@ impl Queue<'_> {
             handle: self.handle,
             ..browse
         };
-        let browsed = self.session.send(Call::Browse(browse), got).await?;
-        browsed.wait().await
+        Ok(self.session.ask(Call::Browse(browse), counted).await?.0)
     }
 
     /// Starts to consume messages through this handle, which has to be open for input: so can who has the queue exclusively. The
@@ -312,8 +299,7 @@ impl Queue<'_> {
             handle: self.handle,
             attributes,
         };
-        let read = |response| matches!(response, Response::Done(_)).then_some(());
-        self.session.send(Call::Set(set), read).await?.wait().await
+        self.session.ask(Call::Set(set), done).await
     }
 
     /// Frees the message that a browse has locked.
@@ -324,9 +310,7 @@ impl Queue<'_> {
         let unlock = UnlockCall {
             handle: self.handle,
         };
-        let read = |response| matches!(response, Response::Done(_)).then_some(());
-        let unlocked = self.session.send(Call::Unlock(unlock), read).await?;
-        unlocked.wait().await
+        self.session.ask(Call::Unlock(unlock), done).await
     }
 
     /// Closes the queue. Returns [`ReasonCode::NONE`], or the warning 2241 if it leaves a group incomplete.
@@ -351,7 +335,6 @@ impl Queue<'_> {
             Response::Done(done) => Some(ReasonCode::new(done.reason)),
             _ => None,
         };
-        let closed = self.session.send(Call::Close(close), read).await?;
-        closed.wait().await
+        self.session.ask(Call::Close(close), read).await
     }
 }

@@ -97,11 +97,7 @@ impl ReplyQueueType {
         queue: &str,
         queue_manager: &str,
     ) -> PutRequest {
-        let descriptor = put
-            .message
-            .get_or_insert_default()
-            .descriptor
-            .get_or_insert_default();
+        let descriptor = descriptor_of(&mut put);
         descriptor.message_type = MessageType::REQUEST.get();
         descriptor.reply_to_queue = queue.to_owned();
         descriptor.reply_to_queue_manager = queue_manager.to_owned();
@@ -212,6 +208,12 @@ impl Requester<'_> {
             .close_with(self.queue_type.close_option())
             .await
     }
+}
+
+/// The descriptor of a put, which is made if there is none.
+pub(crate) fn descriptor_of(put: &mut PutRequest) -> &mut MessageDescriptor {
+    let message = put.message.get_or_insert_default();
+    message.descriptor.get_or_insert_default()
 }
 
 pub(crate) fn passes_correlation_id(put: &PutRequest) -> bool {

@@ -4,7 +4,7 @@ use ferrymq_proto::v1::session_answer::Answer as Response;
 use ferrymq_proto::v1::session_call::Call;
 use ferrymq_proto::v1::{CloseCall, CloseOption, RequestPublicationsCall, SubscribeCall};
 
-use super::{Queue, Session};
+use super::{Queue, Session, done};
 use crate::ClientError;
 
 /// A subscription that this session has open. One that is not durable ends with it.
@@ -35,8 +35,7 @@ impl Session {
             Response::Subscribe(answer) => Some(answer),
             _ => None,
         };
-        let sent = self.send(Call::Subscribe(wanted), read).await?;
-        let subscribed = sent.wait().await?;
+        let subscribed = self.ask(Call::Subscribe(wanted), read).await?;
         let messages = (subscribed.queue_handle != 0)
             .then(|| Queue::of(self, subscribed.queue_handle, &subscribed.queue));
         Ok(Subscription {
@@ -63,7 +62,7 @@ impl Subscription<'_> {
             Response::Publications(answer) => Some(answer.publications),
             _ => None,
         };
-        self.session.send(request, read).await?.wait().await
+        self.session.ask(request, read).await
     }
 
     /// Closes the subscription: one that is durable is kept, with what comes to its queue.
@@ -87,7 +86,6 @@ impl Subscription<'_> {
             handle: self.handle,
             option: option.into(),
         });
-        let read = |response| matches!(response, Response::Done(_)).then_some(());
-        self.session.send(close, read).await?.wait().await
+        self.session.ask(close, done).await
     }
 }
