@@ -16,14 +16,7 @@ const PING_LENGTH: u32 = 64;
 
 pub(crate) fn start_channel(second: &Clause, rest: Clauses) -> Result<Statement, SyntaxError> {
     let name = channel_name(second)?;
-    let mut ignore = None;
-    for clause in rest {
-        if clause.keyword == "IGNSTATE" {
-            once(&mut ignore, &clause, yes_no(&clause)?)?;
-        } else {
-            return Err(wrong(&clause, "not a keyword of START CHANNEL").suggest(["IGNSTATE"]));
-        }
-    }
+    let ignore = rest.only("START CHANNEL", "IGNSTATE", yes_no)?;
     Ok(Statement::StartChannel {
         name,
         ignore_state: ignore.unwrap_or(false),
@@ -95,14 +88,7 @@ fn number(clause: &Clause, limits: core::ops::RangeInclusive<u32>) -> Result<u32
 /// Source: IBM MQ, "RESET CHANNEL".
 pub(crate) fn reset_channel(second: &Clause, rest: Clauses) -> Result<Statement, SyntaxError> {
     let name = channel_name(second)?;
-    let mut sequence = None;
-    for clause in rest {
-        if clause.keyword == "SEQNUM" {
-            once(&mut sequence, &clause, number(&clause, 1..=SEQUENCE_MAX)?)?;
-        } else {
-            return Err(wrong(&clause, "not a keyword of RESET CHANNEL").suggest(["SEQNUM"]));
-        }
-    }
+    let sequence = rest.only("RESET CHANNEL", "SEQNUM", |c| number(c, 1..=SEQUENCE_MAX))?;
     Ok(Statement::ResetChannel {
         name,
         number: sequence.unwrap_or(1),
@@ -155,14 +141,7 @@ pub(crate) fn resolve_channel(second: &Clause, rest: Clauses) -> Result<Statemen
 /// Source: IBM MQ, "PING CHANNEL".
 pub(crate) fn ping_channel(second: &Clause, rest: Clauses) -> Result<Statement, SyntaxError> {
     let name = channel_name(second)?;
-    let mut length = None;
-    for clause in rest {
-        if clause.keyword == "DATALEN" {
-            once(&mut length, &clause, number(&clause, PING_LENGTHS)?)?;
-        } else {
-            return Err(wrong(&clause, "not a keyword of PING CHANNEL").suggest(["DATALEN"]));
-        }
-    }
+    let length = rest.only("PING CHANNEL", "DATALEN", |c| number(c, PING_LENGTHS))?;
     Ok(Statement::PingChannel {
         name,
         data_length: length.unwrap_or(PING_LENGTH),

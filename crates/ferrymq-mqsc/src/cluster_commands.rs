@@ -58,13 +58,7 @@ pub(crate) fn refresh_cluster(second: &Clause, rest: Clauses) -> Result<Statemen
     if value(second)?.text != "*" {
         cluster_name(second)?;
     }
-    let mut repositories = None;
-    for clause in rest {
-        if clause.keyword != "REPOS" {
-            return Err(wrong(&clause, "not a keyword of REFRESH CLUSTER").suggest(["REPOS"]));
-        }
-        once(&mut repositories, &clause, yes_no(&clause)?)?;
-    }
+    rest.only("REFRESH CLUSTER", "REPOS", yes_no)?;
     Ok(Statement::RefreshCluster)
 }
 

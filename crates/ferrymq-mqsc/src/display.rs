@@ -1,5 +1,7 @@
 //! What DISPLAY finds.
 
+use core::cmp::Ordering;
+
 use ferrymq_objects::{
     AttributeValue, AuthorityProfile, Channel, ChannelRule, Entity, KeptKind, KeptObject,
     ObjectKind, Queue, QueueManager, flag_word,
@@ -426,68 +428,34 @@ fn passes(filter: &Filter, found: &Found) -> bool {
     let Some(value) = found.get(&filter.keyword) else {
         return false;
     };
-    let order = match (value, &filter.value) {
-        (AttributeValue::Number(n), FilterValue::Number(with)) => n.cmp(with),
+    // What the value is to each kind of operator; `None` where that kind does not apply to it.
+    let (mut order, mut is_like, mut contains, mut contains_like) = (None, None, None, None);
+    match (value, &filter.value) {
+        (AttributeValue::Number(n), FilterValue::Number(with)) => order = Some(n.cmp(with)),
         (AttributeValue::Text(t) | AttributeValue::Word(t), FilterValue::Text(with)) => {
-            match filter.operator {
-                Operator::Like => return Pattern::new(with).matches(t),
-                Operator::NotLike => return !Pattern::new(with).matches(t),
-                Operator::Less
-                | Operator::Greater
-                | Operator::LessOrEqual
-                | Operator::GreaterOrEqual
-                | Operator::Equal
-                | Operator::NotEqual
-                | Operator::Contains
-                | Operator::Excludes
-                | Operator::ContainsLike
-                | Operator::ExcludesLike => t.as_str().cmp(with),
-            }
+            order = Some(t.cmp(with));
+            is_like = Some(Pattern::new(with).matches(t));
         }
         (AttributeValue::List(items), FilterValue::Text(with)) => {
-            let contains = |like: bool| {
-                let pattern = Pattern::new(with);
-                items
-                    .iter()
-                    .any(|i| if like { pattern.matches(i) } else { i == with })
-            };
-            return match filter.operator {
-                Operator::Contains => contains(false),
-                Operator::Excludes => !contains(false),
-                Operator::ContainsLike => contains(true),
-                Operator::ExcludesLike => !contains(true),
-                Operator::Less
-                | Operator::Greater
-                | Operator::LessOrEqual
-                | Operator::GreaterOrEqual
-                | Operator::Equal
-                | Operator::NotEqual
-                | Operator::Like
-                | Operator::NotLike => false,
-            };
+            let pattern = Pattern::new(with);
+            contains = Some(items.contains(with));
+            contains_like = Some(items.iter().any(|item| pattern.matches(item)));
         }
-        (
-            AttributeValue::Number(_)
-            | AttributeValue::Text(_)
-            | AttributeValue::Word(_)
-            | AttributeValue::Flag(_)
-            | AttributeValue::List(_),
-            FilterValue::Number(_) | FilterValue::Text(_),
-        ) => return false,
-    };
+        (_, FilterValue::Number(_) | FilterValue::Text(_)) => {}
+    }
     match filter.operator {
-        Operator::Less => order.is_lt(),
-        Operator::Greater => order.is_gt(),
-        Operator::LessOrEqual => order.is_le(),
-        Operator::GreaterOrEqual => order.is_ge(),
-        Operator::Equal => order.is_eq(),
-        Operator::NotEqual => order.is_ne(),
-        Operator::Like
-        | Operator::NotLike
-        | Operator::Contains
-        | Operator::Excludes
-        | Operator::ContainsLike
-        | Operator::ExcludesLike => false,
+        Operator::Less => order.is_some_and(Ordering::is_lt),
+        Operator::Greater => order.is_some_and(Ordering::is_gt),
+        Operator::LessOrEqual => order.is_some_and(Ordering::is_le),
+        Operator::GreaterOrEqual => order.is_some_and(Ordering::is_ge),
+        Operator::Equal => order.is_some_and(Ordering::is_eq),
+        Operator::NotEqual => order.is_some_and(Ordering::is_ne),
+        Operator::Like => is_like == Some(true),
+        Operator::NotLike => is_like == Some(false),
+        Operator::Contains => contains == Some(true),
+        Operator::Excludes => contains == Some(false),
+        Operator::ContainsLike => contains_like == Some(true),
+        Operator::ExcludesLike => contains_like == Some(false),
     }
 }
 
@@ -506,18 +474,26 @@ fn place(noun: DisplayNoun, keyword: &str) -> (usize, &str) {
     }
 }
 
-/// The key attributes and those asked for, the filtered one included.
-///
-/// Source: IBM MQ: without any asked for, all for one object by its full name, the keys alone for several.
-fn choose(display: &Display, found: Found) -> DisplayedObject {
-    let everything = match &display.requested {
-        Requested::All => true,
-        Requested::Unsaid => {
-            display.noun == DisplayNoun::QueueManager
-                || (display.filter.is_none() && !display.name.is_generic())
+impl Display {
+    /// Whether every attribute is shown.
+    ///
+    /// Source: IBM MQ: without any asked for, all for one object by its full name, the keys alone for several.
+    #[must_use]
+    pub fn shows_all(&self) -> bool {
+        match &self.requested {
+            Requested::All => true,
+            Requested::Unsaid => {
+                self.noun == DisplayNoun::QueueManager
+                    || (self.filter.is_none() && !self.name.is_generic())
+            }
+            Requested::These(_) => false,
         }
-        Requested::These(_) => false,
-    };
+    }
+}
+
+/// The key attributes and those asked for, the filtered one included.
+fn choose(display: &Display, found: Found) -> DisplayedObject {
+    let everything = display.shows_all();
     let filtered = display.filter.as_ref().map(|f| f.keyword.as_str());
     let of_rule = matches!(display.noun, DisplayNoun::ChannelRule { .. });
     let asked = |keyword: &str| {

@@ -78,6 +78,25 @@ impl Iterator for Clauses {
 }
 
 impl Clauses {
+    /// The value of the only keyword that `command` has, if it is given.
+    pub(crate) fn only<T>(
+        self,
+        command: &str,
+        keyword: &'static str,
+        read: impl Fn(&Clause) -> Result<T, SyntaxError>,
+    ) -> Result<Option<T>, SyntaxError> {
+        let mut given = None;
+        for clause in self {
+            if clause.keyword != keyword {
+                return Err(
+                    wrong(&clause, format!("not a keyword of {command}")).suggest([keyword])
+                );
+            }
+            once(&mut given, &clause, read(&clause)?)?;
+        }
+        Ok(given)
+    }
+
     fn none_left(mut self) -> Result<(), SyntaxError> {
         match self.next() {
             None => Ok(()),
@@ -424,6 +443,25 @@ impl Collector {
             .map_err(|e| wrong(clause, e.to_string()))
     }
 
+    /// Reads the attributes of an `ALTER`. Returns whether `FORCE` is among them.
+    fn read_alterations(
+        &mut self,
+        clauses: impl Iterator<Item = Clause>,
+        find: impl Fn(&str) -> Result<&'static AttributeSpec, AttributeProblem>,
+        candidates: impl Fn() -> Vec<&'static str>,
+    ) -> Result<bool, SyntaxError> {
+        let mut force = None;
+        for clause in clauses {
+            if clause.keyword == "FORCE" {
+                no_value(&clause)?;
+                once(&mut force, &clause, ())?;
+            } else {
+                self.read(&clause, &find, || [candidates(), vec!["FORCE"]].concat())?;
+            }
+        }
+        Ok(force.is_some())
+    }
+
     pub(crate) fn finish(self, make: impl FnOnce(Attributes) -> Statement) -> Statement {
         match self.not_supported {
             Some(what) => Statement::NotSupported { what },
@@ -501,52 +539,24 @@ fn alter(noun: &str, second: &Clause, rest: Clauses) -> Result<Statement, Syntax
         Err(what) => return Ok(Statement::NotSupported { what }),
     };
     let name = object_name(noun, second)?;
-    let mut force = None;
     let mut collector = Collector::new(kind.to_string());
-    for clause in attributes {
-        if clause.keyword == "FORCE" {
-            no_value(&clause)?;
-            once(&mut force, &clause, ())?;
-        } else if !is_blank_filler(kind, &clause) {
-            collector.read(
-                &clause,
-                |w| kind.attribute(w),
-                || {
-                    let mut words = settable_words(kind.attributes());
-                    words.push("FORCE");
-                    words
-                },
-            )?;
-        }
-    }
+    let clauses = attributes.into_iter().filter(|c| !is_blank_filler(kind, c));
+    let words = || settable_words(kind.attributes());
+    let force = collector.read_alterations(clauses, |w| kind.attribute(w), words)?;
     Ok(collector.finish(|attributes| Statement::Alter {
         kind,
         name,
         attributes,
-        force: force.is_some(),
+        force,
     }))
 }
 
 fn alter_queue_manager(second: &Clause, rest: Clauses) -> Result<Statement, SyntaxError> {
     no_value(second)?;
-    let mut force = None;
     let mut collector = Collector::new("QMGR".to_owned());
-    for clause in rest {
-        if clause.keyword == "FORCE" {
-            no_value(&clause)?;
-            once(&mut force, &clause, ())?;
-        } else {
-            collector.read(&clause, queue_manager_attribute, || {
-                let mut words = settable_words(queue_manager_attributes());
-                words.push("FORCE");
-                words
-            })?;
-        }
-    }
-    Ok(collector.finish(|attributes| Statement::AlterQueueManager {
-        attributes,
-        force: force.is_some(),
-    }))
+    let words = || settable_words(queue_manager_attributes());
+    let force = collector.read_alterations(rest, queue_manager_attribute, words)?;
+    Ok(collector.finish(|attributes| Statement::AlterQueueManager { attributes, force }))
 }
 
 fn delete(noun: &str, second: &Clause, rest: Clauses) -> Result<Statement, SyntaxError> {

@@ -38,8 +38,11 @@ impl Answer {
     }
 
     fn done(id: &'static str, text: &str) -> Self {
-        let text = text.to_owned();
-        Self::message(&OperatorMessage { id, text }, ReasonCode::NONE)
+        Self::with_reason(id, text.to_owned(), ReasonCode::NONE)
+    }
+
+    fn with_reason(id: &'static str, text: String, reason: ReasonCode) -> Self {
+        Self::message(&OperatorMessage { id, text }, reason)
     }
 
     /// A definition changed.
@@ -160,13 +163,7 @@ impl Answer {
     pub fn connection_not_found(id: u64) -> Self {
         let text =
             format!("Connection {id:016X} not found. DISPLAY CONN(*) lists the connections.");
-        Self::message(
-            &OperatorMessage {
-                id: "AMQ8461E",
-                text,
-            },
-            ReasonCode::UNKNOWN_OBJECT_NAME,
-        )
+        Self::with_reason("AMQ8461E", text, ReasonCode::UNKNOWN_OBJECT_NAME)
     }
 
     /// `REFRESH SECURITY`.
@@ -201,16 +198,9 @@ impl Answer {
     /// The record that would decide of a partner, and what would become of it.
     #[must_use]
     pub fn channel_checked(message: &OperatorMessage, rule: Option<DisplayedObject>) -> Self {
-        let objects: Vec<DisplayedObject> = rule.into_iter().collect();
-        let mut lines: Vec<String> = objects.iter().flat_map(DisplayedObject::lines).collect();
-        lines.push(clean(&message.to_string()));
-        Self {
-            lines,
-            reason: ReasonCode::NONE,
-            syntax_error: false,
-            objects,
-            seen: 0,
-        }
+        let mut answer = Self::found(rule.into_iter().collect());
+        answer.lines.push(clean(&message.to_string()));
+        answer
     }
 
     /// `MOVE QLOCAL`: how many messages went, how many somebody has in hand, and how many the other queue does not take, with the first reason.
@@ -233,13 +223,7 @@ impl Answer {
         text.push_str(&format!(
             " {count} could not be moved; the first failed with {reason}."
         ));
-        Self::message(
-            &OperatorMessage {
-                id: "FMQ8053E",
-                text,
-            },
-            reason,
-        )
+        Self::with_reason("FMQ8053E", text, reason)
     }
 
     /// `PING QMGR`.
@@ -304,11 +288,7 @@ impl Answer {
             return Self::message(&warning, ReasonCode::NONE);
         }
         let text = format!("{what} is not supported by this version of FerryMQ.");
-        let message = OperatorMessage {
-            id: "AMQ8999E",
-            text,
-        };
-        Self::message(&message, mqrccf::COMMAND_FAILED)
+        Self::with_reason("AMQ8999E", text, mqrccf::COMMAND_FAILED)
     }
 
     /// A command that could not be read: the message, the command up to the error, what is wrong with it, and a blank line.
@@ -429,8 +409,7 @@ impl Answer {
         let text = format!(
             "Listener '{name}' is not started on port {port}: this node listens on {listens_on}, set by listen.mq in its configuration."
         );
-        let id = "FMQ8028E";
-        Self::message(&OperatorMessage { id, text }, mqrccf::COMMAND_FAILED)
+        Self::with_reason("FMQ8028E", text, mqrccf::COMMAND_FAILED)
     }
 
     /// `STOP LISTENER`: a node listens for all of its queue managers, as long as it runs.

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use ferrymq_client::admin_wire::{DisplayedObject, RunMqscResponse};
-use ferrymq_mqsc::{Display, DisplayNoun, Pattern, Requested, Statement};
+use ferrymq_mqsc::{DisplayNoun, Statement};
 use ferrymq_objects::{DefinitionKey, ObjectClass, ObjectKind};
 use ferrymq_types::ReasonCode;
 
@@ -41,7 +41,7 @@ impl Seen {
                 let Some(key) = key(display.noun, object) else {
                     continue;
                 };
-                if is_whole(display) {
+                if display.shows_all() {
                     self.definitions.insert(key, answer.seen);
                 } else {
                     // Of the rest they know what they knew.
@@ -58,18 +58,6 @@ impl Seen {
         {
             self.definitions.insert(key, answer.seen);
         }
-    }
-}
-
-/// Whether every attribute is shown.
-fn is_whole(display: &Display) -> bool {
-    match &display.requested {
-        Requested::All => true,
-        Requested::Unsaid => {
-            let is_one = matches!(display.name, Pattern::Exact(_)) && display.filter.is_none();
-            is_one || display.noun == DisplayNoun::QueueManager
-        }
-        Requested::These(_) => false,
     }
 }
 
