@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use ferrymq_mqsc::Command;
 use ferrymq_proto::admin_v1 as pb;
 use ferrymq_proto::v1::messaging_client::MessagingClient;
 use ferrymq_types::{MESSAGE_LENGTH_MAX, ReasonCode};
@@ -13,7 +14,7 @@ use tonic::{Response, Status};
 use crate::Principal;
 use crate::error::{Error, Result};
 use crate::message::Message;
-use crate::mqsc::{self, Command, Object};
+use crate::mqsc::{self, Object};
 
 const CALL_TIMEOUT: Duration = Duration::from_secs(30);
 const RESPONSE_BYTES_MAX: usize = MESSAGE_LENGTH_MAX as usize + (1 << 20);
@@ -99,7 +100,7 @@ impl Client {
         qmgr: &str,
         command: Command,
     ) -> Result<pb::RunMqscResponse> {
-        let (text, seen) = command.into_parts();
+        let (text, seen) = (command.text().to_owned(), command.seen());
         mqsc::succeeded(self.mqsc(qmgr, text, seen).await?)
     }
 

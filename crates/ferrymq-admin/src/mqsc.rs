@@ -1,9 +1,10 @@
-//! Builds MQSC commands from untrusted values, and reads their reports.
+//! Reads the reports of MQSC commands.
 
 use std::collections::BTreeMap;
 
+use ferrymq_mqsc::InvalidCommand;
 use ferrymq_objects::{
-    AttributeForm, any_channel_attribute, any_queue_attribute, flag_switched_off, flag_word,
+    AttributeForm, any_channel_attribute, any_queue_attribute, flag_switched_off,
     queue_manager_attribute,
 };
 use ferrymq_proto::admin_v1 as pb;
@@ -12,152 +13,13 @@ use serde_json::Value;
 
 use crate::error::{Error, Result};
 
-/// Keywords without a value that have an opposite starting with NO.
-const NEGATABLE: [&str; 5] = ["REPLACE", "PURGE", "SHARE", "TRIGGER", "HARDENBO"];
-/// Keywords without a value and without an opposite.
-const SWITCHES: [&str; 5] = ["FORCE", "ALL", "CURRENT", "SAVED", "SHORT"];
 /// List attributes of objects other than queues, channels and the queue manager.
 const OTHER_LISTS: [&str; 4] = ["NAMES", "AUTHLIST", "USERLIST", "ADDRLIST"];
 
-/// One command. Values are always quoted, so they keep their case and cannot add keywords.
-#[derive(Debug, Clone)]
-pub(crate) struct Command {
-    text: String,
-    seen: Option<u64>,
-}
-
-impl Command {
-    pub(crate) fn new(verb: &'static str, noun: &'static str, name: &str) -> Self {
-        Self {
-            text: format!("{verb} {noun}({})", quote(name)),
-            seen: None,
-        }
+impl From<InvalidCommand> for Error {
+    fn from(error: InvalidCommand) -> Self {
+        Self::invalid(error.to_string())
     }
-
-    /// A command whose verb and noun come from a request.
-    pub(crate) fn checked(verb: &str, noun: &str, name: Option<&str>) -> Result<Self> {
-        let name = name
-            .map(|name| format!("({})", quote(name)))
-            .unwrap_or_default();
-        Ok(Self {
-            text: format!("{} {}{name}", keyword(verb)?, keyword(noun)?),
-            seen: None,
-        })
-    }
-
-    pub(crate) fn flag(self, keyword: &'static str) -> Self {
-        self.append(keyword)
-    }
-
-    pub(crate) fn set(self, keyword: &'static str, value: &str) -> Self {
-        self.append(&format!("{keyword}({})", quote(value)))
-    }
-
-    /// Refuses the command with 9014 if the object changed after this version was read.
-    pub(crate) fn unless_changed_since(self, seen: Option<u64>) -> Self {
-        Self { seen, ..self }
-    }
-
-    /// Asks DISPLAY for an attribute.
-    pub(crate) fn request(self, name: &str) -> Result<Self> {
-        Ok(self.append(&keyword(name)?))
-    }
-
-    /// Adds a parameter in the JSON form of IBM MQ, where `"replace": "yes"` stands for REPLACE.
-    pub(crate) fn set_json(self, name: &str, value: &Value) -> Result<Self> {
-        let name = keyword(name)?;
-        let opposite = flag_switched_off(&name).filter(|flag| NEGATABLE.contains(flag));
-        let part = if let Some(flag) = opposite {
-            flag_word(flag, !is_yes(&name, value)?)
-        } else if NEGATABLE.contains(&name.as_str()) {
-            flag_word(&name, is_yes(&name, value)?)
-        } else if SWITCHES.contains(&name.as_str()) {
-            if !is_yes(&name, value)? {
-                return Ok(self);
-            }
-            name
-        } else if name == "WHERE" {
-            condition(value.as_str().unwrap_or_default())?
-        } else {
-            let items = value
-                .as_array()
-                .map_or(std::slice::from_ref(value), Vec::as_slice);
-            let items: Vec<_> = items
-                .iter()
-                .map(|item| scalar(&name, item))
-                .collect::<Result<_>>()?;
-            format!(
-                "{name}({})",
-                if items.is_empty() {
-                    quote("")
-                } else {
-                    items.join(",")
-                }
-            )
-        };
-        Ok(self.append(&part))
-    }
-
-    fn append(mut self, part: &str) -> Self {
-        self.text.push(' ');
-        self.text.push_str(part);
-        self
-    }
-
-    pub(crate) fn into_parts(self) -> (String, Option<u64>) {
-        (self.text, self.seen)
-    }
-}
-
-fn quote(value: &str) -> String {
-    format!("'{}'", value.replace('\'', "''"))
-}
-
-fn keyword(word: &str) -> Result<String> {
-    if word.is_empty() || !word.bytes().all(|byte| byte.is_ascii_alphanumeric()) {
-        let word = ferrymq_mqsc::without_secrets(word).0;
-        return Err(Error::invalid(format!("{word:?} is not an MQSC keyword")));
-    }
-    Ok(word.to_ascii_uppercase())
-}
-
-fn scalar(name: &str, value: &Value) -> Result<String> {
-    match value {
-        Value::String(text) => Ok(quote(text)),
-        Value::Number(number) => Ok(number.to_string()),
-        Value::Bool(yes) => Ok(quote(if *yes { "YES" } else { "NO" })),
-        _ => Err(Error::invalid(format!(
-            "{name} must be a string, a number or an array of them"
-        ))),
-    }
-}
-
-fn is_yes(name: &str, value: &Value) -> Result<bool> {
-    match scalar(name, value)?.to_ascii_uppercase().as_str() {
-        "'YES'" => Ok(true),
-        "'NO'" => Ok(false),
-        _ => Err(Error::invalid(format!("{name} must be \"yes\" or \"no\""))),
-    }
-}
-
-fn condition(text: &str) -> Result<String> {
-    let invalid = || Error::invalid("WHERE must have the form \"CURDEPTH GT 10\"");
-    let (attribute, rest) = text.trim().split_once(' ').ok_or_else(invalid)?;
-    let (operator, value) = rest.trim_start().split_once(' ').ok_or_else(invalid)?;
-    let value = value.trim_start();
-    let value = match value
-        .strip_prefix('\'')
-        .and_then(|value| value.strip_suffix('\''))
-    {
-        Some(quoted) => quoted.replace("''", "'"),
-        None => value.to_ascii_uppercase(),
-    };
-    Ok(format!(
-        "WHERE({} {} {})",
-        keyword(attribute)?,
-        keyword(operator)?,
-        quote(&value)
-    ))
 }
 
 pub(crate) fn means_no_match(reason: ReasonCode) -> bool {
@@ -192,7 +54,7 @@ impl Object {
             .collect()
     }
 
-    /// For [`Command::unless_changed_since`].
+    /// For [`ferrymq_mqsc::Command::unless_changed_since`].
     pub(crate) const fn version(&self) -> u64 {
         self.version
     }
@@ -246,40 +108,4 @@ fn is_list(keyword: &str) -> bool {
                 AttributeForm::List { .. } | AttributeForm::WordList(_)
             )
         })
-}
-
-#[cfg(test)]
-mod tests {
-    use serde_json::json;
-
-    use super::*;
-
-    #[test]
-    fn json_parameters_become_mqsc_and_cannot_add_keywords() {
-        let cases = [
-            (
-                "descr",
-                json!("x') PUT(DISABLED"),
-                Some(" DESCR('x'') PUT(DISABLED')"),
-            ),
-            ("maxdepth", json!(5), Some(" MAXDEPTH(5)")),
-            ("replace", json!("no"), Some(" NOREPLACE")),
-            ("noshare", json!("yes"), Some(" NOSHARE")),
-            ("force", json!("no"), Some("")),
-            ("names", json!(["a", "b"]), Some(" NAMES('a','b')")),
-            (
-                "where",
-                json!("descr lk 'a b*'"),
-                Some(" WHERE(DESCR LK 'a b*')"),
-            ),
-            ("purge", json!("perhaps"), None),
-            ("a) b(", json!(1), None),
-            ("descr", json!({}), None),
-        ];
-        for (name, value, expected) in cases {
-            let command = Command::new("ALTER", "QLOCAL", "q").set_json(name, &value);
-            let expected = expected.map(|part| format!("ALTER QLOCAL('q'){part}"));
-            assert_eq!(command.ok().map(|command| command.text), expected);
-        }
-    }
 }

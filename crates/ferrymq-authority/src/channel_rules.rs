@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use ferrymq_objects::{ChannelRule, ChannelRuleType, QueueManager, UserSource};
+use ferrymq_objects::{ChannelRule, ChannelRuleType, QueueManager, UserSource, quote};
 use ferrymq_types::{ChannelName, DistinguishedName, Glob};
 
 use crate::address::AddressPattern;
@@ -183,7 +183,7 @@ pub fn check_user<'a>(
 #[must_use]
 pub fn describe_rule(rule: &ChannelRule) -> String {
     let quoted = |keyword: &str, text: &str| {
-        (!text.is_empty()).then(|| format!("{keyword}('{}')", text.replace('\'', "''")))
+        (!text.is_empty()).then(|| format!("{keyword}({})", quote(text)))
     };
     let source = format!("USERSRC({})", rule.user_source.type_word());
     let clauses = [

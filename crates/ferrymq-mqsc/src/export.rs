@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 
 use ferrymq_objects::{
     Attributes, Authority, AuthorityProfile, ChannelRule, ChannelRuleType, Entity, KeptKind,
-    ObjectKind, QueueManager, RuleChange,
+    ObjectKind, QueueManager, RuleChange, quote,
 };
 
 use crate::statement::Statement;
-use crate::statement_text::{quote, write_attribute};
+use crate::statement_text::write_attribute;
 
 /// What a definition is about.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]

@@ -13,6 +13,7 @@
 )]
 
 mod authority_commands;
+mod builder;
 mod channel_commands;
 mod channel_rule_commands;
 mod cluster_commands;
@@ -53,6 +54,7 @@ mod topic_display;
 mod value_checks;
 mod words;
 
+pub use builder::{Command, InvalidCommand};
 pub use completion::{Candidate, Completion, complete};
 pub use display::{DisplayedObject, display, display_authorities, displayed_rule};
 pub use error::SyntaxError;

@@ -3,18 +3,13 @@
 use core::fmt;
 
 use ferrymq_objects::{
-    AttributeValue, Attributes, AuthorityChange, DeleteKind, KeptKind, ObjectKind, flag_word,
+    AttributeValue, Attributes, AuthorityChange, DeleteKind, KeptKind, ObjectKind, flag_word, quote,
 };
 
 use crate::statement::{
     AuthorityQuery, ChannelCheck, ClusterNames, Display, DisplayNoun, FilterValue, MemberName,
     Pattern, Requested, RightsQuery, Statement,
 };
-
-/// Text in apostrophes, as MQSC wants it.
-pub(crate) fn quote(text: &str) -> String {
-    format!("'{}'", text.replace('\'', "''"))
-}
 
 pub(crate) fn write_attribute(
     f: &mut fmt::Formatter<'_>,
@@ -41,6 +36,15 @@ fn write_attributes(f: &mut fmt::Formatter<'_>, attributes: &Attributes) -> fmt:
         .try_for_each(|(k, v)| write_attribute(f, k, v))
 }
 
+/// Writes a clause if it applies.
+fn write_if(f: &mut fmt::Formatter<'_>, applies: bool, clause: &str) -> fmt::Result {
+    if applies {
+        write!(f, " {clause}")
+    } else {
+        Ok(())
+    }
+}
+
 fn write_object(
     f: &mut fmt::Formatter<'_>,
     verb: &str,
@@ -63,13 +67,6 @@ fn write_object(
 impl fmt::Display for Statement {
     /// A command that parses to the same statement.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let ignore = |f: &mut fmt::Formatter<'_>, on: bool| {
-            if on {
-                f.write_str(" IGNSTATE(YES)")
-            } else {
-                Ok(())
-            }
-        };
         match self {
             Self::Define {
                 kind,
@@ -83,11 +80,8 @@ impl fmt::Display for Statement {
                     write!(f, " LIKE({})", quote(like))?;
                 }
                 write_attributes(f, attributes)?;
-                if *replace && *kind != ObjectKind::Kept(KeptKind::Policy) {
-                    f.write_str(" REPLACE")
-                } else {
-                    Ok(())
-                }
+                let is_set = *kind == ObjectKind::Kept(KeptKind::Policy);
+                write_if(f, *replace && !is_set, "REPLACE")
             }
             Self::Alter {
                 kind,
@@ -97,20 +91,12 @@ impl fmt::Display for Statement {
             } => {
                 write_object(f, "ALTER", *kind, name)?;
                 write_attributes(f, attributes)?;
-                if *force {
-                    f.write_str(" FORCE")
-                } else {
-                    Ok(())
-                }
+                write_if(f, *force, "FORCE")
             }
             Self::AlterQueueManager { attributes, force } => {
                 f.write_str("ALTER QMGR")?;
                 write_attributes(f, attributes)?;
-                if *force {
-                    f.write_str(" FORCE")
-                } else {
-                    Ok(())
-                }
+                write_if(f, *force, "FORCE")
             }
             Self::Delete {
                 kind,
@@ -124,16 +110,11 @@ impl fmt::Display for Statement {
                     DeleteKind::Channel => "CHANNEL",
                 };
                 write!(f, "DELETE {noun}({})", quote(name))?;
-                if *kind == DeleteKind::Kind(ObjectKind::Kept(KeptKind::ClientConnection)) {
-                    f.write_str(" CHLTABLE(CLNTTAB)")?;
-                }
-                if *purge {
-                    f.write_str(" PURGE")?;
-                }
-                if *keep_authorities {
-                    f.write_str(" AUTHREC(NO)")?;
-                }
-                ignore(f, *ignore_state)
+                let of_clients = DeleteKind::Kind(ObjectKind::Kept(KeptKind::ClientConnection));
+                write_if(f, *kind == of_clients, "CHLTABLE(CLNTTAB)")?;
+                write_if(f, *purge, "PURGE")?;
+                write_if(f, *keep_authorities, "AUTHREC(NO)")?;
+                write_if(f, *ignore_state, "IGNSTATE(YES)")
             }
             Self::ChangeAuthorities {
                 profile,
@@ -159,9 +140,7 @@ impl fmt::Display for Statement {
                         write!(f, " {keyword}({})", words.join(","))?;
                     }
                 }
-                if add.is_empty() && remove.is_empty() {
-                    f.write_str(" AUTHADD(NONE)")?;
-                }
+                write_if(f, add.is_empty() && remove.is_empty(), "AUTHADD(NONE)")?;
                 Ok(())
             }
             Self::Display(display) => display.fmt(f),
@@ -171,7 +150,7 @@ impl fmt::Display for Statement {
             Self::StopListener { name } => write!(f, "STOP LISTENER({})", quote(name)),
             Self::StartChannel { name, ignore_state } => {
                 write!(f, "START CHANNEL({})", quote(name.as_str()))?;
-                ignore(f, *ignore_state)
+                write_if(f, *ignore_state, "IGNSTATE(YES)")
             }
             Self::StopChannel {
                 name,
@@ -189,7 +168,7 @@ impl fmt::Display for Statement {
                 if let Some(name) = queue_manager {
                     write!(f, " QMNAME({})", quote(name.as_str()))?;
                 }
-                ignore(f, *ignore_state)
+                write_if(f, *ignore_state, "IGNSTATE(YES)")
             }
             Self::ResetChannel { name, number } => {
                 write!(
@@ -246,11 +225,7 @@ impl fmt::Display for Statement {
                     ClusterNames::One(name) => write!(f, " CLUSTER({})", quote(name.as_str()))?,
                     ClusterNames::List(name) => write!(f, " CLUSNL({})", quote(name.as_str()))?,
                 }
-                if *force {
-                    f.write_str(" MODE(FORCE)")
-                } else {
-                    Ok(())
-                }
+                write_if(f, *force, "MODE(FORCE)")
             }
             Self::RefreshCluster => f.write_str("REFRESH CLUSTER(*)"),
             Self::RemoveFromCluster {
@@ -297,9 +272,7 @@ impl fmt::Display for AuthorityQuery {
         if let Some(entity) = &self.entity {
             write!(f, " {}({})", entity.type_word(), quote(entity.name()))?;
         }
-        if self.exact {
-            f.write_str(" MATCH(EXACT)")?;
-        }
+        write_if(f, self.exact, "MATCH(EXACT)")?;
         self.requested.iter().try_for_each(|k| write!(f, " {k}"))
     }
 }

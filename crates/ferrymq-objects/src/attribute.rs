@@ -100,6 +100,12 @@ const SECRET_LENGTH_MAX: usize = 256;
 /// Source: IBM MQ, "SET POLICY".
 const OPPOSITES: [(&str, &str); 1] = [("ENFORCE", "TOLERATE")];
 
+/// Text in apostrophes, as MQSC reads it back.
+#[must_use]
+pub fn quote(text: &str) -> String {
+    format!("'{}'", text.replace('\'', "''"))
+}
+
 /// The word that stands for a flag: `SHARE` and `NOSHARE`.
 #[must_use]
 pub fn flag_word(keyword: &str, on: bool) -> String {

@@ -40,7 +40,7 @@ mod topic;
 pub use attribute::{
     AttributeError, AttributeForm, AttributeProblem, AttributeSpec, Attributes,
     CONNECTION_NAME_LENGTH_MAX, application_type_number, application_type_value, flag_switched_off,
-    flag_word,
+    flag_word, quote,
 };
 pub use authority_record::{
     AUTHORITY_PROFILE_LENGTH_MAX, Authority, AuthorityChange, AuthorityChecks, AuthorityObject,

@@ -1,6 +1,7 @@
 //! Message channels: status, and start, stop, ping and resolve.
 
 use axum::response::Redirect;
+use ferrymq_mqsc::Command;
 use ferrymq_proto::admin_v1 as pb;
 
 use super::params::{queue_url, url};
@@ -8,7 +9,6 @@ use super::ui::{self, Field, Form, Html, Table, Tone, cells, labelled};
 use super::{Page, Visit, channel_map, queue};
 use crate::error::{Error, Result};
 use crate::monitor::{Sample, Snapshot};
-use crate::mqsc::Command;
 
 pub(super) fn address(qmgr: &str, channel: &str) -> String {
     url("channels/channel", &[("qmgr", qmgr), ("name", channel)])

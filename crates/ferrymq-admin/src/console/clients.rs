@@ -1,6 +1,7 @@
 //! Client connections and the client channel definition table.
 
 use axum::response::{Redirect, Response};
+use ferrymq_mqsc::Command;
 use ferrymq_proto::v1;
 
 use super::params::queue_url;
@@ -9,7 +10,6 @@ use super::{Page, Visit};
 use crate::client::{call, messaging};
 use crate::error::Result;
 use crate::message::download;
-use crate::mqsc::Command;
 
 /// Open queues listed for one connection.
 const HANDLES_MAX: usize = 10;

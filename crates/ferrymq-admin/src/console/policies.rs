@@ -1,6 +1,7 @@
 //! Redelivery policies and the schedules that they produce.
 
 use axum::response::Redirect;
+use ferrymq_mqsc::Command;
 use ferrymq_objects::redelivery_attributes;
 use ferrymq_proto::admin_v1 as pb;
 
@@ -10,7 +11,7 @@ use super::ui::{self, Field, Html, chart, format};
 use super::{Page, Visit, rules, settings};
 use crate::client::call;
 use crate::error::Result;
-use crate::mqsc::{Command, Object};
+use crate::mqsc::Object;
 
 const INHERITED: &str = "Inherited";
 const SETTINGS: &[Setting] = &[

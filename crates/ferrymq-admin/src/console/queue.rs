@@ -2,6 +2,7 @@
 
 use axum::response::Redirect;
 use ferrymq_authority::Permission;
+use ferrymq_mqsc::Command;
 use ferrymq_proto::v1;
 use ferrymq_types::MessageDescriptor;
 
@@ -12,7 +13,7 @@ use super::{Page, Visit, operations, queues, settings};
 use crate::client::{call, messaging};
 use crate::error::{Error, Result};
 use crate::monitor::Metric;
-use crate::mqsc::{Command, Object};
+use crate::mqsc::Object;
 
 const SETTINGS: &[Setting] = &[
     Text("DESCR", "Description", ""),

@@ -1,13 +1,14 @@
 //! Rules that set the behaviour of the dead-letter service and the poison service for each message operation.
 
 use axum::response::Redirect;
+use ferrymq_mqsc::Command;
 
 use super::params::url;
 use super::settings::Setting::{self, Choice, Heading, Text};
 use super::ui::{self, Field, Html, Table, Tone, cells, format};
 use super::{Page, Visit, settings};
 use crate::error::Result;
-use crate::mqsc::{Command, Object};
+use crate::mqsc::Object;
 
 const REJECT: (&str, &str) = ("REJECT", "Return to the sender's queue manager");
 const FAULT: (&str, &str) = ("FAULT", "Stop the origin queue");

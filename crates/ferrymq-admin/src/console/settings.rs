@@ -1,9 +1,11 @@
 //! Forms that define or alter an object, described by a table of its MQSC attributes.
 
+use ferrymq_mqsc::Command;
+
 use super::Visit;
 use super::ui::{self, Field, Form};
 use crate::error::Result;
-use crate::mqsc::{Command, Object};
+use crate::mqsc::Object;
 
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Setting {

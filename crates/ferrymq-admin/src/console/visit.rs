@@ -10,6 +10,7 @@ use axum::http::request::Parts;
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Redirect, Response};
 use ferrymq_authority::Permission;
+use ferrymq_mqsc::Command;
 
 use super::page::Page;
 use super::params::{Params, url};
@@ -17,7 +18,6 @@ use super::ui::{self, Field, Form, Html, Tab};
 use crate::client::Client;
 use crate::error::{Error, Result};
 use crate::monitor::Snapshot;
-use crate::mqsc::Command;
 use crate::secret::{self, Digest};
 use crate::sessions::Session;
 use crate::{App, Interface, guard, replay};

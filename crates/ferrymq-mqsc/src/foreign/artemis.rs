@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use ferrymq_objects::{ObjectMap, RedeliveryPattern};
+use ferrymq_objects::{ObjectMap, RedeliveryPattern, quote};
 
 use super::classic::NOT_ABOUT_FAILURES;
 use super::xml::{Element, Given};
@@ -13,7 +13,6 @@ use super::{
     not_a_broker, percent,
 };
 use crate::Verdict;
-use crate::statement_text::quote;
 
 /// What an address setting says of messages that fail or expire.
 const SETTINGS: [&str; 13] = [

@@ -8,7 +8,7 @@ use super::{
     not_a_broker,
 };
 use crate::Verdict;
-use crate::statement_text::quote;
+use ferrymq_objects::quote;
 
 /// What lies around entries.
 const AROUND: [&str; 10] = [

@@ -10,11 +10,10 @@ mod xml;
 
 use std::collections::BTreeSet;
 
-use ferrymq_objects::{QueueManager, RedeliveryPattern};
+use ferrymq_objects::{QueueManager, RedeliveryPattern, quote};
 
 use crate::display::clean;
 use crate::rehearsal::{ScriptCommand, Unreadable};
-use crate::statement_text::quote;
 use crate::{Judgement, Verdict, parse};
 
 /// Whose configuration it is.

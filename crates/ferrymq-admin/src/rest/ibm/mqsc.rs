@@ -6,13 +6,14 @@ use axum::Json;
 use axum::extract::Path;
 use axum::http::HeaderMap;
 use bytes::Bytes;
+use ferrymq_mqsc::Command;
 use ferrymq_proto::admin_v1 as pb;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::prefers_extensions;
 use crate::error::Result;
-use crate::mqsc::{Command, Object};
+use crate::mqsc::Object;
 use crate::rest::{Caller, parse_json};
 
 /// `MQRCCF_COMMAND_FAILED`.
@@ -76,7 +77,7 @@ pub(super) async fn run(
             let command = response_parameters
                 .iter()
                 .try_fold(command, |command, name| command.request(name))?;
-            let report = client.mqsc(&qmgr, command.into_parts().0, None).await?;
+            let report = client.mqsc(&qmgr, command.text().to_owned(), None).await?;
             let is_wanted = |name: &str| {
                 !EXTENSIONS.contains(&name)
                     || prefers_extensions(&headers)

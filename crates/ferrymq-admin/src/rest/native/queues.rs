@@ -8,6 +8,7 @@ use axum::http::header::ETAG;
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
+use ferrymq_mqsc::Command;
 use ferrymq_proto::admin_v1 as pb;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -16,7 +17,6 @@ use utoipa::{IntoParams, ToSchema};
 use super::request::{Call, List, Paging, Scope};
 use super::time;
 use crate::error::{Error, Result};
-use crate::mqsc::Command;
 use crate::rest::parse_json;
 
 #[derive(Serialize, ToSchema)]
@@ -85,10 +85,11 @@ impl QueueDefinition {
             Some(kind @ ("local" | "remote" | "alias" | "model")) => format!("Q{kind}"),
             Some(_) => return Err(Error::invalid("type must be local, remote, alias or model")),
         };
-        self.attributes.iter().try_fold(
-            Command::checked(verb, &noun, Some(name))?,
-            |command, (name, value)| command.set_json(name, value),
-        )
+        let mut command = Command::checked(verb, &noun, Some(name))?;
+        for (name, value) in &self.attributes {
+            command = command.set_json(name, value)?;
+        }
+        Ok(command)
     }
 }
 
