@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use ferrymq_message::Message;
 use ferrymq_mqsc::Command;
 use ferrymq_proto::admin_v1 as pb;
 use ferrymq_proto::v1::messaging_client::MessagingClient;
@@ -13,7 +14,6 @@ use tonic::{Response, Status};
 
 use crate::Principal;
 use crate::error::{Error, Result};
-use crate::message::Message;
 use crate::mqsc::{self, Object};
 
 const CALL_TIMEOUT: Duration = Duration::from_secs(30);

@@ -3,6 +3,8 @@
 use axum::Extension;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
+use ferrymq_message::InvalidValue;
+use ferrymq_mqsc::InvalidCommand;
 use ferrymq_proto::status::{self, CallError};
 use ferrymq_types::ReasonCode;
 use tonic::{Code, Status};
@@ -139,6 +141,18 @@ impl From<Status> for Error {
             object: error.object,
             ..Self::of(error.reason, error.text)
         }
+    }
+}
+
+impl From<InvalidCommand> for Error {
+    fn from(error: InvalidCommand) -> Self {
+        Self::invalid(error.to_string())
+    }
+}
+
+impl From<InvalidValue> for Error {
+    fn from(error: InvalidValue) -> Self {
+        Self::invalid(error.to_string())
     }
 }
 

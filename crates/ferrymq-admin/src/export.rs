@@ -5,14 +5,15 @@ use std::sync::Arc;
 use axum::body::Body;
 use axum::response::Response;
 use base64::prelude::{BASE64_STANDARD, Engine as _};
+use ferrymq_message::Message;
 use ferrymq_proto::admin_v1 as pb;
 use futures::StreamExt as _;
 use serde_json::json;
 
 use crate::Principal;
 use crate::client::{browse_request, call};
+use crate::download::download;
 use crate::error::{Error, Result};
-use crate::message::{Message, download};
 use crate::rest::MessageDocument;
 
 /// One JSON object per line. A failure halfway aborts the response, so that a partial file is not taken for a whole one.
@@ -49,17 +50,9 @@ pub(crate) async fn ndjson(
 
 /// Unlike in the REST API, `body` is the stored data, including any dead-letter header.
 fn line(qmgr: &str, found: pb::ReadMessageResponse) -> String {
-    let data = found
-        .message
-        .as_ref()
-        .map(|message| message.data.clone())
-        .unwrap_or_default();
     let (queue, record) = (found.queue.clone(), BASE64_STANDARD.encode(&found.record));
-    let message = Message {
-        size: data.len() as u64,
-        body: data,
-        ..Message::stored(found)
-    };
+    let mut message = Message::stored(found);
+    (message.body, message.size) = (message.data.clone(), message.data.len() as u64);
     let mut document = json!(MessageDocument::new(qmgr, &queue, &message));
     document["record"] = record.into();
     format!("{document}\n")

@@ -5,10 +5,10 @@
 
 mod client;
 mod console;
+mod download;
 mod error;
 mod export;
 mod guard;
-mod message;
 mod monitor;
 mod mqsc;
 mod node;

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use ferrymq_mqsc::InvalidCommand;
 use ferrymq_objects::{
     AttributeForm, any_channel_attribute, any_queue_attribute, flag_switched_off,
     queue_manager_attribute,
@@ -15,12 +14,6 @@ use crate::error::{Error, Result};
 
 /// List attributes of objects other than queues, channels and the queue manager.
 const OTHER_LISTS: [&str; 4] = ["NAMES", "AUTHLIST", "USERLIST", "ADDRLIST"];
-
-impl From<InvalidCommand> for Error {
-    fn from(error: InvalidCommand) -> Self {
-        Self::invalid(error.to_string())
-    }
-}
 
 pub(crate) fn means_no_match(reason: ReasonCode) -> bool {
     reason == ReasonCode::UNKNOWN_OBJECT_NAME || reason == mqrccf::CHL_STATUS_NOT_FOUND

@@ -1,6 +1,7 @@
 //! The filter by which a request selects messages.
 
 use bytes::Bytes;
+use ferrymq_message::parse_full_id;
 use ferrymq_proto::admin_v1 as pb;
 use serde::Deserialize;
 use utoipa::{IntoParams, ToSchema};
@@ -39,8 +40,8 @@ impl Filter {
             .map(|hash| u64::from_str_radix(&hash, 16))
             .transpose();
         Ok(pb::MoveFilter {
-            message_id: self.message_id.as_deref().map(parse_id).transpose()?,
-            correlation_id: self.correl_id.as_deref().map(parse_id).transpose()?,
+            message_id: optional_id(self.message_id.as_deref())?,
+            correlation_id: optional_id(self.correl_id.as_deref())?,
             origin_queue: self.origin,
             reason: self.reason,
             cause_hash: cause_hash
@@ -54,13 +55,7 @@ impl Filter {
     }
 }
 
-/// Bytes of a message id or correlation id.
-pub(crate) const ID_BYTES: usize = 24;
-
-/// An id of all zeros is refused: to a get it would mean any message.
-pub(crate) fn parse_id(text: &str) -> Result<Bytes> {
-    let id = hex::decode(text.strip_prefix("ID:").unwrap_or(text)).ok();
-    let id = id.filter(|id| id.len() == ID_BYTES && id.iter().any(|byte| *byte != 0));
-    id.map(Bytes::from)
-        .ok_or_else(|| Error::invalid("an id must be 48 hexadecimal digits, not all zero"))
+/// The id of an optional parameter.
+pub(crate) fn optional_id(text: Option<&str>) -> Result<Option<Bytes>> {
+    Ok(text.map(parse_full_id).transpose()?)
 }

@@ -13,9 +13,11 @@ mod topics;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use bytes::Bytes;
 use clap::{ArgAction, Args, Parser, Subcommand, ValueEnum};
 use ferrymq_client::QueueManagerSelector;
-use ferrymq_types::{ChannelName, CorrelationId, MessageId, Property, QueueManagerName, QueueName};
+use ferrymq_message::{parse_assignment, parse_id, parse_wanted_id};
+use ferrymq_types::{ChannelName, Property, QueueManagerName, QueueName};
 
 use crate::parse;
 pub(crate) use auth::{AuthCommand, ExplainArgs};
@@ -411,13 +413,13 @@ pub(crate) struct MessageOptions {
     #[arg(long)]
     pub(crate) nonpersistent: bool,
     /// Correlation id, up to 48 hexadecimal digits
-    #[arg(long, value_name = "HEX", value_parser = parse::correlation_id)]
-    pub(crate) correl: Option<CorrelationId>,
+    #[arg(long, value_name = "HEX", value_parser = parse_id)]
+    pub(crate) correl: Option<Bytes>,
     /// Message id, up to 48 hexadecimal digits [default: generated]
-    #[arg(long, value_name = "HEX", value_parser = parse::message_id)]
-    pub(crate) msgid: Option<MessageId>,
+    #[arg(long, value_name = "HEX", value_parser = parse_id)]
+    pub(crate) msgid: Option<Bytes>,
     /// Message property; may be repeated. TYPE is string (the default), boolean, int8 to int64, float32, float64, bytes (hex digits) or null
-    #[arg(long = "property", value_name = "NAME=VALUE[:TYPE]", value_parser = parse::property)]
+    #[arg(long = "property", value_name = "NAME=VALUE[:TYPE]", value_parser = parse_assignment)]
     pub(crate) properties: Vec<Property>,
     /// Format name, up to 8 characters [default: MQSTR for text and lines, none for bytes]
     #[arg(long, value_name = "NAME", value_parser = parse::format_name)]
@@ -499,11 +501,11 @@ pub(crate) struct GetArgs {
     #[arg(long, value_name = "DURATION", default_value = "0", value_parser = parse::duration)]
     pub(crate) wait: Duration,
     /// Only the message with this id
-    #[arg(long, value_name = "HEX", value_parser = parse::wanted_message_id)]
-    pub(crate) id: Option<MessageId>,
+    #[arg(long, value_name = "HEX", value_parser = parse_wanted_id)]
+    pub(crate) id: Option<Bytes>,
     /// Only messages with this correlation id
-    #[arg(long, value_name = "HEX", value_parser = parse::wanted_correlation_id)]
-    pub(crate) correl: Option<CorrelationId>,
+    #[arg(long, value_name = "HEX", value_parser = parse_wanted_id)]
+    pub(crate) correl: Option<Bytes>,
     /// Only messages that satisfy this selector: "colour = 'red' AND Root.MQMD.Priority > 4"
     #[arg(long = "where", value_name = "SELECTOR", value_parser = parse::selector)]
     pub(crate) selector: Option<String>,
@@ -542,11 +544,11 @@ pub(crate) struct BrowseArgs {
     #[arg(long, conflicts_with = "hex")]
     pub(crate) lines: bool,
     /// Only the message with this id
-    #[arg(long, value_name = "HEX", value_parser = parse::wanted_message_id)]
-    pub(crate) id: Option<MessageId>,
+    #[arg(long, value_name = "HEX", value_parser = parse_wanted_id)]
+    pub(crate) id: Option<Bytes>,
     /// Only messages with this correlation id
-    #[arg(long, value_name = "HEX", value_parser = parse::wanted_correlation_id)]
-    pub(crate) correl: Option<CorrelationId>,
+    #[arg(long, value_name = "HEX", value_parser = parse_wanted_id)]
+    pub(crate) correl: Option<Bytes>,
     /// Only messages that satisfy this selector: "colour = 'red' AND Root.MQMD.Priority > 4"
     #[arg(long = "where", value_name = "SELECTOR", value_parser = parse::selector)]
     pub(crate) selector: Option<String>,

@@ -3,12 +3,9 @@
 use std::collections::BTreeMap;
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
-use bytes::Bytes;
 use ferrymq_client::wire;
-use ferrymq_types::{
-    AccountingToken, CorrelationId, DeadLetterHeader, MessageDescriptor, MessageId, ReasonCode,
-    Timestamp,
-};
+use ferrymq_message::{Message, hex_dump, id_text};
+use ferrymq_types::{AccountingToken, ReasonCode, Timestamp};
 use serde::Serialize;
 use serde_json::value::RawValue;
 
@@ -75,7 +72,7 @@ impl Group {
             && d.message_flags == 0
             && d.original_length.is_none();
         (!none).then(|| Self {
-            id: group_id(d),
+            id: id_text(&d.group_id),
             sequence: d.message_sequence_number,
             offset: d.offset,
             flags: d.message_flags,
@@ -131,6 +128,38 @@ pub(crate) struct DeadLetter {
     redrives: Option<u32>,
 }
 
+impl DeadLetter {
+    /// `None` if it did not fail, or was sent on its way again.
+    fn of(message: &Message) -> Option<Self> {
+        let death = message.death.as_ref()?;
+        let record = message
+            .descriptor
+            .failure
+            .as_ref()
+            .filter(|record| record.current.is_some());
+        let recorded = |text: &str| (record.is_some() && !text.is_empty()).then(|| text.to_owned());
+        let time = match record {
+            Some(_) => Some(Timestamp::from_millis(death.time_ms)),
+            None => message.header.as_ref()?.time(),
+        };
+        Some(Self {
+            reason: ReasonCode::new(death.reason).name(),
+            mqrc: death.reason,
+            origin_queue: death.queue.clone(),
+            origin_qmgr: death.queue_manager.clone(),
+            channel: death.by.strip_prefix("channel ").and_then(recorded),
+            time: time.map(|time| time.to_string()),
+            attempts: record.map(|_| death.failed),
+            cause: recorded(&death.cause),
+            cause_hash: record.map(|_| format!("{:016x}", death.cause_hash)),
+            last_consumer: recorded(&death.last_consumer),
+            by: recorded(&death.by),
+            total_failed: record.map(|record| record.total_failed),
+            redrives: record.map(|record| record.redrive_count),
+        })
+    }
+}
+
 #[derive(Debug, Serialize)]
 #[serde(untagged)]
 enum Body<'a> {
@@ -159,28 +188,22 @@ pub(crate) struct Place<'a> {
 }
 
 impl<'a> MessageDocument<'a> {
-    pub(crate) fn new(
-        place: Place<'a>,
-        descriptor: &'a wire::MessageDescriptor,
-        data: &'a Bytes,
-        decoding: Decoding,
-    ) -> Self {
-        let header = dead_letter_header(&descriptor.format, data);
-        let payload = match (&header, decoding) {
-            (Some(_), Decoding::Readable) => data.get(DeadLetterHeader::LENGTH..).unwrap_or(data),
-            (Some(_) | None, _) => data,
-        };
-        let (encoding, body) = match structure::json(descriptor, data) {
-            Some(said) if decoding == Decoding::Readable => ("json", Body::Structure(said)),
-            Some(_) | None => body(payload, decoding),
+    pub(crate) fn new(place: Place<'a>, message: &'a Message, decoding: Decoding) -> Self {
+        let (descriptor, data) = (&message.descriptor, &message.data);
+        let (encoding, body) = match decoding {
+            Decoding::Exact => body(data, decoding),
+            Decoding::Readable => match structure::json(descriptor, data) {
+                Some(said) => ("json", Body::Structure(said)),
+                None => body(&message.body, decoding),
+            },
         };
         let reply_to = (!descriptor.reply_to_queue.is_empty()).then(|| ReplyTo {
             queue: &descriptor.reply_to_queue,
             qmgr: &descriptor.reply_to_queue_manager,
         });
         Self {
-            message_id: message_id(descriptor),
-            correl_id: correlation_id(descriptor),
+            message_id: message.id(),
+            correl_id: id_text(&descriptor.correlation_id),
             queue: place.queue,
             qmgr: place.queue_manager,
             put_time: put_time(descriptor),
@@ -197,9 +220,7 @@ impl<'a> MessageDocument<'a> {
             format: &descriptor.format,
             persistence: persistence(descriptor),
             priority: descriptor.priority.unwrap_or(0),
-            expiry_ms: descriptor
-                .expiry
-                .map(|tenths| u64::from(tenths).saturating_mul(100)),
+            expiry_ms: message.expiry_ms(),
             backout_count: descriptor.backout_count,
             reply_to,
             group: Group::of(descriptor),
@@ -208,80 +229,12 @@ impl<'a> MessageDocument<'a> {
             body,
             truncated: false,
             properties: properties(descriptor),
-            dead_letter: descriptor
-                .failure
-                .as_ref()
-                .and_then(recorded)
-                .or_else(|| header.map(dead_letter)),
+            dead_letter: DeadLetter::of(message),
             trace: None,
             position: place.position,
             held: place.held,
         }
     }
-}
-
-fn dead_letter_header(format: &str, data: &[u8]) -> Option<DeadLetterHeader> {
-    (format == MessageDescriptor::FORMAT_DEAD_LETTER_HEADER)
-        .then(|| DeadLetterHeader::read(data).ok())
-        .flatten()
-}
-
-fn dead_letter(header: DeadLetterHeader) -> DeadLetter {
-    DeadLetter {
-        reason: header.reason.name(),
-        mqrc: header.reason.get(),
-        time: header_time(&header.put_date, &header.put_time),
-        origin_queue: header.destination_queue,
-        origin_qmgr: header.destination_queue_manager,
-        channel: None,
-        attempts: None,
-        cause: None,
-        cause_hash: None,
-        last_consumer: None,
-        by: None,
-        total_failed: None,
-        redrives: None,
-    }
-}
-
-/// What the queue manager keeps of a message that failed; `None` once it was sent on its way again.
-fn recorded(failure: &wire::FailureRecord) -> Option<DeadLetter> {
-    let death = failure.current.as_ref()?;
-    let said = |text: &str| (!text.is_empty()).then(|| text.to_owned());
-    let reason = ReasonCode::new(death.reason);
-    Some(DeadLetter {
-        reason: reason.name(),
-        mqrc: death.reason,
-        origin_queue: death.queue.clone(),
-        origin_qmgr: death.queue_manager.clone(),
-        channel: death.by.strip_prefix("channel ").map(str::to_owned),
-        time: Some(Timestamp::from_millis(death.time_ms).to_string()),
-        attempts: Some(death.failed),
-        cause: said(&death.cause),
-        cause_hash: Some(format!("{:016x}", death.cause_hash)),
-        last_consumer: said(&death.last_consumer),
-        by: said(&death.by),
-        total_failed: Some(failure.total_failed),
-        redrives: Some(failure.redrive_count),
-    })
-}
-
-/// `YYYYMMDD` and `HHMMSSTH` as RFC 3339; `None` if they are something else.
-fn header_time(date: &str, time: &str) -> Option<String> {
-    let is_number = |text: &str| text.len() == 8 && text.bytes().all(|b| b.is_ascii_digit());
-    if !is_number(date) || !is_number(time) {
-        return None;
-    }
-    Some(format!(
-        "{}-{}-{}T{}:{}:{}.{}0Z",
-        date.get(..4)?,
-        date.get(4..6)?,
-        date.get(6..)?,
-        time.get(..2)?,
-        time.get(2..4)?,
-        time.get(4..6)?,
-        time.get(6..)?
-    ))
 }
 
 fn body(data: &[u8], decoding: Decoding) -> (&'static str, Body<'_>) {
@@ -296,27 +249,6 @@ fn body(data: &[u8], decoding: Decoding) -> (&'static str, Body<'_>) {
         Ok(json) if may_be_json && json.get().len() == text.len() => ("json", Body::Json(json)),
         Ok(_) | Err(_) => ("text", Body::Text(text)),
     }
-}
-
-pub(crate) fn message_id(descriptor: &wire::MessageDescriptor) -> String {
-    message_id_of(&descriptor.message_id)
-}
-
-/// A message id as it travels, in hexadecimal digits.
-pub(crate) fn message_id_of(bytes: &[u8]) -> String {
-    MessageId::from_slice(bytes).unwrap_or_default().to_string()
-}
-
-pub(crate) fn correlation_id(descriptor: &wire::MessageDescriptor) -> String {
-    CorrelationId::from_slice(&descriptor.correlation_id)
-        .unwrap_or_default()
-        .to_string()
-}
-
-fn group_id(descriptor: &wire::MessageDescriptor) -> String {
-    CorrelationId::from_slice(&descriptor.group_id)
-        .unwrap_or_default()
-        .to_string()
 }
 
 fn accounting_token(descriptor: &wire::MessageDescriptor) -> String {
@@ -346,6 +278,11 @@ fn message_type(number: u32) -> String {
     }
 }
 
+/// With a dot for each control character.
+fn clean(text: &str) -> String {
+    text.replace(char::is_control, ".")
+}
+
 /// Headings of [`row`].
 pub(crate) const ROW_HEADING: &[&str] = &[
     "POSITION",
@@ -358,45 +295,35 @@ pub(crate) const ROW_HEADING: &[&str] = &[
 ];
 
 /// A message as a row of a list.
-pub(crate) fn row(position: u64, d: &wire::MessageDescriptor, data: &Bytes) -> Vec<String> {
-    let start = data
-        .get(..data.len().min(PREVIEW_CHARACTERS * 4))
-        .unwrap_or_default();
-    let printable = |c: char| if c.is_control() { '.' } else { c };
-    let text: String = match structure::line(d, data) {
-        Some(said) => said.chars().map(printable).collect(),
-        None => String::from_utf8_lossy(start)
-            .chars()
-            .take(PREVIEW_CHARACTERS)
-            .map(printable)
-            .collect(),
-    };
+pub(crate) fn row(position: u64, message: &Message) -> Vec<String> {
+    let (d, data) = (&message.descriptor, &message.data);
+    let start = &data[..data.len().min(PREVIEW_CHARACTERS * 4)];
+    let text = structure::line(d, data).unwrap_or_else(|| {
+        let start = String::from_utf8_lossy(start);
+        start.chars().take(PREVIEW_CHARACTERS).collect()
+    });
     vec![
         position.to_string(),
-        message_id(d),
+        message.id(),
         put_time(d),
         persistence(d).to_owned(),
         d.priority.unwrap_or(0).to_string(),
         data.len().to_string(),
-        text,
+        clean(&text),
     ]
 }
 
 /// Descriptor and data in the layout of IBM's `amqsbcg`.
-pub(crate) fn hexadecimal(number: u64, d: &wire::MessageDescriptor, data: &Bytes) -> Vec<String> {
+pub(crate) fn hexadecimal(number: u64, message: &Message) -> Vec<String> {
+    let (d, data) = (&message.descriptor, &message.data);
     let put = Timestamp::from_millis(d.put_time_ms);
     let expiry = d
         .expiry
         .map_or_else(|| "-1".to_owned(), |tenths| tenths.to_string());
-    let persistence = u8::from(d.persistence() == wire::Persistence::Persistent);
+    let persistence = u8::from(message.is_persistent());
     let original_length = d
         .original_length
         .map_or_else(|| "-1".to_owned(), |length| length.to_string());
-    let clean = |text: &str| -> String {
-        text.chars()
-            .map(|c| if c.is_control() { '.' } else { c })
-            .collect()
-    };
     let mut lines = vec![
         format!(" Message number {number}"),
         " ****Message descriptor****".to_owned(),
@@ -413,8 +340,11 @@ pub(crate) fn hexadecimal(number: u64, d: &wire::MessageDescriptor, data: &Bytes
             "  Priority : {}  Persistence : {persistence}",
             d.priority.unwrap_or(0)
         ),
-        format!("  MsgId : X'{}'", message_id(d).to_uppercase()),
-        format!("  CorrelId : X'{}'", correlation_id(d).to_uppercase()),
+        format!("  MsgId : X'{}'", message.id().to_uppercase()),
+        format!(
+            "  CorrelId : X'{}'",
+            id_text(&d.correlation_id).to_uppercase()
+        ),
         format!("  BackoutCount : {}", d.backout_count),
         format!("  ReplyToQ       : '{:<48}'", clean(&d.reply_to_queue)),
         format!(
@@ -447,7 +377,7 @@ pub(crate) fn hexadecimal(number: u64, d: &wire::MessageDescriptor, data: &Bytes
             clean(&d.application_origin_data)
         ),
         String::new(),
-        format!("  GroupId : X'{}'", group_id(d).to_uppercase()),
+        format!("  GroupId : X'{}'", id_text(&d.group_id).to_uppercase()),
         format!("  MsgSeqNumber   : '{}'", d.message_sequence_number),
         format!("  Offset         : '{}'", d.offset),
         format!("  MsgFlags       : '{}'", d.message_flags),
@@ -477,27 +407,16 @@ pub(crate) fn hexadecimal(number: u64, d: &wire::MessageDescriptor, data: &Bytes
     lines
 }
 
-/// Sixteen bytes a line: offset, pairs of bytes, characters.
 fn hexadecimal_lines(data: &[u8]) -> impl Iterator<Item = String> {
-    data.chunks(16).enumerate().map(|(index, chunk)| {
-        let pair = |pair: &[u8]| hex::encode_upper(pair);
-        let pairs: Vec<String> = chunk.chunks(2).map(pair).collect();
-        let character = |b: &u8| {
-            if (0x20..0x7f).contains(b) {
-                char::from(*b)
-            } else {
-                '.'
-            }
-        };
-        let text: String = chunk.iter().map(character).collect();
-        let offset = index.saturating_mul(16);
-        format!("{offset:08X}:  {:<39} '{text:<16}'", pairs.join(" "))
+    hex_dump(data).map(|(offset, digits, text)| {
+        format!("{offset:08X}:  {:<39} '{text:<16}'", digits.to_uppercase())
     })
 }
 
 #[cfg(test)]
 pub(crate) mod tests {
-    use ferrymq_types::ReasonCode;
+    use bytes::Bytes;
+    use ferrymq_types::{DeadLetterHeader, MessageDescriptor};
     use serde_json::Value;
 
     use super::*;
@@ -530,13 +449,21 @@ pub(crate) mod tests {
         descriptor
     }
 
+    fn message(descriptor: &wire::MessageDescriptor, data: &Bytes) -> Message {
+        Message::new(wire::Message {
+            descriptor: Some(descriptor.clone()),
+            data: data.clone(),
+        })
+    }
+
     fn document(descriptor: &wire::MessageDescriptor, data: &Bytes, decoding: Decoding) -> Value {
         let place = Place {
             queue: "A",
             position: Some(7),
             ..Place::default()
         };
-        serde_json::to_value(MessageDocument::new(place, descriptor, data, decoding)).unwrap()
+        let message = message(descriptor, data);
+        serde_json::to_value(MessageDocument::new(place, &message, decoding)).unwrap()
     }
 
     #[test]
@@ -568,11 +495,9 @@ pub(crate) mod tests {
     #[test]
     fn a_body_is_json_text_or_base64() {
         let check = |data: &'static [u8], decoding, encoding: &str, body: &str| {
-            let bytes = Bytes::from_static(data);
-            let place = Place::default();
-            let d = descriptor();
-            let line =
-                serde_json::to_string(&MessageDocument::new(place, &d, &bytes, decoding)).unwrap();
+            let message = message(&descriptor(), &Bytes::from_static(data));
+            let document = MessageDocument::new(Place::default(), &message, decoding);
+            let line = serde_json::to_string(&document).unwrap();
             let expected = format!(r#""encoding":"{encoding}","body":{body},"#);
             assert!(line.contains(&expected), "{line} has no {expected}");
         };
@@ -621,6 +546,10 @@ pub(crate) mod tests {
         let exact = document(&d, &data, Decoding::Exact);
         assert_ne!(exact["body"], "body");
         assert_eq!(exact["dead_letter"], *dead);
+        let date = DeadLetterHeader::LENGTH - 16;
+        let undated = [&data[..date], b"00000000", &data[date + 8..]].concat();
+        let json = document(&d, &undated.into(), Decoding::Readable);
+        assert_eq!(json["dead_letter"]["time"], Value::Null);
     }
 
     #[test]

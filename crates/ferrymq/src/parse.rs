@@ -4,11 +4,9 @@ use core::fmt;
 use core::str::FromStr;
 use std::time::Duration;
 
+use ferrymq_message::{InvalidValue, parse_id};
 use ferrymq_qmgr::config::{ByteSize, Interval};
-use ferrymq_types::{
-    CorrelationId, MessageId, Property, PropertyValue, QueueManagerName, QueueName, ReasonCode,
-    Timestamp,
-};
+use ferrymq_types::{MessageId, QueueManagerName, QueueName, ReasonCode, Timestamp};
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
@@ -65,27 +63,10 @@ pub(crate) fn name<T: FromStr<Err: fmt::Display>>(text: &str) -> Result<T, Strin
     text.parse().map_err(|error: T::Err| error.to_string())
 }
 
-fn not_an_id(text: &str) -> String {
-    format!("`{text}` is not a valid id; use up to 48 hexadecimal digits, two per byte")
+/// A message id in hexadecimal digits.
+pub(crate) fn message_id(text: &str) -> Result<MessageId, InvalidValue> {
+    Ok(MessageId::from_slice(&parse_id(text)?).unwrap_or_default())
 }
-
-/// A message id in hexadecimal digits. An empty one is a mistake, such as a variable that is not set.
-pub(crate) fn message_id(text: &str) -> Result<MessageId, String> {
-    let id = MessageId::from_hex(text).filter(|_| !text.is_empty());
-    id.ok_or_else(|| not_an_id(text))
-}
-
-/// The id of the message that is wanted: zeros alone would be any.
-pub(crate) fn wanted_message_id(text: &str) -> Result<MessageId, String> {
-    let id = message_id(text)?;
-    if id.is_none() {
-        Err(ZEROS.to_owned())
-    } else {
-        Ok(id)
-    }
-}
-
-const ZEROS: &str = "an all-zero id would match any message; omit the option instead";
 
 /// A selector. An empty one would mean any message.
 pub(crate) fn selector(text: &str) -> Result<String, String> {
@@ -117,43 +98,6 @@ const HASH_DIGITS_MIN: usize = 12;
 /// The hash in a `--cause` value, unless the value could be a cause text.
 pub(crate) fn unambiguous_cause_hash(text: &str) -> Option<u64> {
     cause_hash(text).filter(|hash| *hash == 0 || text.len() >= HASH_DIGITS_MIN)
-}
-
-/// A correlation id in hexadecimal digits.
-pub(crate) fn correlation_id(text: &str) -> Result<CorrelationId, String> {
-    let id = CorrelationId::from_hex(text).filter(|_| !text.is_empty());
-    id.ok_or_else(|| not_an_id(text))
-}
-
-/// The correlation id of the messages that are wanted: zeros alone would be any.
-pub(crate) fn wanted_correlation_id(text: &str) -> Result<CorrelationId, String> {
-    let id = correlation_id(text)?;
-    if id.is_none() {
-        Err(ZEROS.to_owned())
-    } else {
-        Ok(id)
-    }
-}
-
-/// `name=value`, or `name=value:type`; what follows the last colon and is no type belongs to the value.
-pub(crate) fn property(text: &str) -> Result<Property, String> {
-    const TYPES: [&str; 10] = [
-        "null", "boolean", "bytes", "int8", "int16", "int32", "int64", "float32", "float64",
-        "string",
-    ];
-    let (name, rest) = text
-        .split_once('=')
-        .ok_or_else(|| "expected NAME=VALUE or NAME=VALUE:TYPE".to_owned())?;
-    let (value, type_name) = match rest.rsplit_once(':') {
-        Some((value, type_name)) if TYPES.contains(&type_name) => (value, type_name),
-        Some(_) | None => (rest, "string"),
-    };
-    let value = PropertyValue::parse(value, type_name)
-        .map_err(|_| format!("{value:?} is not a valid value of type {type_name}"))?;
-    Ok(Property {
-        name: name.to_owned(),
-        value,
-    })
 }
 
 /// The name of a format.
@@ -294,25 +238,6 @@ mod tests {
     }
 
     #[test]
-    fn a_property_has_a_name_a_value_and_perhaps_a_type() {
-        let read = |text: &str| property(text).map(|p| (p.name, p.value));
-        let string = |text: &str| PropertyValue::String(text.to_owned());
-        assert_eq!(read("a=b"), Ok(("a".to_owned(), string("b"))));
-        assert_eq!(read("a=b=c"), Ok(("a".to_owned(), string("b=c"))));
-        assert_eq!(read("a=12:30"), Ok(("a".to_owned(), string("12:30"))));
-        assert_eq!(
-            read("a=12:int8:string"),
-            Ok(("a".to_owned(), string("12:int8")))
-        );
-        assert_eq!(
-            read("a=12:int8"),
-            Ok(("a".to_owned(), PropertyValue::Int8(12)))
-        );
-        assert_eq!(read("a=:null"), Ok(("a".to_owned(), PropertyValue::Null)));
-        assert!(read("a").is_err() && read("a=300:int8").is_err());
-    }
-
-    #[test]
     fn expiry_is_in_tenths_and_never_none() {
         assert_eq!(expiry("10m"), Ok(6000));
         assert_eq!(expiry("1ms"), Ok(1));
@@ -340,21 +265,7 @@ mod tests {
     }
 
     #[test]
-    fn ids_are_hexadecimal_and_padded() {
-        assert_eq!(message_id("0aFF").unwrap().as_bytes()[..3], [0x0a, 0xff, 0]);
-        for bad in ["", "0", "xy", &"00".repeat(25)] {
-            assert!(
-                message_id(bad).is_err() && correlation_id(bad).is_err(),
-                "{bad}"
-            );
-        }
-    }
-
-    #[test]
-    fn what_would_mean_any_message_is_no_filter() {
-        assert!(message_id("0000").is_ok() && correlation_id("0000").is_ok());
-        assert!(wanted_message_id("0000").is_err() && wanted_correlation_id("00").is_err());
-        assert!(wanted_message_id("01").is_ok() && wanted_correlation_id("01").is_ok());
+    fn an_empty_selector_is_no_filter() {
         assert!(selector(" ").is_err() && selector("a = 1").is_ok());
     }
 

@@ -93,6 +93,11 @@ const CRATES: &[(&str, Layer, May)] = &[
     ),
     ("ferrymq-proto", Layer::Edges, May::Use(&["ferrymq-types"])),
     (
+        "ferrymq-message",
+        Layer::Edges,
+        May::Use(&["ferrymq-types", "ferrymq-conversion", "ferrymq-proto"]),
+    ),
+    (
         "ferrymq-store",
         Layer::Edges,
         May::Use(&["ferrymq-types", "ferrymq-proto"]),
@@ -180,8 +185,8 @@ const CRATES: &[(&str, Layer, May)] = &[
             "ferrymq-objects",
             "ferrymq-mqsc",
             "ferrymq-authority",
-            "ferrymq-conversion",
             "ferrymq-proto",
+            "ferrymq-message",
             "ferrymq-transport",
         ]),
     ),

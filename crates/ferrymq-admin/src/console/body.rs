@@ -1,8 +1,9 @@
 //! A message body as text, JSON, XML or hexadecimal.
 
+use ferrymq_message::Message;
+
 use super::Visit;
 use super::ui::{self, Html, Tab, format};
-use crate::message::Message;
 
 const HEX_BYTES_MAX: usize = 4096;
 /// Deeper nesting is not indented further, which bounds the output.
@@ -127,20 +128,8 @@ fn indent_xml(xml: &str) -> String {
 }
 
 fn hex_dump(bytes: &[u8]) -> String {
-    let lines = bytes.chunks(16).enumerate().map(|(index, line)| {
-        let digits: Vec<_> = line.chunks(2).map(hex::encode).collect();
-        let text: String = line
-            .iter()
-            .map(|byte| {
-                if (b' '..=b'~').contains(byte) {
-                    char::from(*byte)
-                } else {
-                    '.'
-                }
-            })
-            .collect();
-        format!("{:04x}  {:39}  {text}", index * 16, digits.join(" "))
-    });
+    let lines = ferrymq_message::hex_dump(bytes)
+        .map(|(offset, digits, text)| format!("{offset:04x}  {digits:39}  {text}"));
     lines.collect::<Vec<_>>().join("\n")
 }
 

@@ -8,8 +8,8 @@ use super::params::queue_url;
 use super::ui::{self, Html, Table, cells};
 use super::{Page, Visit};
 use crate::client::{call, messaging};
+use crate::download::download;
 use crate::error::Result;
-use crate::message::download;
 
 /// Open queues listed for one connection.
 const HANDLES_MAX: usize = 10;

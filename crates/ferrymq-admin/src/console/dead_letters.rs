@@ -12,7 +12,7 @@ use super::{Page, Visit, operations, overview};
 use crate::error::Result;
 use crate::monitor::Metric;
 use crate::operations::REMOVED_QUEUE;
-use crate::selection::parse_id;
+use crate::selection::optional_id;
 
 /// A failure within the last minute suggests that its cause is not fixed yet.
 pub(super) fn is_still_failing(group: &pb::DeadGroup) -> bool {
@@ -182,7 +182,7 @@ pub(super) async fn log(visit: Visit) -> Result<Page> {
     let request = pb::ListAccountRequest {
         queue_manager: visit.qmgr().to_owned(),
         queue: visit.params.owned("queue"),
-        message_id: visit.params.get("id").map(parse_id).transpose()?,
+        message_id: optional_id(visit.params.get("id"))?,
         newest: ROWS.into(),
         before: visit.params.number("before")?.unwrap_or(0),
         ..Default::default()

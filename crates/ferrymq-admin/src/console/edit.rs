@@ -2,6 +2,7 @@
 
 use axum::response::Redirect;
 use bytes::Bytes;
+use ferrymq_message::{Message, parse_property, property_text};
 use ferrymq_proto::admin_v1 as pb;
 use ferrymq_types::DeadLetterHeader;
 use similar::{ChangeTag, TextDiff};
@@ -11,7 +12,6 @@ use super::ui::{self, Field, Html, Tone, format};
 use super::{Page, Visit, message};
 use crate::client::call;
 use crate::error::{Error, Result};
-use crate::message::{Message, parse_property, property_text};
 use crate::operations::UNDO_SECONDS;
 
 /// The longest body that the console edits.

@@ -2,13 +2,14 @@
 
 use axum::response::Response;
 use ferrymq_authority::Permission;
+use ferrymq_message::{Message, property_text};
 use ferrymq_proto::{admin_v1 as pb, v1};
 
 use super::params::{Params, queue_url, url};
 use super::ui::{self, Html, Table, Tone, cells, format, labelled};
 use super::{Page, Visit, body, dead_letters, edit, operations};
+use crate::download::download_message;
 use crate::error::Result;
-use crate::message::{Message, property_text};
 
 const PREVIEW_BYTES: u32 = 64 * 1024;
 
@@ -37,7 +38,7 @@ pub(super) async fn read(visit: &Visit, data_max: Option<u32>) -> Result<Message
 }
 
 pub(super) async fn download(visit: Visit) -> Result<Response> {
-    Ok(read(&visit, None).await?.into_download())
+    Ok(download_message(read(&visit, None).await?))
 }
 
 pub(super) async fn show(visit: Visit) -> Result<Page> {
@@ -167,13 +168,13 @@ fn descriptor(message: &Message) -> Html {
         ("Put time", ui::time(descriptor.put_time_ms)),
         ("Application", &descriptor.put_application_name),
         ("User", &descriptor.user_identifier),
-        ("Format", &descriptor.format),
+        ("Format", message.format()),
         (
             "Character set",
             if message.is_utf8() {
                 "UTF-8".to_owned()
             } else {
-                format!("CCSID {}", descriptor.coded_character_set_id)
+                format!("CCSID {}", message.representation().coded_character_set_id)
             }
         ),
         (
@@ -181,12 +182,7 @@ fn descriptor(message: &Message) -> Html {
             if message.is_persistent() { "Yes" } else { "No" }
         ),
         ("Priority", descriptor.priority),
-        (
-            "Expires in",
-            descriptor
-                .expiry
-                .map(|tenths| format::duration(u64::from(tenths) * 100))
-        ),
+        ("Expires in", message.expiry_ms().map(format::duration)),
         ("Backout count", descriptor.backout_count),
         ("Reply queue", &descriptor.reply_to_queue),
         ("Reply queue manager", &descriptor.reply_to_queue_manager),

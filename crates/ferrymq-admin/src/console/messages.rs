@@ -1,6 +1,7 @@
 //! Browsing and filtering the messages of a queue.
 
 use axum::response::Response;
+use ferrymq_message::Message;
 use ferrymq_proto::admin_v1 as pb;
 
 use super::params::Params;
@@ -9,7 +10,6 @@ use super::visit::ROWS;
 use super::{Page, Visit, dead_letters, operations, queue};
 use crate::client::MessagePage;
 use crate::error::Result;
-use crate::message::Message;
 use crate::now_ms;
 use crate::selection::Filter;
 

@@ -3,8 +3,10 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use bytes::Bytes;
 use clap::{Args, Subcommand, ValueEnum};
-use ferrymq_types::{CorrelationId, MessageId, ObjectName, Property, QueueName, ReasonCode};
+use ferrymq_message::{parse_assignment, parse_id};
+use ferrymq_types::{MessageId, ObjectName, Property, QueueName, ReasonCode};
 
 use crate::parse;
 
@@ -282,7 +284,7 @@ pub(crate) struct EditArgs {
     #[arg(long, value_name = "TEXT|@FILE|-")]
     pub(crate) body: Option<String>,
     /// Set a property: name=value, or name=value:type; may be repeated
-    #[arg(long, value_name = "NAME=VALUE", value_parser = parse::property)]
+    #[arg(long, value_name = "NAME=VALUE", value_parser = parse_assignment)]
     pub(crate) property: Vec<Property>,
     /// Show the difference without changing anything
     #[arg(long)]
@@ -317,8 +319,8 @@ pub(crate) struct AccountArgs {
     #[arg(long, value_name = "TIME", value_parser = parse::Since::parse)]
     pub(crate) since: Option<parse::Since>,
     /// Only entries of the message with this id
-    #[arg(long, value_name = "HEX", value_parser = parse::message_id)]
-    pub(crate) id: Option<MessageId>,
+    #[arg(long, value_name = "HEX", value_parser = parse_id)]
+    pub(crate) id: Option<Bytes>,
     /// Only entries with this cause: its complete text, its hash, or part of a cause that `dlq groups` lists
     #[arg(long, value_name = "TEXT|HASH", value_parser = cause)]
     pub(crate) cause: Option<String>,
@@ -366,11 +368,11 @@ pub(crate) struct Undo {
 #[derive(Debug, Args)]
 pub(crate) struct MessageFilter {
     /// Only the message with this id
-    #[arg(long, value_name = "HEX", value_parser = parse::message_id)]
-    pub(crate) id: Option<MessageId>,
+    #[arg(long, value_name = "HEX", value_parser = parse_id)]
+    pub(crate) id: Option<Bytes>,
     /// Only messages with this correlation id
-    #[arg(long, value_name = "HEX", value_parser = parse::correlation_id)]
-    pub(crate) correl: Option<CorrelationId>,
+    #[arg(long, value_name = "HEX", value_parser = parse_id)]
+    pub(crate) correl: Option<Bytes>,
     /// Only messages that failed on this queue
     #[arg(long, value_name = "QUEUE", value_parser = parse::name::<QueueName>)]
     pub(crate) origin: Option<QueueName>,

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use bytes::Bytes;
 use ferrymq_client::admin_wire::{DescribeLogResponse, ListAccountRequest, ListAccountResponse};
-use ferrymq_types::{MessageId, ReasonCode, Timestamp};
+use ferrymq_message::id_text;
+use ferrymq_types::{ReasonCode, Timestamp};
 use serde::Serialize;
 
 use crate::cli::AccountArgs;
@@ -36,9 +36,7 @@ impl<'a> EntryDocument<'a> {
         let mqrc = (entry.reason_code != 0).then_some(entry.reason_code);
         Self {
             number: entry.number,
-            message_id: MessageId::from_slice(&entry.message_id)
-                .unwrap_or_default()
-                .to_string(),
+            message_id: id_text(&entry.message_id),
             from: &entry.from,
             to: (!entry.to.is_empty()).then_some(entry.to.as_str()),
             reason: &entry.reason,
@@ -94,7 +92,7 @@ pub(crate) async fn run(invocation: &mut Invocation, args: &AccountArgs) -> Resu
     let wanted = ListAccountRequest {
         queue_manager: connected.queue_manager(),
         since_ms: since.as_millis(),
-        message_id: args.id.map(|id| Bytes::copy_from_slice(id.as_bytes())),
+        message_id: args.id.clone(),
         // The node filters by one hash; several are filtered below.
         cause_hash: causes.first().copied().filter(|_| causes.len() == 1),
         queue: args.queue.as_ref().map(ToString::to_string),
@@ -207,6 +205,8 @@ fn reach(log: &DescribeLogResponse) -> String {
 
 #[cfg(test)]
 mod tests {
+    use bytes::Bytes;
+
     use super::*;
 
     #[test]

@@ -1,8 +1,7 @@
 //! `ferrymq browse`: never removes.
 
-use bytes::Bytes;
 use ferrymq_client::wire;
-use ferrymq_types::{CorrelationId, MessageId};
+use ferrymq_message::Message;
 
 use super::lines;
 use crate::cli::BrowseArgs;
@@ -16,13 +15,11 @@ const ROWS: usize = 256;
 pub(crate) async fn run(invocation: &mut Invocation, args: BrowseArgs) -> Result<(), Failure> {
     lines::check(args.lines, &invocation.output)?;
     let connected = invocation.connect_active(Retry::Yes).await?;
-    let id =
-        |bytes: Option<&[u8; 24]>| bytes.map_or_else(Bytes::new, |b| Bytes::copy_from_slice(b));
     let request = wire::BrowseRequest {
         queue_manager: connected.queue_manager(),
         queue: args.queue.to_string(),
-        message_id: id(args.id.as_ref().map(MessageId::as_bytes)),
-        correlation_id: id(args.correl.as_ref().map(CorrelationId::as_bytes)),
+        message_id: args.id.clone().unwrap_or_default(),
+        correlation_id: args.correl.clone().unwrap_or_default(),
         limit: args.limit.unwrap_or(0),
         selector: args.selector.clone().unwrap_or_default(),
         // Whatever the queue says, so that they are shown as what they are.
@@ -41,8 +38,7 @@ pub(crate) async fn run(invocation: &mut Invocation, args: BrowseArgs) -> Result
     let mut rows = Vec::new();
     while let Some(found) = messages.next().await? {
         number = number.saturating_add(1);
-        let message = found.message.unwrap_or_default();
-        let descriptor = message.descriptor.unwrap_or_default();
+        let message = Message::new(found.message.unwrap_or_default());
         if !output.is_text() {
             let place = Place {
                 queue: args.queue.as_str(),
@@ -50,20 +46,15 @@ pub(crate) async fn run(invocation: &mut Invocation, args: BrowseArgs) -> Result
                 position: Some(found.position),
                 held: None,
             };
-            output.record(&MessageDocument::new(
-                place,
-                &descriptor,
-                &message.data,
-                Decoding::Readable,
-            ))?;
+            output.record(&MessageDocument::new(place, &message, Decoding::Readable))?;
         } else if args.lines {
-            lines::write(output, &descriptor, &message.data)?;
+            lines::write(output, &message)?;
         } else if args.hex {
-            for line in hexadecimal(number, &descriptor, &message.data) {
+            for line in hexadecimal(number, &message) {
                 output.line(&line)?;
             }
         } else {
-            rows.push(row(found.position, &descriptor, &message.data));
+            rows.push(row(found.position, &message));
             if rows.len() == rows_max {
                 if rows_max == 1 && number > 1 {
                     output.more_rows(ROW_HEADING, &rows)?;

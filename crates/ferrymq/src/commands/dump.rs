@@ -1,5 +1,7 @@
 //! `ferrymq dump --all`: every message, for a machine to read.
 
+use ferrymq_message::Message;
+
 use crate::commands::TIMEOUT_DEFAULT;
 use crate::failure::Failure;
 use crate::invocation::{Invocation, Retry};
@@ -15,15 +17,14 @@ pub(crate) async fn run(invocation: &mut Invocation) -> Result<(), Failure> {
         .await?;
     let mut written: u64 = 0;
     while let Some(found) = messages.next().await? {
-        let message = found.message.unwrap_or_default();
-        let descriptor = message.descriptor.unwrap_or_default();
+        let message = Message::new(found.message.unwrap_or_default());
         let place = Place {
             queue: &found.queue,
             queue_manager: connected.queue_manager_if_said(),
             position: Some(found.position),
             held: Some(found.held),
         };
-        let document = MessageDocument::new(place, &descriptor, &message.data, Decoding::Exact);
+        let document = MessageDocument::new(place, &message, Decoding::Exact);
         invocation.output.record(&document)?;
         written = written.saturating_add(1);
         invocation.done = Some(format!("{} written", plural(written, "message")));

@@ -6,16 +6,16 @@ use std::io::{ErrorKind, Write as _};
 use std::path::Path;
 use std::time::Duration;
 
-use bytes::Bytes;
 use ferrymq_client::{Connection, QueueHandle, Transaction, wire};
-use ferrymq_types::{CorrelationId, MessageId, ReasonCode};
+use ferrymq_message::{Message, id_text};
+use ferrymq_types::ReasonCode;
 
 use super::lines;
 use crate::cli::GetArgs;
 use crate::failure::Failure;
 use crate::invocation::Invocation;
-use crate::message::{Decoding, MessageDocument, Place, message_id, message_id_of};
-use crate::output::plural;
+use crate::message::{Decoding, MessageDocument, Place};
+use crate::output::{Output, plural};
 use crate::parse::Count;
 
 /// Messages of one unit of work: many share one sync, and few come again if it fails.
@@ -39,13 +39,11 @@ pub(super) async fn get_all(
     queue: Option<&QueueHandle>,
     args: &GetArgs,
 ) -> Result<(), Failure> {
-    let id =
-        |bytes: Option<&[u8; 24]>| bytes.map_or_else(Bytes::new, |b| Bytes::copy_from_slice(b));
     let request = wire::GetRequest {
         queue: args.queue.to_string(),
         wait_ms: 0,
-        message_id: id(args.id.as_ref().map(MessageId::as_bytes)),
-        correlation_id: id(args.correl.as_ref().map(CorrelationId::as_bytes)),
+        message_id: args.id.clone().unwrap_or_default(),
+        correlation_id: args.correl.clone().unwrap_or_default(),
         selector: args.selector.clone().unwrap_or_default(),
         length_max: 0,
         // UTF-8 by default.
@@ -131,7 +129,7 @@ impl Getter<'_> {
             for result in transaction.back_out(&self.args.cause).await? {
                 invocation.output.remark(&format!(
                     "{} backed out: {}",
-                    message_id_of(&result.message_id),
+                    id_text(&result.message_id),
                     result.text
                 ));
             }
@@ -181,11 +179,7 @@ impl Getter<'_> {
                 }
                 break;
             };
-            self.write_out(
-                invocation,
-                transaction.queue_manager().filter(|name| !name.is_empty()),
-                message,
-            )?;
+            self.write_out(invocation, transaction.queue_manager(), message)?;
             got = got.saturating_add(1);
         }
         invocation.output.flush()?;
@@ -198,9 +192,9 @@ impl Getter<'_> {
         queue_manager: Option<&str>,
         message: wire::Message,
     ) -> Result<(), Failure> {
-        let descriptor = message.descriptor.unwrap_or_default();
+        let message = Message::new(message);
         if let Some(directory) = &self.args.out {
-            let name = message_id(&descriptor);
+            let name = message.id();
             write_file(directory, &name, &message.data).map_err(|error| {
                 Failure::System(format!(
                     "cannot write {name} in {}: {error}",
@@ -209,32 +203,39 @@ impl Getter<'_> {
             })?;
         }
         let output = &mut invocation.output;
-        if !output.is_text() {
-            let queue = self
-                .queue
-                .map_or_else(|| self.request.queue.clone(), QueueHandle::name);
-            let place = Place {
-                queue: &queue,
-                queue_manager,
-                ..Place::default()
-            };
-            let document =
-                MessageDocument::new(place, &descriptor, &message.data, Decoding::Readable);
-            return output.record(&document);
-        }
-        if self.args.out.is_some() {
-            return output.line(&message_id(&descriptor));
+        if self.args.out.is_some() && output.is_text() {
+            return output.line(&message.id());
         }
         if self.args.lines {
-            return lines::write(output, &descriptor, &message.data);
+            return lines::write(output, &message);
         }
-        output.bytes(&message.data)?;
-        if output.is_terminal() {
-            output.bytes(b"\n")
-        } else {
-            Ok(())
-        }
+        let queue = self
+            .queue
+            .map_or_else(|| self.request.queue.clone(), QueueHandle::name);
+        write_message(output, &queue, queue_manager, &message)
     }
+}
+
+/// Writes a message that was got: its data, or its document.
+pub(super) fn write_message(
+    output: &mut Output,
+    queue: &str,
+    queue_manager: Option<&str>,
+    message: &Message,
+) -> Result<(), Failure> {
+    if !output.is_text() {
+        let place = Place {
+            queue,
+            queue_manager: queue_manager.filter(|name| !name.is_empty()),
+            ..Place::default()
+        };
+        return output.record(&MessageDocument::new(place, message, Decoding::Readable));
+    }
+    output.bytes(&message.data)?;
+    if output.is_terminal() {
+        output.bytes(b"\n")?;
+    }
+    Ok(())
 }
 
 /// Writes a new file and makes it durable: after that its message is removed from the queue.

@@ -1,9 +1,8 @@
 //! `--lines` of `get`, `browse` and `sub`: one line for each message.
 
-use ferrymq_client::wire;
+use ferrymq_message::Message;
 
 use crate::failure::Failure;
-use crate::message::message_id;
 use crate::output::Output;
 
 /// Refuses `--lines` with JSON output. Clap misses a conflict with a global option that precedes the command.
@@ -17,17 +16,13 @@ pub(super) fn check(lines: bool, output: &Output) -> Result<(), Failure> {
 }
 
 /// Writes a body as one line. Only inner newlines are escaped, so whatever `put --lines` read comes back unchanged.
-pub(super) fn write(
-    output: &mut Output,
-    descriptor: &wire::MessageDescriptor,
-    body: &[u8],
-) -> Result<(), Failure> {
-    let body = body.strip_suffix(b"\n").unwrap_or(body);
+pub(super) fn write(output: &mut Output, message: &Message) -> Result<(), Failure> {
+    let body = message.data.strip_suffix(b"\n").unwrap_or(&message.data);
     let parts: Vec<&[u8]> = body.split(|byte| *byte == b'\n').collect();
     if parts.len() > 1 {
         output.remark(&format!(
             "warning: message {} has {} lines, which are joined with \\n; -o ndjson keeps bodies unchanged",
-            message_id(descriptor),
+            message.id(),
             parts.len()
         ));
     }

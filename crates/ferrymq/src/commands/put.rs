@@ -7,7 +7,7 @@ use std::io::BufReader;
 
 use bytes::Bytes;
 use ferrymq_client::{properties_to_wire, wire};
-use ferrymq_types::{CorrelationId, MessageDescriptor, MessageId, Properties, Property};
+use ferrymq_types::{MessageDescriptor, Properties, Property};
 use tokio::sync::mpsc;
 
 use crate::cli::{DataArgs, MessageOptions, PutArgs};
@@ -122,14 +122,12 @@ pub(super) fn descriptor_of(
     format: &str,
 ) -> Result<wire::MessageDescriptor, Failure> {
     let properties = checked_properties(&options.properties)?;
-    let id =
-        |bytes: Option<&[u8; 24]>| bytes.map_or_else(Bytes::new, |b| Bytes::copy_from_slice(b));
     let mut descriptor = wire::MessageDescriptor {
         expiry: options.expiry,
         format: options.format.clone().unwrap_or_else(|| format.to_owned()),
         priority: options.priority,
-        message_id: id(options.msgid.as_ref().map(MessageId::as_bytes)),
-        correlation_id: id(options.correl.as_ref().map(CorrelationId::as_bytes)),
+        message_id: options.msgid.clone().unwrap_or_default(),
+        correlation_id: options.correl.clone().unwrap_or_default(),
         properties: properties_to_wire(&properties),
         ..wire::MessageDescriptor::default()
     };

@@ -7,12 +7,12 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use ferrymq_client::{ConnectionError, Get, Transaction, reply_to, wire};
+use ferrymq_message::id_text;
 use ferrymq_types::{MESSAGE_LENGTH_MAX, MessageDescriptor, ReasonCode};
 
 use crate::cli::{ReplyArgs, ReplyWith};
 use crate::failure::Failure;
 use crate::invocation::Invocation;
-use crate::message::message_id;
 use crate::output::plural;
 
 /// How long to wait after a request that had to be backed out: it comes again at once, until the queue's BOTHRESH takes it away.
@@ -65,7 +65,7 @@ pub(crate) async fn run(invocation: &mut Invocation, args: ReplyArgs) -> Result<
         let Some(request) = transaction.get_from(&queue, get.clone()).await? else {
             break;
         };
-        let id = message_id(&request.descriptor.clone().unwrap_or_default());
+        let id = id_text(&request.descriptor.clone().unwrap_or_default().message_id);
         let (result, backouts) = match answer(&mut transaction, request, &args.with).await {
             Ok(()) => (
                 transaction.commit().await.map_err(Failure::from),

@@ -4,14 +4,15 @@ use std::time::Instant;
 
 use bytes::Bytes;
 use ferrymq_client::{ReplyQueue, wire};
+use ferrymq_message::{Message, id_text};
 use ferrymq_types::{MessageDescriptor, ReportOptions};
 
+use super::get::write_message;
 use super::put::descriptor_of;
 use crate::cli::RequestArgs;
 use crate::failure::Failure;
 use crate::input;
 use crate::invocation::Invocation;
-use crate::message::{Decoding, MessageDocument, Place, message_id_of};
 
 pub(crate) async fn run(invocation: &mut Invocation, args: RequestArgs) -> Result<(), Failure> {
     let (data, format) = data(args.body.as_deref()).await?;
@@ -51,7 +52,7 @@ pub(crate) async fn run(invocation: &mut Invocation, args: RequestArgs) -> Resul
     let reply = requester.request(put, args.wait).await?;
     let round_trip = started.elapsed();
     let Some(message) = reply.message else {
-        let id = message_id_of(&reply.request.message_id);
+        let id = id_text(&reply.request.message_id);
         invocation
             .output
             .remark(&format!("no reply to {id} within {:?}", args.wait));
@@ -63,22 +64,9 @@ pub(crate) async fn run(invocation: &mut Invocation, args: RequestArgs) -> Resul
         "reply after {:.3} ms",
         round_trip.as_secs_f64() * 1000.0
     ));
-    let descriptor = message.descriptor.unwrap_or_default();
-    if output.is_text() {
-        output.bytes(&message.data)?;
-        if output.is_terminal() {
-            output.bytes(b"\n")?;
-        }
-    } else {
-        let (queue, queue_manager) = (requester.reply_queue(), connection.queue_manager());
-        let place = Place {
-            queue: &queue,
-            queue_manager: queue_manager.as_deref().filter(|name| !name.is_empty()),
-            ..Place::default()
-        };
-        let document = MessageDocument::new(place, &descriptor, &message.data, Decoding::Readable);
-        output.record(&document)?;
-    }
+    let (queue, queue_manager) = (requester.reply_queue(), connection.queue_manager());
+    let message = Message::new(message);
+    write_message(output, &queue, queue_manager.as_deref(), &message)?;
     output.flush()?;
     requester.close().await?;
     connection.close().await;

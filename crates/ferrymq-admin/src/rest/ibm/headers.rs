@@ -2,15 +2,14 @@
 
 use axum::http::{HeaderMap, HeaderValue};
 use bytes::Bytes;
+use ferrymq_message::{Message, parse_full_id, parse_property, property_text};
 use ferrymq_proto::v1;
-use ferrymq_types::{PRIORITY_MAX, Timestamp};
+use ferrymq_types::{CorrelationId, PRIORITY_MAX, Timestamp};
 
 use super::Version;
 use crate::error::{Error, Result};
 use crate::guard::header;
-use crate::message::{Message, parse_property, property_text};
 use crate::rest::expiry_tenths;
-use crate::selection::{ID_BYTES, parse_id};
 
 pub(super) const MESSAGE_ID: &str = "ibm-mq-md-messageid";
 pub(super) const PERSISTENCE: &str = "ibm-mq-md-persistence";
@@ -34,18 +33,16 @@ impl Version {
     /// Version 3 also takes an application's string.
     pub(super) fn parse_correlation_id(self, text: &str) -> Result<Bytes> {
         if self.0 < 3 || text.starts_with("ID:") {
-            return parse_id(text);
+            return Ok(parse_full_id(text)?);
         }
-        if !(1..=ID_BYTES).contains(&text.len()) || text.contains('\0') {
-            return Err(Error::invalid(
+        match CorrelationId::from_slice(text.as_bytes()) {
+            Some(id) if !text.is_empty() && !text.contains('\0') => {
+                Ok(Bytes::copy_from_slice(id.as_bytes()))
+            }
+            _ => Err(Error::invalid(
                 "a correlation id must be ID: and 48 hexadecimal digits, or a string of 1 to 24 bytes",
-            ));
+            )),
         }
-        Ok(text
-            .bytes()
-            .chain(std::iter::repeat(0))
-            .take(ID_BYTES)
-            .collect())
     }
 
     pub(super) fn format_correlation_id(self, message: &Message) -> Option<String> {
@@ -168,10 +165,9 @@ pub(super) fn write(message: &Message, version: Version, with_extensions: bool) 
         ),
         (
             EXPIRY,
-            descriptor.expiry.map_or_else(
-                || "unlimited".to_owned(),
-                |tenths| (u64::from(tenths) * 100).to_string(),
-            ),
+            message
+                .expiry_ms()
+                .map_or_else(|| "unlimited".to_owned(), |ms| ms.to_string()),
         ),
     ];
     values.extend(

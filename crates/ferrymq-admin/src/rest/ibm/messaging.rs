@@ -8,6 +8,7 @@ use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
 use bytes::Bytes;
+use ferrymq_message::Message;
 use ferrymq_proto::v1;
 use ferrymq_types::{MESSAGE_LENGTH_MAX, MessageDescriptor, ReasonCode};
 use futures::TryStreamExt as _;
@@ -18,9 +19,8 @@ use super::{Version, headers, prefers_extensions};
 use crate::client::{call, messaging};
 use crate::error::{Error, Result};
 use crate::guard::header;
-use crate::message::Message;
 use crate::rest::Caller;
-use crate::selection::parse_id;
+use crate::selection::optional_id;
 
 const BINARY: &str = "application/octet-stream";
 const TEXT_TYPES: [&str; 5] = [
@@ -55,12 +55,7 @@ impl Options {
         Ok(v1::BrowseRequest {
             queue_manager,
             queue,
-            message_id: self
-                .message_id
-                .as_deref()
-                .map(parse_id)
-                .transpose()?
-                .unwrap_or_default(),
+            message_id: optional_id(self.message_id.as_deref())?.unwrap_or_default(),
             correlation_id: self
                 .correlation_id
                 .as_deref()
@@ -196,16 +191,13 @@ pub(super) async fn get(
 }
 
 fn present(message: v1::Message, version: Version, request: &HeaderMap) -> Result<Response> {
-    let is_plain_text = message
-        .descriptor
-        .as_ref()
-        .is_some_and(|descriptor| descriptor.format == MessageDescriptor::FORMAT_STRING);
+    let message = Message::new(message);
+    let is_plain_text = message.descriptor.format == MessageDescriptor::FORMAT_STRING;
     let wants_bytes = header(request, "accept").is_some_and(|accept| accept.contains(BINARY));
     let with_extensions = wants_bytes || prefers_extensions(request);
-    let message = Message::new(message);
     let text = message
         .decoded()
-        .filter(|_| !wants_bytes && message.descriptor.format == MessageDescriptor::FORMAT_STRING);
+        .filter(|_| !wants_bytes && message.format() == MessageDescriptor::FORMAT_STRING);
     let (content_type, body) = match text {
         Some(text) if is_plain_text || with_extensions => {
             ("text/plain; charset=utf-8", Bytes::from(text.into_owned()))
@@ -252,7 +244,7 @@ pub(super) async fn list(
         found => found?,
     };
     let messages = found.into_iter().filter_map(|found| found.message).map(Message::new).map(|message| {
-        let mut entry = json!({"messageId": version.format_id(&message.descriptor.message_id), "format": message.descriptor.format});
+        let mut entry = json!({"messageId": version.format_id(&message.descriptor.message_id), "format": message.format()});
         if let Some(id) = version.format_correlation_id(&message) {
             entry["correlationId"] = id.into();
         }

@@ -11,7 +11,7 @@ use super::request::{Call, List, Paging, Scope};
 use super::{non_empty, time};
 use crate::error::Result;
 use crate::operations::REMOVED_QUEUE;
-use crate::selection::parse_id;
+use crate::selection::optional_id;
 
 /// Dead letters on one queue with the same origin and reason, and similar causes.
 #[derive(Serialize, ToSchema)]
@@ -110,12 +110,7 @@ pub(super) async fn read_log(
     let request = pb::ListAccountRequest {
         queue_manager: call.qmgr,
         queue: call.options.queue,
-        message_id: call
-            .options
-            .message_id
-            .as_deref()
-            .map(parse_id)
-            .transpose()?,
+        message_id: optional_id(call.options.message_id.as_deref())?,
         newest: limit.into(),
         before: paging.position()?,
         ..Default::default()

@@ -8,6 +8,7 @@ use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use bytes::Bytes;
+use ferrymq_message::{Message, parse_full_id, parse_property, property_text};
 use ferrymq_proto::admin_v1::move_messages_request::To;
 use ferrymq_proto::{admin_v1 as pb, v1};
 use ferrymq_types::{MessageDescriptor, PRIORITY_MAX, ReasonCode};
@@ -18,11 +19,11 @@ use utoipa::{IntoParams, ToSchema};
 use super::jobs::Job;
 use super::request::{Call, List, Paging, Scope};
 use super::{non_empty, time};
+use crate::download::download_message;
 use crate::error::{Error, Result};
-use crate::message::{Message, parse_property, property_text};
 use crate::operations::{Operation, UNDO_SECONDS};
 use crate::rest::{expiry_tenths, parse_json};
-use crate::selection::{Filter, parse_id};
+use crate::selection::{Filter, optional_id};
 
 const LIST_BYTES: u32 = 4096;
 const READ_BYTES: u32 = 1 << 20;
@@ -106,15 +107,15 @@ impl MessageDocument {
             put_time: time(descriptor.put_time_ms),
             put_appl: descriptor.put_application_name.clone(),
             user: descriptor.user_identifier.clone(),
-            format: descriptor.format.clone(),
-            ccsid: message.character_set(),
+            format: message.format().to_owned(),
+            ccsid: message.representation().coded_character_set_id,
             persistence: if message.is_persistent() {
                 Persistence::Persistent
             } else {
                 Persistence::NonPersistent
             },
             priority: descriptor.priority(),
-            expiry_ms: descriptor.expiry.map(|tenths| u64::from(tenths) * 100),
+            expiry_ms: message.expiry_ms(),
             backout_count: descriptor.backout_count,
             reply_to: non_empty(&descriptor.reply_to_queue).map(|queue| ReplyTo {
                 queue,
@@ -152,19 +153,19 @@ fn property_to_json(property: &v1::Property) -> Value {
 }
 
 fn property_from_json(name: &str, value: &Value) -> Result<v1::Property> {
-    match value {
-        Value::Null => parse_property(name, "null", ""),
-        Value::String(text) => parse_property(name, "string", text),
-        Value::Bool(_) => parse_property(name, "boolean", &value.to_string()),
-        Value::Number(number) => parse_property(
-            name,
-            if number.is_f64() { "double" } else { "long" },
-            &value.to_string(),
-        ),
-        Value::Array(_) | Value::Object(_) => Err(Error::invalid(format!(
-            "property {name} must be a string, a number, a boolean or null"
-        ))),
-    }
+    let (kind, text) = match value {
+        Value::Null => ("null", String::new()),
+        Value::String(text) => ("string", text.clone()),
+        Value::Bool(_) => ("boolean", value.to_string()),
+        Value::Number(number) if number.is_f64() => ("double", value.to_string()),
+        Value::Number(_) => ("long", value.to_string()),
+        Value::Array(_) | Value::Object(_) => {
+            return Err(Error::invalid(format!(
+                "property {name} must be a string, a number, a boolean or null"
+            )));
+        }
+    };
+    Ok(parse_property(name, kind, &text)?)
 }
 
 #[derive(Deserialize, ToSchema)]
@@ -228,12 +229,7 @@ pub(super) async fn put_message(
         persistence: persistence.into(),
         priority: message.priority.map(u32::from),
         expiry: message.expiry_ms.map(expiry_tenths).transpose()?,
-        correlation_id: message
-            .correl_id
-            .as_deref()
-            .map(parse_id)
-            .transpose()?
-            .unwrap_or_default(),
+        correlation_id: optional_id(message.correl_id.as_deref())?.unwrap_or_default(),
         reply_to_queue: reply_to.queue,
         reply_to_queue_manager: reply_to.qmgr,
         properties: message
@@ -291,13 +287,7 @@ pub(super) async fn get_message(
         queue_manager: call.qmgr.clone(),
         queue: queue.clone(),
         wait_ms: call.options.wait.unwrap_or(0).into(),
-        correlation_id: call
-            .options
-            .correl_id
-            .as_deref()
-            .map(parse_id)
-            .transpose()?
-            .unwrap_or_default(),
+        correlation_id: optional_id(call.options.correl_id.as_deref())?.unwrap_or_default(),
         selector: call.options.selector.unwrap_or_default(),
         ..Default::default()
     };
@@ -369,7 +359,7 @@ pub(super) async fn export_messages(
 
 async fn find(call: &Call, queue: &str, id: &str, data_max: Option<u32>) -> Result<Message> {
     let filter = pb::MoveFilter {
-        message_id: Some(parse_id(id)?),
+        message_id: Some(parse_full_id(id)?),
         ..Default::default()
     };
     call.client
@@ -404,7 +394,7 @@ pub(super) async fn download_body(
     call: Call,
     Path((queue, id)): Path<(String, String)>,
 ) -> Result<Response> {
-    Ok(find(&call, &queue, &id, None).await?.into_download())
+    Ok(download_message(find(&call, &queue, &id, None).await?))
 }
 
 /// Discard one message. The job can be undone for 24 hours.
@@ -419,7 +409,7 @@ pub(super) async fn discard_message(
 ) -> Result<Response> {
     let filter = pb::MoveFilter {
         positions: vec![find(&call, &queue, &id, Some(1)).await?.position],
-        message_id: Some(parse_id(&id)?),
+        message_id: Some(parse_full_id(&id)?),
         ..Default::default()
     };
     let to = Some(To::Nowhere(pb::ToNowhere {

@@ -9,7 +9,7 @@ use std::process::Command;
 use bytes::Bytes;
 use ferrymq_client::admin_wire::EditMessageRequest;
 use ferrymq_client::{properties_to_wire, wire};
-use ferrymq_types::{DeadLetterHeader, MessageDescriptor};
+use ferrymq_message::Message;
 
 use crate::cli::EditArgs;
 use crate::commands::TIMEOUT_DEFAULT;
@@ -33,9 +33,8 @@ pub(super) async fn run(invocation: &mut Invocation, args: &EditArgs) -> Result<
             super::queue_manager_option(&connected)
         )));
     }
-    let message = found.message.unwrap_or_default();
-    let descriptor = message.descriptor.unwrap_or_default();
-    let old = without_header(&descriptor, message.data);
+    let message = Message::new(found.message.unwrap_or_default());
+    let old = message.body;
     let data = match given {
         Some(data) => data,
         // Whoever only sets properties needs no editor.
@@ -58,7 +57,7 @@ pub(super) async fn run(invocation: &mut Invocation, args: &EditArgs) -> Result<
             .map(ToString::to_string)
             .unwrap_or_default(),
         data,
-        properties: properties(descriptor.properties, args)?,
+        properties: properties(message.descriptor.properties, args)?,
         undo_s: u32::try_from(args.undo.undo_for.as_secs()).unwrap_or(u32::MAX),
     };
     if args.dry_run {
@@ -94,17 +93,6 @@ async fn data(text: &str) -> Result<Bytes, Failure> {
     let file =
         File::open(path).map_err(|error| Failure::Usage(format!("cannot open {path}: {error}")))?;
     Ok(input::at_most_one_message(path, file)?.into())
-}
-
-/// The data without the header that a queue manager put in front of it.
-fn without_header(descriptor: &wire::MessageDescriptor, data: Bytes) -> Bytes {
-    let has_header = descriptor.format == MessageDescriptor::FORMAT_DEAD_LETTER_HEADER
-        && DeadLetterHeader::read(&data).is_ok();
-    if has_header {
-        data.slice(DeadLetterHeader::LENGTH.min(data.len())..)
-    } else {
-        data
-    }
 }
 
 /// The old properties with those that are set.

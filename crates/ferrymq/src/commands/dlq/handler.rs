@@ -8,12 +8,11 @@ use ferrymq_client::admin_wire::{
     BrowseMessagesRequest, MoveExpiry, MoveFilter, MoveMessagesRequest, MoveMessagesResponse,
     ToForward, ToNowhere, ToOrigin, move_messages_request::To,
 };
-use ferrymq_client::wire;
 use ferrymq_conversion::text_file::Syntax;
 use ferrymq_deadletter::{HandlerAction, HandlerTable, Subject, TABLE_LENGTH_MAX, Target, Wait};
+use ferrymq_message::Message;
 use ferrymq_types::{
-    ApplicationType, DeadLetterHeader, MessageDescriptor, MessageId, MessageType, Persistence,
-    ReasonCode,
+    ApplicationType, MessageDescriptor, MessageId, MessageType, Persistence, ReasonCode,
 };
 use serde::Serialize;
 use xxhash_rust::xxh3::xxh3_64;
@@ -227,10 +226,7 @@ impl Handler {
         let mut copies: BTreeMap<Identity, u32> = BTreeMap::new();
         while let Some(answer) = found.next().await? {
             let Some(found) = answer.found else { continue };
-            let Some(mut dead) = found
-                .message
-                .and_then(|message| Dead::new(message, found.position))
-            else {
+            let Some(mut dead) = Dead::new(Message::stored(found)) else {
                 continue;
             };
             let seen = copies.entry(dead.identity.clone()).or_default();
@@ -403,48 +399,35 @@ impl Handler {
 
 impl Dead {
     /// `None` if nothing says that it is dead.
-    fn new(message: wire::Message, position: u64) -> Option<Self> {
-        let d = message.descriptor.unwrap_or_default();
-        let id = MessageId::from_slice(&d.message_id)?;
-        let death = d.failure.as_ref().and_then(|f| f.current.clone());
-        let has_header = d.format == MessageDescriptor::FORMAT_DEAD_LETTER_HEADER;
-        let header = has_header.then(|| DeadLetterHeader::read(&message.data).ok());
-        let header = header.flatten();
-        let persistence = match d.persistence() {
-            wire::Persistence::Persistent => Persistence::Persistent,
-            wire::Persistence::NonPersistent | wire::Persistence::Unspecified => {
-                Persistence::NonPersistent
-            }
+    fn new(message: Message) -> Option<Self> {
+        let format = message.format().to_owned();
+        let persistence = if message.is_persistent() {
+            Persistence::Persistent
+        } else {
+            Persistence::NonPersistent
         };
-        let format = header.as_ref().map_or(&d.format, |h| &h.format).clone();
-        let (queue, queue_manager, reason) = match (&header, &death) {
-            (Some(h), _) => (
-                h.destination_queue.clone(),
-                h.destination_queue_manager.clone(),
+        let (d, death) = (message.descriptor, message.death?);
+        // For the rules, the header counts before the record.
+        let (queue, queue_manager, reason) = match message.header {
+            Some(h) => (
+                h.destination_queue,
+                h.destination_queue_manager,
                 h.reason.get(),
             ),
-            (None, Some(death)) => (
-                death.queue.clone(),
-                death.queue_manager.clone(),
-                death.reason,
-            ),
-            (None, None) => return None,
+            None => (death.queue, death.queue_manager, death.reason),
         };
-        let body = message
-            .data
-            .slice(header.map_or(0, |_| DeadLetterHeader::LENGTH)..);
         Some(Self {
             identity: Identity {
-                id,
+                id: MessageId::from_slice(&d.message_id)?,
                 origin: queue.clone(),
-                body_hash: xxh3_64(&body),
+                body_hash: xxh3_64(&message.body),
                 copy: 0,
             },
-            position,
+            position: message.position,
             queue,
             queue_manager,
             reason,
-            cause: death.map(|death| death.cause).unwrap_or_default(),
+            cause: death.cause,
             format,
             descriptor: MessageDescriptor {
                 persistence,

@@ -3,6 +3,7 @@
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use ferrymq_client::admin_wire::{BrowseMessagesRequest, ReadMessageResponse};
 use ferrymq_client::{ClientError, wire};
+use ferrymq_message::Message;
 use ferrymq_types::{MessageId, QueueName, ReasonCode};
 use serde::Serialize;
 
@@ -51,16 +52,9 @@ impl<'a> Document<'a> {
     fn new(
         connected: &'a Connected,
         found: &'a ReadMessageResponse,
+        message: &'a Message,
         decoding: Decoding,
-    ) -> Result<Self, Failure> {
-        let message = found
-            .message
-            .as_ref()
-            .ok_or(ClientError::UnexpectedAnswer)?;
-        let descriptor = message
-            .descriptor
-            .as_ref()
-            .ok_or(ClientError::UnexpectedAnswer)?;
+    ) -> Self {
         let place = Place {
             queue: &found.queue,
             queue_manager: connected.queue_manager_if_said(),
@@ -68,16 +62,16 @@ impl<'a> Document<'a> {
             held: Some(found.held),
         };
         let given = |text: &'a str| (!text.is_empty()).then_some(text);
-        Ok(Self {
-            message: MessageDocument::new(place, descriptor, &message.data, decoding),
+        Self {
+            message: MessageDocument::new(place, message, decoding),
             state: &found.state,
             due: (found.due_ms > 0).then(|| time(found.due_ms)),
             last_cause: given(&found.last_cause),
             operation: given(&found.operation),
             difference: &found.difference,
             record: BASE64_STANDARD.encode(&found.record),
-            descriptor,
-        })
+            descriptor: &message.descriptor,
+        }
     }
 
     fn cause(&self) -> Option<&str> {
@@ -197,8 +191,11 @@ pub(super) async fn browse(
         if let Some(progress) = &mut progress {
             progress.at(examined, answer.depth);
         }
-        let Some(found) = answer.found else { continue };
-        let document = Document::new(&connected, &found, decoding)?;
+        let Some(mut found) = answer.found else {
+            continue;
+        };
+        let message = Message::new(found.message.take().ok_or(ClientError::UnexpectedAnswer)?);
+        let document = Document::new(&connected, &found, &message, decoding);
         let output = &mut invocation.output;
         if export || !output.is_text() {
             output.record(&document)?;
@@ -254,8 +251,9 @@ pub(super) async fn find(
 
 pub(super) async fn show(invocation: &mut Invocation, id: MessageId) -> Result<(), Failure> {
     let connected = invocation.connect(Retry::Yes, TIMEOUT_DEFAULT).await?;
-    let found = find(&connected, id).await?;
-    let document = Document::new(&connected, &found, Decoding::Readable)?;
+    let mut found = find(&connected, id).await?;
+    let message = Message::new(found.message.take().ok_or(ClientError::UnexpectedAnswer)?);
+    let document = Document::new(&connected, &found, &message, Decoding::Readable);
     let output = &mut invocation.output;
     if output.is_text() {
         for line in document.summary(&found.queue) {

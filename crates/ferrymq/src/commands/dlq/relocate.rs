@@ -9,7 +9,8 @@ use ferrymq_client::admin_wire::{
 };
 use ferrymq_client::{CallError, Client, ClientError};
 use ferrymq_deadletter::cause_hash;
-use ferrymq_types::{MessageId, QueueName, ReasonCode, Timestamp};
+use ferrymq_message::id_text;
+use ferrymq_types::{QueueName, ReasonCode, Timestamp};
 use serde::Serialize;
 
 use super::{on_queue_manager, queue_manager_option};
@@ -39,7 +40,6 @@ impl MessageFilter {
     }
 
     pub(crate) fn to_wire(&self, now: Timestamp) -> Result<MoveFilter, Failure> {
-        let bytes = |id: &[u8; 24]| Bytes::copy_from_slice(id);
         let [since_ms, until_ms] = [self.since, self.until].map(|time| {
             let at = time.map(|time| time.at(now)).transpose();
             at.map(|at| at.map(Timestamp::as_millis))
@@ -48,8 +48,8 @@ impl MessageFilter {
         let cause = self.cause.as_deref();
         let hash = cause.and_then(parse::unambiguous_cause_hash);
         Ok(MoveFilter {
-            message_id: self.id.as_ref().map(|id| bytes(id.as_bytes())),
-            correlation_id: self.correl.as_ref().map(|id| bytes(id.as_bytes())),
+            message_id: self.id.clone(),
+            correlation_id: self.correl.clone(),
             origin_queue: self.origin.as_ref().map(ToString::to_string),
             reason: self.reason.map(ReasonCode::get),
             // An older node ignores the text; with its hash it selects too few messages rather than all.
@@ -328,9 +328,7 @@ fn finish(
         mqrc: r.reason,
         count: r.count,
         target: given(&r.target),
-        example: MessageId::from_slice(&r.message_id)
-            .map(|id| id.to_string())
-            .unwrap_or_default(),
+        example: id_text(&r.message_id),
     });
     let document = MovedDocument {
         requested: last.matched,

@@ -7,7 +7,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use ferrymq_client::{Connection, ConnectionError, InDoubt, Outcome, wire};
-use ferrymq_types::{CorrelationId, MessageId, ReasonCode};
+use ferrymq_message::id_text;
+use ferrymq_types::ReasonCode;
 use futures::FutureExt as _;
 use serde::Serialize;
 use tokio::task::JoinSet;
@@ -241,9 +242,7 @@ impl Producer<'_> {
         let (template, output) = (&self.template, &mut self.invocation.output);
         let topic = format!("{} {}", template.topic_object, template.topic_string);
         let topic = Some(topic.trim()).filter(|topic| !topic.is_empty());
-        let message_id = MessageId::from_slice(&put.message_id)
-            .unwrap_or_default()
-            .to_string();
+        let message_id = id_text(&put.message_id);
         if put.reason != ReasonCode::NONE.get() {
             let reason = ReasonCode::new(put.reason);
             let meaning = reason.meaning().unwrap_or_default();
@@ -257,9 +256,7 @@ impl Producer<'_> {
         } else {
             output.record(&PutDocument {
                 message_id,
-                correl_id: CorrelationId::from_slice(&put.correlation_id)
-                    .unwrap_or_default()
-                    .to_string(),
+                correl_id: id_text(&put.correlation_id),
                 queue: &template.queue,
                 topic,
                 qmgr: Some(queue_manager).filter(|name| !name.is_empty()),

@@ -1,0 +1,201 @@
+//! A message with its dead-letter header decoded and separated from the body.
+
+use std::borrow::Cow;
+
+use bytes::Bytes;
+use ferrymq_conversion::Representation;
+use ferrymq_proto::{admin_v1 as pb, v1};
+use ferrymq_types::{DeadLetterHeader, MessageDescriptor, Timestamp};
+
+use crate::id_text;
+
+/// UTF-8, with little-endian numbers.
+const UTF8: Representation = Representation {
+    coded_character_set_id: 1208,
+    encoding: 546,
+};
+
+/// A message that was got or browsed.
+#[derive(Debug, Clone)]
+#[non_exhaustive]
+pub struct Message {
+    /// The descriptor as it is stored: with a header, its format, character set and encoding are those of the header.
+    pub descriptor: v1::MessageDescriptor,
+    /// The data as it is stored, with any header.
+    pub data: Bytes,
+    /// The dead-letter header. Data that only claims to have one is all body.
+    pub header: Option<DeadLetterHeader>,
+    /// Possibly only the start of the body.
+    pub body: Bytes,
+    /// The length of the whole body.
+    pub size: u64,
+    /// The failure that brought the message to its queue: as its queue manager recorded it, or else as the header tells it.
+    pub death: Option<v1::Death>,
+    /// The place on the queue; 0 for a message that was got.
+    pub position: u64,
+    /// What the dead-letter rules do with it next.
+    pub ruling: Option<pb::Ruling>,
+}
+
+impl Message {
+    /// Decodes a message of the messaging service.
+    #[must_use]
+    pub fn new(message: v1::Message) -> Self {
+        let (descriptor, data) = (message.descriptor.unwrap_or_default(), message.data);
+        let header = (descriptor.format == MessageDescriptor::FORMAT_DEAD_LETTER_HEADER)
+            .then(|| DeadLetterHeader::read(&data).ok())
+            .flatten();
+        let body = data.slice(header.as_ref().map_or(0, |_| DeadLetterHeader::LENGTH)..);
+        let told = |header: &DeadLetterHeader| v1::Death {
+            reason: header.reason.get(),
+            time_ms: header
+                .time()
+                .map_or(descriptor.put_time_ms, Timestamp::as_millis),
+            queue: header.destination_queue.clone(),
+            queue_manager: header.destination_queue_manager.clone(),
+            by: header.put_application_name.clone(),
+            ..Default::default()
+        };
+        let recorded = descriptor.failure.as_ref().and_then(|f| f.current.clone());
+        Self {
+            death: recorded.or_else(|| header.as_ref().map(told)),
+            descriptor,
+            data,
+            header,
+            size: body.len() as u64,
+            body,
+            position: 0,
+            ruling: None,
+        }
+    }
+
+    /// Decodes a message of the dead-letter service, whose data may be cut.
+    #[must_use]
+    pub fn stored(found: pb::ReadMessageResponse) -> Self {
+        let message = found.message.unwrap_or_default();
+        let cut = found.data_length.saturating_sub(message.data.len() as u64);
+        let message = Self::new(message);
+        Self {
+            size: message.size + cut,
+            position: found.position,
+            ruling: found.ruling,
+            ..message
+        }
+    }
+
+    /// The message id in hexadecimal digits.
+    #[must_use]
+    pub fn id(&self) -> String {
+        id_text(&self.descriptor.message_id)
+    }
+
+    /// The correlation id in hexadecimal digits; `None` if it is all zeros.
+    #[must_use]
+    pub fn correlation_id(&self) -> Option<String> {
+        let id = &self.descriptor.correlation_id;
+        id.iter().any(|byte| *byte != 0).then(|| id_text(id))
+    }
+
+    /// Whether `body` is only the start of the body.
+    #[must_use]
+    pub fn is_truncated(&self) -> bool {
+        (self.body.len() as u64) < self.size
+    }
+
+    /// Whether it survives a restart.
+    #[must_use]
+    pub fn is_persistent(&self) -> bool {
+        self.descriptor.persistence() == v1::Persistence::Persistent
+    }
+
+    /// The remaining lifetime in milliseconds; `None` if it is unlimited.
+    #[must_use]
+    pub fn expiry_ms(&self) -> Option<u64> {
+        self.descriptor.expiry.map(|tenths| u64::from(tenths) * 100)
+    }
+
+    /// The format of the body.
+    #[must_use]
+    pub fn format(&self) -> &str {
+        self.header
+            .as_ref()
+            .map_or(&self.descriptor.format, |header| &header.format)
+    }
+
+    /// The character set and encoding of the body. What the sender left open is UTF-8.
+    #[must_use]
+    pub fn representation(&self) -> Representation {
+        let d = &self.descriptor;
+        let (character_set, encoding) = match &self.header {
+            Some(header) => (header.coded_character_set_id, header.encoding),
+            None => (d.coded_character_set_id, d.encoding),
+        };
+        let or = |given, default| if given == 0 { default } else { given };
+        Representation {
+            coded_character_set_id: or(character_set, UTF8.coded_character_set_id),
+            encoding: or(encoding, UTF8.encoding),
+        }
+    }
+
+    /// Whether the body claims to be UTF-8.
+    #[must_use]
+    pub fn is_utf8(&self) -> bool {
+        self.representation().coded_character_set_id == UTF8.coded_character_set_id
+    }
+
+    /// The body decoded from its character set; `None` if it is not valid there.
+    #[must_use]
+    pub fn decoded(&self) -> Option<Cow<'_, str>> {
+        // The cut may have split a character of up to four bytes.
+        let spare = if self.is_truncated() { 3 } else { 0 };
+        (0..=spare)
+            .find_map(|spare| self.decode(self.body.get(..self.body.len().checked_sub(spare)?)?))
+    }
+
+    fn decode<'a>(&self, bytes: &'a [u8]) -> Option<Cow<'a, str>> {
+        if self.is_utf8() {
+            return std::str::from_utf8(bytes).ok().map(Cow::Borrowed);
+        }
+        let converted =
+            ferrymq_conversion::convert(self.format(), bytes, self.representation(), UTF8).ok()?;
+        String::from_utf8(converted.unwrap_or_default())
+            .ok()
+            .map(Cow::Owned)
+    }
+
+    /// The body as printable text; `None` if it is binary.
+    #[must_use]
+    pub fn text(&self) -> Option<Cow<'_, str>> {
+        self.decoded().filter(|text| {
+            text.chars()
+                .all(|c| !c.is_control() || matches!(c, '\n' | '\r' | '\t'))
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn text_is_decoded_and_binary_is_recognised() {
+        let cases: [(u32, &[u8], u64, Option<&str>); 4] = [
+            (1208, b"caf\xc3", 5, Some("caf")),
+            (1208, b"caf\xc3", 4, None),
+            (1208, b"a\0b", 3, None),
+            (500, b"\xc8\x89", 2, Some("Hi")),
+        ];
+        for (coded_character_set_id, data, size, expected) in cases {
+            let descriptor = v1::MessageDescriptor {
+                coded_character_set_id,
+                format: "MQSTR".into(),
+                ..Default::default()
+            };
+            let message = Message::new(v1::Message {
+                descriptor: Some(descriptor),
+                data: data.into(),
+            });
+            assert_eq!(Message { size, ..message }.text().as_deref(), expected);
+        }
+    }
+}

@@ -1,0 +1,71 @@
+//! Message, correlation and group ids in hexadecimal digits. All have 24 bytes.
+
+use bytes::Bytes;
+use ferrymq_types::MessageId;
+
+use crate::InvalidValue;
+
+/// An id as it travels, in 48 hexadecimal digits.
+#[must_use]
+pub fn id_text(id: &[u8]) -> String {
+    MessageId::from_slice(id).unwrap_or_default().to_string()
+}
+
+/// An id of up to 48 digits, padded with zeros.
+///
+/// # Errors
+/// It is not one. An empty text is a mistake, such as a variable that is not set.
+pub fn parse_id(text: &str) -> Result<Bytes, InvalidValue> {
+    match MessageId::from_hex(text) {
+        Some(id) if !text.is_empty() => Ok(Bytes::copy_from_slice(id.as_bytes())),
+        _ => Err(InvalidValue(format!(
+            "`{text}` is not a valid id; use up to 48 hexadecimal digits, two per byte"
+        ))),
+    }
+}
+
+/// The id of the messages that are wanted.
+///
+/// # Errors
+/// As [`parse_id`], and for zeros alone: to a get they would mean any message.
+pub fn parse_wanted_id(text: &str) -> Result<Bytes, InvalidValue> {
+    let zeros = "an all-zero id would match any message; omit the option instead";
+    let id = Some(parse_id(text)?).filter(|id| id.iter().any(|byte| *byte != 0));
+    id.ok_or_else(|| InvalidValue(zeros.to_owned()))
+}
+
+/// An id as REST and the console take it: all 48 digits, perhaps behind `ID:`.
+///
+/// # Errors
+/// As [`parse_wanted_id`], and for fewer digits.
+pub fn parse_full_id(text: &str) -> Result<Bytes, InvalidValue> {
+    let digits = text.strip_prefix("ID:").unwrap_or(text);
+    match parse_wanted_id(digits) {
+        Ok(id) if digits.len() == 2 * MessageId::LENGTH => Ok(id),
+        _ => Err(InvalidValue(
+            "an id must be 48 hexadecimal digits, not all zero".to_owned(),
+        )),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn ids_are_hexadecimal_and_padded() {
+        assert_eq!(parse_id("0aFF").unwrap()[..3], [0x0a, 0xff, 0]);
+        for bad in ["", "0", "xy", &"00".repeat(25)] {
+            assert!(parse_id(bad).is_err(), "{bad}");
+        }
+        assert!(parse_full_id(&format!("ID:{}", "01".repeat(24))).is_ok());
+        assert!(parse_full_id("01").is_err());
+    }
+
+    #[test]
+    fn what_would_mean_any_message_is_no_filter() {
+        assert!(parse_id("0000").is_ok() && parse_wanted_id("01").is_ok());
+        assert!(parse_wanted_id("0000").is_err() && parse_wanted_id("00").is_err());
+        assert!(parse_full_id(&"00".repeat(24)).is_err());
+    }
+}

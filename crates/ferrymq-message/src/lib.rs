@@ -1,0 +1,19 @@
+//! A message as the command line, REST and the console show it, and the ids and properties that their users type.
+//!
+//! **Invariant:** this crate knows no output format. Each interface has one serializer of a [`Message`] for its own JSON shape.
+
+mod decoded;
+mod hex_dump;
+mod ids;
+mod properties;
+
+pub use decoded::Message;
+pub use hex_dump::hex_dump;
+pub use ids::{id_text, parse_full_id, parse_id, parse_wanted_id};
+pub use properties::{parse_assignment, parse_property, property_text};
+
+/// Why a text is not an id or a property.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
+#[non_exhaustive]
+pub struct InvalidValue(String);
