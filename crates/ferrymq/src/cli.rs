@@ -130,6 +130,13 @@ pub(crate) struct GlobalOptions {
     pub(crate) color: Color,
 }
 
+impl GlobalOptions {
+    /// What `-m` says.
+    pub(crate) fn queue_manager_name(&self) -> Option<String> {
+        self.queue_manager.as_ref().map(ToString::to_string)
+    }
+}
+
 /// The form of an answer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, ValueEnum)]
 pub(crate) enum Format {

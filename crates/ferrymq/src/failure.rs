@@ -154,67 +154,45 @@ impl Failure {
 
     /// Whether nothing is to be said: the reader of the answer has gone, or the report has said it.
     pub(crate) fn is_silent(&self) -> bool {
+        matches!(self, Self::Differences | Self::SomeCommandsFailed)
+            || matches!(self, Self::Output(error) if error.kind() == io::ErrorKind::BrokenPipe)
+    }
+
+    /// This failure as what stopped a command after it had done some of its work.
+    pub(crate) fn after(self, done: String) -> Self {
+        let cause = Some(Box::new(self));
+        Self::Partly { done, cause }
+    }
+
+    /// The failure behind those that only say how far the command came.
+    fn root(&self) -> &Self {
         match self {
-            Self::Output(error) => error.kind() == io::ErrorKind::BrokenPipe,
-            Self::Differences | Self::SomeCommandsFailed => true,
-            Self::Usage(_)
-            | Self::Call(_)
-            | Self::Connection(_)
-            | Self::NoMessage
-            | Self::NothingToBrowse(_)
-            | Self::NothingThere(_)
-            | Self::Partly { .. }
-            | Self::TimedOut(_)
-            | Self::Interrupted
-            | Self::ScriptNotRun(_)
-            | Self::System(_) => false,
+            Self::Partly {
+                cause: Some(cause), ..
+            }
+            | Self::ScriptNotRun(cause) => cause.root(),
+            other => other,
         }
     }
 
     /// The reason code, where there is one.
     pub(crate) fn reason(&self) -> Option<ReasonCode> {
-        match self {
+        match self.root() {
             Self::Call(error) => Some(error.reason()),
             Self::Connection(error) => Some(error.reason()),
             Self::NoMessage | Self::NothingToBrowse(_) => Some(ReasonCode::NO_MSG_AVAILABLE),
-            Self::Partly {
-                cause: Some(cause), ..
-            }
-            | Self::ScriptNotRun(cause) => cause.reason(),
-            Self::Usage(_)
-            | Self::NothingThere(_)
-            | Self::Partly { cause: None, .. }
-            | Self::TimedOut(_)
-            | Self::Interrupted
-            | Self::Differences
-            | Self::SomeCommandsFailed
-            | Self::Output(_)
-            | Self::System(_) => None,
+            _ => None,
         }
     }
 
     fn call(&self) -> Option<&ClientError> {
-        match self {
+        match self.root() {
             Self::Call(error) => Some(error),
             Self::Connection(error) => match &**error {
                 ConnectionError::Unavailable(attempts) => attempts.main_cause(),
                 _ => None,
             },
-            Self::Partly {
-                cause: Some(cause), ..
-            }
-            | Self::ScriptNotRun(cause) => cause.call(),
-            Self::Usage(_)
-            | Self::NoMessage
-            | Self::NothingToBrowse(_)
-            | Self::NothingThere(_)
-            | Self::Partly { cause: None, .. }
-            | Self::TimedOut(_)
-            | Self::Interrupted
-            | Self::Differences
-            | Self::SomeCommandsFailed
-            | Self::Output(_)
-            | Self::System(_) => None,
+            _ => None,
         }
     }
 

@@ -1,11 +1,14 @@
 //! What is typed or piped in.
 
+use std::fs::File;
 use std::io::{self, BufRead, IsTerminal as _, Read as _};
 
-use ferrymq_types::MESSAGE_LENGTH_MAX;
+use bytes::Bytes;
+use ferrymq_types::{MESSAGE_LENGTH_MAX, MessageDescriptor};
 use tokio::sync::mpsc;
 
 use crate::failure::Failure;
+use crate::output::Output;
 
 /// Whether a person types.
 pub(crate) fn is_terminal() -> bool {
@@ -61,8 +64,36 @@ pub(crate) async fn all() -> Result<Vec<u8>, Failure> {
         .map_err(|error| Failure::System(format!("cannot read stdin: {error}")))?
 }
 
+/// Asks, and returns whether the user types `expected`.
+pub(crate) fn confirms(output: &Output, question: &str, expected: &str) -> Result<bool, Failure> {
+    output.ask(question);
+    let mut line = String::new();
+    io::stdin()
+        .read_line(&mut line)
+        .map_err(|error| Failure::System(format!("cannot read the confirmation: {error}")))?;
+    Ok(line.trim() == expected)
+}
+
+/// The data of an argument that is `TEXT`, `@FILE` or `-`, and the format that such data has.
+pub(crate) async fn body(argument: &str) -> Result<(Bytes, &'static str), Failure> {
+    let (data, format) = match argument.strip_prefix('@') {
+        Some(path) => (
+            at_most_one_message(path, open(path)?)?,
+            MessageDescriptor::FORMAT_NONE,
+        ),
+        None if argument == "-" => (all().await?, MessageDescriptor::FORMAT_NONE),
+        None => (argument.into(), MessageDescriptor::FORMAT_STRING),
+    };
+    Ok((data.into(), format))
+}
+
+/// The file of an argument that is `@FILE`.
+pub(crate) fn open(path: &str) -> Result<File, Failure> {
+    File::open(path).map_err(|error| Failure::Usage(format!("cannot open {path}: {error}")))
+}
+
 /// All of a file, or of stdin, as long as it can be one message.
-pub(crate) fn at_most_one_message(name: &str, from: impl io::Read) -> Result<Vec<u8>, Failure> {
+fn at_most_one_message(name: &str, from: impl io::Read) -> Result<Vec<u8>, Failure> {
     let mut bytes = Vec::new();
     from.take(u64::from(MESSAGE_LENGTH_MAX) + 1)
         .read_to_end(&mut bytes)

@@ -91,10 +91,10 @@ impl Invocation {
         }
     }
 
-    /// The connection settings, with timeouts that fit into `patience` and the command's deadline.
-    pub(crate) fn destination(&self, patience: Duration) -> Result<Destination, Failure> {
+    /// The connection settings, with timeouts that fit into [`Invocation::patience`].
+    pub(crate) fn destination(&self) -> Result<Destination, Failure> {
         let mut destination = resolve(&self.options, &self.environment)?;
-        let left = self.time_left().map_or(patience, |left| left.min(patience));
+        let left = self.patience();
         let options = &mut destination.options;
         options.connect_timeout = options.connect_timeout.min(left / 4 * 3);
         options.fallback_delay = options.fallback_delay.min(left / 10);
@@ -106,19 +106,22 @@ impl Invocation {
         Ok(destination)
     }
 
+    /// How long connecting may take.
+    fn patience(&self) -> Duration {
+        self.time_left()
+            .unwrap_or(TIMEOUT_DEFAULT)
+            .min(TIMEOUT_DEFAULT)
+    }
+
     fn time_left(&self) -> Option<Duration> {
         self.deadline
             .map(|deadline| deadline.saturating_duration_since(Instant::now()))
     }
 
-    /// Connects for administration, without reconnect. With [`Retry::Yes`] a closed port is tried for `patience`.
-    pub(crate) async fn connect(
-        &mut self,
-        retry: Retry,
-        patience: Duration,
-    ) -> Result<Connected, Failure> {
+    /// Connects for administration, without reconnect. With [`Retry::Yes`] a closed port is tried again.
+    pub(crate) async fn connect(&mut self, retry: Retry) -> Result<Connected, Failure> {
         let connect = |options| async { Connector::new(options).client().await };
-        let (client, destination) = Box::pin(self.when_listening(retry, patience, connect)).await?;
+        let (client, destination) = Box::pin(self.when_listening(retry, connect)).await?;
         Ok(Connected {
             client: client.with_timeout(self.time_left()),
             destination,
@@ -128,8 +131,7 @@ impl Invocation {
     /// As [`Invocation::connect`], for messaging calls, which a standby replica does not forward.
     pub(crate) async fn connect_active(&mut self, retry: Retry) -> Result<Connected, Failure> {
         let connect = |options| async { Connector::new(options).active_client().await };
-        let (client, destination) =
-            Box::pin(self.when_listening(retry, TIMEOUT_DEFAULT, connect)).await?;
+        let (client, destination) = Box::pin(self.when_listening(retry, connect)).await?;
         Ok(Connected {
             client: client.with_timeout(self.time_left()),
             destination,
@@ -138,18 +140,17 @@ impl Invocation {
 
     /// Opens a reconnecting connection for messaging.
     pub(crate) async fn open(&mut self) -> Result<(Connection, Destination), Failure> {
-        Box::pin(self.when_listening(Retry::Yes, TIMEOUT_DEFAULT, Connection::connect)).await
+        Box::pin(self.when_listening(Retry::Yes, Connection::connect)).await
     }
 
     /// Waits for a node that is starting, as in `ferrymq dev & ferrymq put`.
     async fn when_listening<T, F: Future<Output = Result<T, ConnectionError>>>(
         &mut self,
         retry: Retry,
-        patience: Duration,
         connect: impl Fn(ConnectionOptions) -> F,
     ) -> Result<(T, Destination), Failure> {
-        let mut destination = self.destination(patience)?;
-        let patience = self.time_left().map_or(patience, |left| left.min(patience));
+        let mut destination = self.destination()?;
+        let patience = self.patience();
         let started = Instant::now();
         let mut said = false;
         let mut result = connect(destination.options.clone()).await;
@@ -164,7 +165,7 @@ impl Invocation {
             }
             let tried = destination.options.route.to_string();
             if destination.is_guess {
-                destination = self.destination(patience)?;
+                destination = self.destination()?;
             }
             if destination.options.route.to_string() != tried {
                 // `ferrymq dev` has written its context, so the error is about a route that no longer applies.

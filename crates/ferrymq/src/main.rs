@@ -17,26 +17,28 @@ mod text_input;
 
 use std::process::ExitCode;
 
-use clap::Parser as _;
+use clap::{CommandFactory as _, FromArgMatches as _};
 
 use crate::cli::{Cli, Command, Format};
 use crate::failure::{Exit, Failure};
 
 fn main() -> ExitCode {
-    let (parsed, fine) = match aliases::native(std::env::args_os()) {
-        None => (Cli::try_parse(), None),
-        Some(Ok((words, fine))) => (Cli::try_parse_from(words), fine),
+    let (words, fine) = match aliases::native(std::env::args_os()) {
+        None => (std::env::args_os().collect(), None),
+        Some(Ok(native)) => native,
         Some(Err(what)) => {
             output::to_stderr(&output::printable_lines(&what));
             return ExitCode::from(Exit::Usage.code());
         }
     };
+    let matches = Cli::command().try_get_matches_from(words);
+    let parsed = matches.and_then(|matches| Ok((Cli::from_arg_matches(&matches)?, matches)));
     let exit = match parsed {
-        Ok(cli) => {
+        Ok((cli, matches)) => {
             if matches!(cli.command, Command::Serve(_) | Command::Dev(_)) {
                 allocator::trim_regularly();
             }
-            commands::run(cli)
+            commands::run(cli, &matches)
         }
         Err(error) => not_understood(&error),
     };

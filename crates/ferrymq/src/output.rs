@@ -54,6 +54,25 @@ impl Output {
         self.exact(&printable(text))
     }
 
+    /// Lines of the answer, each as by [`Output::line`].
+    pub(crate) fn lines(
+        &mut self,
+        lines: impl IntoIterator<Item: AsRef<str>>,
+    ) -> Result<(), Failure> {
+        lines
+            .into_iter()
+            .try_for_each(|line| self.line(line.as_ref()))
+    }
+
+    /// The whole answer: a line for a person, or a document for a program.
+    pub(crate) fn answer(&mut self, text: &str, document: &impl Serialize) -> Result<(), Failure> {
+        if self.is_text() {
+            self.line(text)
+        } else {
+            self.document(document)
+        }
+    }
+
     /// Text of our own, or for a program, as it is.
     pub(crate) fn exact(&mut self, text: &str) -> Result<(), Failure> {
         writeln!(self.out, "{text}").map_err(Failure::Output)
@@ -85,10 +104,8 @@ impl Output {
 
     /// Rows of a table: in columns under a heading on a terminal, else separated by tabs and without a heading.
     pub(crate) fn table(&mut self, heading: &[&str], rows: &[Vec<String>]) -> Result<(), Failure> {
-        for line in table_lines(heading, rows, self.terminal) {
-            self.exact(&line)?;
-        }
-        Ok(())
+        let lines = table_lines(heading, rows, self.terminal);
+        lines.iter().try_for_each(|line| self.exact(line))
     }
 
     /// More rows of a table whose heading was written.

@@ -118,6 +118,12 @@ pub(crate) struct QueueAt {
 }
 
 impl QueueAt {
+    /// The queue and its queue manager, which is empty if it is not named.
+    pub(crate) fn names(&self) -> (String, String) {
+        let queue_manager = self.queue_manager.as_ref().map(ToString::to_string);
+        (self.queue.to_string(), queue_manager.unwrap_or_default())
+    }
+
     pub(crate) fn parse(text: &str) -> Result<Self, String> {
         let (queue, queue_manager) = match text.split_once('@') {
             Some((queue, queue_manager)) => (queue, Some(name(queue_manager)?)),

@@ -90,20 +90,3 @@ pub(crate) enum LeaderCommand {
         node: Option<String>,
     },
 }
-
-impl ClusterCommand {
-    /// What it is called.
-    pub(crate) const fn name(&self) -> &'static str {
-        match self {
-            Self::Members => "members",
-            Self::Health => "health",
-            Self::Token { .. } => "token",
-            Self::Init { .. } => "init",
-            Self::Join { .. } => "join",
-            Self::Leave { .. } => "leave",
-            Self::Recover { .. } => "recover",
-            Self::Leader(LeaderCommand::Transfer { .. }) => "leader transfer",
-            Self::Snapshot => "snapshot",
-        }
-    }
-}

@@ -47,14 +47,3 @@ pub(crate) enum ReplicaCommand {
         discard_later_data: bool,
     },
 }
-
-impl ReplicaCommand {
-    pub(crate) const fn name(&self) -> &'static str {
-        match self {
-            Self::Status { .. } => "status",
-            Self::Switch { .. } => "switch",
-            Self::Replace { .. } => "replace",
-            Self::Recover { .. } => "recover",
-        }
-    }
-}

@@ -8,7 +8,6 @@ use ferrymq_types::{ReasonCode, Timestamp};
 use serde::Serialize;
 
 use crate::cli::AccountArgs;
-use crate::commands::TIMEOUT_DEFAULT;
 use crate::failure::Failure;
 use crate::invocation::{Connected, Invocation, Retry, now};
 use crate::parse;
@@ -83,7 +82,7 @@ pub(crate) async fn run(invocation: &mut Invocation, args: &AccountArgs) -> Resu
         .since
         .map_or(Ok(Timestamp::ZERO), |since| since.at(now()));
     let since = since.map_err(Failure::Usage)?;
-    let connected = invocation.connect(Retry::Yes, TIMEOUT_DEFAULT).await?;
+    let connected = invocation.connect(Retry::Yes).await?;
     let admin = connected.client.admin();
     let causes = match &args.cause {
         Some(cause) => cause_hashes(invocation, &connected, cause).await?,
@@ -142,14 +141,9 @@ async fn cause_hashes(
     if let Some(hash) = parse::unambiguous_cause_hash(cause) {
         return Ok(BTreeSet::from([hash]));
     }
-    let groups = match connected
-        .client
-        .dlq()
-        .groups(&connected.queue_manager())
-        .await
-    {
+    let groups = match super::dlq::all_groups(connected).await {
         // A role may read the log without being allowed to list dead letters.
-        Err(error) if error.reason() == ReasonCode::NOT_AUTHORIZED => Vec::new(),
+        Err(error) if error.reason() == Some(ReasonCode::NOT_AUTHORIZED) => Vec::new(),
         groups => groups?,
     };
     invocation.output.remark(

@@ -5,11 +5,11 @@ mod decision;
 mod users;
 
 use ferrymq_client::admin_wire::{DisplayedObject, ListUsersRequest};
+use ferrymq_mqsc::Command;
 use serde::Serialize;
 
 use crate::cli::{AuthCommand, ExplainArgs};
-use crate::commands::TIMEOUT_DEFAULT;
-use crate::commands::sugar::{display, quoted};
+use crate::commands::sugar::display;
 use crate::failure::Failure;
 use crate::invocation::{Invocation, Retry};
 
@@ -45,14 +45,15 @@ fn values(shown: &[DisplayedObject], keyword: &str) -> Vec<String> {
 }
 
 async fn explain(invocation: &mut Invocation, args: ExplainArgs) -> Result<(), Failure> {
-    let connected = invocation.connect(Retry::Yes, TIMEOUT_DEFAULT).await?;
+    let connected = invocation.connect(Retry::Yes).await?;
     let kind = args.kind.to_ascii_uppercase();
-    let (of, object) = match &args.object {
+    let command = Command::starting("DISPLAY ENTAUTH");
+    let (command, object) = match &args.object {
         Some(name) => (
-            format!("OBJTYPE({kind}) OBJNAME({})", quoted(name)),
+            command.set("OBJTYPE", &kind).set("OBJNAME", name),
             format!("{kind} {name}"),
         ),
-        None => ("OBJTYPE(QMGR)".to_owned(), "QMGR".to_owned()),
+        None => (command.set("OBJTYPE", "QMGR"), "QMGR".to_owned()),
     };
     // Older nodes have no users, and callers without a role may not list them.
     let users = connected
@@ -66,12 +67,11 @@ async fn explain(invocation: &mut Invocation, args: ExplainArgs) -> Result<(), F
         .unwrap_or_default();
     let groups: std::collections::BTreeSet<&String> =
         args.group.iter().chain(&account.groups).collect();
-    let groups = groups.into_iter().map(|g| format!(" GROUP({})", quoted(g)));
-    let groups: String = groups.collect();
-    let user = quoted(&args.principal);
-    let command = format!("DISPLAY ENTAUTH {of} PRINCIPAL({user}){groups}");
-    let shown = display(&connected, &object, &command, 0).await?;
-    let queue_manager = display(&connected, "QMGR", "DISPLAY QMGR AUTHREC", 0).await?;
+    let command = command.set("PRINCIPAL", &args.principal);
+    let command = groups.into_iter().fold(command, |c, g| c.set("GROUP", g));
+    let shown = display(&connected, &object, command, 0).await?;
+    let command = Command::starting("DISPLAY QMGR AUTHREC");
+    let queue_manager = display(&connected, "QMGR", command, 0).await?;
     let authorities = values(&shown, "AUTHLIST");
     let document = RightsDocument {
         user: args.principal,

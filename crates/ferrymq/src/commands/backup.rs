@@ -10,7 +10,6 @@ use ferrymq_types::Timestamp;
 use serde::Serialize;
 
 use crate::cli::BackupCommand;
-use crate::commands::TIMEOUT_DEFAULT;
 use crate::failure::Failure;
 use crate::invocation::{Invocation, Retry};
 
@@ -210,7 +209,7 @@ async fn create(invocation: &mut Invocation, directory: &Path) -> Result<(), Fai
     let directory = std::path::absolute(directory)
         .map_err(|error| Failure::Usage(format!("{}: {error}", directory.display())))?;
     let directory = directory.display().to_string();
-    let connected = invocation.connect(Retry::No, TIMEOUT_DEFAULT).await?;
+    let connected = invocation.connect(Retry::No).await?;
     let made = connected.client.admin().create_backup(&directory).await?;
     let copies = connected.client.admin().describe_backup(&directory).await?;
     let copies = copies.into_iter().map(|copy| CopyDocument {
@@ -249,9 +248,7 @@ async fn create(invocation: &mut Invocation, directory: &Path) -> Result<(), Fai
             store.qmgr, store.position
         ))?;
     }
-    for line in freshness.lines() {
-        output.line(&line)?;
-    }
+    output.lines(freshness.lines())?;
     output.line(&format!(
         "{directory}: complete, {files} files, {bytes} bytes"
     ))
@@ -283,14 +280,8 @@ fn say(
         "node {} of cluster {}: {files} files, {bytes} bytes, as in the manifest",
         manifest.node, manifest.cluster
     ))?;
-    for store in &report.stores {
-        for line in super::store::lines(store) {
-            output.line(&line)?;
-        }
-    }
-    for line in freshness.lines() {
-        output.line(&line)?;
-    }
+    output.lines(report.stores.iter().flat_map(super::store::lines))?;
+    output.lines(freshness.lines())?;
     match data_dir {
         Some(data_dir) => output.line(&format!("restored to {}", data_dir.display())),
         None => Ok(()),

@@ -50,9 +50,7 @@ pub(crate) async fn run(invocation: &mut Invocation, args: BrowseArgs) -> Result
         } else if args.lines {
             lines::write(output, &message)?;
         } else if args.hex {
-            for line in hexadecimal(number, &message) {
-                output.line(&line)?;
-            }
+            output.lines(hexadecimal(number, &message))?;
         } else {
             rows.push(row(found.position, &message));
             if rows.len() == rows_max {

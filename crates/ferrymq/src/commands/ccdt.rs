@@ -12,7 +12,6 @@ use serde::Serialize;
 use serde_json::json;
 
 use crate::cli::CcdtCommand;
-use crate::commands::TIMEOUT_DEFAULT;
 use crate::context::effective;
 use crate::failure::Failure;
 use crate::invocation::{Invocation, Retry};
@@ -68,7 +67,7 @@ fn source(invocation: &mut Invocation, argument: Option<String>) -> Result<CcdtS
 }
 
 async fn export(invocation: &mut Invocation, out: Option<&Path>) -> Result<(), Failure> {
-    let client = invocation.connect(Retry::No, TIMEOUT_DEFAULT).await?.client;
+    let client = invocation.connect(Retry::No).await?.client;
     // Any node serves the table, whichever queue manager was named.
     let text = match client.channel_table().await {
         Err(error) if error.reason() == ReasonCode::Q_MGR_NAME_ERROR => {
@@ -94,11 +93,10 @@ async fn export(invocation: &mut Invocation, out: Option<&Path>) -> Result<(), F
     };
     replace(path, text.trim_end())
         .map_err(|error| Failure::System(format!("cannot write {}: {error}", path.display())))?;
-    if output.is_text() {
-        output.line(&format!("Wrote {} to {}.", entries(&table), path.display()))
-    } else {
-        output.document(&json!({"file": path.to_string_lossy(), "entries": table.entries().len()}))
-    }
+    output.answer(
+        &format!("Wrote {} to {}.", entries(&table), path.display()),
+        &json!({"file": path.to_string_lossy(), "entries": table.entries().len()}),
+    )
 }
 
 /// Running clients read the file, so they must never see a part of it.
@@ -252,7 +250,7 @@ async fn show(source: &CcdtSource, invocation: &mut Invocation) -> Result<(), Fa
 }
 
 async fn test(invocation: &mut Invocation, dry_run: bool) -> Result<(), Failure> {
-    let connector = Connector::new(invocation.destination(TIMEOUT_DEFAULT)?.options);
+    let connector = Connector::new(invocation.destination()?.options);
     let candidates = connector.candidates().await?;
     let row = |candidate: &Candidate| {
         Some(Row {

@@ -3,17 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ferrymq_client::admin_wire::DisplayedObject;
-use ferrymq_types::ReasonCode;
+use ferrymq_mqsc::Command;
+use ferrymq_types::{ReasonCode, mqrccf};
 use serde::Serialize;
 
 use crate::cli::ChannelCommand;
-use crate::commands::TIMEOUT_DEFAULT;
-use crate::commands::sugar::{self, display, value};
+use crate::commands::sugar::{all, change, display, value};
 use crate::failure::Failure;
 use crate::invocation::{Connected, Invocation, Retry};
-
-/// `MQRCCF_CHL_STATUS_NOT_FOUND`: no channel runs.
-const CHANNEL_STATUS_NOT_FOUND: u32 = 3065;
 
 /// A channel as JSON.
 #[derive(Debug, PartialEq, Eq, Serialize)]
@@ -23,12 +20,6 @@ struct ChannelDocument {
     conname: String,
     xmitq: String,
     status: String,
-}
-
-#[derive(Debug, Serialize)]
-struct DoneDocument<'a> {
-    channel: &'a str,
-    message: String,
 }
 
 const HEADING: &[&str] = &[
@@ -43,36 +34,22 @@ pub(crate) async fn run(
     invocation: &mut Invocation,
     command: ChannelCommand,
 ) -> Result<(), Failure> {
-    let connected = invocation.connect(Retry::No, TIMEOUT_DEFAULT).await?;
-    match command {
-        ChannelCommand::List => list(invocation, &connected).await,
-        ChannelCommand::Start { name } => {
-            let mqsc = format!("START CHANNEL('{name}')");
-            change(invocation, &connected, name.as_str(), &mqsc).await
-        }
-        ChannelCommand::Stop { name } => {
-            let mqsc = format!("STOP CHANNEL('{name}')");
-            change(invocation, &connected, name.as_str(), &mqsc).await
-        }
-    }
+    let connected = invocation.connect(Retry::No).await?;
+    let (verb, name) = match command {
+        ChannelCommand::List => return list(invocation, &connected).await,
+        ChannelCommand::Start { name } => ("START", name),
+        ChannelCommand::Stop { name } => ("STOP", name),
+    };
+    let command = Command::new(verb, "CHANNEL", name.as_str());
+    let object = ("channel", name.as_str());
+    change(&mut invocation.output, &connected, object, command.text()).await
 }
 
 async fn list(invocation: &mut Invocation, connected: &Connected) -> Result<(), Failure> {
     let none_defined = ReasonCode::UNKNOWN_OBJECT_NAME.get();
-    let defined = display(
-        connected,
-        "CHANNEL(*)",
-        "DISPLAY CHANNEL(*) ALL",
-        none_defined,
-    );
-    let defined = defined.await?;
-    let running = display(
-        connected,
-        "CHSTATUS(*)",
-        "DISPLAY CHSTATUS(*) ALL",
-        CHANNEL_STATUS_NOT_FOUND,
-    );
-    let running = running.await?;
+    let defined = display(connected, "CHANNEL(*)", all("CHANNEL"), none_defined).await?;
+    let none_running = mqrccf::CHL_STATUS_NOT_FOUND.get();
+    let running = display(connected, "CHSTATUS(*)", all("CHSTATUS"), none_running).await?;
     let channels = channels(&defined, &running);
     if channels.is_empty() {
         return Err(Failure::NoMessage);
@@ -84,23 +61,6 @@ async fn list(invocation: &mut Invocation, connected: &Connected) -> Result<(), 
     let row = |c: ChannelDocument| vec![c.channel, c.chltype, c.conname, c.xmitq, c.status];
     let rows: Vec<Vec<String>> = channels.into_iter().map(row).collect();
     output.table(HEADING, &rows)
-}
-
-async fn change(
-    invocation: &mut Invocation,
-    connected: &Connected,
-    name: &str,
-    mqsc: &str,
-) -> Result<(), Failure> {
-    let message = sugar::change(connected, name, mqsc).await?;
-    if invocation.output.is_text() {
-        invocation.output.line(&message)
-    } else {
-        invocation.output.document(&DoneDocument {
-            channel: name,
-            message,
-        })
-    }
 }
 
 /// Definitions and how they run, joined by name; what runs without a definition has only a status.

@@ -15,7 +15,7 @@ use serde::Serialize;
 use tempfile::NamedTempFile;
 
 use crate::cli::{ClusterCommand, LeaderCommand, NodeArgs};
-use crate::commands::TIMEOUT_DEFAULT;
+use crate::commands::sugar::attribute;
 use crate::failure::Failure;
 use crate::input;
 use crate::invocation::{Invocation, Retry};
@@ -129,19 +129,19 @@ pub(crate) async fn run(
             discard_later_data,
         } => recover::run(invocation, &config, discard_later_data).await,
         ClusterCommand::Leader(LeaderCommand::Transfer { node }) => {
-            let connected = invocation.connect(Retry::No, TIMEOUT_DEFAULT).await?;
+            let connected = invocation.connect(Retry::No).await?;
             let cluster = connected.client.cluster();
             let leader = cluster.lead(&node.unwrap_or_default()).await?;
-            say(invocation, &NodeDocument { node_id: leader }, || {
-                format!("node {leader} is the leader")
-            })
+            let text = format!("node {leader} is the leader");
+            invocation
+                .output
+                .answer(&text, &NodeDocument { node_id: leader })
         }
         ClusterCommand::Snapshot => {
-            let connected = invocation.connect(Retry::No, TIMEOUT_DEFAULT).await?;
+            let connected = invocation.connect(Retry::No).await?;
             let index = connected.client.cluster().snapshot().await?;
-            say(invocation, &SnapshotDocument { index }, || {
-                format!("the snapshot has the definitions up to log entry {index}")
-            })
+            let text = format!("the snapshot has the definitions up to log entry {index}");
+            invocation.output.answer(&text, &SnapshotDocument { index })
         }
     }
 }
@@ -175,18 +175,6 @@ struct LeftDocument {
     qmgrs: Vec<String>,
 }
 
-fn say(
-    invocation: &mut Invocation,
-    document: &impl Serialize,
-    text: impl FnOnce() -> String,
-) -> Result<(), Failure> {
-    if invocation.output.is_text() {
-        invocation.output.line(&text())
-    } else {
-        invocation.output.document(document)
-    }
-}
-
 async fn token(
     invocation: &mut Invocation,
     valid: Duration,
@@ -196,19 +184,18 @@ async fn token(
     // The file first: a token that cannot be written would be wasted.
     let file = out.map(|path| stage_secret_file(path).map(|file| (path, file)));
     let file = file.transpose()?;
-    let connected = invocation.connect(Retry::No, TIMEOUT_DEFAULT).await?;
+    let connected = invocation.connect(Retry::No).await?;
     let cluster = connected.client.cluster();
     let made = cluster
         .create_token(valid, &replace.unwrap_or_default())
         .await;
     let Some((path, mut file)) = file else {
         let token = made?;
-        let text = token.clone();
         let document = TokenDocument {
             file: None,
-            token: Some(token),
+            token: Some(token.clone()),
         };
-        return say(invocation, &document, || text);
+        return invocation.output.answer(&token, &document);
     };
     writeln!(file, "{}", made?)
         .and_then(|()| file.persist_noclobber(path)?.sync_all())
@@ -217,7 +204,9 @@ async fn token(
         file: Some(path.to_owned()),
         token: None,
     };
-    say(invocation, &document, || path.display().to_string())
+    invocation
+        .output
+        .answer(&path.display().to_string(), &document)
 }
 
 /// A private temporary file beside `path`, which must not exist. It is removed unless it is persisted.
@@ -274,15 +263,14 @@ fn say_who(
         cluster: joined.cluster.clone(),
         node_id: joined.node,
     };
-    say(invocation, &document, || {
-        format!(
-            "{} is node {} of cluster {}; start it: ferrymq serve --config {}",
-            node.node.name,
-            joined.node,
-            joined.cluster,
-            config.display()
-        )
-    })
+    let text = format!(
+        "{} is node {} of cluster {}; start it: ferrymq serve --config {}",
+        node.node.name,
+        joined.node,
+        joined.cluster,
+        config.display()
+    );
+    invocation.output.answer(&text, &document)
 }
 
 /// The messages on a node, one line for each of its queue managers.
@@ -309,16 +297,8 @@ async fn holdings(client: &ferrymq_client::Client, node: &str) -> Result<Vec<Str
             continue;
         };
         let depths = answer.objects.iter().filter_map(|queue| {
-            let value = |keyword: &str| {
-                queue
-                    .attributes
-                    .iter()
-                    .find(|a| a.keyword == keyword)?
-                    .value
-                    .as_deref()
-            };
-            let depth = value("CURDEPTH").filter(|depth| *depth != "0")?;
-            Some(format!("{depth} on {}", value("QUEUE")?))
+            let depth = attribute(queue, "CURDEPTH").filter(|depth| *depth != "0")?;
+            Some(format!("{depth} on {}", attribute(queue, "QUEUE")?))
         });
         lines.push(match depths.collect::<Vec<_>>().join(", ").as_str() {
             "" => format!("{qmgr} holds no messages"),
@@ -336,7 +316,7 @@ async fn leave(invocation: &mut Invocation, node: &str) -> Result<(), Failure> {
         );
         return Err(Failure::Usage(text));
     }
-    let connected = invocation.connect(Retry::No, TIMEOUT_DEFAULT).await?;
+    let connected = invocation.connect(Retry::No).await?;
     for line in holdings(&connected.client, node).await? {
         invocation.output.remark(&line);
     }
@@ -352,13 +332,12 @@ async fn leave(invocation: &mut Invocation, node: &str) -> Result<(), Failure> {
         node_id: left.node_id,
         qmgrs: left.queue_managers,
     };
-    say(invocation, &document, || {
-        format!("node {} is no longer part of the cluster", left.node_id)
-    })
+    let text = format!("node {} is no longer part of the cluster", left.node_id);
+    invocation.output.answer(&text, &document)
 }
 
 async fn members(invocation: &mut Invocation) -> Result<(), Failure> {
-    let connected = invocation.connect(Retry::No, TIMEOUT_DEFAULT).await?;
+    let connected = invocation.connect(Retry::No).await?;
     let members = connected.client.admin().members().await?;
     let sets = connected.client.replication().list("").await?;
     let output = &mut invocation.output;

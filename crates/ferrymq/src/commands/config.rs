@@ -3,7 +3,6 @@
 mod import;
 mod runner;
 
-use std::io::IsTerminal as _;
 use std::path::Path;
 
 use ferrymq_conversion::text_file::Syntax;
@@ -14,8 +13,8 @@ use ferrymq_mqsc::{
 use serde::Serialize;
 
 use crate::cli::{ConfigCommand, PlanArgs};
-use crate::commands::TIMEOUT_DEFAULT;
 use crate::failure::Failure;
+use crate::input;
 use crate::invocation::{Connected, Invocation, Retry};
 use crate::output::plural;
 use crate::text_input::read_text;
@@ -84,7 +83,7 @@ struct FailureDocument<'a> {
 }
 
 async fn autoconfig(invocation: &mut Invocation) -> Result<(), Failure> {
-    let connected = invocation.connect(Retry::Yes, TIMEOUT_DEFAULT).await?;
+    let connected = invocation.connect(Retry::Yes).await?;
     let admin = connected.client.admin();
     let scripts = admin.autoconfig(&connected.queue_manager()).await?;
     let documents = scripts.iter().map(|script| ScriptDocument {
@@ -140,7 +139,7 @@ struct ExportDocument {
 }
 
 async fn export(invocation: &mut Invocation) -> Result<(), Failure> {
-    let connected = invocation.connect(Retry::Yes, TIMEOUT_DEFAULT).await?;
+    let connected = invocation.connect(Retry::Yes).await?;
     let (lines, _) = exported(&connected).await?;
     let output = &mut invocation.output;
     if !output.is_text() {
@@ -209,7 +208,7 @@ async fn check(invocation: &mut Invocation, file: Option<&Path>) -> Result<(), F
             new
         }
         None => {
-            let connected = invocation.connect(Retry::Yes, TIMEOUT_DEFAULT).await?;
+            let connected = invocation.connect(Retry::Yes).await?;
             rehearsal(&connected).await?.0
         }
     };
@@ -218,12 +217,8 @@ async fn check(invocation: &mut Invocation, file: Option<&Path>) -> Result<(), F
     let failed = !refused.is_empty();
     let output = &mut invocation.output;
     if output.is_text() {
-        for line in &refused {
-            output.line(&line.text())?;
-        }
-        for finding in &found {
-            output.line(&finding.to_string())?;
-        }
+        output.lines(refused.iter().map(LineDocument::text))?;
+        output.lines(found.iter().map(ToString::to_string))?;
         for warning in &warnings {
             output.remark(&format!("warning: {warning}"));
         }
@@ -296,7 +291,7 @@ async fn planned(
     args: &PlanArgs,
 ) -> Result<(Connected, Vec<Change>, u64), Failure> {
     let script = read(&args.file)?;
-    let connected = invocation.connect(Retry::Yes, TIMEOUT_DEFAULT).await?;
+    let connected = invocation.connect(Retry::Yes).await?;
     let (now, version) = rehearsal(&connected).await?;
     let proposal = propose(&now, &script, args.prune);
     let output = &invocation.output;
@@ -320,16 +315,12 @@ async fn planned(
     Err(Failure::Usage(text))
 }
 
-fn print_plan(invocation: &mut Invocation, changes: &[Change]) -> Result<(), Failure> {
-    let output = &mut invocation.output;
-    let mut lines = changes.iter().flat_map(Change::lines);
-    lines.try_for_each(|line| output.line(&line))
-}
-
 async fn diff(invocation: &mut Invocation, args: &PlanArgs) -> Result<(), Failure> {
     let (_, changes, version) = planned(invocation, args).await?;
     if invocation.output.is_text() {
-        print_plan(invocation, &changes)?;
+        invocation
+            .output
+            .lines(changes.iter().flat_map(Change::lines))?;
         if !changes.is_empty() {
             invocation.output.remark(&format!(
                 "version {version}: use `config apply --based-on {version}` to avoid overwriting later changes"
@@ -360,7 +351,9 @@ async fn apply(
     let mut runner = Runner::new(connected, based_on.unwrap_or(version), statements);
     let is_text = invocation.output.is_text();
     if is_text {
-        print_plan(invocation, &changes)?;
+        invocation
+            .output
+            .lines(changes.iter().flat_map(Change::lines))?;
         invocation.output.flush()?;
     }
     let removed = changes.iter().filter(|c| matches!(c, Change::Remove(_)));
@@ -400,25 +393,15 @@ async fn apply(
 
 /// Whether the user means it.
 fn confirm(invocation: &Invocation, removed: usize) -> Result<(), Failure> {
-    let refused = || {
-        let text = "removing definitions needs confirmation: pass --yes, or type their number at the prompt";
-        Failure::Usage(text.to_owned())
-    };
-    if !std::io::stdin().is_terminal() {
-        return Err(refused());
-    }
     let question = format!(
         "Remove {}? Type the number: ",
         plural(removed, "definition")
     );
-    invocation.output.ask(&question);
-    let mut line = String::new();
-    std::io::stdin()
-        .read_line(&mut line)
-        .map_err(|error| Failure::System(format!("cannot read the confirmation: {error}")))?;
-    if line.trim() == removed.to_string() {
-        Ok(())
-    } else {
-        Err(refused())
+    if input::is_terminal() && input::confirms(&invocation.output, &question, &removed.to_string())?
+    {
+        return Ok(());
     }
+    let text =
+        "removing definitions needs confirmation: pass --yes, or type their number at the prompt";
+    Err(Failure::Usage(text.to_owned()))
 }

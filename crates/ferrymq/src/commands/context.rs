@@ -63,13 +63,10 @@ pub(crate) fn run(invocation: &mut Invocation, command: ContextCommand) -> Resul
             (name, "removed")
         }
     };
-    if invocation.output.is_text() {
-        invocation.output.line(&format!("Context {name} {result}."))
-    } else {
-        invocation
-            .output
-            .document(&json!({"context": name, "result": result}))
-    }
+    invocation.output.answer(
+        &format!("Context {name} {result}."),
+        &json!({"context": name, "result": result}),
+    )
 }
 
 fn save(

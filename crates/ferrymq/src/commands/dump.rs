@@ -2,14 +2,13 @@
 
 use ferrymq_message::Message;
 
-use crate::commands::TIMEOUT_DEFAULT;
 use crate::failure::Failure;
 use crate::invocation::{Invocation, Retry};
 use crate::message::{Decoding, MessageDocument, Place};
 use crate::output::plural;
 
 pub(crate) async fn run(invocation: &mut Invocation) -> Result<(), Failure> {
-    let connected = invocation.connect(Retry::Yes, TIMEOUT_DEFAULT).await?;
+    let connected = invocation.connect(Retry::Yes).await?;
     let mut messages = connected
         .client
         .admin()

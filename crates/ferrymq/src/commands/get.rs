@@ -89,10 +89,7 @@ pub(super) async fn get_all(
     };
     match (ended, args.count) {
         (Some(failure), _) if got == 0 => Err(failure),
-        (Some(failure), _) => Err(Failure::Partly {
-            done: messages_got(got),
-            cause: Some(Box::new(failure)),
-        }),
+        (Some(failure), _) => Err(failure.after(messages_got(got))),
         (None, _) if got == 0 => Err(Failure::NoMessage),
         (None, Count::Exactly(count)) if got < count => Err(Failure::Partly {
             done: messages_got(got),

@@ -35,15 +35,15 @@ mod version;
 
 use std::time::Duration;
 
-use clap::CommandFactory as _;
+use clap::{ArgMatches, CommandFactory as _};
 use ferrymq_client::admin_wire::move_messages_request::To;
 use tokio::runtime::Builder;
 use tokio::time::{Instant, sleep_until};
 
 use crate::aliases;
 use crate::cli::{
-    AliasesCommand, AuthCommand, BackupCommand, ChannelCommand, Cli, Command, ConfigCommand,
-    DlqCommand, LogCommand, PoisonCommand, ReplicaCommand, StoreCommand,
+    AliasesCommand, AuthCommand, ChannelCommand, Cli, Command, ConfigCommand, DlqCommand,
+    LogCommand, ReplicaCommand, StoreCommand,
 };
 use crate::context::Environment;
 use crate::failure::{Exit, Failure};
@@ -52,9 +52,9 @@ use crate::invocation::Invocation;
 /// Time for a command unless `--timeout` says otherwise; how long a closed port is tried again at most.
 pub(crate) const TIMEOUT_DEFAULT: Duration = Duration::from_secs(30);
 
-/// Runs a command to its end.
-pub(crate) fn run(cli: Cli) -> Exit {
-    let action = action(&cli.command);
+/// Runs a command to its end. `matches` is what `cli` was read from.
+pub(crate) fn run(cli: Cli, matches: &ArgMatches) -> Exit {
+    let action = action(&cli.command, matches);
     let limit = limit(&cli);
     let mut invocation = Invocation::new(cli.global, Environment::of_process(), limit);
     let result = in_runtime(&mut invocation, cli.command);
@@ -181,8 +181,8 @@ async fn perform(invocation: &mut Invocation, command: Command) -> Result<(), Fa
         Command::Dump(_) => dump::run(invocation).await,
         Command::Dlq(command) => Box::pin(dlq::run(invocation, command)).await,
         Command::Move(args) => {
-            let to = To::Target(args.target.to_string());
-            dlq::relocate(invocation, &args.queue, to, &args.filter, &args.options).await
+            let (from, to) = (Some(&args.queue), To::Target(args.target.to_string()));
+            dlq::relocate(invocation, from, to, &args.filter, &args.options).await
         }
         Command::Purge(args) => dlq::purge(invocation, &args.queue, &args).await,
         Command::Poison(command) => Box::pin(dlq::poison(invocation, command)).await,
@@ -195,12 +195,7 @@ async fn perform(invocation: &mut Invocation, command: Command) -> Result<(), Fa
         Command::Man { directory } => man::run(&directory),
         Command::Aliases(AliasesCommand::Install { directory }) => {
             let names = aliases::install(&directory)?;
-            let output = &mut invocation.output;
-            if output.is_text() {
-                output.line(&names.join(" "))
-            } else {
-                output.document(&names)
-            }
+            invocation.output.answer(&names.join(" "), &names)
         }
         Command::Version => version::run(invocation),
     }
@@ -213,92 +208,30 @@ fn completion(invocation: &mut Invocation, shell: clap_complete::Shell) -> Resul
     invocation.output.bytes(&script)
 }
 
-/// What the command does, for its error.
-fn action(command: &Command) -> String {
-    match command {
-        Command::Init(_) => "init".to_owned(),
-        Command::Status(_) => "status".to_owned(),
-        Command::Serve(_) => "serve".to_owned(),
-        Command::Dev(_) => "dev".to_owned(),
-        Command::Mqsc(_) => "mqsc".to_owned(),
-        Command::Put(args) => format!("put {}", args.queue),
-        Command::Get(args) => format!("get {}", args.queue),
-        Command::Browse(args) => format!("browse {}", args.queue),
-        Command::Request(args) => format!("request {}", args.queue),
-        Command::Reply(args) => format!("reply {}", args.queue),
-        Command::Pub(args) => format!("pub {}", args.topic),
-        Command::Sub(args) => format!("sub {}", args.topic),
-        Command::Channel(ChannelCommand::List) => "channel list".to_owned(),
-        Command::Channel(ChannelCommand::Start { name }) => format!("channel start {name}"),
-        Command::Channel(ChannelCommand::Stop { name }) => format!("channel stop {name}"),
-        Command::Config(command) => format!(
-            "config {}",
-            match command {
-                ConfigCommand::Export => "export",
-                ConfigCommand::Autoconfig => "autoconfig",
-                ConfigCommand::Check { .. } => "check",
-                ConfigCommand::Diff(_) => "diff",
-                ConfigCommand::Apply { .. } => "apply",
-                ConfigCommand::Import { .. } => "import",
-            }
-        ),
-        Command::Auth(AuthCommand::Explain(_)) => "auth explain".to_owned(),
-        Command::Auth(AuthCommand::User(_)) => "auth user".to_owned(),
-        Command::Auth(AuthCommand::Role(_)) => "auth role".to_owned(),
-        Command::Auth(AuthCommand::Whoami) => "auth whoami".to_owned(),
-        Command::Log(LogCommand::Audit(_)) => "log audit".to_owned(),
-        Command::Cluster(command) => format!("cluster {}", command.name()),
-        Command::Replica(command) => format!("replica {}", command.name()),
-        Command::Cert(_) => "cert".to_owned(),
-        Command::Ccdt(_) => "ccdt".to_owned(),
-        Command::Context(_) => "context".to_owned(),
-        Command::Rc(_) => "rc".to_owned(),
-        Command::Dump(_) => "dump".to_owned(),
-        Command::Dlq(command) => format!(
-            "dlq {}",
-            match command {
-                DlqCommand::List => "list",
-                DlqCommand::Groups { .. } => "groups",
-                DlqCommand::Browse { .. } => "browse",
-                DlqCommand::Export { .. } => "export",
-                DlqCommand::Import { .. } => "import",
-                DlqCommand::Show { .. } => "show",
-                DlqCommand::Retry { .. } => "retry",
-                DlqCommand::Move { .. } => "move",
-                DlqCommand::Purge(_) => "purge",
-                DlqCommand::Edit(_) => "edit",
-                DlqCommand::Run(_) => "run",
-                DlqCommand::Alerts { .. } => "alerts",
-                DlqCommand::Undo { .. } => "undo",
-                DlqCommand::Log(_) => "log",
-                DlqCommand::Jobs { .. } => "jobs",
-                DlqCommand::Rules { .. } => "rules",
-                DlqCommand::Policy { .. } => "policy",
-            }
-        ),
-        Command::Poison(command) => format!(
-            "poison {}",
-            match command {
-                PoisonCommand::List => "list",
-                PoisonCommand::Retry { .. } => "retry",
-                PoisonCommand::Kill(_) => "kill",
-                PoisonCommand::Log(_) => "log",
-            }
-        ),
-        Command::Move(_) => "move".to_owned(),
-        Command::Purge(_) => "purge".to_owned(),
-        Command::Log(LogCommand::Account(_)) => "log account".to_owned(),
-        Command::Bench(_) => "bench".to_owned(),
-        Command::Backup(BackupCommand::Create { .. }) => "backup create".to_owned(),
-        Command::Backup(BackupCommand::List { .. }) => "backup list".to_owned(),
-        Command::Backup(BackupCommand::Verify { .. }) => "backup verify".to_owned(),
-        Command::Backup(BackupCommand::Restore { .. }) => "backup restore".to_owned(),
-        Command::Store(StoreCommand::Check { .. }) => "store check".to_owned(),
-        Command::Completion { shell } => format!("completion {shell}"),
-        Command::Man { .. } => "man".to_owned(),
-        Command::Aliases(_) => "aliases install".to_owned(),
-        Command::Version => "version".to_owned(),
-    }
+/// What the command does, for its error: its words, and what it acts on.
+fn action(command: &Command, matches: &ArgMatches) -> String {
+    let count = match command {
+        Command::Cert(_) | Command::Ccdt(_) | Command::Context(_) | Command::Bench(_) => 1,
+        Command::Cluster(_) => 3,
+        _ => 2,
+    };
+    let levels = std::iter::successors(matches.subcommand(), |(_, below)| below.subcommand());
+    let mut words: Vec<String> = levels.take(count).map(|(word, _)| word.into()).collect();
+    words.push(match command {
+        Command::Put(args) => args.queue.to_string(),
+        Command::Get(args) => args.queue.to_string(),
+        Command::Browse(args) => args.queue.to_string(),
+        Command::Request(args) => args.queue.to_string(),
+        Command::Reply(args) => args.queue.to_string(),
+        Command::Pub(args) => args.topic.clone(),
+        Command::Sub(args) => args.topic.clone(),
+        Command::Channel(ChannelCommand::Start { name } | ChannelCommand::Stop { name }) => {
+            name.to_string()
+        }
+        Command::Completion { shell } => shell.to_string(),
+        _ => return words.join(" "),
+    });
+    words.join(" ")
 }
 
 /// How long the command may take; `None` is for ever.

@@ -14,8 +14,8 @@ use serde_json::{Map, Value};
 use tokio::sync::mpsc;
 
 use crate::cli::MqscArgs;
-use crate::commands::TIMEOUT_DEFAULT;
 use crate::commands::seen::Seen;
+use crate::commands::sugar::succeeded;
 use crate::failure::Failure;
 use crate::input;
 use crate::invocation::{Connected, Invocation, Retry};
@@ -113,7 +113,7 @@ pub(crate) async fn run(invocation: &mut Invocation, args: MqscArgs) -> Result<(
         None
     } else {
         // A missing context or a wrong address is a usage error as for every command.
-        match invocation.connect(Retry::Yes, TIMEOUT_DEFAULT).await {
+        match invocation.connect(Retry::Yes).await {
             Ok(connected) => Some(connected),
             Err(failure @ Failure::Usage(_)) => return Err(failure),
             Err(failure) => return Err(could_not_run(failure)),
@@ -147,14 +147,8 @@ fn name(invocation: &Invocation, connected: Option<&Connected>) -> String {
     let said = connected
         .and_then(Connected::queue_manager_if_said)
         .map(str::to_owned);
-    said.or_else(|| {
-        invocation
-            .options
-            .queue_manager
-            .as_ref()
-            .map(ToString::to_string)
-    })
-    .unwrap_or_else(|| UNNAMED.to_owned())
+    said.or_else(|| invocation.options.queue_manager_name())
+        .unwrap_or_else(|| UNNAMED.to_owned())
 }
 
 struct Script {
@@ -228,7 +222,7 @@ async fn whole(
             script.report.take();
         }
         if is_text && !(only_failures && is_continued) {
-            print(invocation, &mut script.report)?;
+            invocation.output.lines(script.report.take())?;
         }
     }
     if let Err(error) = script.reader.finish() {
@@ -238,15 +232,11 @@ async fn whole(
         script.report.closing();
     }
     if is_text {
-        print(invocation, &mut script.report)?;
+        invocation.output.lines(script.report.take())?;
     } else {
         let commands = core::mem::take(&mut script.commands);
         invocation.output.document(&ReportDocument {
-            qmgr: invocation
-                .options
-                .queue_manager
-                .as_ref()
-                .map(ToString::to_string),
+            qmgr: invocation.options.queue_manager_name(),
             failed: commands.iter().filter(|c| c.mqcc != 0).count(),
             commands,
             exit: script.report.return_code(),
@@ -256,13 +246,6 @@ async fn whole(
         0 => Ok(()),
         _ => Err(Failure::SomeCommandsFailed),
     }
-}
-
-fn print(invocation: &mut Invocation, report: &mut Report) -> Result<(), Failure> {
-    for line in report.take() {
-        invocation.output.line(&line)?;
-    }
-    Ok(())
 }
 
 /// Whether a command defines something, and can be made together with others.
@@ -315,9 +298,7 @@ impl Script {
         };
         self.upcoming.pop_front();
         if let Some(response) = self.ahead.pop_front() {
-            let done = response.reason == 0 && !response.syntax_error;
-            self.keep(command, &response);
-            return Ok(done);
+            return Ok(self.keep(command, &response));
         }
         let parsed = parse(&command);
         let wrong_line = match &parsed {
@@ -327,9 +308,7 @@ impl Script {
             }
             Ok(statement) if defines(statement) && self.connected.is_some() && !self.is_shell => {
                 let response = self.define(invocation, &command).await?;
-                let done = response.reason == 0 && !response.syntax_error;
-                self.keep(command, &response);
-                return Ok(done);
+                return Ok(self.keep(command, &response));
             }
             Err(error) => {
                 let line = place.line_of(error.position);
@@ -346,8 +325,7 @@ impl Script {
             Ok(_) => None,
         };
         let Some(connected) = &self.connected else {
-            self.keep(command, &RunMqscResponse::default());
-            return Ok(true);
+            return Ok(self.keep(command, &RunMqscResponse::default()));
         };
         // A script is based on what is there when it is run, a person's command on what they were shown.
         let typed = parsed.as_ref().ok().filter(|_| self.is_shell);
@@ -361,9 +339,7 @@ impl Script {
             self.seen.note(statement, &response);
         }
         name_line(&mut response.lines, wrong_line);
-        let done = response.reason == 0 && !response.syntax_error;
-        self.keep(command, &response);
-        Ok(done)
+        Ok(self.keep(command, &response))
     }
 
     /// Makes a definition, and with it those that follow it, whose answers are kept for their turn.
@@ -403,12 +379,13 @@ impl Script {
         self.keep(command, &response);
     }
 
-    fn keep(&mut self, command: String, response: &RunMqscResponse) {
+    /// Adds an answer to the report. Returns whether the command was done.
+    fn keep(&mut self, command: String, response: &RunMqscResponse) -> bool {
         let failed = response.reason != 0 || response.completion_code == 2;
         self.report
             .lines(&response.lines, response.syntax_error, failed);
         if self.is_shell && !self.shows_json {
-            return;
+            return succeeded(response);
         }
         self.commands.push(CommandDocument {
             command: ferrymq_mqsc::without_secrets(&command).0,
@@ -421,6 +398,7 @@ impl Script {
             lines: response.lines.clone(),
             objects: response.objects.iter().map(object).collect(),
         });
+        succeeded(response)
     }
 }
 

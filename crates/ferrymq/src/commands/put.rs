@@ -14,6 +14,7 @@ use crate::cli::{DataArgs, MessageOptions, PutArgs};
 use crate::failure::Failure;
 use crate::input;
 use crate::invocation::Invocation;
+use crate::parse::QueueAt;
 pub(super) use producer::put_all;
 
 /// Lines of stdin that are read ahead.
@@ -34,77 +35,54 @@ pub(crate) enum Source {
 
 pub(crate) async fn run(invocation: &mut Invocation, args: PutArgs) -> Result<(), Failure> {
     let (source, format) = source(&args.data).await?;
+    let mut descriptor = descriptor_of(&args.message, format)?;
+    if let Some(reply_to) = &args.reply_to {
+        (descriptor.reply_to_queue, descriptor.reply_to_queue_manager) = reply_to.names();
+    }
     let template = wire::PutRequest {
-        queue: args.queue.queue.to_string(),
-        object_queue_manager: args
-            .queue
-            .queue_manager
-            .as_ref()
-            .map(ToString::to_string)
-            .unwrap_or_default(),
-        message: Some(wire::Message {
-            descriptor: Some(descriptor(&args, format)?),
-            data: Bytes::new(),
-        }),
         delivery_delay_ms: args.data.delay_ms(),
-        ..wire::PutRequest::default()
+        ..request(&args.queue, descriptor, Bytes::new())
     };
     put_all(invocation, template, source).await
 }
 
 /// What is to be put, and the format that such data has.
 pub(super) async fn source(args: &DataArgs) -> Result<(Source, &'static str), Failure> {
-    let text = MessageDescriptor::FORMAT_STRING;
-    let bytes = MessageDescriptor::FORMAT_NONE;
-    let repeated = |data: Vec<u8>| Source::Repeated {
-        data: data.into(),
-        count: args.count,
+    let typed = |until_blank| Source::Typed {
+        lines: input::lines(LINES_AHEAD),
+        until_blank,
     };
-    let file = args.body.as_deref().and_then(|body| body.strip_prefix('@'));
-    Ok(match (args.body.as_deref(), file) {
-        (_, Some(path)) => {
-            let open = File::open(path)
-                .map_err(|error| Failure::Usage(format!("cannot open {path}: {error}")))?;
-            if args.lines {
-                (Source::File(BufReader::new(open)), text)
-            } else {
-                (repeated(input::at_most_one_message(path, open)?), bytes)
-            }
-        }
-        (None | Some("-"), None) if args.lines => (
-            Source::Typed {
-                lines: input::lines(LINES_AHEAD),
-                until_blank: false,
-            },
-            text,
-        ),
-        (None, None) if input::is_terminal() => (
-            Source::Typed {
-                lines: input::lines(LINES_AHEAD),
-                until_blank: true,
-            },
-            text,
-        ),
-        (None | Some("-"), None) => (repeated(input::all().await?), bytes),
-        (Some(_), None) if args.lines => {
+    let body = args.body.as_deref().unwrap_or("-");
+    let lines = match body.strip_prefix('@') {
+        Some(path) if args.lines => Source::File(BufReader::new(input::open(path)?)),
+        None if args.lines && body == "-" => typed(false),
+        None if args.lines => {
             let why =
                 "--lines needs stdin or @FILE; a text argument is always one message".to_owned();
             return Err(Failure::Usage(why));
         }
-        (Some(body), None) => (repeated(body.as_bytes().to_vec()), text),
-    })
+        None if args.body.is_none() && input::is_terminal() => typed(true),
+        Some(_) | None => {
+            let ((data, format), count) = (input::body(body).await?, args.count);
+            return Ok((Source::Repeated { data, count }, format));
+        }
+    };
+    Ok((lines, MessageDescriptor::FORMAT_STRING))
 }
 
-fn descriptor(args: &PutArgs, format: &str) -> Result<wire::MessageDescriptor, Failure> {
-    let reply_to = args.reply_to.as_ref();
-    Ok(wire::MessageDescriptor {
-        reply_to_queue: reply_to.map(|r| r.queue.to_string()).unwrap_or_default(),
-        reply_to_queue_manager: reply_to
-            .and_then(|r| r.queue_manager.as_ref())
-            .map(ToString::to_string)
-            .unwrap_or_default(),
-        ..descriptor_of(&args.message, format)?
-    })
+/// A put of one message to a queue.
+pub(super) fn request(
+    to: &QueueAt,
+    descriptor: wire::MessageDescriptor,
+    data: Bytes,
+) -> wire::PutRequest {
+    let ((queue, object_queue_manager), descriptor) = (to.names(), Some(descriptor));
+    wire::PutRequest {
+        queue,
+        object_queue_manager,
+        message: Some(wire::Message { descriptor, data }),
+        ..wire::PutRequest::default()
+    }
 }
 
 /// The values of `--property`, with valid names and within the limits.

@@ -7,11 +7,11 @@ use std::time::Duration;
 
 use ferrymq_client::Client;
 use ferrymq_client::admin_wire::ReplicaSet;
+use ferrymq_mqsc::Command;
 use ferrymq_types::QueueManagerName;
-use serde_json::{Value, json};
+use serde_json::json;
 
 use crate::cli::ReplicaCommand;
-use crate::commands::TIMEOUT_DEFAULT;
 use crate::commands::cluster::health::definitions_problem;
 use crate::commands::cluster::health::latest_index;
 use crate::failure::Failure;
@@ -23,12 +23,8 @@ pub(crate) async fn run(
     invocation: &mut Invocation,
     command: ReplicaCommand,
 ) -> Result<(), Failure> {
-    let client = invocation
-        .connect(Retry::Yes, TIMEOUT_DEFAULT)
-        .await?
-        .client;
-    let flag = invocation.options.queue_manager.as_ref();
-    let only = flag.map(ToString::to_string).unwrap_or_default();
+    let client = invocation.connect(Retry::Yes).await?.client;
+    let only = invocation.options.queue_manager_name().unwrap_or_default();
     match command {
         ReplicaCommand::Status {
             queue_manager,
@@ -40,8 +36,7 @@ pub(crate) async fn run(
         ReplicaCommand::Switch { queue_manager, to } => {
             let (name, to) = (queue_manager.as_str(), to.unwrap_or_default());
             let node = client.replication().switch(name, &to).await?.active_node;
-            say(
-                invocation,
+            invocation.output.answer(
                 &format!("{name} is active on {node}"),
                 &json!({"qmgr": name, "active": node}),
             )
@@ -63,15 +58,6 @@ pub(crate) async fn run(
             )
             .await
         }
-    }
-}
-
-fn say(invocation: &mut Invocation, text: &str, document: &Value) -> Result<(), Failure> {
-    let output = &mut invocation.output;
-    if output.is_text() {
-        output.line(text)
-    } else {
-        output.document(document)
     }
 }
 
@@ -169,11 +155,9 @@ async fn replace(
             .configured_nodes
             .iter()
             .map(|node| if node == old { new } else { node });
-        let quoted: Vec<_> = nodes
-            .map(|node| format!("'{}'", node.replace('\'', "''")))
-            .collect();
-        let command = format!("ALTER QMGR REPLICAS({})", quoted.join(","));
-        let answer = Box::pin(client.admin().run_mqsc(name, &command)).await?;
+        let command = Command::starting("ALTER QMGR").set_list("REPLICAS", nodes);
+        let command = command.text();
+        let answer = Box::pin(client.admin().run_mqsc(name, command)).await?;
         if answer.completion_code != 0 {
             return Err(Failure::System(format!(
                 "{name}: {}",
@@ -186,11 +170,9 @@ async fn replace(
     let text = format!(
         "{new} is replacing {old}; `ferrymq replica status --wait` returns when the copy is complete"
     );
-    say(
-        invocation,
-        &text,
-        &json!({"qmgrs": changed, "node": old, "with": new}),
-    )
+    invocation
+        .output
+        .answer(&text, &json!({"qmgrs": changed, "node": old, "with": new}))
 }
 
 async fn recover(
@@ -230,8 +212,7 @@ async fn recover(
         end.unwrap_or_default()
     );
     let others = Vec::from_iter(recovered.others.iter().map(copies::document));
-    say(
-        invocation,
+    invocation.output.answer(
         &text,
         &json!({"qmgr": name.as_str(), "active": node, "source": source.map(copies::document), "others": others}),
     )

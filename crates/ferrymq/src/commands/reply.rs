@@ -124,10 +124,7 @@ pub(crate) async fn run(invocation: &mut Invocation, args: ReplyArgs) -> Result<
     connection.close().await;
     match last_failure {
         Some(failure) if tally.replied == 0 => Err(failure),
-        Some(failure) => Err(Failure::Partly {
-            done: tally.words(),
-            cause: Some(Box::new(failure)),
-        }),
+        Some(failure) => Err(failure.after(tally.words())),
         None if tally.replied == 0 => Err(Failure::NoMessage),
         None => Ok(()),
     }

@@ -2,20 +2,19 @@
 
 use std::time::Instant;
 
-use bytes::Bytes;
 use ferrymq_client::{ReplyQueue, wire};
 use ferrymq_message::{Message, id_text};
-use ferrymq_types::{MessageDescriptor, ReportOptions};
+use ferrymq_types::ReportOptions;
 
 use super::get::write_message;
-use super::put::descriptor_of;
+use super::put::{descriptor_of, request};
 use crate::cli::RequestArgs;
 use crate::failure::Failure;
 use crate::input;
 use crate::invocation::Invocation;
 
 pub(crate) async fn run(invocation: &mut Invocation, args: RequestArgs) -> Result<(), Failure> {
-    let (data, format) = data(args.body.as_deref()).await?;
+    let (data, format) = input::body(args.body.as_deref().unwrap_or("-")).await?;
     let report = ReportOptions::NONE
         .with_pass_message_id(args.pass_msgid)
         .with_pass_correlation_id(args.pass_correl);
@@ -24,20 +23,7 @@ pub(crate) async fn run(invocation: &mut Invocation, args: RequestArgs) -> Resul
         ..descriptor_of(&args.message, format)?
     };
     let (connection, _) = invocation.open().await?;
-    let put = wire::PutRequest {
-        queue: args.queue.queue.to_string(),
-        object_queue_manager: args
-            .queue
-            .queue_manager
-            .as_ref()
-            .map(ToString::to_string)
-            .unwrap_or_default(),
-        message: Some(wire::Message {
-            descriptor: Some(descriptor),
-            data,
-        }),
-        ..wire::PutRequest::default()
-    };
+    let put = request(&args.queue, descriptor, data);
     let reply_queue = match args.reply_queue {
         Some(queue) => ReplyQueue::Named(queue.to_string()),
         None => ReplyQueue::Model {
@@ -71,22 +57,4 @@ pub(crate) async fn run(invocation: &mut Invocation, args: RequestArgs) -> Resul
     requester.close().await?;
     connection.close().await;
     Ok(())
-}
-
-/// What is asked, and the format that such data has.
-async fn data(body: Option<&str>) -> Result<(Bytes, &'static str), Failure> {
-    let file = body.and_then(|body| body.strip_prefix('@'));
-    Ok(match (body, file) {
-        (_, Some(path)) => {
-            let open = std::fs::File::open(path)
-                .map_err(|error| Failure::Usage(format!("cannot open {path}: {error}")))?;
-            let bytes = input::at_most_one_message(path, open)?;
-            (bytes.into(), MessageDescriptor::FORMAT_NONE)
-        }
-        (None | Some("-"), None) => (input::all().await?.into(), MessageDescriptor::FORMAT_NONE),
-        (Some(text), None) => (
-            text.as_bytes().to_vec().into(),
-            MessageDescriptor::FORMAT_STRING,
-        ),
-    })
 }

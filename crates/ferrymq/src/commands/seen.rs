@@ -7,6 +7,8 @@ use ferrymq_mqsc::{DisplayNoun, Statement};
 use ferrymq_objects::{DefinitionKey, ObjectClass, ObjectKind};
 use ferrymq_types::ReasonCode;
 
+use super::sugar::attribute;
+
 /// Up to which index of the log somebody has seen each definition.
 #[derive(Debug, Default)]
 pub(crate) struct Seen {
@@ -70,9 +72,7 @@ fn key(noun: DisplayNoun, displayed: &DisplayedObject) -> Option<DefinitionKey> 
         DisplayNoun::Queue { .. } => object(ObjectClass::Queue),
         // Client-connection channels have names of their own.
         DisplayNoun::Channel { .. } => {
-            let mut attributes = displayed.attributes.iter();
-            let of_type = attributes.find(|a| a.keyword == "CHLTYPE");
-            let kind = of_type.and_then(|a| ObjectKind::from_type_word(a.value.as_deref()?));
+            let kind = attribute(displayed, "CHLTYPE").and_then(ObjectKind::from_type_word);
             object(kind.map_or(ObjectClass::Channel, ObjectKind::class))
         }
         DisplayNoun::Process => object(ObjectClass::Process),

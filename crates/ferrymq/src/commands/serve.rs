@@ -7,6 +7,7 @@ use std::path::PathBuf;
 use ferrymq_qmgr::config::{ConfigError, NodeConfig};
 use ferrymq_qmgr::{JoinOptions, Ready, RunError, logging};
 use serde::Serialize;
+use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio_util::sync::CancellationToken;
 
 use crate::cli::ServeArgs;
@@ -93,8 +94,7 @@ pub(crate) async fn run(invocation: &mut Invocation, args: ServeArgs) -> Result<
             let listens = format!("{} listens on {}", node.qmgrs.join(","), ready.mq);
             let monitored = ready.metrics.map(|at| format!("metrics are on {at}"));
             let web = console.url().map(|url| format!("console: {url}"));
-            let mut lines = [Some(listens), monitored, web].into_iter().flatten();
-            lines.try_for_each(|line| output.line(&line))
+            output.lines([Some(listens), monitored, web].into_iter().flatten())
         } else {
             output.document(&ReadyDocument {
                 node: &node.name,
@@ -124,8 +124,7 @@ pub(crate) async fn run(invocation: &mut Invocation, args: ServeArgs) -> Result<
 
 /// Makes SIGHUP reload the TLS files, until the process ends.
 fn reload_on_hangup() -> Result<(), Failure> {
-    let mut hangup = tokio::signal::unix::signal(tokio::signal::unix::SignalKind::hangup())
-        .map_err(|error| Failure::System(format!("cannot install signal handlers: {error}")))?;
+    let mut hangup = handle(SignalKind::hangup())?;
     tokio::spawn(async move {
         while hangup.recv().await.is_some() {
             ferrymq_qmgr::request_reload();
@@ -138,27 +137,20 @@ fn reload_on_hangup() -> Result<(), Failure> {
 pub(crate) fn until_told_to_stop() -> Result<CancellationToken, Failure> {
     let token = CancellationToken::new();
     let cancel = token.clone();
-    #[cfg(unix)]
-    let refused =
-        |error: std::io::Error| Failure::System(format!("cannot install signal handlers: {error}"));
-    #[cfg(unix)]
-    let mut terminate = tokio::signal::unix::signal(tokio::signal::unix::SignalKind::terminate())
-        .map_err(refused)?;
-    #[cfg(unix)]
-    let mut interrupt = tokio::signal::unix::signal(tokio::signal::unix::SignalKind::interrupt())
-        .map_err(refused)?;
+    let mut terminate = handle(SignalKind::terminate())?;
+    let mut interrupt = handle(SignalKind::interrupt())?;
     // Ends with the process: it is what ends the process.
     tokio::spawn(async move {
-        #[cfg(unix)]
         tokio::select! {
             _ = terminate.recv() => {}
             _ = interrupt.recv() => {}
         }
-        #[cfg(not(unix))]
-        if tokio::signal::ctrl_c().await.is_err() {
-            return;
-        }
         cancel.cancel();
     });
     Ok(token)
+}
+
+fn handle(kind: SignalKind) -> Result<Signal, Failure> {
+    signal(kind)
+        .map_err(|error| Failure::System(format!("cannot install signal handlers: {error}")))
 }

@@ -9,8 +9,8 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use crate::cli::StatusArgs;
-use crate::commands::TIMEOUT_DEFAULT;
 use crate::commands::replica::report;
+use crate::commands::sugar::attribute;
 use crate::failure::Failure;
 use crate::invocation::{Invocation, Retry};
 
@@ -35,17 +35,11 @@ struct Status<'a> {
 }
 
 pub(crate) async fn run(invocation: &mut Invocation, args: &StatusArgs) -> Result<(), Failure> {
-    let connected = invocation.connect(Retry::Yes, TIMEOUT_DEFAULT).await?;
+    let connected = invocation.connect(Retry::Yes).await?;
     let cluster = connected.client.admin().members().await?;
     let client = connected.client.clone().with_timeout(Some(ANSWER_TIMEOUT));
     let only = args.queue_manager.as_ref().map(ToString::to_string);
-    let only = only.or_else(|| {
-        invocation
-            .options
-            .queue_manager
-            .as_ref()
-            .map(ToString::to_string)
-    });
+    let only = only.or_else(|| invocation.options.queue_manager_name());
     let is_wanted = |name: &String| only.as_ref().is_none_or(|only| only == name);
     let mut sets = connected.client.replication().list("").await?;
     sets.retain(|set| is_wanted(&set.queue_manager));
@@ -120,13 +114,7 @@ impl<'a> Status<'a> {
         let shown = answer.map_err(|error| error.to_string());
         let shown =
             shown.and_then(|mut answer| answer.objects.pop().ok_or_else(|| answer.lines.join(" ")));
-        let value = |keyword: &str| {
-            let mut attributes = shown.as_ref().ok()?.attributes.iter();
-            attributes
-                .find(|attribute| attribute.keyword == keyword)?
-                .value
-                .as_deref()
-        };
+        let value = |keyword| attribute(shown.as_ref().ok()?, keyword);
         let started = value("STARTDA").zip(value("STARTTI"));
         Self {
             qmgr,

@@ -95,11 +95,7 @@ pub(crate) fn check(invocation: &mut Invocation, directory: &Path) -> Result<(),
     })?;
     let output = &mut invocation.output;
     if output.is_text() {
-        for report in &reports {
-            for line in lines(report) {
-                output.line(&line)?;
-            }
-        }
+        output.lines(reports.iter().flat_map(lines))?;
     } else {
         let documents: Vec<StoreDocument<'_>> = reports.iter().map(StoreDocument::new).collect();
         output.document(&documents)?;

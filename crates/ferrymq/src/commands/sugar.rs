@@ -1,48 +1,66 @@
 //! What commands share that are sugar over MQSC.
 
+use std::collections::BTreeMap;
+
 use ferrymq_client::admin_wire::{DisplayedObject, RunMqscResponse};
 use ferrymq_client::{CallError, ClientError};
+use ferrymq_mqsc::Command;
 use ferrymq_types::ReasonCode;
+use serde::Serialize;
 
 use crate::failure::Failure;
 use crate::invocation::Connected;
+use crate::output::Output;
 
-/// Runs a command that changes something; returns what the queue manager says of it.
+/// What a change came to, as JSON.
+#[derive(Debug, Serialize)]
+struct DoneDocument<'a> {
+    /// The name of the object, under the command's own key.
+    #[serde(flatten)]
+    name: BTreeMap<&'a str, &'a str>,
+    message: &'a str,
+}
+
+/// Runs a command that changes an object, and writes what the queue manager says of it. In JSON the object's name has `key`.
 pub(super) async fn change(
+    output: &mut Output,
     connected: &Connected,
-    object: &str,
+    (key, object): (&str, &str),
     mqsc: &str,
-) -> Result<String, Failure> {
-    let admin = connected.client.admin();
-    let answer = admin.run_mqsc(&connected.queue_manager(), mqsc).await?;
-    let message = answer.lines.join(" ");
-    unless_refused(answer, object, 0)?;
-    Ok(message)
+) -> Result<(), Failure> {
+    let message = &run(connected, object, mqsc, 0).await?.lines.join(" ");
+    let name = BTreeMap::from([(key, object)]);
+    output.answer(message, &DoneDocument { name, message })
 }
 
 /// Runs a command that displays objects; none if it is refused with `none_found`.
 pub(super) async fn display(
     connected: &Connected,
     object: &str,
-    mqsc: &str,
+    command: Command,
     none_found: u32,
 ) -> Result<Vec<DisplayedObject>, Failure> {
-    let admin = connected.client.admin();
-    let answer = admin.run_mqsc(&connected.queue_manager(), mqsc).await?;
-    unless_refused(answer, object, none_found)
+    Ok(run(connected, object, command.text(), none_found)
+        .await?
+        .objects)
 }
 
-/// The objects of an answer; none if it was refused with `none_found`.
-fn unless_refused(
-    answer: RunMqscResponse,
+/// Displays every object of a kind with all its attributes.
+pub(super) fn all(noun: &'static str) -> Command {
+    Command::new("DISPLAY", noun, "*").flag("ALL")
+}
+
+/// The answer to a command, unless it is refused for another reason than `tolerated`.
+async fn run(
+    connected: &Connected,
     object: &str,
-    none_found: u32,
-) -> Result<Vec<DisplayedObject>, Failure> {
-    if answer.reason == 0 && !answer.syntax_error {
-        return Ok(answer.objects);
-    }
-    if answer.reason == none_found {
-        return Ok(Vec::new());
+    mqsc: &str,
+    tolerated: u32,
+) -> Result<RunMqscResponse, Failure> {
+    let admin = connected.client.admin();
+    let answer = admin.run_mqsc(&connected.queue_manager(), mqsc).await?;
+    if succeeded(&answer) || answer.reason == tolerated {
+        return Ok(answer);
     }
     Err(Failure::Call(ClientError::Refused(CallError {
         reason: ReasonCode::new(answer.reason),
@@ -53,38 +71,17 @@ fn unless_refused(
     })))
 }
 
-/// The value of an attribute, without the blanks around it; empty if there is none.
+pub(super) const fn succeeded(answer: &RunMqscResponse) -> bool {
+    answer.reason == 0 && !answer.syntax_error
+}
+
+/// The value of an attribute, without the blanks around it.
+pub(super) fn attribute<'a>(object: &'a DisplayedObject, keyword: &str) -> Option<&'a str> {
+    let found = object.attributes.iter().find(|a| a.keyword == keyword)?;
+    found.value.as_deref().map(str::trim)
+}
+
+/// As [`attribute`]; empty if there is none.
 pub(super) fn value(object: &DisplayedObject, keyword: &str) -> String {
-    let found = object.attributes.iter().find(|a| a.keyword == keyword);
-    let value = found.and_then(|a| a.value.as_deref()).unwrap_or_default();
-    value.trim().to_owned()
-}
-
-/// A text as MQSC reads it back.
-pub(super) fn quoted(text: &str) -> String {
-    format!("'{}'", text.replace('\'', "''"))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn nothing_found_is_no_refusal_and_a_refusal_keeps_its_reason() {
-        let answer = |reason| RunMqscResponse {
-            lines: vec!["AMQ8135E: Not authorized.".into()],
-            completion_code: 2,
-            reason,
-            ..RunMqscResponse::default()
-        };
-        let none = unless_refused(answer(3065), "CHSTATUS(*)", 3065);
-        assert!(none.unwrap().is_empty());
-        let failure = unless_refused(answer(2035), "A", 3065).unwrap_err();
-        assert_eq!(failure.exit().code(), 5);
-    }
-
-    #[test]
-    fn an_apostrophe_does_not_end_a_text() {
-        assert_eq!(quoted("a') DLQACT(KILL"), "'a'') DLQACT(KILL'");
-    }
+    attribute(object, keyword).unwrap_or_default().to_owned()
 }

@@ -12,9 +12,7 @@ struct VersionDocument {
 
 pub(crate) fn run(invocation: &mut Invocation) -> Result<(), Failure> {
     let version = env!("CARGO_PKG_VERSION");
-    if invocation.output.is_text() {
-        invocation.output.line(&format!("ferrymq {version}"))
-    } else {
-        invocation.output.document(&VersionDocument { version })
-    }
+    invocation
+        .output
+        .answer(&format!("ferrymq {version}"), &VersionDocument { version })
 }

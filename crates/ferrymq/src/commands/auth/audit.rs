@@ -5,7 +5,6 @@ use ferrymq_types::Timestamp;
 use serde_json::{Value, json};
 
 use crate::cli::auth::AuditArgs;
-use crate::commands::TIMEOUT_DEFAULT;
 use crate::failure::Failure;
 use crate::invocation::{Connected, Invocation, Retry, now};
 use crate::output::plural;
@@ -19,7 +18,7 @@ pub(crate) async fn run(invocation: &mut Invocation, args: AuditArgs) -> Result<
         .since
         .map_or(Ok(Timestamp::ZERO), |since| since.at(now()))
         .map_err(Failure::Usage)?;
-    let connected = invocation.connect(Retry::Yes, TIMEOUT_DEFAULT).await?;
+    let connected = invocation.connect(Retry::Yes).await?;
     if args.verify {
         return verify(invocation, &connected).await;
     }

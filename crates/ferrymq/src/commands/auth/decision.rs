@@ -5,13 +5,12 @@ use ferrymq_client::admin_wire as pb;
 use serde_json::json;
 
 use crate::cli::ExplainArgs;
-use crate::commands::TIMEOUT_DEFAULT;
 use crate::failure::Failure;
 use crate::invocation::{Invocation, Retry};
 
 pub(super) async fn run(invocation: &mut Invocation, args: ExplainArgs) -> Result<(), Failure> {
     let mut request = request(args)?;
-    let connected = invocation.connect(Retry::Yes, TIMEOUT_DEFAULT).await?;
+    let connected = invocation.connect(Retry::Yes).await?;
     request.queue_manager = connected.queue_manager();
     let decision = connected.client.auth().explain_access(request).await?;
     let output = &mut invocation.output;

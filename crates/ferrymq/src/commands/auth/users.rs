@@ -8,7 +8,6 @@ use ferrymq_types::Timestamp;
 use serde_json::{Value, json};
 
 use crate::cli::auth::{NewPassword, ROLES, RoleCommand, UserCommand};
-use crate::commands::TIMEOUT_DEFAULT;
 use crate::failure::Failure;
 use crate::input;
 use crate::invocation::{Invocation, Retry};
@@ -83,21 +82,15 @@ pub(super) async fn who_am_i(invocation: &mut Invocation) -> Result<(), Failure>
         .auth()
         .who_am_i(pb::WhoAmIRequest {})
         .await?;
-    let output = &mut invocation.output;
-    if output.is_text() {
-        output.line(&format!(
-            "{} ({}), roles: {}",
-            me.name,
-            me.mechanism,
-            cell(&me.roles)
-        ))
-    } else {
-        output.document(&json!({ "name": me.name, "mechanism": me.mechanism, "roles": me.roles }))
-    }
+    let text = format!("{} ({}), roles: {}", me.name, me.mechanism, cell(&me.roles));
+    invocation.output.answer(
+        &text,
+        &json!({ "name": me.name, "mechanism": me.mechanism, "roles": me.roles }),
+    )
 }
 
 async fn connect(invocation: &mut Invocation) -> Result<ferrymq_client::Client, Failure> {
-    let connected = invocation.connect(Retry::Yes, TIMEOUT_DEFAULT).await?;
+    let connected = invocation.connect(Retry::Yes).await?;
     Ok(invocation.client_for_one(&connected))
 }
 
@@ -124,21 +117,20 @@ async fn remove(invocation: &mut Invocation, name: String) -> Result<(), Failure
         .auth()
         .remove_user(request)
         .await?;
-    let output = &mut invocation.output;
-    if output.is_text() {
-        output.line(&format!("Removed user {name}."))
-    } else {
-        output.document(&json!({ "name": name, "removed": true }))
-    }
+    let text = format!("Removed user {name}.");
+    invocation
+        .output
+        .answer(&text, &json!({ "name": name, "removed": true }))
+}
+
+async fn all(invocation: &mut Invocation) -> Result<Vec<pb::User>, Failure> {
+    let client = connect(invocation).await?;
+    let answer = client.auth().list_users(pb::ListUsersRequest {}).await?;
+    Ok(answer.users)
 }
 
 async fn list(invocation: &mut Invocation) -> Result<(), Failure> {
-    let users = connect(invocation)
-        .await?
-        .auth()
-        .list_users(pb::ListUsersRequest {})
-        .await?
-        .users;
+    let users = all(invocation).await?;
     let output = &mut invocation.output;
     if !output.is_text() {
         return output.document(&users.iter().map(document).collect::<Vec<_>>());
@@ -158,12 +150,7 @@ async fn list(invocation: &mut Invocation) -> Result<(), Failure> {
 }
 
 async fn list_roles(invocation: &mut Invocation) -> Result<(), Failure> {
-    let users = connect(invocation)
-        .await?
-        .auth()
-        .list_users(pb::ListUsersRequest {})
-        .await?
-        .users;
+    let users = all(invocation).await?;
     let holders = |role: &str| -> Vec<String> {
         users
             .iter()

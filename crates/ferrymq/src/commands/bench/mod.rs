@@ -19,6 +19,7 @@ use std::sync::Arc;
 use tokio::task::JoinSet;
 
 use crate::cli::{BenchArgs, BenchCommand};
+use crate::commands::sugar::attribute;
 use crate::failure::Failure;
 use crate::invocation::{Invocation, Retry};
 use body::{Others, Run};
@@ -117,12 +118,9 @@ async fn measure(
 ) -> Result<Report, Failure> {
     // All are connected before the clock starts.
     let (tasks_per_client, responders) = match workload {
-        Workload::Put | Workload::Get | Workload::RoundTrip => (1, 0),
+        Workload::Put | Workload::Get => (1, 0),
         Workload::PutGet => (2, 0),
-    };
-    let responders = match workload {
-        Workload::RoundTrip => args.queues,
-        Workload::Put | Workload::Get | Workload::PutGet => responders,
+        Workload::RoundTrip => (1, args.queues),
     };
     let mut clients = Vec::new();
     let mut queue_manager = String::new();
@@ -218,9 +216,10 @@ async fn browse(
 async fn depth(client: &Client, queue: &str) -> Result<u64, Failure> {
     let display = format!("DISPLAY QSTATUS({queue}) CURDEPTH");
     let answer = client.admin().run_mqsc("", &display).await?;
-    let mut attributes = answer.objects.iter().flat_map(|o| &o.attributes);
-    let depth = attributes.find(|a| a.keyword == "CURDEPTH");
-    let depth = depth.and_then(|d| d.value.as_deref()?.trim().parse().ok());
+    let depth = answer
+        .objects
+        .first()
+        .and_then(|queue| attribute(queue, "CURDEPTH")?.parse().ok());
     depth.ok_or_else(|| Failure::System(format!("{display}: {}", answer.lines.join(" "))))
 }
 

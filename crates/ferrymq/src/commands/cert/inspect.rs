@@ -2,13 +2,13 @@
 
 use std::path::{Path, PathBuf};
 
+use ferrymq_objects::quote;
 use ferrymq_tls::{CertificateDetails, Inspection, KeyPassword, PeerPattern, RevocationList};
 use ferrymq_types::Timestamp;
 use serde::Serialize;
 
 use crate::failure::Failure;
 use crate::invocation::{Invocation, now};
-use crate::output::printable;
 
 #[derive(Debug, Serialize)]
 struct FileDocument {
@@ -98,7 +98,7 @@ impl CertificateDocument {
             (
                 "MQSC",
                 self.ssl_peer
-                    .map(|pattern| format!("SSLPEER('{}')", pattern.replace('\'', "''")))
+                    .map(|pattern| format!("SSLPEER({})", quote(&pattern)))
                     .unwrap_or_default(),
             ),
         ]
@@ -146,9 +146,7 @@ pub(super) fn inspect(invocation: &mut Invocation, file: Option<PathBuf>) -> Res
             invocation.output.line("")?;
         }
         for (name, value) in block.iter().filter(|(_, value)| !value.is_empty()) {
-            invocation
-                .output
-                .line(&format!("{name:<12} {}", printable(value)))?;
+            invocation.output.line(&format!("{name:<12} {value}"))?;
         }
     }
     Ok(())
@@ -177,7 +175,7 @@ pub(super) fn match_peer(invocation: &mut Invocation, peer: String) -> Result<()
     } else if mismatch.is_none() {
         invocation
             .output
-            .line(&printable(&format!("{subject} matches SSLPEER('{peer}')")))?;
+            .line(&format!("{subject} matches SSLPEER('{peer}')"))?;
     }
     mismatch.map_or(Ok(()), |why| {
         Err(Failure::System(format!(

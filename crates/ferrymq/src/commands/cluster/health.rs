@@ -7,8 +7,6 @@ use ferrymq_client::admin_wire::{ListMembersResponse, Member, ReplicaSet};
 use serde::Serialize;
 use tokio::time::{Instant, sleep};
 
-use super::say;
-use crate::commands::TIMEOUT_DEFAULT;
 use crate::commands::replica::copies::Copies;
 use crate::failure::Failure;
 use crate::invocation::{Invocation, Retry};
@@ -121,20 +119,17 @@ impl HealthDocument {
 }
 
 pub(super) async fn run(invocation: &mut Invocation) -> Result<(), Failure> {
-    let connected = invocation.connect(Retry::No, TIMEOUT_DEFAULT).await?;
+    let connected = invocation.connect(Retry::No).await?;
     let (members, needed) = settled_members(&connected.client).await?;
     let replicas = connected.client.replication().list("").await?;
     let copies = Copies::ask(&connected.client, &replicas).await?;
     let health = HealthDocument::new(&replicas, &members, needed, copies.problems(&replicas));
     if invocation.output.is_text() {
-        for problem in &health.problems {
-            invocation.output.line(problem)?;
-        }
+        invocation.output.lines(&health.problems)?;
     }
-    say(invocation, &health, || {
-        let voters = members.members.iter().filter(|m| m.voter);
-        health.summary(voters.filter(|m| m.role != "unreachable").count())
-    })?;
+    let voters = members.members.iter().filter(|m| m.voter);
+    let summary = health.summary(voters.filter(|m| m.role != "unreachable").count());
+    invocation.output.answer(&summary, &health)?;
     if health.healthy {
         Ok(())
     } else {

@@ -91,9 +91,7 @@ pub(super) async fn run(
     if !output.is_text() {
         return output.document(&RecoveredDocument::new(&node, &copy));
     }
-    for line in comparison(&node, &copy) {
-        output.line(&line)?;
-    }
+    output.lines(comparison(&node, &copy))?;
     output.line(&format!(
         "{node} is the only voter; start it: ferrymq serve --config {}",
         config_file.display()

@@ -10,7 +10,6 @@ use serde::Serialize;
 use super::runner::Runner;
 use super::{LineDocument, read_text, rehearsal};
 use crate::cli::Origin;
-use crate::commands::TIMEOUT_DEFAULT;
 use crate::failure::Failure;
 use crate::invocation::{Invocation, Retry};
 
@@ -58,7 +57,7 @@ pub(super) async fn run(
     steps(from, &text, &definitions)?;
     let mut target = None;
     if !dry_run {
-        let connected = invocation.connect(Retry::Yes, TIMEOUT_DEFAULT).await?;
+        let connected = invocation.connect(Retry::Yes).await?;
         let (found, version) = rehearsal(&connected).await?;
         definitions = found;
         target = Some((connected, version));

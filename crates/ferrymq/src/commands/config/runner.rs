@@ -8,6 +8,7 @@ use ferrymq_mqsc::Statement;
 use ferrymq_objects::{Action, DefinitionKey};
 
 use crate::commands::seen::Seen;
+use crate::commands::sugar::succeeded;
 use crate::failure::Failure;
 use crate::invocation::{Connected, Invocation};
 
@@ -91,8 +92,4 @@ impl Runner {
         }
         batch
     }
-}
-
-fn succeeded(answer: &RunMqscResponse) -> bool {
-    answer.reason == 0 && !answer.syntax_error
 }

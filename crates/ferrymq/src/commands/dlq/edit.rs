@@ -1,9 +1,6 @@
 //! `ferrymq dlq edit`: a dead message, mended by hand.
 
-use std::fs::{File, OpenOptions};
-use std::io::Write as _;
-use std::os::unix::fs::OpenOptionsExt as _;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::Command;
 
 use bytes::Bytes;
@@ -12,7 +9,6 @@ use ferrymq_client::{properties_to_wire, wire};
 use ferrymq_message::Message;
 
 use crate::cli::EditArgs;
-use crate::commands::TIMEOUT_DEFAULT;
 use crate::commands::put::checked_properties;
 use crate::failure::Failure;
 use crate::input;
@@ -20,10 +16,10 @@ use crate::invocation::{Invocation, Retry};
 
 pub(super) async fn run(invocation: &mut Invocation, args: &EditArgs) -> Result<(), Failure> {
     let given = match &args.body {
-        Some(text) => Some(data(text).await?),
+        Some(text) => Some(input::body(text).await?.0),
         None => None,
     };
-    let connected = invocation.connect(Retry::Yes, TIMEOUT_DEFAULT).await?;
+    let connected = invocation.connect(Retry::Yes).await?;
     let (dlq, queue_manager) = (connected.client.dlq(), connected.queue_manager());
     let found = super::messages::find(&connected, args.id).await?;
     if found.state == "replaced" {
@@ -72,27 +68,11 @@ pub(super) async fn run(invocation: &mut Invocation, args: &EditArgs) -> Result<
             "Would send the edited message to {}.",
             preview.target
         ))?;
-        return preview
-            .difference
-            .lines()
-            .try_for_each(|line| output.line(line));
+        return output.lines(preview.difference.lines());
     }
     dlq.edit_message(request).await?;
     invocation.output.remark("sent the edited message");
     Ok(())
-}
-
-/// Data as the command line names it.
-async fn data(text: &str) -> Result<Bytes, Failure> {
-    if text == "-" {
-        return Ok(input::all().await?.into());
-    }
-    let Some(path) = text.strip_prefix('@') else {
-        return Ok(Bytes::copy_from_slice(text.as_bytes()));
-    };
-    let file =
-        File::open(path).map_err(|error| Failure::Usage(format!("cannot open {path}: {error}")))?;
-    Ok(input::at_most_one_message(path, file)?.into())
 }
 
 /// The old properties with those that are set.
@@ -104,16 +84,6 @@ fn properties(old: Vec<wire::Property>, args: &EditArgs) -> Result<Vec<wire::Pro
     Ok(all)
 }
 
-/// A file that is gone when this is dropped: messages are nobody else's business.
-struct Draft(PathBuf);
-
-impl Drop for Draft {
-    fn drop(&mut self) {
-        // It is in the temporary directory; what removes it otherwise comes later.
-        drop(std::fs::remove_file(&self.0));
-    }
-}
-
 /// What the user's editor makes of the data.
 fn edited(data: &[u8]) -> Result<Bytes, Failure> {
     let system =
@@ -123,19 +93,12 @@ fn edited(data: &[u8]) -> Result<Bytes, Failure> {
         .find_map(|name| std::env::var(name).ok())
         .filter(|editor| !editor.trim().is_empty())
         .ok_or_else(|| Failure::Usage("set EDITOR, or give the data with --body".to_owned()))?;
-    let name = format!("ferrymq-{}.message", std::process::id());
-    let draft = Draft(std::env::temp_dir().join(name));
-    let mut file = OpenOptions::new()
-        .write(true)
-        .create_new(true)
-        .mode(0o600)
-        .open(&draft.0)
+    // Only its owner can read it, and it is removed when it is dropped: messages are nobody else's business.
+    let draft = tempfile::NamedTempFile::with_suffix(".message")
+        .and_then(|draft| std::fs::write(&draft, data).map(|()| draft))
         .map_err(|error| system("write the message to a file", error))?;
-    file.write_all(data)
-        .map_err(|error| system("write the message to a file", error))?;
-    drop(file);
-    edit(&editor, &draft.0)?;
-    let read = std::fs::read(&draft.0);
+    edit(&editor, draft.path())?;
+    let read = std::fs::read(&draft);
     Ok(read
         .map_err(|error| system("read the edited message", error))?
         .into())

@@ -18,7 +18,7 @@ use serde::Serialize;
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::cli::HandlerArgs;
-use crate::commands::TIMEOUT_DEFAULT;
+use crate::commands::sugar::value;
 use crate::failure::Failure;
 use crate::invocation::{Connected, Invocation, Retry};
 use crate::output::plural;
@@ -35,15 +35,14 @@ pub(super) async fn run(invocation: &mut Invocation, args: &HandlerArgs) -> Resu
     if invocation.options.queue_manager.is_none() {
         invocation.options.queue_manager = table.input_queue_manager.clone().map(Into::into);
     }
-    let connected = invocation.connect(Retry::Yes, TIMEOUT_DEFAULT).await?;
-    let queue_manager = connected.queue_manager();
+    let connected = invocation.connect(Retry::Yes).await?;
+
     let queue = match args.queue.as_ref().or(table.input_queue.as_ref()) {
         Some(queue) => queue.to_string(),
-        None => dead_letter_queue(&connected, &queue_manager).await?,
+        None => dead_letter_queue(&connected).await?,
     };
     let mut handler = Handler {
         connected,
-        queue_manager,
         queue,
         undo_s: u32::try_from(args.undo.undo_for.as_secs()).unwrap_or(u32::MAX),
         known: BTreeMap::new(),
@@ -94,13 +93,10 @@ async fn read(args: &HandlerArgs) -> Result<HandlerTable, Failure> {
 }
 
 /// `DEADQ`.
-async fn dead_letter_queue(connected: &Connected, queue_manager: &str) -> Result<String, Failure> {
-    let admin = connected.client.admin();
-    let answer = admin.run_mqsc(queue_manager, "DISPLAY QMGR DEADQ").await?;
-    let mut attributes = answer.objects.iter().flat_map(|object| &object.attributes);
-    let found = attributes.find(|attribute| attribute.keyword == "DEADQ");
-    let name = found.and_then(|attribute| attribute.value.as_deref());
-    let name = name.map(|name| name.trim().to_owned());
+async fn dead_letter_queue(connected: &Connected) -> Result<String, Failure> {
+    let (admin, queue_manager) = (connected.client.admin(), connected.queue_manager());
+    let answer = admin.run_mqsc(&queue_manager, "DISPLAY QMGR DEADQ").await?;
+    let name = answer.objects.first().map(|qmgr| value(qmgr, "DEADQ"));
     name.filter(|name| !name.is_empty()).ok_or_else(|| {
         Failure::Usage(
             "the queue manager has no dead-letter queue; name the source queue or set DEADQ"
@@ -111,7 +107,6 @@ async fn dead_letter_queue(connected: &Connected, queue_manager: &str) -> Result
 
 struct Handler {
     connected: Connected,
-    queue_manager: String,
     queue: String,
     undo_s: u32,
     known: BTreeMap<Identity, Attempts>,
@@ -188,8 +183,7 @@ struct Dead {
 impl Handler {
     /// What changes when messages come or go.
     async fn state(&self) -> Result<Vec<(u64, u64)>, Failure> {
-        let dlq = self.connected.client.dlq();
-        let groups = dlq.groups(&self.queue_manager).await?;
+        let groups = super::all_groups(&self.connected).await?;
         let here = groups.iter().filter(|group| group.queue == self.queue);
         Ok(here.map(|group| (group.count, group.newest_ms)).collect())
     }
@@ -215,7 +209,7 @@ impl Handler {
         table: &HandlerTable,
     ) -> Result<Pass, Failure> {
         let request = BrowseMessagesRequest {
-            queue_manager: self.queue_manager.clone(),
+            queue_manager: self.connected.queue_manager(),
             queue: self.queue.clone(),
             filter: Some(MoveFilter::default()),
             ..BrowseMessagesRequest::default()
@@ -367,7 +361,7 @@ impl Handler {
     /// Moves a message; says why not if it stays.
     async fn act(&mut self, dead: &Dead, to: To) -> Result<Option<ReasonCode>, Failure> {
         let request = MoveMessagesRequest {
-            queue_manager: self.queue_manager.clone(),
+            queue_manager: self.connected.queue_manager(),
             queue: self.queue.clone(),
             to: Some(to),
             filter: Some(MoveFilter {

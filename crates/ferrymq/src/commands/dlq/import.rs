@@ -13,7 +13,6 @@ use xxhash_rust::xxh3::xxh3_128;
 
 use super::read_text;
 use super::relocate::explain_refusal;
-use crate::commands::TIMEOUT_DEFAULT;
 use crate::failure::Failure;
 use crate::invocation::{Connected, Invocation, Retry};
 use crate::output::plural;
@@ -70,7 +69,7 @@ pub(super) async fn run(
             file.display()
         )));
     }
-    let connected = invocation.connect(Retry::Yes, TIMEOUT_DEFAULT).await?;
+    let connected = invocation.connect(Retry::Yes).await?;
     let (mut imported, mut skipped) = (0_u64, 0);
     for (queue, mut messages) in queues {
         skipped += skip_present(&connected, &queue, &mut messages).await?;
@@ -88,25 +87,19 @@ pub(super) async fn run(
                 return Err(if imported == 0 {
                     cause
                 } else {
-                    Failure::Partly {
-                        done,
-                        cause: Some(Box::new(cause)),
-                    }
+                    cause.after(done)
                 });
             }
             invocation.done = Some(done);
         }
     }
-    if invocation.output.is_text() {
-        invocation.output.line(&format!(
+    invocation.output.answer(
+        &format!(
             "Imported {} ({skipped} already on the queue).",
             plural(imported, "message")
-        ))
-    } else {
-        invocation
-            .output
-            .document(&serde_json::json!({ "imported": imported, "skipped": skipped }))
-    }
+        ),
+        &serde_json::json!({ "imported": imported, "skipped": skipped }),
+    )
 }
 
 fn parse(line: &str) -> Result<(QueueName, Identity, ExportedMessage), String> {

@@ -11,7 +11,6 @@ use serde::Serialize;
 
 use super::relocate::{explain_refusal, summary, would_be_moved};
 use crate::cli::{JobArgs, JobCommand};
-use crate::commands::TIMEOUT_DEFAULT;
 use crate::failure::Failure;
 use crate::invocation::{Connected, Invocation, Retry, now};
 
@@ -109,7 +108,7 @@ pub(super) async fn run(invocation: &mut Invocation, command: JobCommand) -> Res
         JobCommand::Cancel { id } => (id, JobControl::Cancel),
         JobCommand::Undo { id } => (id, JobControl::Undo),
     };
-    let connected = invocation.connect(Retry::Yes, TIMEOUT_DEFAULT).await?;
+    let connected = invocation.connect(Retry::Yes).await?;
     let dlq = connected.client.dlq();
     let job = dlq
         .control_job(&connected.queue_manager(), id, control)
@@ -118,7 +117,7 @@ pub(super) async fn run(invocation: &mut Invocation, command: JobCommand) -> Res
 }
 
 async fn list(invocation: &mut Invocation, id: Option<u32>) -> Result<(), Failure> {
-    let connected = invocation.connect(Retry::Yes, TIMEOUT_DEFAULT).await?;
+    let connected = invocation.connect(Retry::Yes).await?;
     let jobs = connected
         .client
         .dlq()
@@ -159,7 +158,7 @@ async fn plan(invocation: &mut Invocation, args: &JobArgs) -> Result<(), Failure
         let text = "a job cannot use --contains or --operation; select messages with --cause, --reason or --where";
         return Err(Failure::Usage(text.to_owned()));
     }
-    let connected = invocation.connect(Retry::Yes, TIMEOUT_DEFAULT).await?;
+    let connected = invocation.connect(Retry::Yes).await?;
     let queue_manager = connected.queue_manager();
     if let Some(text) = filter.cause_text.take() {
         filter.cause_hash = Some(only_cause(&connected, args.queue.as_str(), &text).await?);

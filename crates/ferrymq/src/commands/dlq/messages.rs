@@ -10,7 +10,6 @@ use serde::Serialize;
 use super::relocate::{match_count, no_match};
 use super::{origin, reason, time};
 use crate::cli::MessageFilter;
-use crate::commands::TIMEOUT_DEFAULT;
 use crate::failure::Failure;
 use crate::invocation::{Connected, Invocation, Retry, now};
 use crate::message::{Decoding, MessageDocument, Place};
@@ -170,7 +169,7 @@ pub(super) async fn browse(
     decoding: Decoding,
 ) -> Result<(), Failure> {
     let filter = filter.to_wire(now())?;
-    let connected = invocation.connect(Retry::Yes, TIMEOUT_DEFAULT).await?;
+    let connected = invocation.connect(Retry::Yes).await?;
     let export = decoding == Decoding::Exact;
     let request = BrowseMessagesRequest {
         queue_manager: connected.queue_manager(),
@@ -250,15 +249,13 @@ pub(super) async fn find(
 }
 
 pub(super) async fn show(invocation: &mut Invocation, id: MessageId) -> Result<(), Failure> {
-    let connected = invocation.connect(Retry::Yes, TIMEOUT_DEFAULT).await?;
+    let connected = invocation.connect(Retry::Yes).await?;
     let mut found = find(&connected, id).await?;
     let message = Message::new(found.message.take().ok_or(ClientError::UnexpectedAnswer)?);
     let document = Document::new(&connected, &found, &message, Decoding::Readable);
     let output = &mut invocation.output;
     if output.is_text() {
-        for line in document.summary(&found.queue) {
-            output.line(&line)?;
-        }
+        output.lines(document.summary(&found.queue))?;
     }
     output.document(&document)
 }

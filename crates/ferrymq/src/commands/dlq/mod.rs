@@ -20,7 +20,7 @@ use ferrymq_types::{QueueName, ReasonCode, Timestamp};
 use serde::Serialize;
 
 use crate::cli::{DlqCommand, JobCommand, PoisonCommand, PolicyCommand, PurgeArgs, RuleCommand};
-use crate::commands::{TIMEOUT_DEFAULT, account};
+use crate::commands::account;
 use crate::failure::Failure;
 use crate::invocation::{Connected, Invocation, Retry, now};
 use crate::message::Decoding;
@@ -82,7 +82,7 @@ pub(crate) async fn run(invocation: &mut Invocation, command: DlqCommand) -> Res
             return jobs::run(invocation, command.unwrap_or(JobCommand::List)).await;
         }
     };
-    relocate::relocate_from(invocation, queue.as_ref(), to, &filter, &options).await
+    relocate(invocation, queue.as_ref(), to, &filter, &options).await
 }
 
 /// ` on QM2`, if a queue manager was named.
@@ -127,7 +127,7 @@ pub(crate) async fn purge(
 ) -> Result<(), Failure> {
     let undo_s = u32::try_from(args.undo.undo_for.as_secs()).unwrap_or(u32::MAX);
     let to = To::Nowhere(ToNowhere { undo_s });
-    relocate(invocation, queue, to, &args.filter, &args.options).await
+    relocate(invocation, Some(queue), to, &args.filter, &args.options).await
 }
 
 /// An alert as JSON.
@@ -139,7 +139,7 @@ struct AlertDocument<'a> {
 }
 
 async fn alerts(invocation: &mut Invocation, check: bool) -> Result<(), Failure> {
-    let connected = invocation.connect(Retry::Yes, TIMEOUT_DEFAULT).await?;
+    let connected = invocation.connect(Retry::Yes).await?;
     let raised = connected
         .client
         .dlq()
@@ -195,7 +195,7 @@ pub(crate) async fn poison(
             options,
         } => {
             let (queue, to) = (queue.poison_queue(), To::Origin(ToOrigin {}));
-            relocate(invocation, &queue, to, &filter, &options).await
+            relocate(invocation, Some(&queue), to, &filter, &options).await
         }
         PoisonCommand::Kill(args) => purge(invocation, &args.queue.poison_queue(), &args).await,
         PoisonCommand::Log(mut args) => {
@@ -258,13 +258,13 @@ fn age(millis: u64) -> String {
     two.collect()
 }
 
-async fn all_groups(connected: &Connected) -> Result<Vec<DeadGroup>, Failure> {
+pub(super) async fn all_groups(connected: &Connected) -> Result<Vec<DeadGroup>, Failure> {
     let queue_manager = connected.queue_manager();
     Ok(connected.client.dlq().groups(&queue_manager).await?)
 }
 
 async fn list(invocation: &mut Invocation) -> Result<(), Failure> {
-    let connected = invocation.connect(Retry::Yes, TIMEOUT_DEFAULT).await?;
+    let connected = invocation.connect(Retry::Yes).await?;
     let groups = all_groups(&connected).await?;
     let mut queues: Vec<QueueDocument<'_>> = Vec::new();
     for group in &groups {
@@ -314,7 +314,7 @@ async fn groups(
     invocation: &mut Invocation,
     is_wanted: impl Fn(&QueueName) -> bool,
 ) -> Result<(), Failure> {
-    let connected = invocation.connect(Retry::Yes, TIMEOUT_DEFAULT).await?;
+    let connected = invocation.connect(Retry::Yes).await?;
     let mut groups = all_groups(&connected).await?;
     groups.retain(|g| QueueName::new(&g.queue).is_ok_and(|queue| is_wanted(&queue)));
     let documents: Vec<GroupDocument<'_>> = groups

@@ -1,7 +1,6 @@
 //! Moves of messages: back to where they failed, to another queue, or away for good.
 
 use std::collections::BTreeMap;
-use std::io::IsTerminal as _;
 
 use bytes::Bytes;
 use ferrymq_client::admin_wire::{
@@ -15,8 +14,8 @@ use serde::Serialize;
 
 use super::{on_queue_manager, queue_manager_option};
 use crate::cli::{ExpiryChoice, MessageFilter, MoveOptions};
-use crate::commands::TIMEOUT_DEFAULT;
 use crate::failure::Failure;
+use crate::input;
 use crate::invocation::{Connected, Invocation, Retry, now};
 use crate::output::plural;
 use crate::parse;
@@ -100,19 +99,8 @@ struct RefusedDocument {
     target: Option<String>,
 }
 
-/// Moves messages of a queue and says what became of them.
+/// Moves messages of a queue and says what became of them. Without a queue, the queue manager finds the sources of a retry or an undo.
 pub(crate) async fn relocate(
-    invocation: &mut Invocation,
-    queue: &QueueName,
-    to: To,
-    filter: &MessageFilter,
-    options: &MoveOptions,
-) -> Result<(), Failure> {
-    relocate_from(invocation, Some(queue), to, filter, options).await
-}
-
-/// As [`relocate`]. Without a queue, the queue manager finds the sources of a retry or an undo.
-pub(super) async fn relocate_from(
     invocation: &mut Invocation,
     queue: Option<&QueueName>,
     to: To,
@@ -125,7 +113,7 @@ pub(super) async fn relocate_from(
     }
     let is_final = matches!(to, To::Nowhere(_)) && !options.dry_run;
     let asks = is_final && !invocation.options.yes;
-    if asks && !std::io::stdin().is_terminal() {
+    if asks && !input::is_terminal() {
         return Err(not_confirmed());
     }
     let verb = match &to {
@@ -136,7 +124,7 @@ pub(super) async fn relocate_from(
     let is_retry = matches!(to, To::Origin(_)) && !options.dry_run;
     let by_id = filter.id.is_some();
     let filter = filter.to_wire(now())?;
-    let connected = invocation.connect(Retry::Yes, TIMEOUT_DEFAULT).await?;
+    let connected = invocation.connect(Retry::Yes).await?;
     let mut request = MoveMessagesRequest {
         queue_manager: connected.queue_manager(),
         queue: queue.map(ToString::to_string).unwrap_or_default(),
@@ -354,10 +342,7 @@ fn finish(
             invocation.output.document(&document)?;
         }
         // The page that was under way may have been moved as well.
-        return Err(Failure::Partly {
-            done: format!("at least {} {done}", plural(last.moved, "message")),
-            cause: Some(Box::new(cause)),
-        });
+        return Err(cause.after(format!("at least {} {done}", plural(last.moved, "message"))));
     }
     let output = &mut invocation.output;
     if output.is_text() {
@@ -405,12 +390,7 @@ fn confirm(invocation: &Invocation, queue: &str, meant: u64) -> Result<(), Failu
         "Remove {} from {queue}? Type the queue name: ",
         plural(meant, "message")
     );
-    invocation.output.ask(&question);
-    let mut line = String::new();
-    std::io::stdin()
-        .read_line(&mut line)
-        .map_err(|error| Failure::System(format!("cannot read the confirmation: {error}")))?;
-    if line.trim() == queue {
+    if input::confirms(&invocation.output, &question, queue)? {
         Ok(())
     } else {
         Err(not_confirmed())

@@ -3,13 +3,13 @@
 use std::collections::BTreeMap;
 
 use ferrymq_client::admin_wire::{BrowseMessagesRequest, DisplayedObject};
+use ferrymq_mqsc::Command;
 use ferrymq_types::{MessageId, QueueName, ReasonCode, Timestamp};
 use serde::Serialize;
 use serde_json::{Map, Value};
 
 use crate::cli::{MessageFilter, PolicyCommand, RuleCommand};
-use crate::commands::TIMEOUT_DEFAULT;
-use crate::commands::sugar::{change, display, quoted, value};
+use crate::commands::sugar::{all, change, display, value};
 use crate::failure::Failure;
 use crate::invocation::{Connected, Invocation, Retry, now};
 
@@ -35,12 +35,6 @@ const TERMS: &[&str] = &[
 /// What every object has.
 const COMMON: &[&str] = &["REDELIVERY", "DESCR", "ALTDATE", "ALTTIME"];
 
-#[derive(Debug, Serialize)]
-struct DoneDocument<'a> {
-    object: &'a str,
-    message: String,
-}
-
 /// What a rule does with some of the messages, as JSON.
 #[derive(Debug, Serialize)]
 struct RulingDocument {
@@ -59,7 +53,7 @@ pub(super) async fn rules(
     invocation: &mut Invocation,
     command: RuleCommand,
 ) -> Result<(), Failure> {
-    let connected = invocation.connect(Retry::Yes, TIMEOUT_DEFAULT).await?;
+    let connected = invocation.connect(Retry::Yes).await?;
     match command {
         RuleCommand::List => {
             let found = list(&connected, "DLQRULE").await?;
@@ -77,21 +71,16 @@ pub(super) async fn rules(
             show(invocation, &found, &heading, &rows)
         }
         RuleCommand::Add { name, settings } => {
-            let settings = settings.join(" ");
-            let mqsc = format!("DEFINE DLQRULE({}) {settings}", quoted(name.as_str()));
-            say(invocation, &connected, name.as_str(), &mqsc).await
+            let command = Command::new("DEFINE", "DLQRULE", name.as_str());
+            say(invocation, &connected, name.as_str(), command, &settings).await
         }
         RuleCommand::Set { name, settings } => {
-            let mqsc = format!(
-                "DEFINE DLQRULE({}) REPLACE {}",
-                quoted(name.as_str()),
-                settings.join(" ")
-            );
-            say(invocation, &connected, name.as_str(), &mqsc).await
+            let command = Command::new("DEFINE", "DLQRULE", name.as_str()).flag("REPLACE");
+            say(invocation, &connected, name.as_str(), command, &settings).await
         }
         RuleCommand::Remove { name } => {
-            let mqsc = format!("DELETE DLQRULE({})", quoted(name.as_str()));
-            say(invocation, &connected, name.as_str(), &mqsc).await
+            let command = Command::new("DELETE", "DLQRULE", name.as_str());
+            say(invocation, &connected, name.as_str(), command, &[]).await
         }
         RuleCommand::Test { queue, filter } => test(invocation, &connected, &queue, &filter).await,
     }
@@ -101,7 +90,7 @@ pub(super) async fn policies(
     invocation: &mut Invocation,
     command: PolicyCommand,
 ) -> Result<(), Failure> {
-    let connected = invocation.connect(Retry::Yes, TIMEOUT_DEFAULT).await?;
+    let connected = invocation.connect(Retry::Yes).await?;
     match command {
         PolicyCommand::List => {
             let found = list(&connected, "REDELIVERY").await?;
@@ -111,20 +100,17 @@ pub(super) async fn policies(
             show(invocation, &found, &["PATTERN", "SETTINGS"], &rows)
         }
         PolicyCommand::Set { pattern, settings } => {
-            let settings = settings.join(" ");
-            let mqsc = format!("DEFINE REDELIVERY({}) REPLACE {settings}", quoted(&pattern));
-            say(invocation, &connected, &pattern, &mqsc).await
+            let command = Command::new("DEFINE", "REDELIVERY", &pattern).flag("REPLACE");
+            say(invocation, &connected, &pattern, command, &settings).await
         }
         PolicyCommand::Remove { pattern } => {
-            let mqsc = format!("DELETE REDELIVERY({})", quoted(&pattern));
-            say(invocation, &connected, &pattern, &mqsc).await
+            let command = Command::new("DELETE", "REDELIVERY", &pattern);
+            say(invocation, &connected, &pattern, command, &[]).await
         }
         PolicyCommand::Test { queue } => {
-            let mqsc = format!(
-                "DISPLAY REDELIVERY('*') EFFECTIVE({})",
-                quoted(queue.as_str())
-            );
-            let found = display(&connected, queue.as_str(), &mqsc, 0).await?;
+            let command =
+                Command::new("DISPLAY", "REDELIVERY", "*").set("EFFECTIVE", queue.as_str());
+            let found = display(&connected, queue.as_str(), command, 0).await?;
             let output = &mut invocation.output;
             if !output.is_text() {
                 return output.document(&documents(&found));
@@ -143,23 +129,21 @@ pub(super) async fn policies(
     }
 }
 
-async fn list(connected: &Connected, kind: &str) -> Result<Vec<DisplayedObject>, Failure> {
+async fn list(connected: &Connected, kind: &'static str) -> Result<Vec<DisplayedObject>, Failure> {
     let none = ReasonCode::UNKNOWN_OBJECT_NAME.get();
-    display(connected, kind, &format!("DISPLAY {kind}(*) ALL"), none).await
+    display(connected, kind, all(kind), none).await
 }
 
+/// Runs a command with `settings`, which the user typed as MQSC.
 async fn say(
     invocation: &mut Invocation,
     connected: &Connected,
-    object: &str,
-    mqsc: &str,
+    name: &str,
+    command: Command,
+    settings: &[String],
 ) -> Result<(), Failure> {
-    let message = change(connected, object, mqsc).await?;
-    if invocation.output.is_text() {
-        return invocation.output.line(&message);
-    }
-    let document = DoneDocument { object, message };
-    invocation.output.document(&document)
+    let mqsc = [&[command.text().to_owned()], settings].concat().join(" ");
+    change(&mut invocation.output, connected, ("object", name), &mqsc).await
 }
 
 fn show(

@@ -172,9 +172,10 @@ impl Assistant {
         if let Some((_, names)) = known.get(&key) {
             return names.clone();
         }
-        let command = format!("DISPLAY {noun}('{begun}*')");
+        let command = ferrymq_mqsc::Command::new("DISPLAY", noun, &format!("{begun}*"));
         let admin = self.client.clone().with_timeout(Some(NAMES_PATIENCE));
-        let asked = async { admin.admin().run_mqsc(&self.queue_manager, &command).await };
+        let admin = admin.admin();
+        let asked = admin.run_mqsc(&self.queue_manager, command.text());
         let Ok(answer) = self.runtime.block_on(asked) else {
             return Vec::new();
         };

@@ -9,7 +9,7 @@ use serde_json::Value;
 use tokio::time::sleep;
 
 use super::editor::{Assistant, Editor, Typed, joined};
-use super::{PRODUCTION, Script, destroys, name, print};
+use super::{PRODUCTION, Script, destroys, name};
 use crate::context::Environment;
 use crate::failure::Failure;
 use crate::input;
@@ -101,7 +101,7 @@ struct Settings {
 
 /// Reads commands from a person until `END` or the end of the input.
 pub(super) async fn run(invocation: &mut Invocation, script: &mut Script) -> Result<(), Failure> {
-    print(invocation, &mut script.report)?;
+    invocation.output.lines(script.report.take())?;
     let Some(connected) = &script.connected else {
         return Ok(());
     };
@@ -271,7 +271,7 @@ async fn commands(
                     invocation.output.exact(&format!("{done:#}"))?;
                 }
             }
-            print(invocation, &mut script.report)?;
+            invocation.output.lines(script.report.take())?;
             if settings.is_timed {
                 let took = begun.elapsed().as_secs_f64() * 1000.0;
                 invocation.output.remark(&format!("{took:.1} ms"));

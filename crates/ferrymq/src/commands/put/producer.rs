@@ -105,10 +105,7 @@ pub(crate) async fn put_all(
             Err(failure)
         }
         Some(failure) if producer.put == 0 => Err(failure),
-        Some(failure) => Err(Failure::Partly {
-            done,
-            cause: Some(Box::new(failure)),
-        }),
+        Some(failure) => Err(failure.after(done)),
     }
 }
 
