@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use ferrymq_message::Message;
 use ferrymq_mqsc::Command;
-use ferrymq_proto::admin_v1 as pb;
 use ferrymq_proto::v1::messaging_client::MessagingClient;
+use ferrymq_proto::{admin_v1 as pb, v1};
 use ferrymq_types::{MESSAGE_LENGTH_MAX, ReasonCode};
 use futures::TryStreamExt as _;
 use futures::future::BoxFuture;
@@ -40,6 +40,27 @@ pub(crate) fn call<'a, T: 'a>(
 pub(crate) async fn messaging(user: &dyn Principal, qmgr: &str) -> Result<MessagingClient<Routes>> {
     Ok(MessagingClient::new(user.messaging(qmgr).await?)
         .max_decoding_message_size(RESPONSE_BYTES_MAX))
+}
+
+/// A put outside a unit of work.
+pub(crate) async fn put(
+    user: &dyn Principal,
+    qmgr: &str,
+    queue: &str,
+    descriptor: v1::MessageDescriptor,
+    data: bytes::Bytes,
+) -> Result<v1::PutResponse> {
+    let message = Some(v1::Message {
+        descriptor: Some(descriptor),
+        data,
+    });
+    let request = v1::PutRequest {
+        queue_manager: qmgr.to_owned(),
+        queue: queue.to_owned(),
+        message,
+        ..Default::default()
+    };
+    call(messaging(user, qmgr).await?.put(request)).await
 }
 
 /// One page of a queue's messages.
@@ -171,6 +192,12 @@ impl Client {
             queue_prefix: queue_prefix.to_owned(),
         };
         call(self.monitor().get_status(request)).await
+    }
+
+    /// The status of the queue with exactly this name.
+    pub(crate) async fn queue(&self, qmgr: &str, name: &str) -> Result<Option<pb::QueueSummary>> {
+        let queues = self.status(qmgr, name).await?.queues;
+        Ok(queues.into_iter().find(|queue| queue.name == name))
     }
 
     pub(crate) async fn groups(&self, qmgr: &str) -> Result<Vec<pb::DeadGroup>> {

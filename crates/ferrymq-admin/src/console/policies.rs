@@ -132,45 +132,18 @@ fn card(visit: &Visit, schedule: &pb::RedeliverySchedule) -> Html {
 
 pub(super) async fn edit(visit: Visit) -> Result<Page> {
     let policy = settings::existing(&visit, "REDELIVERY").await?;
-    let name = visit.params.text("name");
-    let form = || visit.form(&visit.page, visit.qmgr());
-    let (title, form, delete) = if policy.is_some() {
-        let form = || form().hidden([("name", name)]);
-        (
-            format!("Policy {name}"),
-            form().primary("Save policy", "replace"),
-            Some(
-                form()
-                    .confirm(format!("Delete policy {name}?"))
-                    .danger("Delete policy", "delete"),
-            ),
-        )
-    } else {
-        (
-            "New policy".to_owned(),
-            form()
-                .field(
-                    Field::new("name", "Queue name pattern", "")
-                        .example("PAYMENTS.>")
-                        .required(),
-                )
-                .primary("Save policy", "define"),
-            None,
-        )
-    };
-    let note = ui::note(
-        "In a pattern, * matches one word and > any number of words. Blank settings are inherited from less specific patterns.",
+    let name = Field::new("name", "Queue name pattern", "").example("PAYMENTS.>");
+    let note = "In a pattern, * matches one word and > any number of words. Blank settings are inherited from less specific patterns.";
+    let page = settings::editor(
+        &visit,
+        ("Policy", "replace"),
+        name,
+        note,
+        SETTINGS,
+        policy.as_ref(),
     );
-    let body = ui::card(
-        "Settings",
-        note + settings::fields(form, SETTINGS, policy.as_ref()),
-    );
-    Ok(Page::new(title, body)
-        .under(
-            &visit.url("rules/policies"),
-            &format!("Policies of {}", visit.qmgr()),
-        )
-        .action(delete.filter(|_| visit.is_administrator())))
+    let list = format!("Policies of {}", visit.qmgr());
+    Ok(page.under(&visit.url("rules/policies"), &list))
 }
 
 pub(super) async fn save(visit: Visit) -> Result<Redirect> {

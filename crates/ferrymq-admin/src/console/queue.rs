@@ -10,7 +10,7 @@ use super::params::queue_url;
 use super::settings::Setting::{self, Choice, Text};
 use super::ui::{self, Field, Form, Html, chart, format, labelled};
 use super::{Page, Visit, operations, queues, settings};
-use crate::client::{call, messaging};
+use crate::client;
 use crate::error::{Error, Result};
 use crate::monitor::Metric;
 use crate::mqsc::Object;
@@ -57,13 +57,8 @@ pub(super) fn form(visit: &Visit, qmgr: &str, queue: &str) -> Option<Form> {
 
 pub(super) async fn status(visit: Visit) -> Result<Page> {
     let (qmgr, name) = (visit.qmgr(), visit.params.required("queue")?);
-    let found = visit
-        .client()
-        .status(qmgr, name)
-        .await?
-        .queues
-        .into_iter()
-        .find(|queue| queue.name == name && queues::holds_messages(queue));
+    let found = visit.client().queue(qmgr, name).await?;
+    let found = found.filter(queues::holds_messages);
     let queue =
         found.ok_or_else(|| Error::not_found(format!("{qmgr} has no local queue {name}")))?;
     let stats = ui::stats(labelled![
@@ -239,22 +234,8 @@ pub(super) async fn put(visit: Visit) -> Result<Redirect> {
         format: MessageDescriptor::FORMAT_STRING.to_owned(),
         ..Default::default()
     };
-    let message = v1::Message {
-        descriptor: Some(descriptor),
-        data: visit.params.raw("body").replace("\r\n", "\n").into(),
-    };
-    let request = v1::PutRequest {
-        queue_manager: visit.qmgr().to_owned(),
-        queue: name.to_owned(),
-        message: Some(message),
-        ..Default::default()
-    };
-    let put = call(
-        messaging(&*visit.session.user, visit.qmgr())
-            .await?
-            .put(request),
-    )
-    .await?;
+    let data = visit.params.raw("body").replace("\r\n", "\n").into();
+    let put = client::put(&*visit.session.user, visit.qmgr(), name, descriptor, data).await?;
     visit
         .done(
             format!("Put message {}.", hex::encode(put.message_id)),

@@ -169,38 +169,17 @@ fn row(visit: &Visit, rule: &Object) -> [Html; 5] {
 
 pub(super) async fn edit(visit: Visit) -> Result<Page> {
     let rule = settings::existing(&visit, "DLQRULE").await?;
-    let name = visit.params.text("name");
-    let form = || visit.form(&visit.page, visit.qmgr());
-    let (title, form, delete) = if rule.is_some() {
-        let form = || form().hidden([("name", name)]);
-        (
-            format!("Rule {name}"),
-            form().primary("Save rule", "alter"),
-            Some(
-                form()
-                    .confirm(format!("Delete rule {name}?"))
-                    .danger("Delete rule", "delete"),
-            ),
-        )
-    } else {
-        (
-            "New rule".to_owned(),
-            form()
-                .field(Field::new("name", "Name", "").required())
-                .primary("Save rule", "define"),
-            None,
-        )
-    };
-    let note = ui::note(
-        "A saved rule applies at once, also to messages that are already on dead-letter and poison queues.",
+    let name = Field::new("name", "Name", "");
+    let note = "A saved rule applies at once, also to messages that are already on dead-letter and poison queues.";
+    let page = settings::editor(
+        &visit,
+        ("Rule", "alter"),
+        name,
+        note,
+        SETTINGS,
+        rule.as_ref(),
     );
-    let body = ui::card(
-        "Settings",
-        note + settings::fields(form, SETTINGS, rule.as_ref()),
-    );
-    Ok(Page::new(title, body)
-        .under(&visit.url("rules"), &format!("Rules of {}", visit.qmgr()))
-        .action(delete.filter(|_| visit.is_administrator())))
+    Ok(page.under(&visit.url("rules"), &format!("Rules of {}", visit.qmgr())))
 }
 
 pub(super) async fn save(mut visit: Visit) -> Result<Redirect> {

@@ -2,8 +2,8 @@
 
 use ferrymq_mqsc::Command;
 
-use super::Visit;
 use super::ui::{self, Field, Form};
+use super::{Page, Visit};
 use crate::error::Result;
 use crate::mqsc::Object;
 
@@ -35,6 +35,34 @@ pub(super) async fn existing(visit: &Visit, noun: &'static str) -> Result<Option
         Some(name) => Ok(Some(visit.client().object(visit.qmgr(), noun, name).await?)),
         None => Ok(None),
     }
+}
+
+/// The page that defines the `object` or, if it exists, saves it with `action` or deletes it. `name` asks for a new one's name.
+pub(super) fn editor(
+    visit: &Visit,
+    (noun, action): (&str, &'static str),
+    name: Field<'_>,
+    note: &str,
+    settings: &[Setting],
+    object: Option<&Object>,
+) -> Page {
+    let form = || visit.form(&visit.page, visit.qmgr());
+    let (lower, given) = (noun.to_lowercase(), visit.params.text("name"));
+    let named = || form().hidden([("name", given)]);
+    let save = format!("Save {lower}");
+    let (title, form) = match object {
+        Some(_) => (format!("{noun} {given}"), named().primary(&save, action)),
+        None => (
+            format!("New {lower}"),
+            form().field(name.required()).primary(&save, "define"),
+        ),
+    };
+    let delete = named()
+        .confirm(format!("Delete {lower} {given}?"))
+        .danger(&format!("Delete {lower}"), "delete");
+    let body = ui::card("Settings", ui::note(note) + fields(form, settings, object));
+    let may_delete = object.is_some() && visit.is_administrator();
+    Page::new(title, body).action(may_delete.then_some(delete))
 }
 
 /// Adds the fields to a form. It carries the object's version, so that saving does not overwrite somebody else's change.

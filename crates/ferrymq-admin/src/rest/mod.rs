@@ -17,7 +17,7 @@ use ferrymq_proto::v1;
 use ferrymq_transport::PeerInfo;
 use ferrymq_types::MESSAGE_LENGTH_MAX;
 
-use crate::client::{call, messaging};
+use crate::client::messaging;
 use crate::error::{Error, Result};
 use crate::guard::header;
 use crate::{App, Interface, Principal};
@@ -81,26 +81,6 @@ impl Caller {
         self.user.require(Permission::Display)?;
         let node = &self.app.node;
         Ok(node.check_address_for_cluster(self.address, Interface::Rest)?)
-    }
-
-    async fn put(
-        &self,
-        qmgr: &str,
-        queue: &str,
-        descriptor: v1::MessageDescriptor,
-        data: bytes::Bytes,
-    ) -> Result<v1::PutResponse> {
-        let message = Some(v1::Message {
-            descriptor: Some(descriptor),
-            data,
-        });
-        let request = v1::PutRequest {
-            queue_manager: qmgr.to_owned(),
-            queue: queue.to_owned(),
-            message,
-            ..Default::default()
-        };
-        call(messaging(&*self.user, qmgr).await?.put(request)).await
     }
 
     /// A destructive get outside a unit of work.

@@ -16,7 +16,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::{Version, headers, prefers_extensions};
-use crate::client::{call, messaging};
+use crate::client::{self, call, messaging};
 use crate::error::{Error, Result};
 use crate::guard::header;
 use crate::rest::Caller;
@@ -83,7 +83,7 @@ pub(super) async fn put(
         format: format_of(&request, &body)?.to_owned(),
         ..headers::read(&request, version)?
     };
-    let put = caller.put(&qmgr, &queue, descriptor, body).await?;
+    let put = client::put(&*caller.user, &qmgr, &queue, descriptor, body).await?;
     let warning = (!request.contains_key(headers::PERSISTENCE)).then_some([(
         WARNING,
         "299 - \"sent non-persistent; set ibm-mq-md-persistence\"",

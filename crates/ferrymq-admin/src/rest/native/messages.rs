@@ -19,6 +19,7 @@ use utoipa::{IntoParams, ToSchema};
 use super::jobs::Job;
 use super::request::{Call, List, Paging, Scope};
 use super::{non_empty, time};
+use crate::client::put;
 use crate::download::download_message;
 use crate::error::{Error, Result};
 use crate::operations::{Operation, UNDO_SECONDS};
@@ -239,10 +240,14 @@ pub(super) async fn put_message(
             .collect::<Result<_>>()?,
         ..Default::default()
     };
-    let put = call
-        .caller
-        .put(&call.qmgr, &queue, descriptor, data.into())
-        .await?;
+    let put = put(
+        &*call.caller.user,
+        &call.qmgr,
+        &queue,
+        descriptor,
+        data.into(),
+    )
+    .await?;
     Ok((
         StatusCode::CREATED,
         Json(PutResult {

@@ -128,13 +128,7 @@ pub(super) async fn list_queues(
 )]
 pub(super) async fn get_queue(call: Call, Path(name): Path<String>) -> Result<Response> {
     let object = call.client.object(&call.qmgr, "QUEUE", &name).await?;
-    let status = call
-        .client
-        .status(&call.qmgr, &name)
-        .await?
-        .queues
-        .into_iter()
-        .find(|queue| queue.name == name);
+    let status = call.client.queue(&call.qmgr, &name).await?;
     let status =
         status.ok_or_else(|| Error::not_found(format!("queue {name} has just been deleted")))?;
     let queue = Queue {
