@@ -31,17 +31,12 @@ fn one_of(words: &[&'static str], word: &str) -> Option<Shown> {
     Some(plain(found, false))
 }
 
-/// A word that a cluster queue has beside those of all queues.
-pub(crate) fn queue_place(word: &str) -> Option<Shown> {
-    one_of(&QUEUE_PLACE, word)
-}
-
 /// The attribute that `word` means in `DISPLAY QCLUSTER`.
 pub(crate) fn queue_shown(word: &str) -> Result<Shown, AttributeProblem> {
     match word {
         "QUEUE" => Ok(plain("QUEUE", false)),
         "TYPE" | "QTYPE" => Ok(plain("TYPE", false)),
-        other => match queue_place(other) {
+        other => match one_of(&QUEUE_PLACE, other) {
             Some(found) => Ok(found),
             None => any_queue_attribute(other).map(of_spec),
         },

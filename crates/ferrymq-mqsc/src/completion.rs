@@ -167,7 +167,7 @@ pub fn complete(command: &str) -> Completion {
             words::verbs().chain(["END"]).map(word).collect()
         }
         (Some(verb), None, None) if typed.clauses.len() == 1 => {
-            words::nouns(verb).iter().copied().map(named).collect()
+            words::nouns(verb).into_iter().map(named).collect()
         }
         (Some(_), Some(noun), Some(_)) if typed.clauses.len() == 1 => {
             completion.names_of = Some(noun);

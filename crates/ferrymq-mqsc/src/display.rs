@@ -19,7 +19,7 @@ use crate::statement::{
     StatusView,
 };
 use crate::status::{ChannelState, ChannelStatus, QueueStatus, RuntimeStatus};
-use crate::topic_display::{subscription_statuses, subscriptions, topic_status};
+use crate::topic_display::{shown, subscription_statuses, subscriptions, topic_status};
 
 /// An object that DISPLAY found.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -327,10 +327,7 @@ fn queue_status(queue: &Queue, status: &RuntimeStatus) -> Option<Found> {
             ("QUEUE", text(queue.base().name.as_str())),
             ("TYPE", word("QUEUE")),
         ],
-        rest: QUEUE_STATUS
-            .iter()
-            .filter_map(|r| Some((r.keyword, (r.get)(&now)?)))
-            .collect(),
+        rest: shown(QUEUE_STATUS, &now),
     })
 }
 

@@ -2,10 +2,9 @@
 
 use ferrymq_objects::{
     AttributeForm, AttributeProblem, AttributeValue, MessageSpeed, any_channel_attribute,
-    any_queue_attribute, channel_rule_attribute, channel_rule_attributes,
-    dead_letter_rule_attribute, dead_letter_rule_attributes, mqsc_date, mqsc_time,
-    process_attribute, process_attributes, queue_manager_attribute, queue_manager_attributes,
-    redelivery_attribute, redelivery_attributes,
+    channel_rule_attribute, channel_rule_attributes, dead_letter_rule_attribute,
+    dead_letter_rule_attributes, mqsc_date, mqsc_time, process_attribute, process_attributes,
+    queue_manager_attribute, queue_manager_attributes, redelivery_attribute, redelivery_attributes,
 };
 use ferrymq_objects::{KeptKind, ObjectClass, ObjectKind};
 use ferrymq_types::{ATTRIBUTE_MAX, Timestamp, UnitOfWorkId};
@@ -276,16 +275,11 @@ fn of_status<T>(
 pub(crate) fn shown(noun: DisplayNoun, word: &str) -> Result<Shown, AttributeProblem> {
     match noun {
         DisplayNoun::Queue { .. } => match word {
-            "QUEUE" => Ok(plain("QUEUE", false)),
-            "TYPE" | "QTYPE" => Ok(plain("TYPE", false)),
             "CURDEPTH" => Ok(plain("CURDEPTH", true)),
             "IPPROCS" => Ok(plain("IPPROCS", true)),
             "OPPROCS" => Ok(plain("OPPROCS", true)),
             // CLUSINFO may follow.
-            other => match cluster_display::queue_place(other) {
-                Some(found) => Ok(found),
-                None => any_queue_attribute(other).map(of_spec),
-            },
+            other => cluster_display::queue_shown(other),
         },
         DisplayNoun::ClusterQueue { .. } => cluster_display::queue_shown(word),
         DisplayNoun::ClusterQueueManager => cluster_display::member_shown(word),

@@ -53,7 +53,7 @@ pub(crate) fn parse_command(command: &str) -> Result<Statement, SyntaxError> {
     let nouns = words::nouns(verb);
     let Some(noun) = words::noun(&second.keyword).filter(|n| nouns.contains(n)) else {
         let message = format!("not a valid object type for {verb}");
-        return Err(wrong(&second, message).suggest(nouns.iter().copied()));
+        return Err(wrong(&second, message).suggest(nouns));
     };
     if let ("DEFINE" | "ALTER", "CHANNEL" | "LISTENER", Ok(name)) = (verb, noun, value(&second))
         && skipped_template(&name.text).is_some()

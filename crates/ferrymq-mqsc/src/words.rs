@@ -115,141 +115,47 @@ const NOUNS: &[Entry] = &[
     whole("USAGE"),
 ];
 
-/// Which nouns go with a verb.
+/// The verbs that go with each of [`OBJECTS`].
+const OBJECT_VERBS: [&str; 4] = ["ALTER", "DEFINE", "DELETE", "DISPLAY"];
+
+const OBJECTS: &[&str] = &[
+    "AUTHINFO",
+    "CFSTRUCT",
+    "CHANNEL",
+    "COMMINFO",
+    "DLQRULE",
+    "LISTENER",
+    "NAMELIST",
+    "PROCESS",
+    "QALIAS",
+    "QLOCAL",
+    "QMODEL",
+    "QREMOTE",
+    "REDELIVERY",
+    "SERVICE",
+    "STGCLASS",
+    "SUB",
+    "TOPIC",
+];
+
+/// Which other nouns go with a verb.
 const COMMANDS: &[(&str, &[&str])] = &[
     (
         "ALTER",
-        &[
-            "AUTHINFO",
-            "BUFFPOOL",
-            "CFSTRUCT",
-            "CHANNEL",
-            "COMMINFO",
-            "DLQRULE",
-            "LISTENER",
-            "NAMELIST",
-            "PROCESS",
-            "PSID",
-            "QALIAS",
-            "QLOCAL",
-            "QMGR",
-            "QMODEL",
-            "QREMOTE",
-            "REDELIVERY",
-            "SECURITY",
-            "SERVICE",
-            "SMDS",
-            "STGCLASS",
-            "SUB",
-            "TOPIC",
-            "TRACE",
-        ],
+        &["BUFFPOOL", "PSID", "QMGR", "SECURITY", "SMDS", "TRACE"],
     ),
     ("ARCHIVE", &["LOG"]),
     ("BACKUP", &["CFSTRUCT"]),
     ("CLEAR", &["QLOCAL", "TOPICSTR"]),
-    (
-        "DEFINE",
-        &[
-            "AUTHINFO",
-            "BUFFPOOL",
-            "CFSTRUCT",
-            "CHANNEL",
-            "COMMINFO",
-            "DLQRULE",
-            "LISTENER",
-            "LOG",
-            "NAMELIST",
-            "PROCESS",
-            "PSID",
-            "QALIAS",
-            "QLOCAL",
-            "QMODEL",
-            "QREMOTE",
-            "REDELIVERY",
-            "SERVICE",
-            "STGCLASS",
-            "SUB",
-            "TOPIC",
-        ],
-    ),
-    (
-        "DELETE",
-        &[
-            "AUTHINFO",
-            "AUTHREC",
-            "BUFFPOOL",
-            "CFSTRUCT",
-            "CHANNEL",
-            "COMMINFO",
-            "DLQRULE",
-            "LISTENER",
-            "NAMELIST",
-            "POLICY",
-            "PROCESS",
-            "PSID",
-            "QALIAS",
-            "QLOCAL",
-            "QMODEL",
-            "QREMOTE",
-            "REDELIVERY",
-            "SERVICE",
-            "STGCLASS",
-            "SUB",
-            "TOPIC",
-        ],
-    ),
+    ("DEFINE", &["BUFFPOOL", "LOG", "PSID"]),
+    ("DELETE", &["AUTHREC", "BUFFPOOL", "POLICY", "PSID"]),
     (
         "DISPLAY",
         &[
-            "APSTATUS",
-            "ARCHIVE",
-            "AUTHINFO",
-            "AUTHREC",
-            "AUTHSERV",
-            "CFSTATUS",
-            "CFSTRUCT",
-            "CHANNEL",
-            "CHINIT",
-            "CHLAUTH",
-            "CHSTATUS",
-            "CLUSQMGR",
-            "CMDSERV",
-            "COMMINFO",
-            "CONN",
-            "DLQRULE",
-            "ENTAUTH",
-            "GROUP",
-            "LISTENER",
-            "LOG",
-            "LSSTATUS",
-            "NAMELIST",
-            "POLICY",
-            "PROCESS",
-            "PUBSUB",
-            "QALIAS",
-            "QCLUSTER",
-            "QLOCAL",
-            "QMGR",
-            "QMODEL",
-            "QMSTATUS",
-            "QREMOTE",
-            "QSTATUS",
-            "QUEUE",
-            "REDELIVERY",
-            "SBSTATUS",
-            "SECURITY",
-            "SERVICE",
-            "SMDS",
-            "STGCLASS",
-            "SUB",
-            "SVSTATUS",
-            "SYSTEM",
-            "TCLUSTER",
-            "THREAD",
-            "TOPIC",
-            "TPSTATUS",
-            "TRACE",
+            "APSTATUS", "ARCHIVE", "AUTHREC", "AUTHSERV", "CFSTATUS", "CHINIT", "CHLAUTH",
+            "CHSTATUS", "CLUSQMGR", "CMDSERV", "CONN", "ENTAUTH", "GROUP", "LOG", "LSSTATUS",
+            "POLICY", "PUBSUB", "QCLUSTER", "QMGR", "QMSTATUS", "QSTATUS", "QUEUE", "SBSTATUS",
+            "SECURITY", "SMDS", "SVSTATUS", "SYSTEM", "TCLUSTER", "THREAD", "TPSTATUS", "TRACE",
             "USAGE",
         ],
     ),
@@ -310,12 +216,15 @@ pub(crate) fn verbs() -> impl Iterator<Item = &'static str> {
     VERBS.iter().map(|e| e.word)
 }
 
-/// The nouns that go with `verb`.
-pub(crate) fn nouns(verb: &str) -> &'static [&'static str] {
-    COMMANDS
-        .iter()
-        .find(|(v, _)| *v == verb)
-        .map_or(&[], |(_, nouns)| *nouns)
+/// The nouns that go with `verb`, in alphabetical order.
+pub(crate) fn nouns(verb: &str) -> Vec<&'static str> {
+    let others = COMMANDS.iter().find(|(v, _)| *v == verb);
+    let mut nouns = others.map_or(Vec::new(), |(_, nouns)| nouns.to_vec());
+    if OBJECT_VERBS.contains(&verb) {
+        nouns.extend(OBJECTS);
+        nouns.sort_unstable();
+    }
+    nouns
 }
 
 #[cfg(test)]

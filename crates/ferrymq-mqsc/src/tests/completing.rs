@@ -60,7 +60,7 @@ fn names_are_asked_for_where_they_fit() {
 fn what_is_offered_is_understood() {
     for verb in words::verbs() {
         for noun in words::nouns(verb) {
-            let types = match *noun {
+            let types = match noun {
                 "CHANNEL" if matches!(verb, "DEFINE" | "ALTER") => {
                     vec!["CHLTYPE(SDR)", "CHLTYPE(RCVR)", "CHLTYPE(SVRCONN)"]
                 }
