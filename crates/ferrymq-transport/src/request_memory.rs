@@ -6,13 +6,15 @@
 //! It also hands tonic each prefix and each payload separately. tonic reserves a message's length on top of what it has buffered, so a
 //! payload that came with its prefix would be copied again, into a buffer of twice its size that its bodies then keep alive.
 
+use std::future::poll_fn;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::task::{Context, Poll, ready};
+use std::time::Duration;
 
 use bytes::Bytes;
-use http_body::Frame;
+use http_body::{Body as _, Frame};
 use tonic::Status;
 use tonic::body::Body;
 
@@ -24,6 +26,9 @@ pub(crate) const PREFIX_BYTES: usize = 5;
 
 /// A connection's incomplete messages need no approval up to this size, which is enough to get and commit.
 const UNGATED_BYTES: usize = 64 * 1024;
+
+const DISCARDED_BYTES_MAX: usize = 64 * 1024;
+const DISCARD_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Told the number of bytes that have just arrived. Its error fails the request.
 pub type MemoryGate = Arc<dyn Fn(usize) -> Result<(), Status> + Send + Sync>;
@@ -67,6 +72,7 @@ where
             bytes_max,
             refusal,
             gate: gate.clone(),
+            was_read: false,
         })
     };
     let request = request.map(Body::new).map(limit);
@@ -122,6 +128,7 @@ struct LimitedBody {
     bytes_max: usize,
     refusal: fn(usize) -> Status,
     gate: Option<MemoryGate>,
+    was_read: bool,
 }
 
 impl http_body::Body for LimitedBody {
@@ -133,6 +140,7 @@ impl http_body::Body for LimitedBody {
         cx: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, Status>>> {
         let this = self.get_mut();
+        this.was_read = true;
         if this.unread.is_empty() {
             match ready!(Pin::new(&mut this.inner).poll_frame(cx)?).map(Frame::into_data) {
                 Some(Ok(data)) => this.unread = data,
@@ -175,13 +183,29 @@ impl Drop for LimitedBody {
     fn drop(&mut self) {
         self.connection_bytes
             .fetch_sub(self.framing.received, Ordering::Relaxed);
+        if !self.was_read
+            && !self.inner.is_end_stream()
+            && let Ok(runtime) = tokio::runtime::Handle::try_current()
+        {
+            let body = std::mem::take(&mut self.inner);
+            runtime.spawn(tokio::time::timeout(DISCARD_TIMEOUT, discard(body)));
+        }
+    }
+}
+
+/// Reads the short body of a call that was refused at its headers. Dropping it would reset the stream, and h2 counts data that arrives
+/// for a reset stream as the peer's error once it has forgotten that stream, so a run of refusals would end the connection.
+async fn discard(mut body: Body) {
+    let mut bytes = 0;
+    while bytes <= DISCARDED_BYTES_MAX
+        && let Some(Ok(frame)) = poll_fn(|cx| Pin::new(&mut body).poll_frame(cx)).await
+    {
+        bytes += frame.data_ref().map_or(0, Bytes::len);
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use http_body::Body as _;
-
     use super::*;
 
     #[test]

@@ -331,31 +331,30 @@ async fn every_rpc_admits_exactly_the_listed_roles() {
     nodes.configure(1, "auth", r#"role_peers = { auditor = ["CN=other"] }"#);
     let nodes = start(nodes, 1).await;
     run(&nodes, 1, OBJECTS).await;
-    let users = [
+    let anonymous = Caller::connect(&nodes, 1, None).await;
+    let mut callers = Vec::new();
+    for (letter, role) in [
         ("A", "--role administrator"),
         ("R", "--role read-only"),
         ("D", "--role dlq-operator"),
         ("U", "--role auditor"),
         ("N", ""),
-    ];
-    for (letter, role) in users {
+    ] {
         add_user(&nodes, &format!("{letter} {role}"));
+        callers.push((letter, anonymous.with_password(letter, PASSWORD)));
     }
+    callers.push(("-", anonymous));
+    let by_certificate = Caller::connect(&nodes, 1, Some("other")).await;
     let config = std::fs::read_to_string(file(&nodes, "n1.toml")).unwrap();
     let peer_address = config
         .lines()
         .find_map(|line| line.strip_prefix("peer = "))
         .unwrap()
         .trim_matches('"');
+    let at_peer_port = Caller::connect_to(&nodes, peer_address, Some("admin")).await;
 
     let mut wrong = Vec::new();
     for path in all_paths() {
-        // A call that is refused before its body arrives can count towards `LOCAL_ERROR_RESET_STREAMS_MAX`, which ends a connection.
-        let anonymous = Caller::connect(&nodes, 1, None).await;
-        let signed_in = users.map(|(name, _)| (name, anonymous.with_password(name, PASSWORD)));
-        let callers = Vec::from_iter(signed_in.into_iter().chain([("-", anonymous)]));
-        let by_certificate = Caller::connect(&nodes, 1, Some("other")).await;
-        let at_peer_port = Caller::connect_to(&nodes, peer_address, Some("admin")).await;
         let rpc = path.rsplit('.').next();
         let rows: Vec<_> = TABLE
             .iter()

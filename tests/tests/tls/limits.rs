@@ -1,12 +1,24 @@
 //! Connection limits, probes and the data directory's mode.
 
+use std::future::ready;
 use std::os::unix::fs::PermissionsExt;
 
-use ferrymq_client::Client;
+use bytes::Bytes;
+use ferrymq_proto::status::CallError;
+use ferrymq_tests::cluster::PATIENCE;
 use ferrymq_tests::command_line::{Home, check, json};
 use ferrymq_tests::traffic::put_to;
+use ferrymq_tls::{ClientTls, ServerRule};
+use futures::stream::{self, FuturesUnordered};
+use futures::{FutureExt as _, StreamExt as _};
+use prost::Message as _;
 use tokio::io::AsyncReadExt;
 use tokio::net::{TcpSocket, TcpStream};
+use tokio::sync::oneshot;
+use tokio::task::yield_now;
+use tonic::Status;
+use tonic::transport::Channel;
+use tower::ServiceExt as _;
 
 use crate::site::{Site, assert_contains, eventually};
 
@@ -60,23 +72,60 @@ async fn a_silent_client_is_closed_after_the_handshake_timeout() {
     site.logged(1, "not finished within 100ms").await;
 }
 
+/// One connection, which is never made again.
+async fn connect(site: &Site) -> Channel {
+    let tls = ClientTls::load(
+        &site.nodes.application(1).tls.unwrap(),
+        ServerRule::HostName,
+    );
+    let targets = [site.address().parse().unwrap()];
+    let connection = ferrymq_transport::connect(&targets, Some(&tls.unwrap()), PATIENCE).await;
+    connection.unwrap().channel()
+}
+
+/// Puts `length` bytes through `path`. The last `held` bytes of the request leave only after `release`.
+async fn put_slowly(
+    channel: Channel,
+    path: &str,
+    (length, held): (usize, usize),
+    release: impl Future<Output = ()> + Send + 'static,
+) -> Result<(), Status> {
+    let message = put_to("Q", "x".repeat(length)).encode_to_vec();
+    let prefix = u32::try_from(message.len()).unwrap().to_be_bytes();
+    let mut first = Bytes::from([&[0][..], &prefix, &message].concat());
+    let last = first.split_off(first.len().saturating_sub(held));
+    let parts = stream::iter([first]).chain(stream::once(release.map(|()| last)));
+    let parts = parts.filter(|part| ready(!part.is_empty()));
+    let body = axum::body::Body::from_stream(parts.map(Ok::<_, Status>));
+    let request = http::Request::post(path)
+        .header("content-type", "application/grpc")
+        .header("ferrymq-channel", "APP.SVRCONN")
+        .body(tonic::body::Body::new(body));
+    let response = channel.oneshot(request.unwrap()).await;
+    // A refusal has its status in the headers.
+    Status::from_header_map(response.expect("the connection stays").headers()).map_or(Ok(()), Err)
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn requests_beyond_the_connection_memory_fail_and_the_connection_stays_usable() {
     let site = start_with("connection_memory = '5MiB'").await;
-    let mut options = site.nodes.application(1);
-    options.timeout = None;
-    let client = Client::connect(&options).await.unwrap();
-    let put = || client.put(put_to("Q", "x".repeat(4_000_000)));
-    // HTTP/2 interleaves the requests, so all are incomplete at once.
-    let results = futures::future::join_all((0..6).map(|_| put())).await;
-    let errors: Vec<_> = results
-        .iter()
-        .filter_map(|result| result.as_ref().err())
-        .collect();
-    assert!(
-        !errors.is_empty() && errors.iter().all(|error| error.reason().get() == 2071),
-        "{errors:?}"
+    let channel = connect(&site).await;
+    let (release, released) = oneshot::channel::<()>();
+    let released = released.map(drop).shared();
+    let path = "/ferrymq.v1.Messaging/Put";
+    let put = || put_slowly(channel.clone(), path, (4_000_000, 1), released.clone());
+    let mut puts: FuturesUnordered<_> = (0..6).map(|_| put()).collect();
+    // None is complete, so the first answer must be a refusal.
+    let mut errors = vec![puts.next().await.unwrap().unwrap_err()];
+    drop(release);
+    errors.extend(
+        puts.filter_map(|put| ready(put.err()))
+            .collect::<Vec<_>>()
+            .await,
     );
+    for error in &errors {
+        assert_eq!(CallError::from_status(error).reason.get(), 2071, "{error}");
+    }
     for _ in 0..2 {
         put().await.unwrap();
     }
@@ -85,6 +134,18 @@ async fn requests_beyond_the_connection_memory_fail_and_the_connection_stays_usa
         .attribute(1, "DISPLAY QLOCAL(Q) CURDEPTH", "CURDEPTH")
         .await;
     assert_eq!(depth, Some((8 - errors.len()).to_string()));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn regression_calls_refused_before_their_body_arrives_do_not_end_the_connection() {
+    let site = start_with("").await;
+    let channel = connect(&site).await;
+    for _ in 0..1000 {
+        let call = put_slowly(channel.clone(), "/no.Such/Call", (1, 1), yield_now());
+        assert_eq!(call.await.unwrap_err().code(), tonic::Code::Unimplemented);
+    }
+    let put = put_slowly(channel, "/ferrymq.v1.Messaging/Put", (1, 0), ready(()));
+    put.await.unwrap();
 }
 
 #[tokio::test]
