@@ -29,19 +29,17 @@ pub(crate) struct CallUnit {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Kind {
     Begin(UnitOfWorkId),
-    Put,
     /// A put of which only the message id is to be told.
     BriefPut,
     /// A get, and how its data is wanted.
     Get(Reading),
-    Open,
-    Subscribe,
-    /// Retained publications that are asked for.
-    Publications,
+    Open {
+        makes_queue: bool,
+    },
     Inquire,
     /// A browse through a handle, and how its data is wanted.
     Browse(Reading),
-    /// Commit, back, settle, set.
+    /// Any call whose reply says all that its answer needs.
     Done,
     /// The next messages of a consumer, and how their data is wanted.
     Consume(Reading),

@@ -2,15 +2,17 @@
 //!
 //! What cannot be converted whole is given as it is, with a warning.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 use ferrymq_conversion::Representation;
-use ferrymq_proto::v1;
-use ferrymq_types::{MessageDescriptor, ReasonCode};
+use ferrymq_engine::{Got, Presentation};
+use ferrymq_types::{Message, MessageDescriptor, Properties, ReasonCode, rfh2};
 
 /// How a caller wants the data of a message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(crate) struct Reading {
-    /// The wanted representation, if it is to be converted.
+    /// The wanted representation, if it is to be converted. Zeros are the queue manager's own.
     pub(crate) target: Option<Representation>,
     /// Bytes that the caller takes.
     pub(crate) length_max: Option<u32>,
@@ -18,60 +20,60 @@ pub(crate) struct Reading {
     pub(crate) accept_truncated: bool,
 }
 
-/// The representation that a caller asked for; zeros are the queue manager's own.
-pub(crate) fn wanted(of: Option<v1::Conversion>) -> Option<Representation> {
-    let own = Representation::of(&MessageDescriptor::default());
-    let or = |asked, own| if asked == 0 { own } else { asked };
-    of.map(|of| Representation {
-        coded_character_set_id: or(of.coded_character_set_id, own.coded_character_set_id),
-        encoding: or(of.encoding, own.encoding),
-    })
-}
-
 impl Reading {
-    /// Converts the data, as asked. Returns a warning, or [`ReasonCode::NONE`].
-    pub(crate) fn convert(&self, message: &mut v1::Message) -> ReasonCode {
-        let mut warning = ReasonCode::NONE;
-        if let (Some(target), Some(descriptor)) = (self.target, &mut message.descriptor) {
-            match self.converted(target, descriptor, &message.data) {
+    /// Converts the data, puts the properties where the reader wants them, and cuts the data. Returns its length before it was cut.
+    pub(crate) fn apply(&self, got: &mut Got) -> Option<u32> {
+        let cut_at = self.length_max.filter(|_| self.accept_truncated);
+        if self.target.is_none() && cut_at.is_none() && got.presentation == Presentation::Beside {
+            return None;
+        }
+        let mut descriptor = got.message.descriptor.clone();
+        let mut body = got.message.data();
+        let mut warning = None;
+        if let Some(target) = self.target.map(or_own) {
+            match self.converted(target, &descriptor, &body) {
                 Ok(Some(data)) => {
-                    message.data = data;
+                    body = data;
                     descriptor.coded_character_set_id = target.coded_character_set_id;
                     descriptor.encoding = target.encoding;
                 }
                 Ok(None) => {}
-                Err(reason) => warning = reason,
+                Err(reason) => warning = Some(reason),
             }
         }
-        warning
-    }
-
-    /// Cuts the data to length, as asked. Returns a warning, `so_far` if there is one.
-    pub(crate) fn cut(&self, message: &mut v1::Message, so_far: ReasonCode) -> ReasonCode {
-        let mut warning = so_far;
-        if let Some(length) = self.length_max.map(|n| n as usize)
-            && self.accept_truncated
-            && message.data.len() > length
-        {
-            message.data.truncate(length);
-            if warning == ReasonCode::NONE {
-                warning = ReasonCode::TRUNCATED_MSG_ACCEPTED;
+        // After the conversion, since a header says how what follows it is written.
+        match got.presentation {
+            Presentation::Beside => {}
+            Presentation::Dropped => descriptor.properties = Properties::NONE,
+            Presentation::Header => {
+                if let Some(header) = rfh2::header_of(&mut descriptor) {
+                    body = [header, body].concat().into();
+                }
             }
         }
-        warning
+        let length = u32::try_from(body.len()).unwrap_or(u32::MAX);
+        let cut_at = cut_at.filter(|max| *max < length);
+        if let Some(max) = cut_at {
+            body.truncate(max as usize);
+            warning.get_or_insert(ReasonCode::TRUNCATED_MSG_ACCEPTED);
+        }
+        got.warning = warning.unwrap_or(got.warning);
+        got.message = Arc::new(Message {
+            descriptor,
+            header: Bytes::new(),
+            body,
+        });
+        cut_at.map(|_| length)
     }
 
     /// `None` if there is nothing to convert.
     fn converted(
         &self,
         target: Representation,
-        descriptor: &v1::MessageDescriptor,
+        descriptor: &MessageDescriptor,
         data: &Bytes,
     ) -> Result<Option<Bytes>, ReasonCode> {
-        let source = Representation {
-            coded_character_set_id: descriptor.coded_character_set_id,
-            encoding: descriptor.encoding,
-        };
+        let source = Representation::of(descriptor);
         let converted = ferrymq_conversion::convert(&descriptor.format, data, source, target)?;
         let fits = |data: &Vec<u8>| {
             let length_max = self.length_max.map(|n| n as usize);
@@ -84,6 +86,15 @@ impl Reading {
     }
 }
 
+fn or_own(asked: Representation) -> Representation {
+    let own = Representation::of(&MessageDescriptor::default());
+    let or = |asked, own| if asked == 0 { own } else { asked };
+    Representation {
+        coded_character_set_id: or(asked.coded_character_set_id, own.coded_character_set_id),
+        encoding: or(asked.encoding, own.encoding),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -91,34 +102,34 @@ mod tests {
     const LITTLE: u32 = 546;
     const BIG: u32 = 273;
 
-    fn message(data: &[u8]) -> v1::Message {
-        v1::Message {
-            descriptor: Some(v1::MessageDescriptor {
-                format: MessageDescriptor::FORMAT_STRING.into(),
-                coded_character_set_id: 819,
-                encoding: BIG,
-                ..v1::MessageDescriptor::default()
-            }),
-            data: Bytes::copy_from_slice(data),
-        }
-    }
-
     /// What a caller has who asks for this, and how its descriptor says that it is written.
     fn got(reading: Reading, asked: [u32; 2], data: &[u8]) -> (Vec<u8>, [u32; 2], u32) {
-        let mut message = message(data);
-        let [coded_character_set_id, encoding] = asked;
-        let reading = Reading {
-            target: wanted(Some(v1::Conversion {
-                coded_character_set_id,
-                encoding,
-            })),
-            ..reading
+        let mut got = Got {
+            message: Arc::new(Message {
+                descriptor: MessageDescriptor {
+                    format: MessageDescriptor::FORMAT_STRING.into(),
+                    coded_character_set_id: 819,
+                    encoding: BIG,
+                    ..MessageDescriptor::default()
+                },
+                header: Bytes::new(),
+                body: Bytes::copy_from_slice(data),
+            }),
+            backout_count: 0,
+            sequence: ferrymq_types::Sequence::new(1),
+            warning: ReasonCode::NONE,
+            examined: 0,
+            presentation: Presentation::Beside,
         };
-        let warning = reading.convert(&mut message);
-        let warning = reading.cut(&mut message, warning);
-        let d = message.descriptor.unwrap();
+        let [coded_character_set_id, encoding] = asked;
+        let target = Some(Representation {
+            coded_character_set_id,
+            encoding,
+        });
+        Reading { target, ..reading }.apply(&mut got);
+        let d = &got.message.descriptor;
         let told = [d.coded_character_set_id, d.encoding];
-        (message.data.to_vec(), told, warning.get())
+        (got.message.data().to_vec(), told, got.warning.get())
     }
 
     #[test]

@@ -4,6 +4,7 @@
 //! depends on is durable; every task is tracked and ends with its node.
 
 mod answers;
+mod application;
 mod audit;
 mod authorities;
 mod authority_cache;
@@ -47,6 +48,8 @@ mod small_file;
 mod statistics;
 mod store_check;
 mod store_files;
+#[cfg(test)]
+mod tests;
 mod text;
 pub mod web;
 

@@ -191,32 +191,8 @@ pub(crate) async fn run_with(
         .transpose()?
         .map(|metrics| metrics.with_http1().with_anonymous_plain_text());
     let web = WebListener::bind(app, &config, connections.security(), listen)?;
-    let metadata = open_metadata(&config, joined, network.clone()).await?;
-    let shutdown = shutdown.child_token();
-    let host = Host::new(
-        config,
-        Clock::start(),
-        metadata,
-        network,
-        connections,
-        shutdown,
-    );
-    let host = Arc::new(host);
-    let queue_managers = Arc::new(QueueManagers::new(host.clone()));
-    let running = queue_managers.clone();
-    let security = match Security::open(host.clone(), move || running.definitions()) {
-        Ok(security) => Arc::new(security),
-        Err(cause) => {
-            host.metadata().shutdown().await;
-            return Err(RunError::Config(cause));
-        }
-    };
-    let (first_takeovers, taken_over) = mpsc::unbounded_channel();
-    let replication = Arc::new(Replication::new(queue_managers.clone(), first_takeovers));
-    let node = Node::start(security.clone(), replication.clone());
-    let server = Arc::new(CommandServer::new(security, replication));
-    host.tasks()
-        .spawn(autoconfig::follow_takeovers(server.clone(), taken_over));
+    let (node, server) = assemble(config, joined, network, connections, &shutdown).await?;
+    let (host, queue_managers) = (node.host().clone(), node.queue_managers().clone());
     host.listener_limits()
         .watch("listen.mq", mq.stats(), budget);
     let mq = mq.with_channel_lookup(move |hint, options| {
@@ -244,6 +220,43 @@ pub(crate) async fn run_with(
         Some(cause) => Err(RunError::Failed(cause)),
         None => result,
     }
+}
+
+/// Builds the floors below the listeners. No queue manager runs yet.
+pub(crate) async fn assemble(
+    config: NodeConfig,
+    joined: Option<Joined>,
+    network: Arc<Network>,
+    connections: Arc<Connections>,
+    shutdown: &CancellationToken,
+) -> Result<(Arc<Node>, Arc<CommandServer>), RunError> {
+    let metadata = open_metadata(&config, joined, network.clone()).await?;
+    let shutdown = shutdown.child_token();
+    let host = Host::new(
+        config,
+        Clock::start(),
+        metadata,
+        network,
+        connections,
+        shutdown,
+    );
+    let host = Arc::new(host);
+    let queue_managers = Arc::new(QueueManagers::new(host.clone()));
+    let running = queue_managers.clone();
+    let security = match Security::open(host.clone(), move || running.definitions()) {
+        Ok(security) => Arc::new(security),
+        Err(cause) => {
+            host.metadata().shutdown().await;
+            return Err(RunError::Config(cause));
+        }
+    };
+    let (first_takeovers, taken_over) = mpsc::unbounded_channel();
+    let replication = Arc::new(Replication::new(queue_managers.clone(), first_takeovers));
+    let node = Node::start(security.clone(), replication.clone());
+    let server = Arc::new(CommandServer::new(security, replication));
+    host.tasks()
+        .spawn(autoconfig::follow_takeovers(server.clone(), taken_over));
+    Ok((node, server))
 }
 
 fn create_data_directory(config: &NodeConfig) -> Result<(), RunError> {

@@ -35,7 +35,7 @@ use crate::host::Host;
 use crate::text::shorten;
 use authenticator::Authenticator;
 pub(crate) use call::{Call, guard};
-pub(crate) use client::{Client, authorize_client};
+pub(crate) use client::{Arrival, Client, authorize_client};
 pub(crate) use explain::explain;
 pub use gateway::{Gateway, SignedIn};
 pub(crate) use gateway::{Placement, accept_forwarded};

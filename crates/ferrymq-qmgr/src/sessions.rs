@@ -1,21 +1,13 @@
 //! The sessions of applications with one queue manager, for `DISPLAY CONN` and `STOP CONN`.
 
 use std::collections::BTreeMap;
-use std::future::ready;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use ferrymq_mqsc::ConnectionStatus;
-use ferrymq_proto::status::CallError;
 use ferrymq_transport::PeerInfo;
-use ferrymq_types::ReasonCode;
-use futures::{Stream, StreamExt as _, stream};
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
-use tonic::Status;
-
-/// `MQRC_CONNECTION_STOPPING`. Clients do not reconnect after it.
-const CONNECTION_STOPPING: ReasonCode = ReasonCode::new(2203);
 
 /// How long a stopped session may take to end. A client that does not read blocks its stream, and then loses its whole connection.
 const STOP_GRACE: Duration = Duration::from_secs(2);
@@ -89,28 +81,9 @@ impl Sessions {
 }
 
 impl Listed {
-    /// Runs the session that `start` makes. `STOP CONN` drops its responses, as a lost connection does, and sends 2203.
-    pub(crate) fn until_stopped<T, S, F>(
-        self,
-        start: F,
-    ) -> stream::BoxStream<'static, Result<T, Status>>
-    where
-        T: Send + 'static,
-        S: Stream<Item = Result<T, Status>> + Send + 'static,
-        F: FnOnce(Self) -> S,
-    {
-        let stop = self.entry.stop.clone();
-        let responses = start(self).take_until(stop.clone().cancelled_owned());
-        let last = async move {
-            stop.is_cancelled().then(|| {
-                let mut error = CallError::new(CONNECTION_STOPPING, None, None);
-                error.text = "an administrator ended this connection with STOP CONN; its open units of work are backed out".to_owned();
-                Err(error.to_status())
-            })
-        };
-        responses
-            .chain(stream::once(last).filter_map(ready))
-            .boxed()
+    /// Cancelled by `STOP CONN`.
+    pub(crate) fn stop(&self) -> &CancellationToken {
+        &self.entry.stop
     }
 }
 

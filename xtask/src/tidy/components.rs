@@ -73,6 +73,8 @@ const RUNTIME_ORDER: &[&str] = &[
     // Commands.
     "commands",
     "autoconfig",
+    // Application API.
+    "application",
     // Listeners.
     "services",
     "metrics",
@@ -192,6 +194,10 @@ fn check_file(ordered: &Ordered, file: &str, text: &str) -> Vec<Finding> {
             module.push("tests");
         }
         for path in line.split(|c: char| !c.is_alphanumeric() && !"_:$".contains(c)) {
+            if module[0] == "application" && is_of_grpc(path) {
+                let advice = format!("`{path}` belongs to gRPC: translate it in the listener");
+                findings.push(finding(number, advice));
+            }
             let Some(target) = resolve(&module, path) else {
                 continue;
             };
@@ -206,6 +212,11 @@ fn check_file(ordered: &Ordered, file: &str, text: &str) -> Vec<Finding> {
         }
     }
     findings
+}
+
+/// `ferrymq_proto::status::CallError` is a plain struct.
+fn is_of_grpc(path: &str) -> bool {
+    matches!(path.split_once("::"), Some(("tonic" | "prost" | "ferrymq_proto", rest)) if rest != "status::CallError")
 }
 
 /// The segments, from the crate root, of a `crate::` or `super::` path that is written in `module`.
@@ -272,6 +283,20 @@ mod tests {
         let text = "use crate::node::Node;";
         assert_eq!(check_file(&RUNTIME, "replication/roles.rs", text).len(), 1);
         assert_eq!(check_file(&RUNTIME, "run.rs", text), vec![]);
+    }
+
+    #[test]
+    fn the_application_api_cannot_use_grpc() {
+        for (text, count) in [
+            ("use tonic::Status;", 1),
+            ("use ferrymq_proto::{convert, v1};", 1),
+            ("use ferrymq_proto::status::CallError;", 0),
+        ] {
+            assert_eq!(
+                check_file(&RUNTIME, "application/put.rs", text).len(),
+                count
+            );
+        }
     }
 
     #[test]

@@ -31,6 +31,51 @@ pub(crate) struct Call {
 }
 
 impl Call {
+    const fn new(origin: Origin, credentials: Credentials) -> Self {
+        Self {
+            origin,
+            credentials,
+            failure_delay: OnceLock::new(),
+            audited: OnceLock::new(),
+            condition: OnceLock::new(),
+        }
+    }
+
+    /// Verifies credentials, which have the form of an `Authorization` header. Admission decides whether wrong ones matter.
+    ///
+    /// # Errors
+    /// 2537 if too many checks are pending.
+    pub(crate) async fn authenticate(
+        security: &Security,
+        peer: &PeerInfo,
+        authorization: Option<&str>,
+    ) -> Result<Self, CallError> {
+        let origin = Origin {
+            address: peer.address,
+            interface: Interface::Grpc,
+        };
+        let Some(authorization) = authorization else {
+            return Ok(Self::new(origin, Credentials::Absent));
+        };
+        let verified = security
+            .authenticator
+            .authenticate(authorization, peer.address);
+        let credentials = Box::pin(verified).await?;
+        if let Credentials::Valid(principal) = &credentials {
+            security
+                .actor(&principal.name, origin)
+                .signed_in(principal.mechanism.as_str());
+        }
+        Ok(Self::new(origin, credentials))
+    }
+
+    /// Sleeps if wrong credentials were refused. A listener awaits this before it answers.
+    pub(crate) async fn wait_before_answer(&self) {
+        if let Some(delay) = self.failure_delay.get() {
+            tokio::time::sleep(*delay).await;
+        }
+    }
+
     /// Fails with 2035 for a request that has not passed [`guard`].
     pub(crate) fn of<T>(request: &tonic::Request<T>) -> Result<&Arc<Self>, CallError> {
         request.extensions().get().ok_or_else(refused)
@@ -82,58 +127,26 @@ pub(crate) fn guard(security: &Arc<Security>, routes: Routes) -> Routes {
 
 async fn serve(State(security): State<Arc<Security>>, request: Request, next: Next) -> Response {
     let (mut head, body) = request.into_parts();
-    let (origin, credentials) = match authenticate(&security, &head).await {
-        Ok(caller) => caller,
+    let call = match authenticate(&security, &head).await {
+        Ok(call) => Arc::new(call),
         Err(error) => return error.to_status().into_http(),
     };
-    let call = Arc::new(Call {
-        origin,
-        credentials,
-        failure_delay: OnceLock::new(),
-        audited: OnceLock::new(),
-        condition: OnceLock::new(),
-    });
     head.headers.remove(http::header::AUTHORIZATION);
     head.extensions.insert(Arc::clone(&call));
     let response = next.run(Request::from_parts(head, body)).await;
     call.observe(response.headers());
-    if let Some(delay) = call.failure_delay.get() {
-        tokio::time::sleep(*delay).await;
-    }
+    call.wait_before_answer().await;
     response.map(|body| Body::new(CallBody { body, call }))
 }
 
-async fn authenticate(
-    security: &Security,
-    head: &http::request::Parts,
-) -> Result<(Origin, Credentials), CallError> {
+async fn authenticate(security: &Security, head: &http::request::Parts) -> Result<Call, CallError> {
     if let Some(user) = head.extensions.get::<SignedIn>() {
-        return Ok((user.origin(), user.credentials(security)));
+        return Ok(Call::new(user.origin(), user.credentials(security)));
     }
-    let address = head
-        .extensions
-        .get::<PeerInfo>()
-        .ok_or_else(refused)?
-        .address;
-    let origin = Origin {
-        address,
-        interface: Interface::Grpc,
-    };
-    let Some(header) = head.headers.get(http::header::AUTHORIZATION) else {
-        return Ok((origin, Credentials::Absent));
-    };
-    let credentials = Box::pin(
-        security
-            .authenticator
-            .authenticate(header.to_str().unwrap_or_default(), address),
-    )
-    .await?;
-    if let Credentials::Valid(principal) = &credentials {
-        security
-            .actor(&principal.name, origin)
-            .signed_in(principal.mechanism.as_str());
-    }
-    Ok((origin, credentials))
+    let peer = head.extensions.get::<PeerInfo>().ok_or_else(refused)?;
+    let header = head.headers.get(http::header::AUTHORIZATION);
+    let authorization = header.map(|header| header.to_str().unwrap_or_default());
+    Call::authenticate(security, peer, authorization).await
 }
 
 /// A response body that keeps its [`Call`] alive.

@@ -10,8 +10,6 @@ use ferrymq_objects::{
 use ferrymq_proto::status::CallError;
 use ferrymq_transport::{Condition, PeerInfo};
 use ferrymq_types::{ChannelName, QueueManagerName, ReasonCode};
-use tonic::Request;
-use tonic::metadata::MetadataMap;
 use tracing::warn;
 
 use super::admission::{
@@ -24,14 +22,33 @@ use crate::authorities::{Access, Asker, Attempt};
 use crate::engine_thread::handle::QueueManagerHandle;
 use crate::instances::{Connected, Instance, Limits, Traffic, Unavailable};
 
-/// Metadata key of the server-connection channel that a client uses.
-const CHANNEL_KEY: &str = "ferrymq-channel";
-/// Metadata key of the application's name.
-const APPLICATION_KEY: &str = "ferrymq-app-name";
 /// Bytes of `UserIdentifier`.
 const USER_LENGTH_MAX: usize = 12;
 /// Bytes of `PutApplName`.
 const APPLICATION_LENGTH_MAX: usize = 28;
+
+/// What a listener knows of an application that wants to connect.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Arrival<'a> {
+    pub(crate) call: &'a Arc<Call>,
+    /// A user of REST or the console needs none.
+    pub(crate) peer: Option<&'a PeerInfo>,
+    /// The operating-system user of a bindings connection.
+    pub(crate) os_user: Option<&'a User>,
+    pub(crate) channel: Option<&'a str>,
+    pub(crate) application: &'a str,
+}
+
+impl Arrival<'_> {
+    /// Whether it names a channel, or comes from REST or the console and needs none.
+    pub(crate) fn can_connect(&self) -> bool {
+        self.channel.is_some() || self.is_signed_in()
+    }
+
+    fn is_signed_in(&self) -> bool {
+        self.call.origin().interface != Interface::Grpc
+    }
+}
 
 /// An application that was let in.
 #[derive(Debug)]
@@ -44,11 +61,17 @@ pub(crate) struct Client {
     pub(crate) message_length_max: Option<u32>,
     /// Its place among those that use the channel.
     instance: Option<Instance>,
+    /// Keeps the checks of its open connection in force.
+    _call: Arc<Call>,
 }
 
 impl Client {
     /// Checks the `CONNECT` authority.
-    fn connect(handle: &QueueManagerHandle, asker: Asker) -> Result<Self, CallError> {
+    fn connect(
+        handle: &QueueManagerHandle,
+        call: &Arc<Call>,
+        asker: Asker,
+    ) -> Result<Self, CallError> {
         let queue_manager = (AuthorityObject::QueueManager, QUEUE_MANAGER_PROFILE);
         asker
             .may(
@@ -63,13 +86,8 @@ impl Client {
             asker,
             message_length_max: None,
             instance: None,
+            _call: Arc::clone(call),
         })
-    }
-
-    /// Whether a request names a channel, or comes from REST or the console and needs none.
-    pub(crate) fn can_connect<T>(request: &Request<T>) -> bool {
-        request.metadata().contains_key(CHANNEL_KEY)
-            || Call::of(request).is_ok_and(|call| call.origin().interface != Interface::Grpc)
     }
 
     /// The server-connection channel that it uses; on loopback without TLS it needs none.
@@ -83,35 +101,31 @@ impl Client {
     }
 }
 
-/// Admits an application, and ends its connection if a later change of the definitions or of its user would refuse it. The
-/// bindings listener puts the operating-system [`User`] into the request's extensions.
+/// Admits an application, and ends its connection if a later change of the definitions or of its user would refuse it.
 ///
 /// # Errors
 /// 2035; 2537 if the channel is full or stopped.
-pub(crate) fn authorize_client<T>(
+pub(crate) fn authorize_client(
     security: &Arc<Security>,
     handle: &QueueManagerHandle,
-    request: &Request<T>,
+    arrival: Arrival<'_>,
 ) -> Result<Client, CallError> {
-    let call = Call::of(request)?;
-    let application = shorten(
-        text(request.metadata(), APPLICATION_KEY),
-        APPLICATION_LENGTH_MAX,
-    );
-    if call.origin().interface != Interface::Grpc {
+    let call = arrival.call;
+    let application = shorten(arrival.application, APPLICATION_LENGTH_MAX);
+    if arrival.is_signed_in() {
         return admit_signed_in(security, handle, call, application);
     }
-    let peer = request.extensions().get::<PeerInfo>().ok_or_else(refused)?;
+    let peer = arrival.peer.ok_or_else(refused)?;
     peer.name_application(&application);
     let own = match peer.os_credentials {
-        Some(_) => Principal::of_os_user(request.extensions().get::<User>().ok_or_else(refused)?),
+        Some(_) => Principal::of_os_user(arrival.os_user.ok_or_else(refused)?),
         None => Principal::of_peer(peer, &security.certificate_roles),
     };
     let applicant = Applicant {
         peer: peer.clone(),
         // One byte more than a name can have, so that a longer name matches no channel.
         channel: shorten(
-            text(request.metadata(), CHANNEL_KEY),
+            arrival.channel.unwrap_or_default(),
             ChannelName::LENGTH_MAX + 1,
         ),
         own: Arc::new(own),
@@ -124,7 +138,7 @@ pub(crate) fn authorize_client<T>(
 fn admit_signed_in(
     security: &Security,
     handle: &QueueManagerHandle,
-    call: &Call,
+    call: &Arc<Call>,
     application: String,
 ) -> Result<Client, CallError> {
     let Credentials::Valid(principal) = call.credentials() else {
@@ -144,6 +158,7 @@ fn admit_signed_in(
     let access = Access::granted_only(principal.roles.clone());
     Client::connect(
         handle,
+        call,
         Asker::new(principal.to_user(), application, access, Some(actor)),
     )
 }
@@ -151,7 +166,7 @@ fn admit_signed_in(
 fn admit_connection(
     security: &Arc<Security>,
     handle: &QueueManagerHandle,
-    call: &Call,
+    call: &Arc<Call>,
     applicant: Applicant,
     application: String,
 ) -> Result<Client, CallError> {
@@ -191,6 +206,7 @@ fn admit_connection(
     let access = Access::through_channel(user.roles.clone());
     let mut client = Client::connect(
         handle,
+        call,
         Asker::new(user.to_user(), application, access, Some(actor.clone())),
     )?;
     if let Some(channel) = admitted.channel {
@@ -278,11 +294,4 @@ fn take_instance(
         warn!(id, qmgr = %handle.name(), address = %peer.address, channel = %name, "client refused: {why}");
         CallError::new(ReasonCode::CHANNEL_NOT_AVAILABLE, Some(name.to_string()), None)
     })
-}
-
-fn text<'a>(metadata: &'a MetadataMap, key: &str) -> &'a str {
-    metadata
-        .get(key)
-        .and_then(|v| v.to_str().ok())
-        .unwrap_or_default()
 }

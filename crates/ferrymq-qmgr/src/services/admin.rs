@@ -22,10 +22,10 @@ use crate::audit::Actor;
 use crate::backup::{self, BackupError};
 use crate::commands::CommandServer;
 use crate::engine_thread::handle::Connection;
+use crate::engine_thread::handle::unexpected;
 use crate::queue_managers::LocalQueueManager;
 use crate::security::{self, AdminRequest, Operation};
 use crate::services::dlq::log::LogReader;
-use crate::services::messaging::unexpected;
 use crate::services::status;
 use crate::text::shorten;
 

@@ -18,12 +18,13 @@ use ferrymq_types::{MessageId, QueueManagerName, ReasonCode};
 use futures::Stream;
 use tonic::{Request, Response, Status};
 
+use crate::application::call_error;
 use crate::engine_thread::dead_letters::{ask, statistics};
 use crate::engine_thread::handle::Connection;
+use crate::engine_thread::handle::unexpected;
 use crate::security::FoundMessage;
 use crate::services::admin::{AdminService, Place, passed_on};
-use crate::services::messaging::unexpected;
-use crate::services::{call_error, status};
+use crate::services::status;
 use pages::{Browsing, Moving, Pages};
 
 /// The service of one listener: who may call it, and which node has the queue manager, is as for administration.

@@ -17,9 +17,9 @@ use tonic::{Request, Response, Status};
 
 use crate::commands::channel_state;
 use crate::engine_thread::handle::Connection;
+use crate::engine_thread::handle::unexpected;
 use crate::queue_managers::LocalQueueManager;
 use crate::services::admin::{AdminService, Place};
-use crate::services::messaging::unexpected;
 use crate::services::status;
 
 const DELAYS_MAX: u32 = 12;

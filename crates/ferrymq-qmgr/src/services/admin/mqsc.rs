@@ -9,7 +9,8 @@ use super::{AdminService, Callers, Place, passed_on, run_response};
 use crate::audit::{Action, Actor};
 use crate::commands;
 use crate::engine_thread::handle::QueueManagerHandle;
-use crate::security::{self, Client, Operation, is_display};
+use crate::security::{self, Arrival, Client, Operation, is_display};
+use crate::services::messaging;
 
 /// A caller who may run commands.
 struct Runner {
@@ -213,10 +214,13 @@ impl AdminService {
         request: &Request<T>,
         handle: &QueueManagerHandle,
     ) -> Result<Option<(Actor, Client)>, Status> {
-        if !Client::can_connect(request) || !records_decide(&handle.objects()) {
+        let arrival = messaging::arrival(request).ok();
+        let can_connect =
+            |arrival: &Arrival<'_>| arrival.can_connect() && records_decide(&handle.objects());
+        let Some(arrival) = arrival.filter(can_connect) else {
             return Ok(None);
-        }
-        let client = security::authorize_client(self.server.security(), handle, request)
+        };
+        let client = security::authorize_client(self.server.security(), handle, arrival)
             .map_err(|error| error.to_status())?;
         let (principal, caller) = security::identify(self.server.security(), request)
             .map_err(|error| error.to_status())?;

@@ -12,8 +12,8 @@ use ferrymq_types::{
     ReasonCode, Sequence, Timestamp,
 };
 
+use crate::application::selector;
 use crate::ids;
-use crate::services::messaging::selector;
 
 /// Which messages of a queue, and what is to become of them.
 pub(super) struct Asked {

@@ -12,7 +12,7 @@ use super::pages::page;
 use super::{asked, reading};
 use crate::authorities::retry_destinations;
 use crate::engine_thread::handle::Connection;
-use crate::services::messaging::unexpected;
+use crate::engine_thread::handle::unexpected;
 
 /// Bytes of a difference that are kept.
 const DIFFERENCE_LENGTH_MAX: usize = 8 * 1024;

@@ -6,7 +6,7 @@ use ferrymq_types::{JobFilter, JobOrder, JobRow, ReasonCode, Timestamp};
 
 use super::asked::{expiry_of, filter_of, queue};
 use crate::engine_thread::handle::Connection;
-use crate::services::messaging::unexpected;
+use crate::engine_thread::handle::unexpected;
 
 /// Groups of messages that go first, at most.
 const CANARY_MAX: usize = 16;

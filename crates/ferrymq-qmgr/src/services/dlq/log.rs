@@ -11,7 +11,7 @@ use tonic::Status;
 
 use super::operation_text;
 use crate::engine_thread::handle::Connection;
-use crate::services::messaging::unexpected;
+use crate::engine_thread::handle::unexpected;
 use crate::services::status;
 
 /// Entries that the engine is asked for at once.

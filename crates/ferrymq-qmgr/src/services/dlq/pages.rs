@@ -16,7 +16,7 @@ use tonic::Status;
 use super::asked::Asked;
 use super::{ask, operation_text, reading, refused};
 use crate::engine_thread::handle::Connection;
-use crate::services::messaging::unexpected;
+use crate::engine_thread::handle::unexpected;
 
 /// Messages that a page looks at, and moves at most: one write set.
 const PAGE: u32 = 256;

@@ -7,7 +7,7 @@ use ferrymq_types::{BodyId, Message, MessageRow, ReasonCode, Timestamp};
 
 use super::{ask, asked, operation_text};
 use crate::engine_thread::handle::Connection;
-use crate::services::messaging::unexpected;
+use crate::engine_thread::handle::unexpected;
 
 /// Messages of one import call.
 const IMPORT_MAX: usize = 256;

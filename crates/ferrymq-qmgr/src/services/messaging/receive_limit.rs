@@ -37,13 +37,13 @@ enum Chunks {
 
 /// What a client can receive.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct ReceiveLimit {
+pub(super) struct ReceiveLimit {
     bytes: u32,
     chunks: Chunks,
 }
 
 impl ReceiveLimit {
-    pub(super) const UNLIMITED: Self = Self {
+    const UNLIMITED: Self = Self {
         bytes: u32::MAX,
         chunks: Chunks::IfNeeded,
     };
@@ -108,12 +108,12 @@ impl ReceiveLimit {
     }
 
     /// Whether the client accepts a gRPC message of this length.
-    pub(crate) const fn accepts(self, bytes: usize) -> bool {
+    pub(super) const fn accepts(self, bytes: usize) -> bool {
         bytes <= self.bytes as usize
     }
 
     /// Whether the data of a large message leaves in chunks.
-    pub(crate) fn wants_chunks(self, message: &v1::Message) -> bool {
+    pub(super) fn wants_chunks(self, message: &v1::Message) -> bool {
         match self.chunks {
             Chunks::Never => false,
             Chunks::OnRequest | Chunks::IfNeeded => {

@@ -9,7 +9,7 @@ use ferrymq_proto::v1::messaging_server::MessagingServer;
 use tonic::service::Routes;
 use tonic::{Code, Status};
 
-use super::MessagingService;
+use super::service::MessagingService;
 use crate::replication::Replication;
 use crate::security::Security;
 

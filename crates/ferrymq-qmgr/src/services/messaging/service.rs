@@ -4,32 +4,21 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
-use ferrymq_engine::{
-    Browse, BrowseStep, ClientReply, ClientRequest, ObjectName, Reply, Request as Ask,
-};
-use ferrymq_mqsc::ConnectionStatus;
-use ferrymq_objects::Authority;
+use ferrymq_engine::Failure;
 use ferrymq_proto::status::CallError;
 use ferrymq_proto::v1;
-use ferrymq_transport::PeerInfo;
-use ferrymq_types::{QueueName, ReasonCode, UnitOfWorkId, UnitOfWorkOutcome};
+use ferrymq_types::ReasonCode;
 use futures::{Stream, StreamExt as _, TryStreamExt as _, stream};
 use tonic::{Request, Response, Status, Streaming};
 
+use super::deadline::Deadline;
+use super::receive_limit::ReceiveLimit;
 use super::routes::describe;
-use super::unary_get::{self, Deadline};
-use super::unit_ids::{UnscopedIds, with_client_id};
-use super::{
-    Caller, QUEUE_MANAGER_KEY, ReceiveLimit, channel_table, failed, matching, put_response,
-    queue_name, selector, unexpected, unit_of_work_id, validation,
-};
-use crate::conversion::Reading;
-use crate::engine_thread::handle::QueueManagerHandle;
+use super::{QUEUE_MANAGER_KEY, arrival, calls, channel_table, responses, session, validation};
+use crate::application::{Admitted, Applications, Browser, Caller, SessionOptions, Wait};
 use crate::replication::Replication;
-use crate::security::{self, Client, Security};
-use crate::services::properties::property_option;
-use crate::services::{discovery, session, status};
+use crate::security::{self, Security};
+use crate::services::{discovery, status};
 
 /// How long a session that has not named its queue manager, and so is not admitted yet, may take to send its first frame.
 const FIRST_FRAME_DEADLINE: Duration = Duration::from_secs(60);
@@ -41,7 +30,7 @@ type Responses<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;
 pub(crate) struct MessagingService {
     security: Arc<Security>,
     replication: Arc<Replication>,
-    unscoped_ids: Arc<UnscopedIds>,
+    applications: Applications,
 }
 
 /// The queue manager that the metadata names; empty if none.
@@ -56,52 +45,39 @@ fn named_in_metadata<T>(request: &Request<T>) -> &str {
 impl MessagingService {
     pub(crate) fn new(security: Arc<Security>, replication: Arc<Replication>) -> Self {
         Self {
+            applications: Applications::new(security.clone(), replication.clone()),
             security,
             replication,
-            unscoped_ids: Arc::default(),
         }
     }
 
     /// Finds the queue manager that the metadata and the request's `field` name, and admits the client to it.
-    fn admit<T>(
-        &self,
-        request: &Request<T>,
-        field: &str,
-    ) -> Result<(QueueManagerHandle, Client), Status> {
+    fn admit<T>(&self, request: &Request<T>, field: &str) -> Result<Admitted, Status> {
         let name = match named_in_metadata(request) {
             "" => field.trim_end_matches(' '),
             name => name,
         };
-        let handle = self
-            .replication
-            .queue_manager(name)
+        let admitted = arrival(request)
+            .and_then(|arrival| self.applications.admit(name, arrival))
             .map_err(|error| match error.reason {
                 ReasonCode::Q_MGR_NAME_ERROR => validation::not_hosted(name).to_status(),
                 _ => error.to_status(),
             })?;
-        let client = security::authorize_client(&self.security, &handle, request)
-            .map_err(|e| e.to_status())?;
-        validation::queue_manager(field, handle.name()).map_err(|e| e.to_status())?;
-        Ok((handle, client))
+        let serving = admitted.queue_manager.name();
+        validation::queue_manager(field, serving).map_err(|why| *status(why, serving))?;
+        Ok(admitted)
     }
 
     /// Admits the client and connects it to its queue manager.
-    async fn connect<T: Sync>(&self, request: &Request<T>, field: &str) -> Result<Caller, Status> {
-        let (handle, client) = self.admit(request, field)?;
-        let receive = ReceiveLimit::of(request).map_err(|e| e.to_status())?;
-        let connection = handle.connect();
-        let unit_ids = self
-            .unscoped_ids
-            .scope(&connection, &client.asker.user.name)
-            .await;
-        let unit_ids = unit_ids.map_err(|failure| *status(failure, handle.name()))?;
-        connection.introduce_once(&client.asker.application);
-        Ok(Caller {
-            connection,
-            client,
-            receive,
-            unit_ids,
-        })
+    async fn connect<T: Sync>(
+        &self,
+        request: &Request<T>,
+        field: &str,
+    ) -> Result<(Caller, ReceiveLimit), Status> {
+        let admitted = self.admit(request, field)?;
+        let receive = ReceiveLimit::of(request).map_err(refusal)?;
+        let caller = self.applications.connect(admitted).await;
+        Ok((caller.map_err(refusal)?, receive))
     }
 
     async fn start_session(
@@ -110,69 +86,27 @@ impl MessagingService {
         first: Option<v1::SessionRequest>,
         rest: Streaming<v1::SessionRequest>,
     ) -> Result<Responses<v1::SessionResponse>, Status> {
-        let strict_commit = validation::flag(request.metadata(), "ferrymq-strict-commit")
-            .map_err(|e| e.to_status())?
-            == Some(true);
+        let strict_commit = validation::flag(request.metadata(), "ferrymq-strict-commit");
+        let options = SessionOptions {
+            strict_commit: strict_commit.map_err(refusal)? == Some(true),
+            peer: request.extensions().get().cloned(),
+        };
         let named = first.as_ref().map_or("", validation::first_queue_manager);
-        let caller = self.connect(request, named).await?;
-        caller
-            .connection
-            .introduce(&caller.client.asker.application);
-        caller.connection.run_as(&caller.client.asker.user).await;
-        let peer = request.extensions().get::<PeerInfo>();
-        let listed = caller.connection.queue_manager().sessions().list(
-            ConnectionStatus {
-                id: caller.connection.id().0,
-                application: caller.client.asker.application.clone(),
-                user: caller.client.asker.user.name.clone(),
-                channel: caller.client.channel().cloned(),
-                address: peer.map(|p| p.address.ip().to_string()).unwrap_or_default(),
-            },
-            peer.cloned(),
-        );
+        let (caller, receive) = self.connect(request, named).await?;
+        let halves = caller.into_session(options).await;
         let requests = stream::iter(first.map(Ok)).chain(rest).boxed();
-        Ok(listed.until_stopped(|listed| {
-            session::run(
-                self.replication.queue_managers().clone(),
-                caller,
-                listed,
-                requests,
-                strict_commit,
-            )
-        }))
+        let tasks = self.replication.host().tasks();
+        Ok(session::run(tasks, halves, requests, receive).boxed())
     }
 }
 
-/// Asks the engine about the caller's unit of work `id`.
-async fn outcome(
-    caller: &Caller,
-    id: &[u8],
-    request: impl FnOnce(UnitOfWorkId) -> ClientRequest,
-) -> Result<v1::GetUnitOfWorkResponse, Status> {
-    let name = caller.connection.queue_manager().name();
-    let fail = |failure| *status(failure, name);
-    let id = validation::required_unit(id, name).map_err(|e| e.to_status())?;
-    let request = Ask::Client(request(caller.unit_ids.engine_id(id)));
-    let (row, open) = match caller.connection.ask(request).await.map_err(fail)? {
-        Reply::UnitOfWork(row) => (row, false),
-        Reply::Client(ClientReply::Open) => (None, true),
-        _ => return Err(fail(unexpected())),
-    };
-    let state = match row.as_ref().map(|row| row.outcome) {
-        Some(UnitOfWorkOutcome::Committed) => v1::UnitOfWorkState::Committed,
-        Some(UnitOfWorkOutcome::BackedOut) => v1::UnitOfWorkState::BackedOut,
-        None => v1::UnitOfWorkState::Unknown,
-    };
-    let message_id = row
-        .and_then(|row| row.message_id)
-        .map(|id| Bytes::copy_from_slice(id.as_bytes()))
-        .unwrap_or_default();
+fn refusal(error: CallError) -> Status {
+    error.to_status()
+}
 
-    Ok(v1::GetUnitOfWorkResponse {
-        state: state.into(),
-        message_id,
-        open,
-    })
+/// For the failures of a request's fields.
+fn invalid(caller: &Caller) -> impl Fn(Failure) -> Status + '_ {
+    |why| caller.error(why).to_status()
 }
 
 #[tonic::async_trait]
@@ -184,7 +118,8 @@ impl v1::messaging_server::Messaging for MessagingService {
         &self,
         request: Request<v1::HandshakeRequest>,
     ) -> Result<Response<v1::HandshakeResponse>, Status> {
-        let (handle, client) = self.admit(&request, &request.get_ref().queue_manager)?;
+        let admitted = self.admit(&request, &request.get_ref().queue_manager)?;
+        let (handle, client) = (admitted.queue_manager, admitted.client);
         if !self.replication.host().serves() {
             return Err(*status(ReasonCode::Q_MGR_QUIESCING.into(), handle.name()));
         }
@@ -223,17 +158,14 @@ impl v1::messaging_server::Messaging for MessagingService {
         &self,
         request: Request<v1::PutRequest>,
     ) -> Result<Response<v1::PutResponse>, Status> {
-        let caller = self
+        let (caller, _) = self
             .connect(&request, &request.get_ref().queue_manager)
             .await?;
-        let name = caller.connection.queue_manager().name();
-        let request = request.into_inner();
-        validation::put(&request, name).map_err(|e| e.to_status())?;
-        let id = unit_of_work_id(&request.unit_of_work_id).unwrap_or_default();
-        let fail = |failure| *status(with_client_id(failure, id), name);
-        let ask = caller.put(request, None, None, false).map_err(fail)?;
-        let reply = caller.connection.ask(ask).await.map_err(fail)?;
-        Ok(Response::new(put_response(reply).map_err(fail)?))
+        let call = validation::put(request.get_ref(), caller.queue_manager_name())
+            .and_then(|()| calls::put(request.into_inner(), None))
+            .map_err(invalid(&caller))?;
+        let done = caller.put(call).await.map_err(refusal)?;
+        Ok(Response::new(responses::put(done)))
     }
 
     async fn get(
@@ -241,68 +173,42 @@ impl v1::messaging_server::Messaging for MessagingService {
         request: Request<v1::GetRequest>,
     ) -> Result<Response<v1::GetResponse>, Status> {
         let deadline = Deadline::of(request.metadata());
-        let mut caller = self
+        let (caller, receive) = self
             .connect(&request, &request.get_ref().queue_manager)
             .await?;
-        caller.receive = caller.receive.for_unary();
-        let response = unary_get::get(
-            self.replication.host().tasks(),
-            &caller,
-            request.get_ref(),
-            deadline,
-        )
-        .await?;
-        Ok(Response::new(response))
+        let queue = request.get_ref().queue.trim_end_matches(' ').to_owned();
+        let mut call = validation::get(request.get_ref(), caller.queue_manager_name())
+            .and_then(|()| calls::get(request.into_inner(), None, receive.for_unary()))
+            .map_err(invalid(&caller))?;
+        if let (Wait::For(wait), Some(deadline)) = (&mut call.wait, deadline) {
+            *wait = deadline.wait_left().min(*wait);
+        }
+        let is_late = || deadline.is_some_and(Deadline::is_too_close);
+        match caller.get(call, is_late).await.map_err(refusal)? {
+            Some(found) => Ok(Response::new(responses::get(found, caller.now()))),
+            None => Err(Status::deadline_exceeded(format!(
+                "the deadline leaves too little time to deliver a message; {queue} keeps its messages"
+            ))),
+        }
     }
 
     async fn browse(
         &self,
         request: Request<v1::BrowseRequest>,
     ) -> Result<Response<Self::BrowseStream>, Status> {
-        let mut caller = self
+        let (caller, _) = self
             .connect(&request, &request.get_ref().queue_manager)
             .await?;
-        // A response that the client refuses loses nothing here.
-        caller.receive = ReceiveLimit::UNLIMITED;
-        let handle = caller.connection.queue_manager().clone();
-        validation::browse(request.get_ref(), handle.name()).map_err(|e| e.to_status())?;
-        let request = request.into_inner();
-        let fail = |failure| *status(failure, handle.name());
-        let queue = queue_name(&request.queue).map_err(fail)?;
-        let matching = matching(
-            &request.message_id,
-            &request.correlation_id,
-            &request.group_id,
-            request.message_sequence_number,
-        )
-        .map_err(|reason| fail(failed(reason, Some(&queue))))?;
-        let name = ObjectName::local(queue.clone());
-        caller.may_open(&name, &[Authority::Browse]).map_err(fail)?;
-        let reading = caller.reading(request.convert, request.length_max, true);
-        let state = BrowseState {
-            reading,
-            caller,
-            wait_ms: request.wait_ms,
-            queue: queue.clone(),
-            step: Browse {
-                matching,
-                selector: selector(&request.selector).map_err(fail)?,
-                all_messages_available: request.all_messages_available,
-                length_max: reading.length_max,
-                accept_truncated: reading.accept_truncated,
-                fail_if_quiescing: request.fail_if_quiescing,
-                properties: property_option(request.properties)
-                    .map_err(|reason| fail(failed(reason, Some(&queue))))?,
-                ..Browse::of(BrowseStep::First(queue))
-            },
-            left: if request.limit == 0 {
-                u32::MAX
-            } else {
-                request.limit
-            },
+        let limit = match request.get_ref().limit {
+            0 => usize::MAX,
+            limit => limit as usize,
         };
-        let stream = stream::try_unfold(state, BrowseState::next).map_err(describe);
-        Ok(Response::new(Box::pin(stream)))
+        let call = validation::browse(request.get_ref())
+            .and_then(|()| calls::browse(request.into_inner()))
+            .map_err(invalid(&caller))?;
+        let browser = caller.into_browser(call).map_err(refusal)?;
+        let messages = stream::try_unfold(browser, browse_next).take(limit);
+        Ok(Response::new(messages.map_err(describe).boxed()))
     }
 
     async fn session(
@@ -336,11 +242,10 @@ impl v1::messaging_server::Messaging for MessagingService {
         request: Request<v1::GetUnitOfWorkRequest>,
     ) -> Result<Response<v1::GetUnitOfWorkResponse>, Status> {
         let asked = request.get_ref();
-        let caller = self.connect(&request, &asked.queue_manager).await?;
-        let inquire = |id| ClientRequest::Inquire { id };
-        Ok(Response::new(
-            outcome(&caller, &asked.unit_of_work_id, inquire).await?,
-        ))
+        let (caller, _) = self.connect(&request, &asked.queue_manager).await?;
+        let id = validation::required_unit(&asked.unit_of_work_id).map_err(invalid(&caller))?;
+        let outcome = caller.outcome(id).await.map_err(refusal)?;
+        Ok(Response::new(responses::outcome(outcome)))
     }
 
     async fn resolve_unit_of_work(
@@ -348,25 +253,11 @@ impl v1::messaging_server::Messaging for MessagingService {
         request: Request<v1::ResolveUnitOfWorkRequest>,
     ) -> Result<Response<v1::ResolveUnitOfWorkResponse>, Status> {
         let asked = request.get_ref();
-        let caller = self.connect(&request, &asked.queue_manager).await?;
-        let handle = caller.connection.queue_manager();
-        let own_id = handle.objects().attributes.id.to_string();
-        if !asked.queue_manager_id.is_empty() && asked.queue_manager_id != own_id {
-            let error = CallError {
-                text: format!(
-                    "queue_manager_id is not this queue manager's ({own_id}), so it cannot know the outcome"
-                ),
-                ..CallError::new(
-                    ReasonCode::Q_MGR_NAME_ERROR,
-                    None,
-                    Some(handle.name().to_string()),
-                )
-            };
-            return Err(error.to_status());
-        }
+        let (caller, _) = self.connect(&request, &asked.queue_manager).await?;
+        let id = validation::required_unit(&asked.unit_of_work_id).map_err(invalid(&caller))?;
         let age = Duration::from_millis(asked.age_ms);
-        let resolve = |id| ClientRequest::Resolve { id, age };
-        let found = outcome(&caller, &asked.unit_of_work_id, resolve).await?;
+        let outcome = caller.resolve(&asked.queue_manager_id, id, age).await;
+        let found = responses::outcome(outcome.map_err(refusal)?);
         Ok(Response::new(v1::ResolveUnitOfWorkResponse {
             state: found.state,
             message_id: found.message_id,
@@ -374,47 +265,9 @@ impl v1::messaging_server::Messaging for MessagingService {
     }
 }
 
-struct BrowseState {
-    caller: Caller,
-    reading: Reading,
-    /// How long each next message is waited for.
-    wait_ms: u32,
-    queue: QueueName,
-    step: Browse,
-    left: u32,
-}
-
-impl BrowseState {
-    async fn next(mut self) -> Result<Option<(v1::BrowseResponse, Self)>, Status> {
-        let Some(left) = self.left.checked_sub(1) else {
-            return Ok(None);
-        };
-        self.left = left;
-        self.step.wait_until = self.caller.wait_until(self.wait_ms, None);
-        let browse = Ask::Browse(self.step.clone());
-        let reply = self.caller.connection.ask(browse).await;
-        let cursor = match &reply {
-            Ok(Reply::Browsed(browsed)) => Some(browsed.cursor),
-            Ok(_) | Err(_) => None,
-        };
-        let shown = self
-            .caller
-            .got(reply, self.reading)
-            .map_err(|e| e.to_status())?;
-        let (Some(v1::get_response::Result::Message(message)), Some(cursor)) =
-            (shown.result, cursor)
-        else {
-            return Ok(None);
-        };
-        let response = v1::BrowseResponse {
-            message: Some(message),
-            position: cursor.sequence.get(),
-            examined: shown.examined,
-            reason: shown.reason,
-            message_length: shown.message_length,
-            message_token: shown.message_token,
-        };
-        self.step.step = BrowseStep::After(self.queue.clone(), cursor);
-        Ok(Some((response, self)))
-    }
+async fn browse_next(
+    mut browser: Browser,
+) -> Result<Option<(v1::BrowseResponse, Browser)>, Status> {
+    let found = browser.next().await.map_err(refusal)?;
+    Ok(responses::browse(found, browser.caller().now()).map(|response| (response, browser)))
 }

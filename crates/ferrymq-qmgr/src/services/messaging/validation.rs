@@ -2,6 +2,7 @@
 
 mod options;
 
+use ferrymq_engine::Failure;
 use ferrymq_proto::status::CallError;
 use ferrymq_proto::v1::{self, session_call::Call};
 use ferrymq_types::{
@@ -9,26 +10,20 @@ use ferrymq_types::{
 };
 
 use super::QUEUE_MANAGER_KEY;
-
-/// The longest delivery delay: 365 days.
-const DELIVERY_DELAY_MS_MAX: u64 = 365 * 24 * 3600 * 1000;
+use crate::application::failed;
 
 /// The longest expiry, in tenths of a second.
 const EXPIRY_MAX: u32 = 999_999_999;
 
-type Checked = Result<(), CallError>;
+type Checked = Result<(), Failure>;
 
-/// The queue and queue manager that errors name.
+/// The queue that errors name.
 #[derive(Clone, Copy)]
-struct Subject<'a>(&'a str, &'a QueueManagerName);
+struct Subject<'a>(&'a str);
 
 impl Subject<'_> {
-    fn error(self, reason: ReasonCode, text: String) -> CallError {
-        let object = QueueName::new(self.0).ok().map(|name| name.to_string());
-        CallError {
-            text,
-            ..CallError::new(reason, object, Some(self.1.to_string()))
-        }
+    fn error(self, reason: ReasonCode, text: String) -> Failure {
+        failed(reason, QueueName::new(self.0).ok().as_ref()).explained(&text)
     }
 
     fn options(self, checked: Result<(), String>) -> Checked {
@@ -169,9 +164,13 @@ pub(super) fn queue_manager(field: &str, serving: &QueueManagerName) -> Checked 
     if field.is_empty() || field == serving.as_str() {
         return Ok(());
     }
-    let named = QueueManagerName::new(field).map_err(|_| not_hosted(field))?;
-    let text = format!("the call names queue manager {named}, but the connection is to {serving}");
-    Err(Subject("", serving).error(ReasonCode::Q_MGR_NAME_ERROR, text))
+    let text = match QueueManagerName::new(field) {
+        Ok(named) => {
+            format!("the call names queue manager {named}, but the connection is to {serving}")
+        }
+        Err(_) => not_hosted(field).text,
+    };
+    Err(Subject("").error(ReasonCode::Q_MGR_NAME_ERROR, text))
 }
 
 /// The first queue manager that a call of the frame names; empty if none does.
@@ -190,11 +189,8 @@ pub(super) fn first_queue_manager(frame: &v1::SessionRequest) -> &str {
         .unwrap_or_default()
 }
 
-pub(super) fn required_unit(
-    id: &[u8],
-    serving: &QueueManagerName,
-) -> Result<UnitOfWorkId, CallError> {
-    let subject = Subject("", serving);
+pub(super) fn required_unit(id: &[u8]) -> Result<UnitOfWorkId, Failure> {
+    let subject = Subject("");
     subject.unit("unit_of_work_id", id)?;
     UnitOfWorkId::from_slice(id)
         .filter(|id| !id.is_none())
@@ -208,7 +204,7 @@ pub(super) fn required_unit(
 
 pub(super) fn put(put: &v1::PutRequest, serving: &QueueManagerName) -> Checked {
     queue_manager(&put.queue_manager, serving)?;
-    let subject = Subject(&put.queue, serving);
+    let subject = Subject(&put.queue);
     let Some(message) = &put.message else {
         return Err(subject.error(
             ReasonCode::MD_ERROR,
@@ -219,40 +215,26 @@ pub(super) fn put(put: &v1::PutRequest, serving: &QueueManagerName) -> Checked {
     if let Some(descriptor) = &message.descriptor {
         subject.descriptor(descriptor, put.context())?;
     }
-    subject.unit("unit_of_work_id", &put.unit_of_work_id)?;
-    let expiry = message.descriptor.as_ref().and_then(|d| d.expiry);
-    let problem = match put.delivery_delay_ms {
-        0 => return Ok(()),
-        delay if delay > DELIVERY_DELAY_MS_MAX => "is longer than 365 days",
-        delay if expiry.is_some_and(|tenths| u64::from(tenths) * 100 <= delay) => {
-            "must be shorter than the expiry"
-        }
-        _ if put.retain => "cannot be combined with retain",
-        _ => return Ok(()),
-    };
-    Err(subject.error(
-        ReasonCode::DELIVERY_DELAY_ERROR,
-        format!("delivery_delay_ms {problem}"),
-    ))
+    subject.unit("unit_of_work_id", &put.unit_of_work_id)
 }
 
 pub(super) fn get(get: &v1::GetRequest, serving: &QueueManagerName) -> Checked {
     queue_manager(&get.queue_manager, serving)?;
-    let subject = Subject(&get.queue, serving);
+    let subject = Subject(&get.queue);
     subject.options(options::properties(get.properties))?;
     subject.ids(&get.message_id, &get.correlation_id, &get.group_id)
 }
 
-pub(super) fn browse(browse: &v1::BrowseRequest, serving: &QueueManagerName) -> Checked {
-    let subject = Subject(&browse.queue, serving);
+pub(super) fn browse(browse: &v1::BrowseRequest) -> Checked {
+    let subject = Subject(&browse.queue);
     subject.options(options::properties(browse.properties))?;
     subject.ids(&browse.message_id, &browse.correlation_id, &browse.group_id)
 }
 
 /// Checks a call of a session.
-pub(crate) fn call(call: &Call, serving: &QueueManagerName) -> Checked {
-    Subject(options::queue_of(call), serving).options(options::call(call))?;
-    let subject = Subject("", serving);
+pub(super) fn call(call: &Call, serving: &QueueManagerName) -> Checked {
+    Subject(options::queue_of(call)).options(options::call(call))?;
+    let subject = Subject("");
     match call {
         Call::Put(call) => {
             subject.unit("syncpoint", &call.syncpoint)?;
@@ -273,8 +255,6 @@ pub(crate) fn call(call: &Call, serving: &QueueManagerName) -> Checked {
         Call::Browse(call) => subject.ids(&call.message_id, &call.correlation_id, &call.group_id),
         Call::Begin(call) => subject.unit("unit_of_work_id", &call.unit_of_work_id),
         Call::Settle(call) => subject.unit("unit_of_work_id", &call.unit_of_work_id),
-        Call::Commit(call) => required_unit(&call.unit_of_work_id, serving).map(drop),
-        Call::Back(call) => required_unit(&call.unit_of_work_id, serving).map(drop),
         _ => Ok(()),
     }
 }

@@ -4,12 +4,10 @@ use std::collections::BTreeMap;
 
 use bytes::{Bytes, BytesMut};
 use ferrymq_engine::Failure;
-use ferrymq_proto::v1::{self, session_call};
 use ferrymq_types::ReasonCode;
 use tokio::sync::OwnedSemaphorePermit;
 
-use super::failure;
-use crate::services::messaging::Caller;
+use crate::application::{Caller, PutCall};
 
 /// Messages of one session that arrive in chunks at once.
 const UPLOADS_MAX: usize = 64;
@@ -18,7 +16,8 @@ const UPLOADS_MAX: usize = 64;
 #[derive(Debug)]
 enum Upload {
     Gathering {
-        put: Box<v1::PutCall>,
+        call: PutCall,
+        length: usize,
         data: BytesMut,
         _room: OwnedSemaphorePermit,
     },
@@ -32,21 +31,28 @@ pub(super) struct Uploads {
     uploads: BTreeMap<u64, Upload>,
 }
 
-/// A call that is complete; none while a message is not.
-type Complete = Result<Option<session_call::Call>, Failure>;
+/// A put that is complete; none while its message is not.
+type Complete = Result<Option<PutCall>, Failure>;
 
 impl Uploads {
     /// A put whose data follows.
-    pub(super) fn begin(&mut self, call_id: u64, put: v1::PutCall, caller: &Caller) -> Complete {
-        let length = put.data_length as usize;
-        let objects = caller.connection.queue_manager().objects();
-        let memory = caller.connection.queue_manager().room().memory();
+    pub(super) fn begin(
+        &mut self,
+        call_id: u64,
+        call: PutCall,
+        data_length: u32,
+        caller: &Caller,
+    ) -> Complete {
+        call.check_delay()?;
+        let length = data_length as usize;
+        let objects = caller.queue_manager().objects();
+        let memory = caller.queue_manager().room().memory();
         let known = self.uploads.contains_key(&call_id);
         let refusal = if known {
             Some(ReasonCode::OPTIONS_ERROR)
         } else if let Err(reason) = caller.check_length(length) {
             Some(reason)
-        } else if put.data_length > objects.attributes.max_message_length {
+        } else if data_length > objects.attributes.max_message_length {
             Some(ReasonCode::MSG_TOO_BIG_FOR_Q_MGR)
         } else if self.uploads.len() >= UPLOADS_MAX {
             Some(ReasonCode::STORAGE_NOT_AVAILABLE)
@@ -54,13 +60,14 @@ impl Uploads {
             None
         };
         let room = match refusal {
-            None => memory.reserve_upload(put.data_length.into()),
+            None => memory.reserve_upload(data_length.into()),
             Some(_) => None,
         };
         let (upload, answer) = match (refusal, room) {
             (None, Some(room)) => (
                 Upload::Gathering {
-                    put: Box::new(put),
+                    call,
+                    length,
                     // Pages are the kernel's until chunks fill them.
                     data: BytesMut::with_capacity(length),
                     _room: room,
@@ -69,7 +76,7 @@ impl Uploads {
             ),
             (reason, _) => (
                 Upload::Refused { bytes_left: length },
-                Err(failure(reason.unwrap_or(ReasonCode::STORAGE_NOT_AVAILABLE))),
+                Err(reason.unwrap_or(ReasonCode::STORAGE_NOT_AVAILABLE).into()),
             ),
         };
         // What is refused is remembered, so that its chunks are not taken for another's.
@@ -82,11 +89,11 @@ impl Uploads {
     /// The next part of a message.
     pub(super) fn chunk(&mut self, call_id: u64, part: Bytes) -> Complete {
         match self.uploads.get_mut(&call_id) {
-            Some(Upload::Gathering { put, data, .. }) => {
-                let length = put.data_length as usize;
+            Some(Upload::Gathering { length, data, .. }) => {
+                let length = *length;
                 if data.len().saturating_add(part.len()) > length {
                     self.uploads.remove(&call_id);
-                    return Err(failure(ReasonCode::DATA_LENGTH_ERROR));
+                    return Err(ReasonCode::DATA_LENGTH_ERROR.into());
                 }
                 data.extend_from_slice(&part);
                 if data.len() < length {
@@ -103,12 +110,10 @@ impl Uploads {
             // Its put was refused, and too many others too.
             None => return Ok(None),
         }
-        let Some(Upload::Gathering { mut put, data, .. }) = self.uploads.remove(&call_id) else {
+        let Some(Upload::Gathering { mut call, data, .. }) = self.uploads.remove(&call_id) else {
             return Ok(None);
         };
-        if let Some(message) = put.put.as_mut().and_then(|put| put.message.as_mut()) {
-            message.data = data.freeze();
-        }
-        Ok(Some(session_call::Call::Put(*put)))
+        call.put.body = data.freeze();
+        Ok(Some(call))
     }
 }

@@ -6,17 +6,15 @@ use ferrymq_engine::{
     ClientRequest, CloseOption, Failure, Get, HandleId, InputUse, Many, ObjectName, OpenOptions,
     Reply, Request, RequestId, Settlement, Source,
 };
-use ferrymq_proto::v1;
 use ferrymq_selector::Selector;
-use ferrymq_types::{QueueName, ReasonCode, Sequence, UnitOfWorkId};
+use ferrymq_types::{QueueName, ReasonCode, UnitOfWorkId};
 
-use super::calls::{back_out_cause, input_use};
-use super::{Calls, FOR_EVER, Session, failure};
+use super::{Calls, Session};
 use crate::answers::{CallTag, Kind};
+use crate::application::{ConsumeCall, SettleCall, Wait};
 use crate::conversion::Reading;
-use crate::engine_thread::handle::{AnswerTo, Asking};
+use crate::engine_thread::handle::{AnswerTo, Asking, stopping, unexpected};
 use crate::ids;
-use crate::services::messaging::queue_name;
 
 /// Consumers of one session. Beyond: 9004.
 const CONSUMERS_MAX: usize = 256;
@@ -47,7 +45,7 @@ pub(super) struct Consumer {
     credit: u32,
     credit_max: u32,
     /// The request that waits for messages.
-    pub(super) asking: Option<RequestId>,
+    asking: Option<RequestId>,
     state: State,
 }
 
@@ -88,35 +86,19 @@ impl Session {
     }
 
     /// Starts a consumer.
-    pub(super) async fn consume(
-        &self,
-        call_id: u64,
-        call: &v1::ConsumeCall,
-    ) -> Result<(), Failure> {
-        let options_error = || failure(ReasonCode::OPTIONS_ERROR);
-        let get = call.get.as_ref().ok_or_else(options_error)?;
-        let unit = match call.mode() {
-            v1::ConsumeMode::Unspecified => return Err(options_error()),
-            v1::ConsumeMode::NoSyncpoint => None,
-            v1::ConsumeMode::Settle => Some(ids::random_unit_of_work()?),
+    pub(super) async fn consume(&self, call_id: u64, mut call: ConsumeCall) -> Result<(), Failure> {
+        let unit = call.settles.then(ids::random_unit_of_work).transpose()?;
+        call.get.wait = Wait::UntilCancelled;
+        let (mut get, reading) = self.caller.get_request(call.get)?;
+        let (handle, handle_stays) = match get.source.clone() {
+            Source::Handle(handle) => (handle, true),
+            Source::Queue(queue) => {
+                let opened = self.open_for_consumer(queue, call.input, get.selector.take());
+                (opened.await?, false)
+            }
+            Source::UnderCursor(_) => return Err(ReasonCode::OPTIONS_ERROR.into()),
         };
-        let input = input_use(call.input)?;
-        let handle_stays = call.handle != 0;
-        let reading = self.caller.reading(get.convert, get.length_max, false);
-        let (handle, get) = if handle_stays {
-            let handle = HandleId(call.handle);
-            let get = self.caller.get(get, Source::Handle(handle), unit, None)?;
-            (handle, get)
-        } else {
-            let queue = queue_name(&get.queue)?;
-            let source = Source::Queue(queue.clone());
-            let mut get = self.caller.get(get, source, unit, None)?;
-            let input = input.unwrap_or(InputUse::AsQueueDefined);
-            let selector = get.selector.take();
-            let handle = self.open_for_consumer(queue, input, selector).await?;
-            (handle, get)
-        };
-        let objects = self.caller.connection.queue_manager().objects();
+        let objects = self.caller.queue_manager().objects();
         let credit_max = CREDIT_MAX.min(objects.attributes.max_uncommitted_messages);
         let consumer = Consumer {
             handle,
@@ -124,7 +106,7 @@ impl Session {
             reading,
             get: Get {
                 source: Source::Handle(handle),
-                wait_until: Some(FOR_EVER),
+                syncpoint: unit,
                 ..get
             },
             unit,
@@ -136,9 +118,7 @@ impl Session {
             state: State::Running,
         };
         let permit = self.permits.acquire().await;
-        permit
-            .map_err(|_| crate::engine_thread::handle::stopping())?
-            .forget();
+        permit.map_err(|_| stopping())?.forget();
         let mut calls = self.calls();
         let refusal = if calls.consumers.contains_key(&call_id) {
             Some(ReasonCode::OPTIONS_ERROR)
@@ -153,7 +133,7 @@ impl Session {
             }
             drop(calls);
             self.permits.add_permits(1);
-            return Err(failure(reason));
+            return Err(reason.into());
         }
         calls.under_way = calls.under_way.saturating_add(1);
         if let Some(id) = unit {
@@ -293,7 +273,7 @@ impl Session {
             kind: Kind::Consume(Reading::default()),
             unit: None,
         };
-        let none = failure(ReasonCode::NO_MSG_AVAILABLE);
+        let none = ReasonCode::NO_MSG_AVAILABLE.into();
         self.answers.push(tag, Err(none));
         self.answers.wake();
     }
@@ -329,7 +309,7 @@ impl Session {
         };
         match self.caller.connection.ask(open).await? {
             Reply::Opened(opened) => Ok(opened.handle),
-            _ => Err(failure(ReasonCode::UNEXPECTED_ERROR)),
+            _ => Err(unexpected()),
         }
     }
 
@@ -341,25 +321,24 @@ impl Session {
     }
 
     /// The request of a settlement.
-    pub(super) fn settle(&self, call: &v1::SettleCall) -> Result<Request, Failure> {
-        let id = self.caller.unit_ids.parse(&call.unit_of_work_id)?;
-        let settlement = match call.settlement() {
-            v1::Settlement::Unspecified => return Err(failure(ReasonCode::OPTIONS_ERROR)),
-            v1::Settlement::Commit => Settlement::Commit(id),
-            v1::Settlement::BackOut => Settlement::BackOut(id),
-            v1::Settlement::Join => {
-                Settlement::Join(id.ok_or_else(|| failure(ReasonCode::UOW_NOT_AVAILABLE))?)
-            }
+    pub(super) fn settle(&self, call: SettleCall) -> Result<Request, Failure> {
+        let scoped = |id| self.caller.unit_ids.engine_id(id);
+        let settlement = match call.settlement {
+            Settlement::Commit(id) => Settlement::Commit(id.map(scoped)),
+            Settlement::BackOut(id) => Settlement::BackOut(id.map(scoped)),
+            Settlement::Join(id) => Settlement::Join(scoped(id)),
         };
-        let cause = back_out_cause(call.cause.clone(), call.reject, call.release);
         let calls = self.calls();
         let consumer = calls.consumers.get(&call.consumer);
-        let consumer = consumer.ok_or_else(|| failure(ReasonCode::HOBJ_ERROR))?;
-        let of = consumer.unit.ok_or_else(|| {
-            failure(ReasonCode::OPTIONS_ERROR)
-                .explained("only a consumer with mode CONSUME_MODE_SETTLE has deliveries to settle")
-        })?;
-        let messages = call.deliveries.iter().copied().map(Sequence::new).collect();
+        let of = consumer
+            .ok_or(ReasonCode::HOBJ_ERROR)?
+            .unit
+            .ok_or_else(|| {
+                Failure::from(ReasonCode::OPTIONS_ERROR).explained(
+                    "only a consumer with mode CONSUME_MODE_SETTLE has deliveries to settle",
+                )
+            })?;
+        let (messages, cause) = (call.deliveries, call.cause);
         if let Settlement::BackOut(id) = settlement {
             return Ok(Request::Client(ClientRequest::BackOutDeliveries {
                 of,

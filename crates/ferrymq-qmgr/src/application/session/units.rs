@@ -2,31 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use ferrymq_proto::v1::{self, session_call::Call};
 use ferrymq_types::UnitOfWorkId;
 
 use crate::answers::CallUnit;
 
 /// Errors of a session that wait for acknowledgement. With a further one, its unit of work can only back out.
 const UNACKNOWLEDGED_MAX: usize = 100_000;
-
-/// The unit of work that a call names, by the client's id.
-pub(super) fn unit_of(call: &Call) -> Option<CallUnit> {
-    let (id, adds_work) = match call {
-        Call::Put(put) if put.syncpoint.is_empty() => (&put.put.as_ref()?.unit_of_work_id, false),
-        Call::Put(put) => (&put.syncpoint, true),
-        Call::Settle(settle) => (
-            &settle.unit_of_work_id,
-            settle.settlement() == v1::Settlement::Join,
-        ),
-        Call::Get(get) => (&get.syncpoint, false),
-        Call::Begin(begin) => (&begin.unit_of_work_id, false),
-        Call::Commit(commit) => (&commit.unit_of_work_id, false),
-        Call::Back(back) => (&back.unit_of_work_id, false),
-        _ => return None,
-    };
-    UnitOfWorkId::from_slice(id).map(|id| CallUnit { id, adds_work })
-}
 
 /// The open units of work of a session.
 #[derive(Debug, Default)]

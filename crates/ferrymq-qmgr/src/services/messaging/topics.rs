@@ -7,7 +7,7 @@ use ferrymq_proto::{convert, v1};
 use ferrymq_types::CorrelationId;
 
 /// The topic that a call names, if it names one.
-pub(crate) fn named(object: &str, string: &str) -> Option<TopicName> {
+pub(super) fn named(object: &str, string: &str) -> Option<TopicName> {
     let object = object.trim_end_matches(' ');
     let is_named = !object.is_empty() || !string.is_empty();
     is_named.then(|| TopicName {
@@ -16,28 +16,16 @@ pub(crate) fn named(object: &str, string: &str) -> Option<TopicName> {
     })
 }
 
-/// Removes the blanks that pad the object names of a subscription.
-pub(crate) fn unpadded(mut call: v1::SubscribeCall) -> v1::SubscribeCall {
-    for name in [
-        &mut call.topic_object,
-        &mut call.queue,
-        &mut call.queue_manager,
-    ] {
-        name.truncate(name.trim_end_matches(' ').len());
-    }
-    call
-}
-
 /// What a subscription asks for, by the keywords of `DEFINE SUB`.
-pub(crate) fn wanted(call: v1::SubscribeCall) -> Result<Subscribe, Failure> {
+pub(super) fn wanted(call: v1::SubscribeCall) -> Result<Subscribe, Failure> {
     let mut attributes = Vec::new();
     let mut say = |keyword: &str, value| attributes.push((keyword.to_owned(), value));
     for (keyword, value) in [
-        ("TOPICOBJ", &call.topic_object),
+        ("TOPICOBJ", call.topic_object.trim_end_matches(' ')),
         ("TOPICSTR", &call.topic_string),
         ("SELECTOR", &call.selector),
-        ("DEST", &call.queue),
-        ("DESTQMGR", &call.queue_manager),
+        ("DEST", call.queue.trim_end_matches(' ')),
+        ("DESTQMGR", call.queue_manager.trim_end_matches(' ')),
         ("USERDATA", &call.user_data),
     ] {
         if !value.is_empty() {
@@ -49,11 +37,7 @@ pub(crate) fn wanted(call: v1::SubscribeCall) -> Result<Subscribe, Failure> {
         CorrelationId::LENGTH,
         CorrelationId::from_slice,
     );
-    let correlation = correlation.map_err(|reason| Failure {
-        reason,
-        object: None,
-    })?;
-    if let Some(id) = correlation {
+    if let Some(id) = correlation? {
         say("DESTCORL", AttributeValue::Text(id.to_string()));
     }
     if let Some(tenths) = call.expiry {
@@ -80,7 +64,7 @@ pub(crate) fn wanted(call: v1::SubscribeCall) -> Result<Subscribe, Failure> {
 }
 
 /// The answer to a subscription.
-pub(crate) fn subscribed(subscribed: Subscribed) -> v1::SubscribeAnswer {
+pub(super) fn subscribed(subscribed: Subscribed) -> v1::SubscribeAnswer {
     v1::SubscribeAnswer {
         handle: subscribed.handle.0,
         name: subscribed.name,

@@ -8,8 +8,7 @@ use ferrymq_types::{QueueManagerName, ReasonCode, UnitOfWorkId};
 use ring::digest::{Context, SHA256};
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::{unexpected, unit_of_work_id};
-use crate::engine_thread::handle::Connection;
+use crate::engine_thread::handle::{Connection, unexpected};
 
 /// The ids of outcomes that an older release stored without a user. They stay unscoped, so that a put that is repeated across the
 /// upgrade takes effect once.
@@ -54,13 +53,13 @@ impl UnscopedIds {
 
 /// Translates one user's ids to the engine's. The translation is part of the stored format.
 #[derive(Debug)]
-pub(crate) struct UnitIds {
+pub(super) struct UnitIds {
     user: String,
     unscoped: Arc<BTreeSet<UnitOfWorkId>>,
 }
 
 impl UnitIds {
-    pub(crate) fn engine_id(&self, id: UnitOfWorkId) -> UnitOfWorkId {
+    pub(super) fn engine_id(&self, id: UnitOfWorkId) -> UnitOfWorkId {
         if self.unscoped.contains(&id) {
             return id;
         }
@@ -69,11 +68,6 @@ impl UnitIds {
         context.update(self.user.as_bytes());
         let digest = context.finish();
         ScopedId::from_digest(*digest.as_ref().first_chunk().expect("SHA-256 has 32 bytes")).id()
-    }
-
-    /// The engine's id for a field of a call; empty is none.
-    pub(crate) fn parse(&self, field: &[u8]) -> Result<Option<UnitOfWorkId>, Failure> {
-        Ok(unit_of_work_id(field)?.map(|id| self.engine_id(id)))
     }
 
     /// The engine's token for a put of `data` with this id.
@@ -85,14 +79,17 @@ impl UnitIds {
 }
 
 /// Makes a failure about a unit of work name the id that the client knows.
-pub(crate) fn with_client_id(mut failure: Failure, id: Option<UnitOfWorkId>) -> Failure {
+pub(super) fn with_client_id(mut failure: Failure, id: Option<UnitOfWorkId>) -> Failure {
     let about_unit = [
         ReasonCode::BACKED_OUT,
         ReasonCode::UOW_NOT_AVAILABLE,
         ReasonCode::SYNCPOINT_LIMIT_REACHED,
         ReasonCode::PUT_ID_REUSED,
     ];
-    if let Some(id) = id.filter(|_| about_unit.contains(&failure.reason)) {
+    // An explained failure is about a field of the call, not about the unit of work.
+    if let Some(id) = id.filter(|_| about_unit.contains(&failure.reason))
+        && failure.clone().into_parts().1.is_none()
+    {
         failure.object = Some(id.to_string());
     }
     failure

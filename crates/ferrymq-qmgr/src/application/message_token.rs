@@ -12,13 +12,13 @@ fn half_of(queue_manager: &QueueManagerId) -> [u8; HALF] {
 }
 
 /// The token of the message in this place.
-pub(crate) fn message_token(queue_manager: &QueueManagerId, sequence: Sequence) -> Bytes {
+pub(super) fn message_token(queue_manager: &QueueManagerId, sequence: Sequence) -> Bytes {
     let halves = [half_of(queue_manager), sequence.get().to_be_bytes()];
     Bytes::copy_from_slice(halves.as_flattened())
 }
 
 /// The place that a token is of: 2331 if it is none. Empty and all zeros are no token.
-pub(crate) fn place_of(
+pub(super) fn place_of(
     queue_manager: &QueueManagerId,
     token: &[u8],
 ) -> Result<Option<Sequence>, ReasonCode> {

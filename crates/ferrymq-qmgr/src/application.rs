@@ -1,0 +1,133 @@
+//! The application API: admit, open, put, consume with credit, settle, commit. It holds every rule for applications that is not the
+//! engine's: authority, limits, put tokens and strict commit. It knows no protocol, and a listener only translates to and from it.
+//!
+//! [`Applications::admit`] and [`Applications::connect`] give a [`Caller`]. That makes single calls, or starts a session, which takes
+//! [`Call`]s and gives [`Answer`]s.
+
+mod answer;
+mod call;
+mod caller;
+mod message_token;
+mod put;
+mod read;
+mod session;
+mod single_get;
+mod unit_ids;
+
+use std::sync::Arc;
+
+use ferrymq_engine::Failure;
+use ferrymq_proto::status::CallError;
+use ferrymq_selector::Selector;
+use ferrymq_types::{QueueManagerName, QueueName, ReasonCode};
+
+use crate::engine_thread::handle::QueueManagerHandle;
+use crate::replication::Replication;
+use crate::security::{self, Arrival, Client, Security};
+pub(crate) use answer::{Answer, Found, Shown};
+pub(crate) use call::{Call, ConsumeCall, OpenCall, PutCall, ReadCall, SettleCall, Wait};
+pub(crate) use caller::{Caller, Outcome, object_name};
+pub(crate) use read::Browser;
+pub(crate) use session::{AnswerSource, CallSink, End, SessionOptions};
+use unit_ids::UnscopedIds;
+
+/// Admits the applications of one listener.
+#[derive(Debug, Clone)]
+pub(crate) struct Applications {
+    security: Arc<Security>,
+    replication: Arc<Replication>,
+    unscoped_ids: Arc<UnscopedIds>,
+}
+
+/// An application that may use a queue manager.
+#[derive(Debug)]
+pub(crate) struct Admitted {
+    pub(crate) queue_manager: QueueManagerHandle,
+    pub(crate) client: Client,
+}
+
+impl Applications {
+    pub(crate) fn new(security: Arc<Security>, replication: Arc<Replication>) -> Self {
+        Self {
+            security,
+            replication,
+            unscoped_ids: Arc::default(),
+        }
+    }
+
+    /// Admits an application to a queue manager. An empty name means the node's only one.
+    ///
+    /// # Errors
+    /// 2058 for an unknown queue manager, 2059 or 2543 if it does not run here, 2035, or 2537 if the channel is full or stopped.
+    pub(crate) fn admit(&self, name: &str, arrival: Arrival<'_>) -> Result<Admitted, CallError> {
+        let queue_manager = self.replication.queue_manager(name)?;
+        let client = security::authorize_client(&self.security, &queue_manager, arrival)?;
+        Ok(Admitted {
+            queue_manager,
+            client,
+        })
+    }
+
+    /// Connects an admitted application to the engine.
+    pub(crate) async fn connect(&self, admitted: Admitted) -> Result<Caller, CallError> {
+        let (handle, client) = (admitted.queue_manager, admitted.client);
+        let connection = handle.connect();
+        let unit_ids = self
+            .unscoped_ids
+            .scope(&connection, &client.asker.user.name)
+            .await
+            .map_err(|failure| call_error(failure, handle.name()))?;
+        connection.introduce_once(&client.asker.application);
+        Ok(Caller {
+            connection,
+            client,
+            unit_ids,
+            queue_managers: self.replication.queue_managers().clone(),
+        })
+    }
+}
+
+/// A failure of the engine, as a caller sees it.
+pub(crate) fn call_error(failure: Failure, queue_manager: &QueueManagerName) -> CallError {
+    let reason = failure.reason;
+    let (object, text) = failure.into_parts();
+    let mut error = CallError::new(reason, object, Some(queue_manager.to_string()));
+    let of_selector = [
+        ReasonCode::SELECTOR_SYNTAX_ERROR,
+        ReasonCode::SELECTOR_ALWAYS_FALSE,
+        ReasonCode::SELECTION_STRING_ERROR,
+    ];
+    // The object of these is the parser's explanation, and clients show the text.
+    if let Some(explanation) = &error.object
+        && of_selector.contains(&error.reason)
+    {
+        error.text = format!("{}: {explanation}", error.text);
+    } else if let Some(text) = text {
+        error.text = text;
+    } else if error.reason == ReasonCode::DATA_LENGTH_ERROR {
+        "the message is longer than MAXMSGL of the server-connection channel, or its chunks exceed data_length".clone_into(&mut error.text);
+    }
+    error
+}
+
+/// Parses a selector; empty is none. What is wrong with one is told as the object concerned.
+pub(crate) fn selector(text: &str) -> Result<Option<Arc<Selector>>, Failure> {
+    if text.is_empty() {
+        return Ok(None);
+    }
+    match Selector::parse(text) {
+        Ok(selector) => Ok(Some(Arc::new(selector))),
+        Err(error) => Err(Failure {
+            reason: error.reason(),
+            object: Some(format!("selector {error}")),
+        }),
+    }
+}
+
+/// A failure about a queue, if the call names one.
+pub(crate) fn failed(reason: ReasonCode, queue: Option<&QueueName>) -> Failure {
+    Failure {
+        reason,
+        object: queue.map(ToString::to_string),
+    }
+}

@@ -1,0 +1,145 @@
+//! What an application asks for. Unit-of-work ids are the application's own, also inside the engine's types.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use ferrymq_conversion::Representation;
+use ferrymq_engine::{
+    BackOutCause, Browse, CloseOption, Failure, Get, HandleId, InputUse, ObjectName, OpenOptions,
+    Put, Settlement, Subscribe, TopicName,
+};
+use ferrymq_objects::Attributes;
+use ferrymq_types::{Sequence, UnitOfWorkId};
+
+use crate::answers::CallUnit;
+
+/// A call of a session. The listener numbers it, and its [`super::Answer`] has the same number.
+#[derive(Debug)]
+pub(crate) enum Call {
+    Open(OpenCall),
+    OpenTopic(TopicName, OpenOptions),
+    Close(HandleId, CloseOption),
+    Subscribe(Box<Subscribe>),
+    RequestPublications(HandleId),
+    /// Named attributes of an open queue, or else of the queue manager.
+    Inquire(Option<HandleId>, Vec<String>),
+    Set(HandleId, Attributes),
+    Put(PutCall),
+    /// A put whose body of this length follows in chunks with the same number.
+    Upload(PutCall, u32),
+    Chunk(Bytes),
+    Get(ReadCall<Get>),
+    Browse(ReadCall<Browse>),
+    Unlock(HandleId),
+    /// Starts a consumer, which is known by the call's number. It is answered with deliveries, and last with an error.
+    Consume(ConsumeCall),
+    /// Lets a consumer have more messages. Not answered.
+    Credit {
+        consumer: u64,
+        credit: u32,
+        /// How many of its messages the application has been given so far.
+        shown: u64,
+    },
+    Settle(SettleCall),
+    /// Without an id the unit of work is given one.
+    Begin(Option<UnitOfWorkId>),
+    Commit(UnitOfWorkId),
+    BackOut(UnitOfWorkId, Option<Box<BackOutCause>>),
+    /// Ends the waiting call or the consumer with this number, or acknowledges that call's error. Not answered.
+    Cancel(u64),
+    /// A call that the listener could not translate. It is answered with this failure.
+    Invalid {
+        why: Failure,
+        /// The unit of work that now lacks a put or a join.
+        adds_to: Option<UnitOfWorkId>,
+    },
+}
+
+impl Call {
+    /// The unit of work that the call names.
+    pub(super) fn unit(&self) -> Option<CallUnit> {
+        let (id, adds_work) = match self {
+            Self::Put(call) | Self::Upload(call, _) => match call.put.syncpoint {
+                None => (call.put.token, false),
+                syncpoint => (syncpoint, true),
+            },
+            Self::Settle(call) => match call.settlement {
+                Settlement::Commit(id) | Settlement::BackOut(id) => (id, false),
+                Settlement::Join(id) => (Some(id), true),
+            },
+            Self::Get(call) => (call.request.syncpoint, false),
+            Self::Begin(id) => (*id, false),
+            Self::Commit(id) | Self::BackOut(id, _) => (Some(*id), false),
+            Self::Invalid { adds_to, .. } => (*adds_to, true),
+            _ => return None,
+        };
+        id.map(|id| CallUnit { id, adds_work })
+    }
+}
+
+#[derive(Debug)]
+pub(crate) struct OpenCall {
+    pub(crate) name: ObjectName,
+    /// `may_delete` is decided by the caller's authority.
+    pub(crate) options: OpenOptions,
+    /// `DynamicQName`, if `name` is a model queue.
+    pub(crate) dynamic_name: String,
+    /// Empty is none.
+    pub(crate) selector: String,
+}
+
+#[derive(Debug)]
+pub(crate) struct PutCall {
+    /// Without a header. Its times, and the context fields that `context` does not leave to the application, are replaced.
+    pub(crate) put: Box<Put>,
+    pub(crate) expiry: Option<Duration>,
+    pub(crate) delay: Duration,
+    /// Unless there is a warning, a session answers with the message id alone.
+    pub(crate) brief: bool,
+}
+
+/// A get or a browse.
+#[derive(Debug)]
+pub(crate) struct ReadCall<R> {
+    /// Its selector, wait and sequence to match are replaced by the fields below.
+    pub(crate) request: R,
+    /// Empty is none.
+    pub(crate) selector: String,
+    pub(crate) wait: Wait,
+    /// The token of the only message that is wanted; empty is none.
+    pub(crate) token: Bytes,
+    pub(crate) convert: Option<Representation>,
+    /// Bytes of data that the listener can deliver. Data is never cut to this length.
+    pub(crate) data_max: Option<u32>,
+}
+
+/// How long a get or a browse waits for a message.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Wait {
+    /// At most half a day.
+    For(Duration),
+    UntilCancelled,
+}
+
+#[derive(Debug)]
+pub(crate) struct ConsumeCall {
+    /// Its wait and its syncpoint do not count.
+    pub(crate) get: ReadCall<Get>,
+    /// How the queue is opened, unless the source is a handle.
+    pub(crate) input: InputUse,
+    /// Messages stay locked until they are settled. Otherwise they are removed before they are delivered.
+    pub(crate) settles: bool,
+    /// [`Call::Credit`] tells which messages the application was given. The others do not count as failed.
+    pub(crate) tells_shown: bool,
+    pub(crate) credit: u32,
+}
+
+#[derive(Debug)]
+pub(crate) struct SettleCall {
+    pub(crate) consumer: u64,
+    pub(crate) deliveries: Vec<Sequence>,
+    pub(crate) settlement: Settlement,
+    pub(crate) cause: Option<Box<BackOutCause>>,
+    /// Credit that the consumer gains once these messages are settled.
+    pub(crate) credit: u32,
+}

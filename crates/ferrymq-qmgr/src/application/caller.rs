@@ -1,0 +1,214 @@
+//! A connected application: what it may open, and the outcomes of its units of work.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use ferrymq_engine::{
+    ClientReply, ClientRequest, Failure, ObjectName, OpenOptions, Reply, Request, Subscribe,
+    TopicName,
+};
+use ferrymq_objects::{AttributeValue, Authority, AuthorityObject, QUEUE_MANAGER_PROFILE, Queue};
+use ferrymq_proto::status::CallError;
+use ferrymq_types::{
+    QueueManagerName, QueueName, ReasonCode, Timestamp, TopicString, UnitOfWorkId, UnitOfWorkRow,
+};
+
+use super::unit_ids::UnitIds;
+use super::{OpenCall, call_error, failed, selector};
+use crate::authorities::Attempt;
+use crate::engine_thread::handle::{Connection, QueueManagerHandle, unexpected};
+use crate::instances::Traffic;
+use crate::queue_managers::QueueManagers;
+use crate::security::Client;
+
+/// An application's connection to a queue manager. Listeners cannot reach the engine past its checks.
+#[derive(Debug)]
+pub(crate) struct Caller {
+    pub(super) connection: Connection,
+    pub(super) client: Client,
+    pub(super) unit_ids: UnitIds,
+    pub(super) queue_managers: Arc<QueueManagers>,
+}
+
+/// What is known of a unit of work or a put token.
+#[derive(Debug)]
+pub(crate) struct Outcome {
+    pub(crate) row: Option<UnitOfWorkRow>,
+    pub(crate) is_open: bool,
+}
+
+impl Caller {
+    pub(super) fn queue_manager(&self) -> &QueueManagerHandle {
+        self.connection.queue_manager()
+    }
+
+    pub(crate) fn queue_manager_name(&self) -> &QueueManagerName {
+        self.queue_manager().name()
+    }
+
+    pub(crate) fn now(&self) -> Timestamp {
+        self.queue_manager().clock().now()
+    }
+
+    /// Where the listener counts what it moves, if the application uses a channel.
+    pub(crate) fn traffic(&self) -> Option<&Traffic> {
+        self.client.traffic()
+    }
+
+    pub(crate) fn error(&self, failure: Failure) -> CallError {
+        call_error(failure, self.queue_manager_name())
+    }
+
+    /// Looks up one of the user's units of work.
+    pub(crate) async fn outcome(&self, id: UnitOfWorkId) -> Result<Outcome, CallError> {
+        let id = self.unit_ids.engine_id(id);
+        self.ask_outcome(ClientRequest::Inquire { id }).await
+    }
+
+    /// Makes an outcome final: what has not committed never will. `age` is the time since the request was first sent, to the
+    /// queue manager with the id `sent_to`, if that is known.
+    pub(crate) async fn resolve(
+        &self,
+        sent_to: &str,
+        id: UnitOfWorkId,
+        age: Duration,
+    ) -> Result<Outcome, CallError> {
+        let own_id = self.queue_manager().objects().attributes.id.to_string();
+        if !sent_to.is_empty() && sent_to != own_id {
+            let text = format!(
+                "queue_manager_id is not this queue manager's ({own_id}), so it cannot know the outcome"
+            );
+            return Err(self.error(Failure::from(ReasonCode::Q_MGR_NAME_ERROR).explained(&text)));
+        }
+        let id = self.unit_ids.engine_id(id);
+        self.ask_outcome(ClientRequest::Resolve { id, age }).await
+    }
+
+    async fn ask_outcome(&self, request: ClientRequest) -> Result<Outcome, CallError> {
+        let (row, is_open) = match self.connection.ask(Request::Client(request)).await {
+            Ok(Reply::UnitOfWork(row)) => (row, false),
+            Ok(Reply::Client(ClientReply::Open)) => (None, true),
+            other => return Err(self.error(other.err().unwrap_or_else(unexpected))),
+        };
+        Ok(Outcome { row, is_open })
+    }
+
+    /// The engine's request for an open, and whether it makes a dynamic queue.
+    pub(super) fn open(&self, call: OpenCall) -> Result<(Request, bool), Failure> {
+        let (asker, queue_manager) = (&self.client.asker, self.queue_manager());
+        let mut wanted = Vec::from_iter(call.options.input.map(|_| Authority::Get));
+        wanted.extend(needed(&[
+            (call.options.browse, Authority::Browse),
+            (call.options.output, Authority::Put),
+            (call.options.inquire, Authority::Inquire),
+            (call.options.set, Authority::Set),
+        ]));
+        wanted.extend(contexts(&call.options));
+        self.may_open(&call.name, &wanted)?;
+        let objects = queue_manager.objects();
+        let makes_queue = matches!(objects.queues.get(&call.name.queue), Some(Queue::Model(_)));
+        // Definitions may lead messages to the name of a new queue.
+        if makes_queue
+            && let Ok(name) = QueueName::new(&call.dynamic_name)
+            && ferrymq_authority::is_named_as_target(&objects, &name)
+        {
+            self.may_open(&ObjectName::local(name), &[Authority::Get])?;
+        }
+        let request = Request::Open {
+            options: OpenOptions {
+                may_delete: asker.could_open(queue_manager, &call.name, &[Authority::Delete]),
+                ..call.options
+            },
+            name: call.name,
+            dynamic_name: Some(call.dynamic_name),
+            selector: selector(&call.selector)?,
+        };
+        Ok((request, makes_queue))
+    }
+
+    pub(super) fn open_topic(
+        &self,
+        name: TopicName,
+        options: OpenOptions,
+    ) -> Result<Request, Failure> {
+        let mut wanted = needed(&[(options.browse, Authority::Browse)]);
+        wanted.extend(contexts(&options));
+        self.may_publish(&name, &wanted)?;
+        let options = OpenOptions {
+            may_delete: false,
+            ..options
+        };
+        Ok(Request::OpenTopic { name, options })
+    }
+
+    /// A subscriber needs authority for the topic, and for a queue of its choice.
+    pub(super) fn subscribe(&self, call: Box<Subscribe>) -> Result<Request, Failure> {
+        let text = |keyword| {
+            let value = call.attributes.get(keyword);
+            value.and_then(AttributeValue::as_str).unwrap_or_default()
+        };
+        let wanted = needed(&[
+            (call.create, Authority::Subscribe),
+            (call.resume, Authority::Resume),
+        ]);
+        self.may_topic(text("TOPICOBJ"), text("TOPICSTR"), &wanted)?;
+        if call.attributes.get("DEST").is_some() {
+            let queue = object_name(text("DEST"), text("DESTQMGR"))?;
+            self.may_open(&queue, &[Authority::Put])?;
+        }
+        selector(text("SELECTOR"))?;
+        Ok(Request::Subscribe(call))
+    }
+
+    /// Whether the caller may ask for the attributes of the queue manager: 2035 if not.
+    pub(super) fn may_inquire(&self) -> Result<(), Failure> {
+        let object = (AuthorityObject::QueueManager, QUEUE_MANAGER_PROFILE);
+        let (asker, wanted) = (&self.client.asker, &[Authority::Inquire]);
+        asker.may(self.queue_manager(), Attempt::Open, object, wanted)
+    }
+
+    /// Whether the caller may open a queue for all of `wanted`: 2035 if not. Asked once for each open; what is done through a handle was
+    /// asked when it was opened.
+    pub(super) fn may_open(&self, name: &ObjectName, wanted: &[Authority]) -> Result<(), Failure> {
+        let asker = &self.client.asker;
+        asker.may_open(self.queue_manager(), name, wanted)
+    }
+
+    /// Whether the caller may publish to a topic, and has the `further` authorities for it: 2035 if not.
+    pub(super) fn may_publish(
+        &self,
+        name: &TopicName,
+        further: &[Authority],
+    ) -> Result<(), Failure> {
+        let wanted = [further, &[Authority::Publish]].concat();
+        self.may_topic(&name.object, &name.string, &wanted)
+    }
+
+    /// Names that are none are refused by whoever they are for.
+    fn may_topic(&self, object: &str, string: &str, wanted: &[Authority]) -> Result<(), Failure> {
+        let queue_manager = self.queue_manager();
+        let topic = queue_manager.objects().resolve_topic(object, string);
+        let topic = topic.as_ref().map_or("", TopicString::as_str);
+        self.client.asker.may_topic(queue_manager, topic, wanted)
+    }
+}
+
+fn needed(all: &[(bool, Authority)]) -> Vec<Authority> {
+    let asked = all.iter().filter(|(is_asked, _)| *is_asked);
+    asked.map(|(_, authority)| *authority).collect()
+}
+
+fn contexts(options: &OpenOptions) -> Vec<Authority> {
+    needed(&[
+        (options.context.pass_identity, Authority::PassIdentity),
+        (options.context.pass_all, Authority::PassAll),
+        (options.context.set_identity, Authority::SetIdentity),
+        (options.context.set_all, Authority::SetAll),
+    ])
+}
+
+/// The names of a queue as they came.
+pub(crate) fn object_name(queue: &str, queue_manager: &str) -> Result<ObjectName, Failure> {
+    ObjectName::parse(queue, queue_manager)
+        .map_err(|reason| failed(reason, QueueName::new(queue).ok().as_ref()))
+}

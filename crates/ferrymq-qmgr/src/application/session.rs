@@ -1,0 +1,350 @@
+//! A session: a lasting connection of an application. Calls arrive in frames, as many as were ready, and each frame is handed to the
+//! engine at once. Answers are taken as they become ready. Units of work end with the session.
+
+mod consumers;
+mod requests;
+mod source;
+mod units;
+mod uploads;
+
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
+
+use ferrymq_engine::{Failure, Reply, RequestId};
+use ferrymq_mqsc::ConnectionStatus;
+use ferrymq_transport::PeerInfo;
+use tokio::sync::Semaphore;
+use tokio_util::sync::CancellationToken;
+
+use super::{Call, Caller};
+use crate::answers::{Answers, CallTag, CallUnit, Kind};
+use crate::engine_thread::handle::{AnswerTo, Asking, stopping};
+use crate::memory::put_bytes;
+use crate::sessions::Listed;
+use consumers::Consumer;
+use requests::Asked;
+pub(crate) use source::{AnswerSource, End};
+use units::Units;
+use uploads::Uploads;
+
+/// Calls of one session that are under way at once; beyond it [`CallSink::submit`] waits (limit L3).
+const CALLS_MAX: usize = 4096;
+
+/// What a get counts for among [`CALLS_MAX`]: its answer holds a message.
+const GET_WEIGHT: u32 = 16;
+
+/// Calls that are handed to the engine together.
+const HANDED_OVER_MAX: usize = 1024;
+
+#[derive(Debug, Default)]
+pub(crate) struct SessionOptions {
+    /// A commit fails unless each failed put and join of its unit of work was acknowledged with [`Call::Cancel`]. Otherwise it is
+    /// enough that their errors were taken before the commit's frame arrived.
+    pub(crate) strict_commit: bool,
+    /// The connection that `DISPLAY CONN` shows and `STOP CONN` may cut.
+    pub(crate) peer: Option<PeerInfo>,
+}
+
+/// What both directions of a session know. What is open is backed out when both have let go of it.
+#[derive(Debug)]
+struct Session {
+    caller: Caller,
+    /// Its line in `DISPLAY CONN`.
+    listed: Listed,
+    answers: Arc<Answers>,
+    permits: Semaphore,
+    calls: Mutex<Calls>,
+    /// No more calls will come.
+    read_to_end: AtomicBool,
+    /// The application ended its calls in good order.
+    is_closing: AtomicBool,
+    /// Nobody takes answers any more.
+    gone: CancellationToken,
+}
+
+/// Calls that are under way.
+#[derive(Debug, Default)]
+struct Calls {
+    /// Not answered yet.
+    under_way: usize,
+    /// Gets and browses, which may wait.
+    reads: BTreeMap<u64, RequestId>,
+    consumers: BTreeMap<u64, Consumer>,
+    /// What inquiries that are under way want, by name.
+    inquiries: BTreeMap<u64, Vec<String>>,
+    units: Units,
+}
+
+/// What a call counts for while it is under way.
+const fn weight(kind: Kind) -> u32 {
+    match kind {
+        Kind::Get(_) | Kind::Browse(_) => GET_WEIGHT,
+        Kind::Silent => 0,
+        _ => 1,
+    }
+}
+
+impl Caller {
+    pub(crate) async fn into_session(self, options: SessionOptions) -> (CallSink, AnswerSource) {
+        let asker = &self.client.asker;
+        self.connection.introduce(&asker.application);
+        self.connection.run_as(&asker.user).await;
+        let address = options.peer.as_ref().map(|p| p.address.ip().to_string());
+        let status = ConnectionStatus {
+            id: self.connection.id().0,
+            application: asker.application.clone(),
+            user: asker.user.name.clone(),
+            channel: self.client.channel().cloned(),
+            address: address.unwrap_or_default(),
+        };
+        let session = Arc::new(Session {
+            listed: self.queue_manager().sessions().list(status, options.peer),
+            caller: self,
+            answers: Arc::default(),
+            permits: Semaphore::new(CALLS_MAX),
+            calls: Mutex::new(Calls {
+                units: Units::new(options.strict_commit),
+                ..Calls::default()
+            }),
+            read_to_end: AtomicBool::new(false),
+            is_closing: AtomicBool::new(false),
+            gone: CancellationToken::new(),
+        });
+        let sink = CallSink {
+            session: session.clone(),
+            uploads: Uploads::default(),
+        };
+        (sink, AnswerSource::new(session))
+    }
+}
+
+/// Takes the calls of a session. Dropping it without [`CallSink::close`] counts as a lost connection.
+#[derive(Debug)]
+pub(crate) struct CallSink {
+    session: Arc<Session>,
+    uploads: Uploads,
+}
+
+impl CallSink {
+    pub(crate) fn caller(&self) -> &Caller {
+        &self.session.caller
+    }
+
+    /// Cancelled when the [`AnswerSource`] is dropped. [`CallSink::submit`] may wait for ever from then on.
+    pub(crate) fn abandoned(&self) -> CancellationToken {
+        self.session.gone.clone()
+    }
+
+    /// Takes a frame: numbered calls that the application sent without waiting in between. Waits while too many are unanswered.
+    ///
+    /// # Errors
+    /// The queue manager stops.
+    pub(crate) async fn submit(
+        &mut self,
+        mut calls: impl ExactSizeIterator<Item = (u64, Call)>,
+    ) -> Result<(), Failure> {
+        self.session.calls().units.frame_arrived();
+        while calls.len() > 0 {
+            let some = calls.by_ref().take(HANDED_OVER_MAX);
+            self.session.hand_over(some, &mut self.uploads).await?;
+        }
+        Ok(())
+    }
+
+    /// The application ends in good order: it has reported every message that it was given.
+    pub(crate) fn close(self) {
+        self.session.is_closing.store(true, Ordering::Release);
+    }
+}
+
+impl Drop for CallSink {
+    fn drop(&mut self) {
+        self.session.end_of_calls();
+    }
+}
+
+impl Session {
+    fn calls(&self) -> std::sync::MutexGuard<'_, Calls> {
+        self.calls.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Hands calls to the engine, in their order.
+    async fn hand_over(
+        &self,
+        calls: impl ExactSizeIterator<Item = (u64, Call)>,
+        uploads: &mut Uploads,
+    ) -> Result<(), Failure> {
+        let mut asked = Vec::with_capacity(calls.len());
+        let mut credits = Vec::new();
+        let mut refused = Vec::new();
+        for (call_id, call) in calls {
+            let mut unit = call.unit();
+            if let Some(unit) = unit {
+                self.calls().units.call_arrived(unit);
+            }
+            let complete = match call {
+                Call::Upload(put, length) => uploads
+                    .begin(call_id, put, length, &self.caller)
+                    .map(|put| put.map(Call::Put)),
+                Call::Chunk(data) => uploads.chunk(call_id, data).map(|put| put.map(Call::Put)),
+                Call::Credit {
+                    consumer,
+                    credit,
+                    shown,
+                } => {
+                    if shown > 0 {
+                        self.shown(consumer, shown);
+                    }
+                    if credit > 0 {
+                        credits.push((consumer, credit));
+                    }
+                    continue;
+                }
+                Call::Cancel(cancelled) => {
+                    // What was asked before may be what is cancelled.
+                    self.ask(&mut asked, &mut credits).await?;
+                    self.cancel(cancelled);
+                    continue;
+                }
+                Call::Consume(consume) => {
+                    self.ask(&mut asked, &mut credits).await?;
+                    self.consume(call_id, consume).await.map(|()| None)
+                }
+                Call::Set(handle, attributes) => {
+                    self.ask(&mut asked, &mut credits).await?;
+                    let answer = self.set(handle, attributes).await.map(|()| Reply::Done);
+                    self.answer(call_id, None, answer).await;
+                    continue;
+                }
+                Call::Settle(settle) => {
+                    credits.push((settle.consumer, settle.credit));
+                    Ok(Some(Call::Settle(settle)))
+                }
+                other => Ok(Some(other)),
+            };
+            let request = match complete {
+                Ok(None) => continue,
+                Ok(Some(call)) => {
+                    // The last chunk has become its put.
+                    unit = call.unit();
+                    self.request(call_id, call, unit)
+                }
+                Err(why) => Err(why),
+            };
+            match request {
+                Ok(request) => asked.push(request),
+                Err(why) => refused.push((call_id, unit, why)),
+            }
+        }
+        self.ask(&mut asked, &mut credits).await?;
+        for (call_id, unit, why) in refused {
+            self.answer(call_id, unit, Err(why)).await;
+        }
+        Ok(())
+    }
+
+    /// Asks the engine, once there is room for so many answers. Then consumers have their credit: what was settled before is no
+    /// longer locked when the next messages are.
+    async fn ask(
+        &self,
+        asked: &mut Vec<Asked>,
+        credits: &mut Vec<(u64, u32)>,
+    ) -> Result<(), Failure> {
+        let mut left = std::mem::take(asked).into_iter().peekable();
+        while left.peek().is_some() {
+            let mut requests = Vec::with_capacity(left.len());
+            let mut weights: u32 = 0;
+            let mut bytes = 0;
+            while let Some(next) = left.next_if(|next| {
+                weights == 0
+                    || weights.saturating_add(weight(next.kind))
+                        <= u32::try_from(CALLS_MAX).unwrap_or(u32::MAX)
+            }) {
+                weights = weights.saturating_add(weight(next.kind));
+                bytes += put_bytes(&next.request);
+                requests.push(next);
+            }
+            let permits = self.permits.acquire_many(weights).await;
+            permits.map_err(|_| stopping())?.forget();
+            let count = u32::try_from(requests.len()).unwrap_or(u32::MAX);
+            let connection = &self.caller.connection;
+            let permit = connection.ready_for(count, bytes).await?;
+            let first = connection.request_ids(u64::from(count));
+            let asking = self.under_way(first, requests);
+            connection.send(asking, Some(permit))?;
+        }
+        for (consumer, credit) in credits.drain(..) {
+            self.add_credit(consumer, credit);
+        }
+        Ok(())
+    }
+
+    fn under_way(&self, first: RequestId, asked: Vec<Asked>) -> Vec<Asking> {
+        let mut calls = self.calls();
+        calls.under_way = calls.under_way.saturating_add(asked.len());
+        let ids = (first.0..).map(RequestId);
+        ids.zip(asked)
+            .map(|(id, asked)| {
+                if matches!(asked.kind, Kind::Get(_) | Kind::Browse(_)) {
+                    calls.reads.insert(asked.call_id, id);
+                }
+                let tag = CallTag {
+                    call_id: asked.call_id,
+                    kind: asked.kind,
+                    unit: asked.unit,
+                };
+                Asking {
+                    id,
+                    request: asked.request,
+                    answer: AnswerTo::Session(self.answers.clone(), tag),
+                }
+            })
+            .collect()
+    }
+
+    /// Answers a call that the engine is not asked, or no more.
+    async fn answer(&self, call_id: u64, unit: Option<CallUnit>, answer: Result<Reply, Failure>) {
+        let tag = CallTag {
+            call_id,
+            kind: Kind::Done,
+            unit,
+        };
+        if let Ok(permit) = self.permits.acquire().await {
+            permit.forget();
+        }
+        {
+            let mut calls = self.calls();
+            calls.under_way = calls.under_way.saturating_add(1);
+        }
+        if self.answers.push(tag, answer) {
+            self.answers.wake();
+        }
+    }
+
+    /// A get or a browse that waits, or a consumer, ends.
+    fn cancel(&self, call_id: u64) {
+        let mut calls = self.calls();
+        if let Some(id) = calls.reads.get(&call_id) {
+            self.caller.connection.cancel(*id);
+        }
+        calls.units.acknowledge(call_id);
+        self.end_consumer(&mut calls, call_id);
+    }
+
+    /// No more calls come: what waits for a message waits for nobody.
+    fn end_of_calls(&self) {
+        let mut calls = self.calls();
+        for id in calls.reads.values() {
+            self.caller.connection.cancel(*id);
+        }
+        calls.consumers.values_mut().for_each(Consumer::lost);
+        let consumers: Vec<u64> = calls.consumers.keys().copied().collect();
+        for consumer in consumers {
+            self.end_consumer(&mut calls, consumer);
+        }
+        drop(calls);
+        self.read_to_end.store(true, Ordering::Release);
+        self.answers.wake();
+    }
+}

@@ -1,0 +1,131 @@
+//! Calls as requests to the engine.
+
+use ferrymq_engine::{ClientRequest, Failure, HandleId, Reply, Request};
+use ferrymq_objects::{Action, Attributes};
+
+use super::Session;
+use crate::answers::{CallUnit, Kind};
+use crate::application::Call;
+use crate::engine_thread::handle::unexpected;
+use crate::ids;
+
+/// A call that is ready for the engine.
+#[derive(Debug)]
+pub(super) struct Asked {
+    pub(super) call_id: u64,
+    pub(super) kind: Kind,
+    pub(super) unit: Option<CallUnit>,
+    pub(super) request: Request,
+}
+
+impl Session {
+    pub(super) fn request(
+        &self,
+        call_id: u64,
+        call: Call,
+        unit: Option<CallUnit>,
+    ) -> Result<Asked, Failure> {
+        let caller = &self.caller;
+        let (kind, request) = match call {
+            Call::Open(call) => {
+                let (request, makes_queue) = caller.open(call)?;
+                (Kind::Open { makes_queue }, request)
+            }
+            Call::OpenTopic(name, options) => (Kind::Done, caller.open_topic(name, options)?),
+            Call::Close(handle, option) => (Kind::Done, Request::Close { handle, option }),
+            Call::Subscribe(call) => (Kind::Done, caller.subscribe(call)?),
+            Call::RequestPublications(handle) => {
+                (Kind::Done, Request::RequestPublications { handle })
+            }
+            Call::Inquire(handle, names) => {
+                if handle.is_none() {
+                    caller.may_inquire()?;
+                }
+                self.calls().inquiries.insert(call_id, names);
+                (Kind::Inquire, Request::Inquire { handle })
+            }
+            Call::Put(call) if call.brief => (Kind::BriefPut, caller.put_request(call)?),
+            Call::Put(call) => (Kind::Done, caller.put_request(call)?),
+            Call::Get(call) => {
+                let (get, reading) = caller.get_request(call)?;
+                (Kind::Get(reading), Request::Get(get))
+            }
+            Call::Browse(call) => {
+                let (browse, reading) = caller.browse_request(call)?;
+                (Kind::Browse(reading), Request::Browse(browse))
+            }
+            Call::Unlock(handle) => (Kind::Done, Request::Unlock { handle }),
+            Call::Settle(call) => (Kind::Done, self.settle(call)?),
+            Call::Begin(id) => {
+                let id = id.map_or_else(ids::random_unit_of_work, Ok)?;
+                self.calls().units.begin(id, call_id);
+                let scoped = caller.unit_ids.engine_id(id);
+                (Kind::Begin(id), Request::Begin { id: scoped })
+            }
+            Call::Commit(id) => {
+                let failures = self.calls().units.end(id);
+                let commit = ClientRequest::Commit {
+                    id: caller.unit_ids.engine_id(id),
+                    failures_seen: failures.reported,
+                    failures_outside: failures.outside_engine,
+                };
+                (Kind::Done, Request::Client(commit))
+            }
+            Call::BackOut(id, cause) => {
+                self.calls().units.end(id);
+                let id = caller.unit_ids.engine_id(id);
+                let back_out = ClientRequest::BackOut { id, cause };
+                (Kind::Done, Request::Client(back_out))
+            }
+            Call::Invalid { why, .. } => return Err(why),
+            // These are no requests of their own.
+            Call::Set(..)
+            | Call::Consume(_)
+            | Call::Credit { .. }
+            | Call::Cancel(_)
+            | Call::Upload(..)
+            | Call::Chunk(_) => return Err(unexpected()),
+        };
+        if let Some(unit) = unit {
+            self.calls().units.call_accepted(unit);
+        }
+        Ok(Asked {
+            call_id,
+            kind,
+            unit,
+            request,
+        })
+    }
+
+    /// `MQSET`: the engine checks it and changes a dynamic queue; a queue that a command defined is altered by one.
+    pub(super) async fn set(
+        &self,
+        handle: HandleId,
+        attributes: Attributes,
+    ) -> Result<(), Failure> {
+        let (caller, request) = (&self.caller, Request::Set { handle, attributes });
+        match caller.connection.ask(request).await? {
+            Reply::Done => Ok(()),
+            Reply::Alter {
+                kind,
+                name,
+                attributes,
+            } => {
+                let name = name.to_string();
+                let action = Action::Alter {
+                    kind,
+                    name: name.clone(),
+                    attributes,
+                };
+                let altered = caller
+                    .queue_managers
+                    .alter(caller.queue_manager_name(), action);
+                altered.await.map_err(|reason| Failure {
+                    reason,
+                    object: Some(name),
+                })
+            }
+            _ => Err(unexpected()),
+        }
+    }
+}

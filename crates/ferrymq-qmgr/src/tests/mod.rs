@@ -1,0 +1,4 @@
+//! Tests of the application API: a real engine and store in this process, and no listener.
+
+mod application;
+mod rig;

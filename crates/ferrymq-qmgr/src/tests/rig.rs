@@ -1,0 +1,246 @@
+//! A node without listeners, and the smallest possible listener.
+
+use std::collections::BTreeMap;
+use std::future::poll_fn;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use ferrymq_engine::{Context, Get, Got, InputUse, Object, ObjectName, Put, PutOptions, Source};
+use ferrymq_proto::status::CallError;
+use ferrymq_transport::PeerInfo;
+use ferrymq_types::{MessageDescriptor, Persistence, QueueName, UnitOfWorkId};
+use tempfile::TempDir;
+use tokio_util::sync::CancellationToken;
+
+use crate::application::{
+    Answer, AnswerSource, Applications, Call, CallSink, Caller, ConsumeCall, End, Found, PutCall,
+    ReadCall, SessionOptions, Wait,
+};
+use crate::commands::{self, CommandServer};
+use crate::connections::Connections;
+use crate::network::Network;
+use crate::node::Node;
+use crate::security::{self, Arrival};
+use crate::{dev, run};
+
+/// Only a failing test waits this long.
+const PATIENCE: Duration = Duration::from_secs(120);
+
+/// The channels ALICE and BOB run as these users. Both may use Q; only alice may use PRIVATE.
+const OBJECTS: &str = "\
+DEFINE QLOCAL(Q) BOTHRESH(2) BOQNAME(FAILED)
+DEFINE QLOCAL(FAILED)
+DEFINE QLOCAL(PRIVATE)
+DEFINE CHANNEL(ALICE) CHLTYPE(SVRCONN) MCAUSER('alice')
+DEFINE CHANNEL(BOB) CHLTYPE(SVRCONN) MCAUSER('bob') MAXMSGL(10) MAXINST(2)
+DEFINE CHANNEL(EVE) CHLTYPE(SVRCONN) MCAUSER('eve')
+ALTER QMGR AUTHREC(ENABLED)
+SET AUTHREC OBJTYPE(QMGR) PRINCIPAL('alice','bob') AUTHADD(CONNECT)
+SET AUTHREC OBJTYPE(QUEUE) PROFILE('**') PRINCIPAL('alice') AUTHADD(PUT,GET,BROWSE)
+SET AUTHREC OBJTYPE(QUEUE) PROFILE(Q) PRINCIPAL('bob') AUTHADD(PUT,GET)";
+
+pub(super) struct Rig {
+    node: Arc<Node>,
+    server: Arc<CommandServer>,
+    applications: Applications,
+    _directory: TempDir,
+}
+
+impl Rig {
+    pub(super) async fn start() -> Self {
+        let directory = TempDir::new().unwrap();
+        let data_dir = directory.path().to_owned();
+        let config = dev::config(&dev::DevOptions { data_dir, port: 0 });
+        let connections = Connections::new(None, config.limits.clone());
+        let network = Arc::new(Network::new(&config.cluster, connections.clone()).unwrap());
+        let shutdown = CancellationToken::new();
+        let assembled = run::assemble(config, None, network, connections, &shutdown);
+        let (node, server) = assembled.await.unwrap();
+        node.start_queue_managers().await.unwrap();
+        commands::run_once(&server, OBJECTS).await.unwrap();
+        Self {
+            applications: Applications::new(server.security().clone(), node.replication().clone()),
+            node,
+            server,
+            _directory: directory,
+        }
+    }
+
+    pub(super) async fn stop(self) {
+        self.node.stop().await;
+    }
+
+    pub(super) async fn connect(&self, channel: &str) -> Result<Caller, CallError> {
+        let peer = PeerInfo::new(([127, 0, 0, 1], 1).into(), None, CancellationToken::new());
+        let call = security::Call::authenticate(self.server.security(), &peer, None).await?;
+        let arrival = Arrival {
+            call: &Arc::new(call),
+            peer: Some(&peer),
+            os_user: None,
+            channel: Some(channel),
+            application: "rig",
+        };
+        let admitted = self.applications.admit("", arrival)?;
+        self.applications.connect(admitted).await
+    }
+
+    pub(super) async fn session(&self, channel: &str, strict_commit: bool) -> Session {
+        let options = SessionOptions {
+            strict_commit,
+            peer: None,
+        };
+        let caller = self.connect(channel).await.unwrap();
+        let (sink, source) = caller.into_session(options).await;
+        Session {
+            sink,
+            source,
+            next_id: 1,
+            answers: BTreeMap::new(),
+        }
+    }
+
+    /// Removes the messages of a queue, and returns their data.
+    pub(super) async fn drain(&self, queue: &str) -> Vec<Bytes> {
+        let (caller, mut all) = (self.connect("ALICE").await.unwrap(), Vec::new());
+        while let Some(Found::Message(shown)) = caller.get(get(queue), || false).await.unwrap() {
+            all.push(shown.got.message.data());
+        }
+        all
+    }
+
+    /// Waits for the next message of a queue, and removes it.
+    pub(super) async fn take(&self, queue: &str) -> Got {
+        let mut call = get(queue);
+        call.wait = Wait::For(PATIENCE);
+        match self
+            .connect("ALICE")
+            .await
+            .unwrap()
+            .get(call, || false)
+            .await
+        {
+            Ok(Some(Found::Message(shown))) => shown.got,
+            other => panic!("no message on {queue}: {other:?}"),
+        }
+    }
+
+    pub(super) async fn stop_sessions(&self) {
+        let handle = self.node.replication().queue_manager("").unwrap();
+        for status in handle.sessions().all() {
+            assert!(handle.sessions().stop(status.id).await);
+        }
+    }
+}
+
+pub(super) struct Session {
+    sink: CallSink,
+    source: AnswerSource,
+    next_id: u64,
+    answers: BTreeMap<u64, Vec<Answer>>,
+}
+
+impl Session {
+    /// Sends one frame, and returns the number of its first call.
+    pub(super) async fn send(&mut self, calls: Vec<Call>) -> u64 {
+        let first = self.next_id;
+        self.next_id += calls.len() as u64;
+        self.send_numbered((first..).zip(calls).collect()).await;
+        first
+    }
+
+    pub(super) async fn send_numbered(&mut self, calls: Vec<(u64, Call)>) {
+        self.sink.submit(calls.into_iter()).await.unwrap();
+    }
+
+    pub(super) async fn next(&mut self, id: u64) -> Result<Answer, End> {
+        while self.answers.get(&id).is_none_or(Vec::is_empty) {
+            let ready = tokio::time::timeout(PATIENCE, poll_fn(|cx| self.source.poll_ready(cx)));
+            ready.await.expect("an answer")?;
+            self.source.take(|_, id, answer| {
+                self.answers.entry(id).or_default().push(answer);
+                true
+            });
+        }
+        Ok(self.answers.get_mut(&id).unwrap().remove(0))
+    }
+
+    /// The reason code of the next answer to a call; 0 unless it failed.
+    pub(super) async fn reason(&mut self, id: u64) -> u32 {
+        match self.next(id).await.unwrap() {
+            Answer::Failed(error) => error.reason.get(),
+            _ => 0,
+        }
+    }
+
+    pub(super) async fn call(&mut self, call: Call) -> u32 {
+        let id = self.send(vec![call]).await;
+        self.reason(id).await
+    }
+
+    pub(super) async fn deliveries(&mut self, consumer: u64, count: usize) -> Vec<Got> {
+        let mut all = Vec::new();
+        while all.len() < count {
+            match self.next(consumer).await {
+                Ok(Answer::Deliveries(some)) => all.extend(some),
+                other => panic!("no delivery: {other:?}"),
+            }
+        }
+        assert_eq!(all.len(), count);
+        all
+    }
+}
+
+pub(super) fn name(queue: &str) -> ObjectName {
+    ObjectName::parse(queue, "").unwrap()
+}
+
+pub(super) fn unit(number: u8) -> UnitOfWorkId {
+    UnitOfWorkId::new([number; UnitOfWorkId::LENGTH])
+}
+
+pub(super) fn put(queue: &str, data: &str) -> PutCall {
+    PutCall {
+        put: Box::new(Put {
+            object: Object::Named(name(queue)),
+            descriptor: MessageDescriptor::default(),
+            priority: None,
+            persistence: Some(Persistence::Persistent),
+            header: Bytes::new(),
+            body: data.to_owned().into(),
+            context: Context::Default,
+            options: PutOptions::default(),
+            syncpoint: None,
+            logical_order: false,
+            token: None,
+        }),
+        expiry: None,
+        delay: Duration::ZERO,
+        brief: false,
+    }
+}
+
+pub(super) fn read<R>(request: R) -> ReadCall<R> {
+    ReadCall {
+        request,
+        selector: String::new(),
+        wait: Wait::For(Duration::ZERO),
+        token: Bytes::new(),
+        convert: None,
+        data_max: None,
+    }
+}
+
+pub(super) fn get(queue: &str) -> ReadCall<Get> {
+    read(Get::of(Source::Queue(QueueName::new(queue).unwrap())))
+}
+
+pub(super) fn consume(queue: &str, credit: u32) -> Call {
+    Call::Consume(ConsumeCall {
+        get: get(queue),
+        input: InputUse::Shared,
+        settles: true,
+        tells_shown: true,
+        credit,
+    })
+}
