@@ -3,6 +3,7 @@
 //! Older lines are not gated, so that a new compiler's lints do not force changes to released code.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
 use std::ops::Range;
 use std::path::Path;
 use std::process::{Command, Stdio};
@@ -18,45 +19,12 @@ const BASELINE: &str = crate::release::FIRST;
 pub(crate) fn run(workspace: &Workspace) -> Result<(), Outcome> {
     let new = NewCode::since_baseline(workspace);
     let mut findings = BTreeSet::new();
-    let (unformatted, is_formatted) =
-        capture(&mut workspace.cargo(&["fmt", "--all", "--check", "--", "-l"]))?;
-    if !is_formatted && unformatted.is_empty() {
-        findings.insert(
-            "rustfmt did not run; install it with `rustup component add rustfmt`".to_owned(),
-        );
+    for file in unformatted(workspace, &new)? {
+        findings.insert(format!("{file} is not formatted; run `cargo xtask fix`"));
     }
-    for file in unformatted.lines().map(Path::new) {
-        let file = file
-            .strip_prefix(&workspace.root)
-            .unwrap_or(file)
-            .to_string_lossy();
-        if new.contains(&file, &(0..u64::MAX)) {
-            findings.insert(format!("{file} is not formatted; run `cargo xtask fix`"));
-        }
-    }
-    let (messages, compiles) = capture(&mut workspace.cargo(&[
-        "clippy",
-        "--workspace",
-        "--all-targets",
-        "--message-format=json",
-    ]))?;
-    for line in messages
-        .lines()
-        .filter_map(|line| line.parse::<Value>().ok())
-    {
-        let message = &line["message"];
-        let is_new = message["spans"]
-            .as_array()
-            .into_iter()
-            .flatten()
-            .any(|span| {
-                let line = |key| span.get(key).and_then(Value::as_u64).unwrap_or_default();
-                new.contains(
-                    span["file_name"].as_str().unwrap_or_default(),
-                    &(line("line_start")..line("line_end") + 1),
-                )
-            });
-        if is_new || message["level"] == "error" {
+    let (messages, compiles) = clippy(workspace)?;
+    for message in &messages {
+        if list(&message["spans"]).any(|span| new.has_span(span)) || message["level"] == "error" {
             findings.extend(message["rendered"].as_str().map(str::to_owned));
         }
     }
@@ -70,6 +38,62 @@ pub(crate) fn run(workspace: &Workspace) -> Result<(), Outcome> {
     python.lint()?;
     crate::api::check(workspace, &python)
 }
+
+/// Applies clippy's safe suggestions to new lines, and formats the files that have new lines.
+pub(crate) fn fix(workspace: &Workspace) -> Result<(), Outcome> {
+    let new = NewCode::since_baseline(workspace);
+    let (messages, _) = clippy(workspace)?;
+    // From the end of each file, so that the offsets of the others stay valid.
+    for (file, bytes, text) in new.edits(&messages).into_iter().rev() {
+        let path = workspace.root.join(file);
+        let edited = fs::read_to_string(&path).and_then(|mut source| {
+            source.replace_range(bytes, text);
+            fs::write(&path, source)
+        });
+        edited.map_err(|error| format!("edit {file}: {error}"))?;
+    }
+    for file in unformatted(workspace, &new)? {
+        let path = workspace.root.join(&file);
+        let failed = |error| format!("format {file}: {error}");
+        // Given a path, rustfmt would also format the modules that the file declares.
+        let source = fs::File::open(&path).map_err(failed)?;
+        let (formatted, true) = capture(workspace.command("rustfmt").stdin(source))? else {
+            return Err(format!("rustfmt failed on {file}").into());
+        };
+        fs::write(&path, formatted).map_err(failed)?;
+    }
+    Ok(())
+}
+
+/// The files with new lines that rustfmt would change.
+fn unformatted(workspace: &Workspace, new: &NewCode) -> Result<BTreeSet<String>, String> {
+    let (files, is_formatted) =
+        capture(&mut workspace.cargo(&["fmt", "--all", "--check", "--", "-l"]))?;
+    if !is_formatted && files.is_empty() {
+        return Err("rustfmt did not run; install it with `rustup component add rustfmt`".into());
+    }
+    let files = files.lines().map(Path::new).map(|file| {
+        let file = file.strip_prefix(&workspace.root).unwrap_or(file);
+        file.to_string_lossy().into_owned()
+    });
+    let files = files.filter(|file| new.contains(file, &(0..u64::MAX)));
+    Ok(files.collect())
+}
+
+/// Clippy's diagnostics, and whether the workspace compiles.
+fn clippy(workspace: &Workspace) -> Result<(Vec<Value>, bool), String> {
+    let mut command = workspace.cargo(&["clippy", "--workspace", "--all-targets"]);
+    let (lines, compiles) = capture(command.arg("--message-format=json"))?;
+    let message = |line: &str| Some(line.parse::<Value>().ok()?.get_mut("message")?.take());
+    Ok((lines.lines().filter_map(message).collect(), compiles))
+}
+
+fn list(value: &Value) -> impl Iterator<Item = &Value> {
+    value.as_array().into_iter().flatten()
+}
+
+/// A file, a range of its bytes, and their replacement.
+type Edit<'a> = (&'a str, Range<usize>, &'a str);
 
 /// The standard output of a command, and whether it succeeded.
 fn capture(command: &mut Command) -> Result<(String, bool), String> {
@@ -128,6 +152,39 @@ impl NewCode {
         Self(files)
     }
 
+    fn has_span(&self, span: &Value) -> bool {
+        let line = |key| span[key].as_u64().unwrap_or_default();
+        let file = span["file_name"].as_str().unwrap_or_default();
+        self.contains(file, &(line("line_start")..line("line_end") + 1))
+    }
+
+    /// The edit that a span suggests, if it is safe and all its lines are new.
+    fn edit<'a>(&self, span: &'a Value) -> Option<Edit<'a>> {
+        let (file, number) = (span["file_name"].as_str()?, |key| span[key].as_u64());
+        let byte = |key| usize::try_from(number(key)?).ok();
+        let is_safe = span["suggestion_applicability"] == "MachineApplicable"
+            && Path::new(file).is_relative()
+            && (number("line_start")?..=number("line_end")?)
+                .all(|line| self.contains(file, &(line..line + 1)));
+        let text = span["suggested_replacement"].as_str().filter(|_| is_safe)?;
+        Some((file, byte("byte_start")?..byte("byte_end")?, text))
+    }
+
+    /// The edits of the suggestions that can be made whole and touch no earlier one, in the order of the files.
+    fn edits<'a>(&self, messages: &'a [Value]) -> Vec<Edit<'a>> {
+        let mut edits: Vec<Edit<'a>> = Vec::new();
+        let touch = |a: &Edit, b: &Edit| a.0 == b.0 && a.1.start <= b.1.end && b.1.start <= a.1.end;
+        for child in messages.iter().flat_map(|m| list(&m["children"])) {
+            let parts: Option<Vec<_>> = list(&child["spans"]).map(|s| self.edit(s)).collect();
+            let parts = parts.unwrap_or_default();
+            if !parts.iter().any(|a| edits.iter().any(|b| touch(a, b))) {
+                edits.extend(parts);
+            }
+        }
+        edits.sort_by_key(|(file, bytes, _)| (*file, bytes.start));
+        edits
+    }
+
     fn contains(&self, file: &str, lines: &Range<u64>) -> bool {
         let overlaps =
             |changed: &Range<u64>| changed.start < lines.end && lines.start < changed.end;
@@ -152,5 +209,24 @@ mod tests {
         assert!(gated("old.rs").is_empty());
         assert_eq!(gated("edited.rs"), [2, 5, 6]);
         assert_eq!(gated("added.rs").len(), 7);
+    }
+
+    #[test]
+    fn a_suggestion_is_applied_once_and_only_if_all_its_lines_are_new() {
+        let new = NewCode::parse("a.rs", "+++ a.rs\n@@ -2 +2,2 @@\n");
+        let span = |first: u64, last: u64| {
+            serde_json::json!({
+                "file_name": "a.rs", "line_start": first, "line_end": last, "byte_start": first * 10, "byte_end": last * 10 + 5,
+                "suggested_replacement": "x", "suggestion_applicability": "MachineApplicable",
+            })
+        };
+        let messages = [
+            vec![span(1, 2)],
+            vec![span(3, 3), span(4, 4)],
+            vec![span(2, 2)],
+            vec![span(2, 2)],
+        ]
+        .map(|spans| serde_json::json!({"children": [{"spans": spans}]}));
+        assert_eq!(new.edits(&messages), [("a.rs", 20..25, "x")]);
     }
 }

@@ -44,7 +44,10 @@ const COMMANDS: &[(&str, &str)] = &[
         "tidy",
         "check crate layers, lint settings, file sizes and documents",
     ),
-    ("fix", "apply rustfmt and clippy --fix to the source files"),
+    (
+        "fix",
+        "apply rustfmt and clippy's fixes to code newer than the first release",
+    ),
     (
         "sim",
         "run the simulator: --seeds N [--first S] [--release] [--storage, only storage faults]",
@@ -211,7 +214,7 @@ fn execute(command: &str, options: &Options) -> Result<ExitCode, Outcome> {
         }
         "lint" => lint::run(&workspace)?,
         "tidy" => tidy::check(&workspace)?,
-        "fix" => suites::fix(&workspace)?,
+        "fix" => lint::fix(&workspace)?,
         "sim" => suites::simulate(
             &workspace,
             options.seeds,

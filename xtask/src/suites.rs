@@ -145,19 +145,6 @@ pub(crate) fn docs(workspace: &Workspace) -> Result<(), Outcome> {
     workspace.step(command.env("RUSTDOCFLAGS", "-D warnings"))
 }
 
-/// Formats, and applies what clippy can mend by itself.
-pub(crate) fn fix(workspace: &Workspace) -> Result<(), Outcome> {
-    workspace.step(&mut workspace.cargo(&[
-        "clippy",
-        "--fix",
-        "--allow-dirty",
-        "--allow-staged",
-        "--workspace",
-        "--all-targets",
-    ]))?;
-    workspace.step(&mut workspace.cargo(&["fmt", "--all"]))
-}
-
 /// Every `ferrymq` command that the README shows is one that the binary explains.
 fn documented_commands_answer(workspace: &Workspace, binary: &Path) -> Result<(), Outcome> {
     let path = workspace.root.join("README.md");
