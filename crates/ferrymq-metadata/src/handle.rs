@@ -388,18 +388,21 @@ impl Metadata {
     /// Proposes a command and waits until it is applied, on the cluster and, for as long as the time allows, on this node.
     ///
     /// Any node may be asked: it passes the command on to the leader, and asks again through elections and lost connections, for at most
-    /// `propose_timeout`. The command's request id makes that safe: it takes effect once.
+    /// `propose_timeout`. The command's request id makes that safe: it takes effect once. A command that is not enabled yet
+    /// first [waits](Self::wait_newest_commands) for that.
     ///
     /// # Errors
     /// [`ProposeError::Refused`] with the reason of the refusal, [`ProposeError::NoQuorum`] (9001), [`ProposeError::InDoubt`] (9002),
     /// [`ProposeError::TooLarge`] (9004), [`ProposeError::Stopped`] (9007).
     pub async fn propose(&self, command: &Command) -> Result<Committed, ProposeError> {
+        self.wait_enabled(std::slice::from_ref(command)).await;
         self.inner.propose(command).await
     }
 
     /// Proposes commands in their order, one right behind the other, so that they share what they wait for. At most
     /// [`PROPOSED_TOGETHER_MAX`](crate::PROPOSED_TOGETHER_MAX); the answers are as many as the commands.
     pub async fn propose_all(&self, commands: &[Command]) -> Vec<Result<Committed, ProposeError>> {
+        self.wait_enabled(commands).await;
         Box::pin(self.inner.propose_all(commands)).await
     }
 

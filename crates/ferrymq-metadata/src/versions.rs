@@ -35,6 +35,14 @@ impl Metadata {
             drop(timeout(inner.config.propose_timeout, raised).await);
         }
     }
+
+    /// Spares commands a refusal with 9015 in the moments after the last node of a cluster has started or was upgraded.
+    pub(crate) async fn wait_enabled(&self, commands: &[Command]) {
+        let enabled = self.inner.command_version();
+        if commands.iter().any(|command| command.version > enabled) {
+            Box::pin(self.wait_newest_commands()).await;
+        }
+    }
 }
 
 impl Inner {
