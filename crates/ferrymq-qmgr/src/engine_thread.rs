@@ -3,6 +3,7 @@
 //! It gathers what has arrived, steps the engine, commits the write sets as one batch, and releases each answer when the
 //! position that it depends on is durable (rule U7).
 
+mod checkpoint_wait;
 mod commit;
 mod condition;
 pub(crate) mod dead_letters;
@@ -41,6 +42,7 @@ use crate::answers::Answers;
 use crate::memory::Room;
 use handle::{AnswerTo, Asking, CopyStore, Job, QueueManagerHandle, ReadMessage, stopping};
 
+use checkpoint_wait::CheckpointWait;
 use commit::{Commit, Progress};
 pub(crate) use condition::Condition;
 pub(crate) use engine_clock::EngineClock;
@@ -159,6 +161,7 @@ pub(crate) fn start(
         orders,
         put_delays: (0, 0),
         puts_allowed: true,
+        checkpoint_wait: CheckpointWait::new(handle.puts_wait()),
         review_at: Instant::now(),
         timer: None,
         put_delay_ms: handle.put_delay_ms(),
@@ -235,6 +238,7 @@ struct EngineThread {
     /// Milliseconds that a put is slowed: by the journal, and by what is being written aside.
     put_delays: (u64, u64),
     puts_allowed: bool,
+    checkpoint_wait: CheckpointWait,
     review_at: Instant,
     timer: Option<Pin<Box<Sleep>>>,
     /// Milliseconds that a put waits before it is taken.
@@ -448,10 +452,19 @@ impl EngineThread {
                     self.answers.insert(id, answer);
                     asked.push((id, request));
                 }
+                // Puts that were on their way when the wait began cannot wait any more. `Room::reserve` bounds them.
+                let is_late = bytes > 0 && self.checkpoint_wait.is_waiting();
+                if is_late {
+                    self.step(Input::SpaceChanged { puts_allowed: true });
+                }
                 self.step(Input::Requests {
                     connection,
                     requests: asked,
                 });
+                if is_late {
+                    let puts_allowed = self.puts_allowed;
+                    self.step(Input::SpaceChanged { puts_allowed });
+                }
                 let position = self.parts.engine.position();
                 if let Some(permit) = in_flight.filter(|_| position > before) {
                     self.hold(position, Held::InFlight(permit));
@@ -659,6 +672,7 @@ impl EngineThread {
         let puts_allowed = room.takes_puts;
         let changed = std::mem::replace(&mut self.puts_allowed, puts_allowed) != puts_allowed;
         let now = Instant::now();
+        self.checkpoint_wait.review(&room, now);
         if changed || self.review_at <= now {
             self.review_at = now + REVIEW_INTERVAL;
             commit.report(&self.parts.condition);

@@ -95,6 +95,12 @@ impl Pressure {
     pub fn is_full(&self) -> bool {
         self.fraction() >= PUTS_REFUSED_ABOVE
     }
+
+    /// Whether open units of work fill it before a checkpoint is due, which by default is at one half.
+    #[must_use]
+    pub fn awaits_commits(&self) -> bool {
+        self.is_full() && self.used < self.limit / 2
+    }
 }
 
 /// How far the checkpoint under way is.

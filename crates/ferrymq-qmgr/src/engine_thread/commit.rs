@@ -20,6 +20,8 @@ pub(super) struct Room {
     /// Puts are not slowed up to 0, and the most at 1.
     pub(super) slowdown: f64,
     pub(super) takes_puts: bool,
+    /// It takes none, and only a checkpoint is needed to change that.
+    pub(super) awaits_checkpoint: bool,
 }
 
 /// Any error ends the engine.

@@ -158,14 +158,28 @@ impl GroupCommit {
     pub(super) fn room(&self, uncommitted: u64) -> Room {
         let pressure = self.store.pressure(uncommitted + self.waiting_bytes);
         let is_congested = self.proposer.is_congested() || self.waiting_bytes >= WAITING_BYTES_MAX;
+        let takes_puts = !pressure.is_full() && self.space_problem().is_none();
         Room {
             slowdown: if is_congested {
                 1.0
             } else {
                 pressure.slowdown()
             },
-            takes_puts: !pressure.is_full() && self.space_problem().is_none(),
+            takes_puts,
+            awaits_checkpoint: !takes_puts
+                && !self.is_disk_full()
+                && !self.store.pressure(uncommitted).awaits_commits(),
         }
+    }
+
+    /// A replica whose disk is full, and not just its journal, gives its space problem as the reason why it is sick.
+    fn is_disk_full(&self) -> bool {
+        let Some(problem) = self.space_problem() else {
+            return false;
+        };
+        let others = self.replica.status().members.into_iter().map(|m| m.sick);
+        let mut causes = others.chain([self.store.health().disk_problem()]).flatten();
+        causes.any(|cause| problem.ends_with(&cause))
     }
 
     fn space_problem(&self) -> Option<String> {

@@ -105,6 +105,8 @@ struct Shared {
     copy: Option<Weak<CopyFn>>,
     /// Milliseconds that a put waits before it is sent: back pressure of a journal that fills up (rule U19).
     put_delay_ms: Arc<AtomicU64>,
+    /// Whether puts wait for a checkpoint.
+    puts_wait: watch::Sender<bool>,
     epoch: Arc<AtomicU64>,
     instances: Arc<Instances>,
     sessions: Arc<Sessions>,
@@ -172,6 +174,7 @@ impl QueueManagerHandle {
                 reader,
                 copy: copy.map(|copy| Arc::downgrade(&copy.0)),
                 put_delay_ms: Arc::default(),
+                puts_wait: watch::Sender::default(),
                 epoch: Arc::default(),
                 instances: Arc::default(),
                 sessions: Arc::default(),
@@ -220,6 +223,11 @@ impl QueueManagerHandle {
     /// Where its thread says how many milliseconds a put waits.
     pub(crate) fn put_delay_ms(&self) -> Arc<AtomicU64> {
         self.shared.put_delay_ms.clone()
+    }
+
+    /// Where its thread says whether puts wait for a checkpoint.
+    pub(crate) fn puts_wait(&self) -> watch::Sender<bool> {
+        self.shared.puts_wait.clone()
     }
 
     /// The epoch in which this replica took over; 0 for a single copy.
@@ -489,6 +497,13 @@ impl Connection {
             tokio::time::sleep(Duration::from_millis(delay_ms)).await;
         }
         let in_flight = shared.room.reserve(put_bytes).await;
+        if put_bytes > 0 && *shared.puts_wait.borrow() {
+            let mut waits = shared.puts_wait.subscribe();
+            if *waits.borrow_and_update() {
+                // Any change ends the wait, so that the next full journal does not prolong it.
+                drop(shared.ended.run_until_cancelled(waits.changed()).await);
+            }
+        }
         Ok(Permit {
             _requests: shared.permit(requests).await?,
             put_bytes,

@@ -153,12 +153,13 @@ impl LocalCommit {
     }
 
     pub(super) fn room(&mut self, uncommitted: u64) -> Result<Room, String> {
+        let storage = &mut self.storage;
         Ok(Room {
-            slowdown: self
-                .storage
-                .review(uncommitted)
-                .map_err(|e| with_causes(&e))?,
-            takes_puts: self.storage.takes_puts(),
+            slowdown: storage.review(uncommitted).map_err(|e| with_causes(&e))?,
+            takes_puts: storage.takes_puts(),
+            awaits_checkpoint: !storage.takes_puts()
+                && !storage.lacks_space()
+                && !storage.store().pressure().awaits_commits(),
         })
     }
 

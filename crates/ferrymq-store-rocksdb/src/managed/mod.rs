@@ -212,9 +212,7 @@ impl<L: RecordLog> ManagedStore<L> {
             .set_hurry(is_urgent || fraction > CHECKPOINT_HURRIES_ABOVE);
         self.upkeep
             .start(&mut self.store, &mut self.space, is_urgent)?;
-        let lacks = self.space.level() == Level::Full
-            || self.stall.is_some()
-            || self.upkeep.failure().is_some();
+        let lacks = self.lacks_space() || (self.stall.is_some() && !pressure.is_full());
         self.set_refusal(if lacks {
             Some(Refusal::Resources)
         } else {
@@ -270,7 +268,7 @@ impl<L: RecordLog> ManagedStore<L> {
     /// Why puts are refused, for the operator.
     pub fn problem(&self) -> Option<String> {
         if self.refusal? == Refusal::Journal {
-            return Some("the journal is nearly full: puts are refused with 2192 until a checkpoint makes room".to_owned());
+            return Some("the journal is nearly full: puts wait for a checkpoint, and are refused with 2192 if it makes no room".to_owned());
         }
         let cause = self
             .space
