@@ -3,7 +3,7 @@
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
-use std::sync::atomic::{AtomicU16, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU16, Ordering};
 use std::sync::{Arc, LazyLock};
 use std::time::{Duration, Instant};
 
@@ -15,6 +15,7 @@ use nix::unistd::Pid;
 use tokio::sync::{Mutex, OwnedMutexGuard};
 
 use crate::chaos::namespace::Namespace;
+use crate::warnings::{NODE_STOPS, Warnings};
 
 /// How long a state may take to come, on a slow and busy machine.
 pub const PATIENCE: Duration = Duration::from_secs(60);
@@ -79,10 +80,14 @@ pub fn crash_points_binary() -> Option<PathBuf> {
 }
 
 /// Certificates, configuration and processes of some nodes, in a directory of their own.
+///
+/// Dropping them fails the test if a node has logged a warning or an error that was not [declared](Nodes::expect_logged).
 #[derive(Debug)]
 pub struct Nodes {
     directory: tempfile::TempDir,
     nodes: Vec<Node>,
+    warnings: Warnings,
+    has_fault: AtomicBool,
     _turn: OwnedMutexGuard<()>,
 }
 
@@ -144,6 +149,8 @@ impl Nodes {
         let this = Self {
             directory,
             nodes,
+            warnings: Warnings::default(),
+            has_fault: AtomicBool::new(false),
             _turn: turn,
         };
         this.write_certificates();
@@ -379,11 +386,37 @@ impl Nodes {
         self.start_with(number, &binary(), &[]);
     }
 
+    /// Declares warnings and errors that the nodes may log, as [`Warnings::expect`] does.
+    pub fn expect_logged(&self, patterns: &[&str]) {
+        self.warnings.expect(patterns);
+    }
+
+    /// Declares a fault that the test injects, and the lines that it may cause. Stopping or signalling a node declares itself.
+    pub fn declare_fault(&self, patterns: &[&str]) {
+        self.has_fault.store(true, Ordering::Relaxed);
+        self.expect_logged(patterns);
+    }
+
+    /// Whether the test has injected a fault. Only then may a helper repeat a call.
+    #[must_use]
+    pub fn has_fault(&self) -> bool {
+        self.has_fault.load(Ordering::Relaxed)
+    }
+
+    /// What all nodes have logged so far, one node after the other.
+    #[must_use]
+    pub fn logs(&self) -> String {
+        let read = |number| std::fs::read(self.log(number)).unwrap_or_default();
+        let logs = Vec::from_iter(self.numbers().map(read));
+        String::from_utf8_lossy(&logs.join(&b'\n')).into_owned()
+    }
+
     /// Kills node `number` with signal 9.
     ///
     /// # Panics
     /// If it does not run.
     pub fn kill(&mut self, number: usize) {
+        self.declare_fault(NODE_STOPS);
         let mut child = self.nodes[number - 1].child.take().expect("the node runs");
         child.kill().expect("kill");
         child.wait().expect("wait");
@@ -404,6 +437,9 @@ impl Nodes {
     /// # Panics
     /// If it does not run.
     pub fn signal(&self, number: usize, signal: Signal) {
+        if signal != Signal::SIGHUP {
+            self.declare_fault(NODE_STOPS);
+        }
         let child = self.node(number).child.as_ref().expect("the node runs");
         let id = i32::try_from(child.id()).expect("a process id");
         kill(Pid::from_raw(id), signal).expect("it is our child");
@@ -414,6 +450,7 @@ impl Nodes {
     /// # Panics
     /// If it does not, in time.
     pub fn wait_ended(&mut self, number: usize) -> std::process::ExitStatus {
+        self.declare_fault(NODE_STOPS);
         let start = Instant::now();
         let child = self.nodes[number - 1]
             .child
@@ -496,6 +533,9 @@ impl Nodes {
     /// # Errors
     /// The report, if the command was not done; what the connection said.
     pub async fn mqsc(&self, on: usize, number: usize, command: &str) -> Result<String, String> {
+        if command.starts_with("STOP CHANNEL") {
+            self.expect_logged(&["FMQ9805W"]);
+        }
         let client = Client::connect(&self.administrator(on))
             .await
             .map_err(|error| error.to_string())?;
@@ -510,8 +550,7 @@ impl Nodes {
         }
     }
 
-    /// Runs a command that has to succeed on `QM<number>`. Waits out two refusals that change nothing: an election is in progress,
-    /// or a new cluster has not yet enabled the commands of this release.
+    /// Runs a command that has to succeed on `QM<number>`. After a fault, it is repeated while the nodes elect a leader.
     ///
     /// # Panics
     /// If it does not.
@@ -522,20 +561,21 @@ impl Nodes {
                 Ok(report) => return report,
                 Err(report) => report,
             };
-            let is_early = report.contains("FMQRC_NO_QUORUM") || report.contains("FMQ8050E");
+            let is_electing = self.has_fault() && report.contains("FMQRC_NO_QUORUM");
             assert!(
-                is_early && start.elapsed() < PATIENCE,
+                is_electing && start.elapsed() < PATIENCE,
                 "{command}: {report}"
             );
             tokio::time::sleep(Duration::from_millis(50)).await;
         }
     }
 
-    /// Waits until the output of node `number` contains `text`, and returns all of it.
+    /// Waits until the output of node `number` contains `text`, which the test thereby expects, and returns all of it.
     ///
     /// # Panics
     /// If it does not, in time.
     pub async fn wait_logged(&self, number: usize, text: &str) -> String {
+        self.expect_logged(&[text]);
         let start = Instant::now();
         loop {
             let log = std::fs::read_to_string(self.log(number)).expect("read the log");
@@ -612,6 +652,8 @@ impl Nodes {
 
 impl Drop for Nodes {
     fn drop(&mut self) {
+        // Read first: the nodes that are killed last complain about the others.
+        let logs = self.logs();
         for node in &mut self.nodes {
             if let Some(mut child) = node.child.take() {
                 // A failure means that it has ended already.
@@ -627,6 +669,7 @@ impl Drop for Nodes {
                 tail.iter().rev().for_each(|line| eprintln!("{line}"));
             }
         }
+        self.warnings.check(&logs);
     }
 }
 

@@ -12,3 +12,4 @@ pub mod skip;
 pub mod slow_disk;
 pub mod small_disk;
 pub mod traffic;
+pub mod warnings;

@@ -19,7 +19,7 @@ impl SmallDisk {
     #[must_use]
     pub fn mount(at: PathBuf, mebibytes: u32) -> Option<Self> {
         std::fs::create_dir_all(&at).expect("a directory");
-        let size = format!("size={mebibytes}m");
+        let size = format!("size={mebibytes}m,mode=700");
         let mounted = Command::new("mount")
             .args(["-t", "tmpfs", "-o", &size, "tmpfs"])
             .arg(&at)

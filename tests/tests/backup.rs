@@ -10,7 +10,6 @@ use std::time::{Duration, Instant};
 use ferrymq_client::{Client, ClientError};
 use ferrymq_tests::cluster::{Nodes, PATIENCE, binary};
 use ferrymq_tests::traffic::{get_from, put_to};
-use ferrymq_types::ReasonCode;
 
 /// Pause between two looks at a state.
 const LOOK: Duration = Duration::from_millis(20);
@@ -87,11 +86,8 @@ impl Load {
             // Some are in parts.
             data.resize(if number % 64 == 63 { 9 << 20 } else { 4096 }, 7);
             let begun = Instant::now();
-            // A journal that is kept for a backup may be full for a while.
-            while let Err(error) = session.put(put_to("A", data.clone()), None).await {
-                assert_eq!(error.reason(), ReasonCode::STORAGE_MEDIUM_FULL);
-                tokio::time::sleep(LOOK).await;
-            }
+            // It may wait, while the journal is kept for a backup.
+            session.put(put_to("A", data), None).await.expect("put");
             let took = u32::try_from(begun.elapsed().as_micros()).unwrap_or(u32::MAX);
             self.slowest.fetch_max(took, Ordering::Relaxed);
             self.put.store(number + 1, Ordering::Relaxed);
@@ -275,6 +271,7 @@ async fn a_damaged_backup_is_named_file_by_file_and_not_restored() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn inv_h4_a_restored_sender_is_behind_its_partner_and_its_channel_stops() {
     let mut nodes = Nodes::prepare(2, false).await;
+    nodes.expect_logged(&["AMQ9526E"]);
     for number in [1, 2] {
         nodes.start(number);
         nodes.wait_up(number).await;

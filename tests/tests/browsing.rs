@@ -270,6 +270,7 @@ async fn co_operating_browses_hand_out_messages_that_are_got_by_their_tokens() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn maxmsgl_and_maxinst_of_a_channel_hold_for_its_applications() {
     let (nodes, client) = node().await;
+    nodes.expect_logged(&["AMQ9489E", "AMQ9490E"]);
     let all = client.session().await.expect("a session");
     put(&all, "as long as it wants").await;
     let alter = "ALTER CHANNEL(APP.SVRCONN) CHLTYPE(SVRCONN) MAXMSGL(10) MAXINST(1)";

@@ -40,6 +40,7 @@ async fn depth(nodes: &Nodes, number: usize, queue: &str) -> String {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn ping_channel_says_whether_the_partner_would_take_it() {
     let mut nodes = Nodes::pair().await;
+    nodes.expect_logged(&["AMQ9519E"]);
     let ping = "PING CHANNEL(QM1.TO.QM2)";
     let refused = |answer: Result<String, String>| answer.expect_err("refused");
     let done = nodes.define(1, ping).await;
@@ -71,6 +72,7 @@ async fn ping_channel_says_whether_the_partner_would_take_it() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn rule_13_reset_channel_begins_anew_with_the_number_that_is_given() {
     let nodes = Nodes::pair().await;
+    nodes.expect_logged(&["AMQ9526E"]);
     send(&nodes, "one").await;
     wait_for(&nodes, 1, "LSTSEQNO", "1").await;
     nodes.define(1, "STOP CHANNEL(QM1.TO.QM2)").await;
@@ -213,6 +215,7 @@ async fn held_up() -> Nodes {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn regression_a_full_queue_holds_fast_messages_up_and_a_stop_loses_none() {
     let nodes = held_up().await;
+    nodes.expect_logged(&["FMQ9021W", "FMQ9802W"]);
     nodes.define(1, "STOP CHANNEL(QM1.TO.QM2)").await;
     wait_for(&nodes, 1, "STATUS", "STOPPING").await;
     nodes.define(2, "ALTER QLOCAL(IN) MAXDEPTH(1000)").await;
@@ -231,6 +234,7 @@ async fn regression_a_full_queue_holds_fast_messages_up_and_a_stop_loses_none() 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn regression_force_breaks_off_at_once_though_the_partner_reads_nothing() {
     let nodes = held_up().await;
+    nodes.expect_logged(&["FMQ9021W", "FMQ9802W"]);
     let start = Instant::now();
     nodes
         .define(1, "STOP CHANNEL(QM1.TO.QM2) MODE(FORCE)")
@@ -244,6 +248,7 @@ async fn regression_force_breaks_off_at_once_though_the_partner_reads_nothing() 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn regression_a_node_that_ends_says_which_fast_messages_are_lost_with_its_channels() {
     let mut nodes = held_up().await;
+    nodes.expect_logged(&["FMQ9021W", "FMQ9802W"]);
     tokio::task::block_in_place(|| nodes.terminate(1));
     nodes.wait_logged(1, "FMQ9805").await;
 }
@@ -313,6 +318,7 @@ async fn rule_12_resolve_commit_deletes_the_batch_in_doubt_and_a_wrong_choice_is
     let Some(mut nodes) = in_doubt().await else {
         return;
     };
+    nodes.expect_logged(&["AMQ9526E"]);
     let done = nodes
         .define(1, "RESOLVE CHANNEL(QM1.TO.QM2) ACTION(COMMIT)")
         .await;
@@ -432,6 +438,7 @@ async fn convert_yes_sends_text_as_utf_8_and_statchl_writes_what_the_channel_did
 async fn a_server_connection_shows_who_is_connected_and_stops() {
     const STATUS: &str = "DISPLAY CHSTATUS(APP.SVRCONN) ALL";
     let nodes = Nodes::pair().await;
+    nodes.expect_logged(&["AMQ9558E"]);
     let connect = async || {
         Client::connect(&nodes.application(1))
             .await
@@ -485,6 +492,7 @@ async fn a_server_connection_shows_who_is_connected_and_stops() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn chlev_tells_when_a_channel_starts_and_stops_and_what_it_could_not_convert() {
     let nodes = Nodes::pair().await;
+    nodes.expect_logged(&["AMQ9527W", "AMQ9544W"]);
     nodes
         .define(1, "ALTER QMGR CHLEV(ENABLED) DEADQ(DLQ)")
         .await;
@@ -532,6 +540,7 @@ async fn chlev_tells_when_a_channel_starts_and_stops_and_what_it_could_not_conve
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_receiver_sends_what_nobody_takes_to_a_dead_letter_queue_elsewhere() {
     let nodes = Nodes::pair().await;
+    nodes.expect_logged(&["AMQ9544W"]);
     nodes.link(2, 1).await;
     nodes.define(2, "ALTER QMGR DEADQ(OUT.1)").await;
     nodes.define(2, "DELETE QLOCAL(IN)").await;

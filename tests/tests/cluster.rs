@@ -15,5 +15,7 @@ mod kills;
 mod membership;
 #[path = "cluster/three.rs"]
 mod three;
+#[path = "cluster/warnings.rs"]
+mod warnings;
 #[path = "cluster/who_starts.rs"]
 mod who_starts;

@@ -377,6 +377,7 @@ async fn killed_during_a_storm_of_rollbacks_every_message_is_in_one_place() {
     const MESSAGES: usize = 60;
     let kills: u64 = std::env::var("FERRYMQ_KILLS").map_or(6, |n| n.parse().expect("a number"));
     let (mut nodes, client) = node().await;
+    nodes.expect_logged(&["FMQ9029W"]);
     nodes
         .define(1, "DEFINE REDELIVERY('>') MAXFAIL(4) DLQMODE(INDIVIDUAL)")
         .await;

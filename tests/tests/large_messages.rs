@@ -1,14 +1,9 @@
 //! Messages as long as any may be, on a real node with default settings.
 
-use std::time::{Duration, Instant};
-
 use ferrymq_client::{Client, ConnectOptions, Session};
 use ferrymq_tests::cluster::{Nodes, PATIENCE, crash_points_binary};
 use ferrymq_tests::traffic::{get_from, put_to};
-use ferrymq_types::{MESSAGE_LENGTH_MAX, ReasonCode};
-
-/// Pause between two tries.
-const LOOK: Duration = Duration::from_millis(50);
+use ferrymq_types::MESSAGE_LENGTH_MAX;
 
 /// 1 MiB.
 const MEBIBYTE: u64 = 1024 * 1024;
@@ -97,14 +92,10 @@ async fn messages_of_100_mib_pass_with_default_settings_and_survive() {
     assert!(got.expect("a message").data == body(0));
     let got = peak(&nodes);
     // More than the journal holds: checkpoints take them over while others come.
-    let begun = Instant::now();
     for number in 1..=7 {
-        // Faster than a checkpoint: refused for a while (rule U19).
-        while let Err(error) = session.put(put_to("A", body(number)), None).await {
-            assert_eq!(error.reason(), ReasonCode::STORAGE_MEDIUM_FULL, "{number}");
-            assert!(begun.elapsed() < PATIENCE, "no room for {number}");
-            tokio::time::sleep(LOOK).await;
-        }
+        // Faster than a checkpoint, so some wait for it (rule U19).
+        let put = session.put(put_to("A", body(number)), None).await;
+        put.unwrap_or_else(|error| panic!("put {number}: {error}"));
     }
     let many = peak(&nodes);
     nodes.kill(1);

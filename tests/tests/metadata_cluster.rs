@@ -5,6 +5,8 @@
     reason = "a test stops where it fails"
 )]
 
+#[path = "metadata_cluster/log.rs"]
+mod log;
 #[path = "metadata_cluster/members.rs"]
 mod members;
 #[path = "metadata_cluster/recovery.rs"]
@@ -17,6 +19,7 @@ mod support;
 use ferrymq_metadata::conformance::{Empty, raft_storage};
 use ferrymq_metadata::{InitializeError, MetadataConfig, ProposeError, Role};
 use ferrymq_objects::{Author, Command};
+use ferrymq_tests::warnings::MEMBERS_CHANGE;
 use ferrymq_types::ReasonCode;
 
 use support::*;
@@ -140,10 +143,18 @@ async fn inv_r7_what_is_new_is_used_once_the_last_node_understands_it() {
     assert_eq!(refused.reason(), ReasonCode::NODES_TOO_OLD, "{refused}");
     cluster.node(2).propose(&define(2)).await.unwrap();
     cluster.run(3, listeners.next().unwrap()).await;
+    let reached = async {
+        let node = cluster.node(2);
+        while node.members().await.members.iter().any(|m| !m.reachable) {
+            tokio::task::yield_now().await;
+        }
+    };
+    tokio::time::timeout(LONG, reached).await.unwrap();
+    // The command waits until the leader has asked the third node again.
+    let done = cluster.node(2).propose(&by_ann(3)).await.unwrap();
     for id in 1..=3 {
         cluster.is_upgraded(id).await;
     }
-    let done = cluster.node(2).propose(&by_ann(3)).await.unwrap();
     assert!(has(&*cluster.agreed(done.index).await, 3));
     cluster.end().await;
 }
@@ -270,6 +281,7 @@ async fn inv_r6_a_node_that_lags_behind_the_log_gets_a_snapshot() {
 #[tokio::test(flavor = "multi_thread")]
 async fn inv_r4_an_emptied_data_directory_under_an_old_id_is_refused() {
     let mut cluster = Cluster::start(3, impatient).await;
+    cluster.expect_logged(MEMBERS_CHANGE);
     let done = taken(cluster.node(1), &create()).await;
     cluster.agreed(done.index).await;
     cluster.stop(1).await;
@@ -306,6 +318,8 @@ async fn a_node_of_another_cluster_or_with_anothers_certificate_is_refused() {
         mut cluster,
         listeners,
     } = Cluster::cold(3, impatient);
+    cluster.expect_logged(MEMBERS_CHANGE);
+    cluster.expect_logged(&["FMQ9420W"]);
     let mut listeners = listeners.into_iter();
     cluster.run(1, listeners.next().unwrap()).await;
     cluster.run(2, listeners.next().unwrap()).await;

@@ -305,6 +305,7 @@ async fn of_what_a_killed_application_held_only_what_it_was_given_has_failed() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn what_an_application_leaves_lying_is_taken_from_it() {
     let mut nodes = Nodes::prepare(1, false).await;
+    nodes.expect_logged(&["FMQ9033W"]);
     nodes.configure(1, "sessions", "unit_of_work_idle = \"1s\"");
     let client = start(&mut nodes).await.with_timeout(None);
     let hangs = client.session().await.expect("a session");

@@ -8,6 +8,7 @@ use ferrymq_client::{Client, Session};
 use ferrymq_tests::cluster::{Nodes, PATIENCE, binary};
 use ferrymq_tests::small_disk::SmallDisk;
 use ferrymq_tests::traffic::{get_from, put_to};
+use ferrymq_tests::warnings::DISK_FULL;
 use ferrymq_types::ReasonCode;
 
 /// Pause between two looks at a state.
@@ -153,6 +154,7 @@ async fn u16_messages_beyond_memory_are_on_disk_in_order_and_gone_after_a_restar
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn at_the_limit_of_the_disk_puts_are_refused_with_2071_and_others_go_on() {
     let mut nodes = Nodes::prepare(1, false).await;
+    nodes.expect_logged(&["FMQ9015E"]);
     nodes.set_storage(1, "non_persistent_memory = \"4MiB\"\nspill = \"32MiB\"\n");
     let session = start(&mut nodes).await;
     let mut puts = 0;
@@ -182,6 +184,7 @@ async fn at_the_limit_of_the_disk_puts_are_refused_with_2071_and_others_go_on() 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn inv_s5_on_a_full_disk_puts_are_refused_with_2192_until_there_is_room() {
     let mut nodes = Nodes::prepare(1, false).await;
+    nodes.expect_logged(DISK_FULL);
     nodes.set_storage(1, "non_persistent_memory = \"4MiB\"\nspill = \"1GiB\"\n");
     drop(start(&mut nodes).await);
     nodes.terminate(1);

@@ -11,6 +11,7 @@ use ferrymq_client::{Client, Session};
 use ferrymq_tests::cluster::{Nodes, PATIENCE, binary, crash_points_binary};
 use ferrymq_tests::small_disk::SmallDisk;
 use ferrymq_tests::traffic::{get_from, put_to};
+use ferrymq_tests::warnings::DISK_FULL;
 use ferrymq_types::ReasonCode;
 
 /// Pause between two looks at a state.
@@ -238,6 +239,7 @@ async fn inv_s2_a_failed_sync_is_not_tried_again_and_the_queue_manager_recovers(
         ("journal.guard_sync:6", "guard.bin"),
     ] {
         let mut nodes = started().await;
+        nodes.expect_logged(&["FMQ9010S", "FMQ9505E"]);
         start_to_end(&mut nodes, &binary, ("FERRYMQ_FAIL_AT", fault)).await;
         let before = std::fs::read_to_string(nodes.log(1)).expect("the log");
         let (acknowledged, reason) = put_until_the_end(&nodes).await;
@@ -387,6 +389,7 @@ async fn inv_s4_a_queue_manager_whose_directory_is_gone_is_no_new_one() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn inv_s5_a_full_disk_refuses_puts_serves_gets_and_recovers_by_itself() {
     let mut nodes = Nodes::prepare(1, false).await;
+    nodes.expect_logged(DISK_FULL);
     let Some(disk) = SmallDisk::mount(nodes.data(1), 160) else {
         return;
     };

@@ -157,6 +157,7 @@ fn make_disks(nodes: &Nodes, mebibytes: u64) -> Vec<PoweredDisk> {
 
 async fn run_in(plan: Plan, hosts: Vec<Namespace>, relay: Relay) -> Report {
     let mut nodes = Nodes::prepare_on(hosts.into_iter().map(Some).collect(), false).await;
+    nodes.declare_fault(crate::warnings::ANYTHING);
     let disks = make_disks(&nodes, DISK_MIB);
     for number in 1..=HOSTS {
         // Longer than any well-behaved application of a run holds a unit of work.

@@ -137,6 +137,7 @@ async fn put(nodes: &Nodes, text: &str) {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn messages_stay_with_a_sender_whose_partner_does_not_keep_the_rules() {
     let nodes = Nodes::pair().await;
+    nodes.expect_logged(&["AMQ9207E"]);
     nodes.define(1, "STOP CHANNEL(QM1.TO.QM2)").await;
     // How the channel is then, and the message of the log that says why.
     let cases = [

@@ -289,6 +289,9 @@ fn mistakes() -> Vec<(&'static str, Frame, Vec<Frame>, CloseReason, &'static str
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_sender_that_breaks_the_rules_is_told_why_and_leaves_nothing_behind() {
     let bench = Bench::new().await;
+    bench
+        .nodes
+        .expect_logged(&["AMQ9207E", "AMQ9503E", "AMQ9519E", "AMQ9526E", "AMQ9636E"]);
     // One good message, so that there is a past.
     let connection = bench.connect().await;
     let mut good = bench.bound(&connection, 0).await;

@@ -93,6 +93,7 @@ async fn another_user_may_do_only_what_authority_records_allow() {
         .or_else(|_| fs::copy(binary(), &program).map(drop))
         .unwrap();
     let (nodes, url) = node_with_socket(directory.path()).await;
+    nodes.expect_logged(&["AMQ8077W"]);
     // It has no account, and keeps our group, which is the socket's.
     let run = |arguments: &[&str]| {
         let mut command = std::process::Command::new(&program);

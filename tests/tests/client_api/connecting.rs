@@ -129,6 +129,7 @@ async fn regression_sessions_reach_each_queue_manager_of_a_node() {
 #[tokio::test]
 async fn the_channel_table_has_each_definition_of_the_cluster_once() {
     let (nodes, mut stub) = two_queue_managers().await;
+    nodes.expect_logged(&["AMQ9519E"]);
     for n in [1, 2] {
         for command in [
             "DEFINE CHANNEL(ANY) CHLTYPE(CLNTCONN) CONNAME('a.example(1415), b.example') QMNAME(ANY) CLNTWGHT(3) AFFINITY(NONE) DEFRECON(QMGR) SSLCIPH(ANY_TLS13) SSLPEER('O=FerryMQ')".to_owned(),

@@ -11,6 +11,7 @@ use crate::support::*;
 #[tokio::test]
 async fn a_standby_takes_over_from_an_exclusive_consumer_that_timed_out() {
     let mut nodes = Nodes::prepare(1, false).await;
+    nodes.expect_logged(&["FMQ9033W"]);
     nodes.configure(1, "sessions", "unit_of_work_idle = \"2s\"");
     let mut stub = start(&mut nodes).await;
     for command in [SVRCONN, "DEFINE QLOCAL(A)"] {

@@ -119,6 +119,7 @@ async fn a_resolved_id_is_fenced_against_a_lingering_session_and_late_requests()
 #[tokio::test]
 async fn regression_a_commit_behind_an_unseen_refusal_backs_out() {
     let (nodes, mut stub) = node(&["DEFINE QLOCAL(FULL) MAXDEPTH(0)"]).await;
+    nodes.expect_logged(&["FMQ9021W"]);
     stub.put(put_to("B", "input")).await.unwrap();
     let mut session = Session::open(&mut stub).await;
     let join = v1::SettleCall {
@@ -168,6 +169,7 @@ async fn regression_a_commit_behind_an_unseen_refusal_backs_out() {
 #[tokio::test]
 async fn the_rust_client_commits_past_a_refusal_only_if_the_application_read_it() {
     let (nodes, _) = node(&["DEFINE QLOCAL(FULL) MAXDEPTH(0)"]).await;
+    nodes.expect_logged(&["FMQ9021W"]);
     let client = ferrymq_client::Client::connect(&nodes.application(1))
         .await
         .unwrap();

@@ -56,6 +56,7 @@ async fn regression_only_the_named_queue_manager_serves() {
 #[tokio::test]
 async fn the_settings_of_an_entry_are_enforced() {
     let site = Site::start(1).await;
+    site.nodes.expect_logged(&["FMQ9420W"]);
     for (key, value, status, said) in [
         ("certificatePeerName", "CN=QM1,O=FerryMQ", 0, ""),
         ("certificatePeerName", "CN=QM2", 6, "(2398)"),

@@ -65,6 +65,7 @@ async fn put_get_browse(nodes: &Nodes, name: &str) -> [u32; 3] {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn two_applications_may_do_what_records_allow_each() {
     let nodes = nodes(1).await;
+    nodes.expect_logged(&["AMQ8077W"]);
     nodes.define(1, "DEFINE QLOCAL(IN)").await;
     nodes.define(1, "DEFINE QLOCAL(SECRET)").await;
     nodes.define(1, "DEFINE CHANNEL(APP.SVRCONN) CHLTYPE(SVRCONN) SSLCIPH(ANY_TLS12_OR_HIGHER) SSLPEER('OU=Applications,O=FerryMQ')").await;
@@ -153,6 +154,7 @@ async fn two_applications_may_do_what_records_allow_each() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn topics_are_published_to_and_subscribed_by_those_who_may() {
     let nodes = nodes(1).await;
+    nodes.expect_logged(&["AMQ8077W"]);
     nodes.define(1, "DEFINE CHANNEL(APP.SVRCONN) CHLTYPE(SVRCONN) SSLCIPH(ANY_TLS12_OR_HIGHER) SSLPEER('OU=Applications,O=FerryMQ')").await;
     nodes
         .define(1, "DEFINE TOPIC(PRICES) TOPICSTR('prices')")
@@ -209,6 +211,7 @@ async fn topics_are_published_to_and_subscribed_by_those_who_may() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn commands_need_authority_too() {
     let nodes = nodes(1).await;
+    nodes.expect_logged(&["AMQ8077W", "FMQ9001E"]);
     nodes.define(1, "DEFINE QLOCAL(IN)").await;
     nodes.define(1, "DEFINE QLOCAL(SECRET)").await;
     nodes.define(1, "DEFINE CHANNEL(APP.SVRCONN) CHLTYPE(SVRCONN) SSLCIPH(ANY_TLS12_OR_HIGHER) SSLPEER('OU=Applications,O=FerryMQ')").await;
@@ -267,6 +270,7 @@ async fn commands_need_authority_too() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_receiver_puts_with_the_authority_of_its_user_and_of_the_message() {
     let nodes = nodes(2).await;
+    nodes.expect_logged(&["AMQ8077W", "AMQ9544W"]);
     nodes.link(2, 1).await;
     let from = Client::connect(&nodes.application(2))
         .await

@@ -2,6 +2,7 @@
 
 use ferrymq_client::{Client, wire};
 use ferrymq_tests::cluster::Nodes;
+use ferrymq_tests::warnings::REFUSALS;
 
 /// As which user a message of the application arrives, or why it may not connect.
 async fn user(nodes: &Nodes) -> Result<String, u32> {
@@ -25,6 +26,7 @@ async fn user(nodes: &Nodes) -> Result<String, u32> {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn chlauth_maps_and_refuses_applications_and_queue_managers() {
     let mut nodes = Nodes::prepare(2, false).await;
+    nodes.expect_logged(REFUSALS);
     for number in [1, 2] {
         nodes.start(number);
     }

@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 use ferrymq_client::{Client, ConnectOptions};
 use ferrymq_tests::cluster::{Nodes, PATIENCE};
 use ferrymq_tests::command_line::{check, json};
+use ferrymq_tests::warnings::MEMBERS_CHANGE;
 use ferrymq_tls::authority::{Authority, CertificatePaths, Validity, parse_subject};
 use ferrymq_types::Timestamp;
 use tokio::task::JoinHandle;
@@ -106,6 +107,7 @@ fn leader(nodes: &Nodes, on: usize) -> Option<usize> {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn inv_r6_nodes_join_are_replaced_leave_and_die_and_no_definition_is_lost_or_made_twice() {
     let mut nodes = Nodes::prepare(3, true).await;
+    nodes.expect_logged(MEMBERS_CHANGE);
     for node in 1..=3 {
         nodes.start(node);
     }
@@ -218,6 +220,8 @@ fn strangers_do_not_join(nodes: &Nodes, machine: usize, at: usize) {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_machine_begins_a_cluster_and_another_joins_it() {
     let mut nodes = Nodes::prepare(0, false).await;
+    nodes.expect_logged(&["FMQ9420W"]);
+    nodes.expect_logged(MEMBERS_CHANGE);
     let (first, second) = (nodes.add_machine(), nodes.add_machine());
     let (out, _) = init(&nodes, first, 0);
     assert_eq!(json(&out)["node_id"], 1);

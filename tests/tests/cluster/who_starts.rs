@@ -4,6 +4,7 @@ use std::time::{Duration, Instant};
 
 use ferrymq_tests::cluster::{Nodes, PATIENCE};
 use ferrymq_tests::traffic;
+use ferrymq_tests::warnings::REFUSALS;
 
 const CHANNEL: &str = "QM1.TO.QM2";
 const TLS: &str = "SSLCIPH(ANY_TLS12_OR_HIGHER)";
@@ -152,6 +153,7 @@ async fn wait_logged(nodes: &Nodes, number: usize, texts: [&str; 2]) {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_requester_is_checked_as_others_are_and_told_why_there_is_no_channel() {
     let nodes = two("SVR", "RQSTR", &[2]).await;
+    nodes.expect_logged(REFUSALS);
     let start = format!("START CHANNEL({CHANNEL})");
     for (on, change, undo, said) in [
         (

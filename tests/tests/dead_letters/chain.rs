@@ -71,6 +71,7 @@ async fn deliveries_are_as_many_as_threshold_or_policy_say() {
 #[tokio::test]
 async fn the_chain_goes_on_where_a_queue_cannot_take_what_failed() {
     let (nodes, client) = node().await;
+    nodes.expect_logged(&["FMQ9023E", "FMQ9029W"]);
     for command in [
         "ALTER QLOCAL(A) BOTHRESH(1) BOQNAME(BO)",
         "DEFINE QLOCAL(DEAD)",
@@ -340,6 +341,7 @@ async fn what_comes_back_is_as_it_was_put_and_expires_as_chosen() {
 #[tokio::test]
 async fn usedlq_no_stops_the_channel_or_discards_by_persistence() {
     let mut nodes = Nodes::prepare(2, false).await;
+    nodes.expect_logged(&["FMQ9801W", "FMQ9803E"]);
     for number in [1, 2] {
         nodes.start(number);
     }

@@ -18,6 +18,7 @@ fn run(nodes: &Nodes, on: usize, command: &str, code: i32) -> (String, String) {
 #[tokio::test]
 async fn a_transfer_is_not_consumption_and_the_receiver_logs_its_dead_letter() {
     let mut nodes = Nodes::pair().await;
+    nodes.expect_logged(&["AMQ9544W"]);
     nodes.define(1, "DEFINE QLOCAL(PARKED)").await;
     nodes
         .define(1, "DEFINE QREMOTE(R) RNAME(NOSUCH) RQMNAME(QM2)")

@@ -104,6 +104,7 @@ async fn passwords_in_scripts_appear_in_no_output() {
 #[tokio::test]
 async fn regression_malformed_input_leaves_no_secret_in_any_output_or_file() {
     let nodes = Nodes::prepare(1, false).await;
+    nodes.expect_logged(&["FMQ9048W"]);
     let script = "ALTER QMGR KEYRPWD=hunter2\nALTER QMGR KEYRPW('hunter2')\nALTER QMGR KEYRPWD(a)hunter2)\n\
         ALTER QMGR KEYRPWD(\"a)hunter2\")\nALTER QMGR KEYRPWD(a;hunter2)\nALTER QMGR keyrpwd\n('hunter2')\n\
         ALTER QMGR INITKEY('it's) +\n hunter2')\nDEFINE QLOCAL(HELP) REPLACE DESCR('password: ask Ann')\n";

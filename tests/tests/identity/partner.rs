@@ -4,6 +4,7 @@ use ferrymq_client::{Client, wire};
 use ferrymq_tests::cluster::Nodes;
 use ferrymq_tests::command_line::text;
 use ferrymq_tests::traffic::put_to;
+use ferrymq_tests::warnings::REFUSALS;
 
 use crate::support::{cli, file, run};
 
@@ -62,6 +63,8 @@ fn bank_issues(nodes: &Nodes, certificates: &[(&str, &str, usize)]) -> String {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_partner_exchanges_messages_and_its_ca_issues_nobody_else() {
     let mut nodes = Nodes::prepare(2, false).await;
+    nodes.expect_logged(&["FMQ9047E", "FMQ9401W"]);
+    nodes.expect_logged(REFUSALS);
     let bank_ca = bank_issues(
         &nodes,
         &[
@@ -183,6 +186,8 @@ async fn a_partner_exchanges_messages_and_its_ca_issues_nobody_else() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_partners_ca_issues_no_node_and_a_narrowed_ca_loses_its_connections() {
     let mut nodes = Nodes::prepare(1, true).await;
+    nodes.expect_logged(&["FMQ9047E", "FMQ9401W"]);
+    nodes.expect_logged(REFUSALS);
     bank_issues(
         &nodes,
         &[

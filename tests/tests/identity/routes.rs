@@ -9,6 +9,7 @@ use ferrymq_proto::DESCRIPTOR_SET;
 use ferrymq_tests::cluster::{Nodes, private_address};
 use ferrymq_tests::command_line::{check, text};
 use ferrymq_tests::traffic::put_to;
+use ferrymq_tests::warnings::REFUSALS;
 use ferrymq_types::{DeadLetterHeader, MessageDescriptor, ReasonCode, Timestamp};
 use prost::Message as _;
 
@@ -188,6 +189,7 @@ struct Site {
 impl Site {
     async fn start() -> Self {
         let mut nodes = Nodes::prepare(2, false).await;
+        nodes.expect_logged(REFUSALS);
         let https = private_address();
         nodes.configure(2, "listen", &format!("https = \"{https}\""));
         for number in [1, 2] {

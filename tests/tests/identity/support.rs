@@ -11,6 +11,7 @@ use ferrymq_proto::{admin_v1, v1};
 use ferrymq_tests::cluster::{Nodes, PATIENCE};
 use ferrymq_tests::command_line::check;
 use ferrymq_tests::traffic::put_to;
+use ferrymq_tests::warnings::REFUSALS;
 use ferrymq_tls::{ClientTls, ServerRule};
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
@@ -24,6 +25,12 @@ pub(crate) const OBJECTS: &str = "DEFINE QLOCAL(Q);DEFINE CHANNEL(APP) CHLTYPE(S
     DEFINE AUTHINFO(PW) AUTHTYPE(IDPWOS) CHCKCLNT(OPTIONAL) FAILDLAY(0);ALTER QMGR CONNAUTH(PW)";
 
 pub(crate) async fn start(mut nodes: Nodes, count: usize) -> Nodes {
+    // Every test of this suite has somebody refused, at the port of the nodes too.
+    nodes.expect_logged(REFUSALS);
+    nodes.expect_logged(&[
+        "refused a call from another node",
+        "refused a request to join",
+    ]);
     (1..=count).for_each(|number| nodes.start(number));
     for number in 1..=count {
         nodes.wait_up(number).await;

@@ -40,6 +40,7 @@ fn key_set(key: &KeyPair) -> String {
 #[tokio::test]
 async fn tokens_are_verified_and_keys_rotate_without_a_restart() {
     let nodes = Nodes::prepare(1, false).await;
+    nodes.expect_logged(&["FMQ9305E"]);
     let [pem, old, new] = [(); 3].map(|()| KeyPair::generate().unwrap());
     nodes.configure(1, "auth", CONFIG);
     std::fs::write(file(&nodes, "jwks.json"), key_set(&old)).unwrap();
@@ -187,6 +188,7 @@ fwIDAQAB
 #[tokio::test]
 async fn regression_weak_keys_and_keys_for_other_uses_are_skipped() {
     let nodes = Nodes::prepare(1, false).await;
+    nodes.expect_logged(&["FMQ9305E", "FMQ9306W"]);
     nodes.configure(1, "auth", CONFIG);
     let oct = |kid: &str, secret: &[u8], operation: &str| json!({ "kty": "oct", "kid": kid, "k": URL_SAFE_NO_PAD.encode(secret), "key_ops": [operation] });
     let rsa = json!({ "kty": "RSA", "kid": "rsa", "e": "AQAB", "n": URL_SAFE_NO_PAD.encode([[0; 128], [255; 128]].concat()) });

@@ -6,6 +6,7 @@ use ferrymq_client::Client;
 use ferrymq_tests::cluster::Nodes;
 use ferrymq_tests::command_line::check;
 use ferrymq_tests::traffic::put_to;
+use ferrymq_tests::warnings::MEMBERS_CHANGE;
 use ferrymq_types::ReasonCode;
 
 use crate::support::{drain, eventually, http, put_all};
@@ -111,6 +112,7 @@ async fn a_missing_member_is_a_metric_and_its_return_ends_the_retry_wait() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn a_lost_disk_is_replaced_from_a_backup() {
     let mut nodes = three().await;
+    nodes.expect_logged(MEMBERS_CHANGE);
     put_all(&client(&nodes, 3).await, "IN", 0..3, 10).await;
     run(&nodes, 3, "backup create backup");
     let (join, restore) = (
@@ -144,6 +146,7 @@ async fn a_lost_disk_is_replaced_from_a_backup() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn a_whole_cluster_is_restored_with_its_definitions() {
     let mut nodes = three().await;
+    nodes.expect_logged(MEMBERS_CHANGE);
     put_all(&client(&nodes, 3).await, "IN", 0..3, 10).await;
     for n in 1..=3 {
         run(&nodes, n, &format!("backup create backup{n}"));
@@ -165,6 +168,7 @@ async fn a_whole_cluster_is_restored_with_its_definitions() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn a_removed_node_refuses_new_messages_and_can_be_drained() {
     let mut nodes = three().await;
+    nodes.expect_logged(MEMBERS_CHANGE);
     let sender = client(&nodes, 1).await;
     put_all(&sender, "OUT.3", 0..3, 10).await;
     nodes

@@ -59,6 +59,7 @@ async fn u18_a_backlog_that_fills_the_disk_is_drained_and_its_space_returns() {
         node.table_bytes() < 2_000_000
     })
     .await;
+    node.wait_problem("storage", None).await;
     put_all(&client, "Q", 0..10, 50_000).await;
 }
 
@@ -236,6 +237,7 @@ async fn u10_recovery_after_a_failed_write_back_reads_the_disk_and_not_the_cache
     assert!(ended.await.expect("the session ends").is_err());
     fs::remove_file(filler).unwrap();
     node.wait_problem("queue managers", None).await;
+    node.wait_problem("storage", None).await;
     put_all(&client, "Q", 1..20, 10).await;
     drop(session);
     node.stop();

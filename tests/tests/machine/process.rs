@@ -66,7 +66,19 @@ async fn a_store_without_descriptors_waits_for_them() {
     let client = node.client().await;
     put_all(&client, "Q", 0..1, 10).await;
     limit(3);
-    let puts = put_all(&client, "Q", 1..50, 100_000);
+    // A checkpoint that finds no descriptor makes the queue manager refuse puts.
+    let puts = async {
+        for number in 1..50 {
+            eventually("puts are accepted again", async || {
+                match client.put(put_to("Q", body(number, 100_000))).await {
+                    Ok(_) => true,
+                    Err(error) if error.reason().get() == 2192 => false,
+                    Err(error) => panic!("put {number}: {error}"),
+                }
+            })
+            .await;
+        }
+    };
     let relief = async {
         eventually("it says so", async || node.log().contains("FMQ9014E")).await;
         limit(1024);

@@ -11,7 +11,6 @@ use ferrymq_client::{Client, ConnectOptions};
 use ferrymq_tests::cluster::{PATIENCE, binary};
 use ferrymq_tests::command_line::{Home, check, json};
 use ferrymq_tests::traffic::{get_from, put_to};
-use ferrymq_types::ReasonCode;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
@@ -51,8 +50,7 @@ pub(crate) fn body(number: u32, length: usize) -> Vec<u8> {
     data
 }
 
-/// Puts each message once. The small journal refuses puts with 2192 whenever a checkpoint or a rebuild falls behind; the refusal
-/// must end by itself.
+/// Puts each message once. Puts wait whenever a checkpoint or a rebuild falls behind the small journal.
 pub(crate) async fn put_all(
     client: &Client,
     queue: &str,
@@ -60,14 +58,8 @@ pub(crate) async fn put_all(
     length: usize,
 ) {
     for number in numbers {
-        eventually("puts are accepted again", async || {
-            match client.put(put_to(queue, body(number, length))).await {
-                Ok(_) => true,
-                Err(error) if error.reason() == ReasonCode::STORAGE_MEDIUM_FULL => false,
-                Err(error) => panic!("put {number}: {error}"),
-            }
-        })
-        .await;
+        let put = client.put(put_to(queue, body(number, length))).await;
+        put.unwrap_or_else(|error| panic!("put {number}: {error}"));
     }
 }
 

@@ -4,6 +4,7 @@ use ferrymq_metadata::{
     ClusterStatus, InitializeError, JoinError, MembershipError, Newcomer, TokenTerms, VOTERS_MAX,
     join,
 };
+use ferrymq_tests::warnings::MEMBERS_CHANGE;
 use ferrymq_types::ReasonCode;
 
 use crate::support::*;
@@ -37,6 +38,10 @@ async fn a_node_joins_with_a_token_follows_votes_and_leads() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_token_lets_in_one_machine_and_no_other_is_let_in() {
     let cluster = Cluster::start(1, as_configured).await;
+    cluster.expect_logged(&[
+        "refused a request to join",
+        "refused a call from another node",
+    ]);
     let terms = TokenTerms {
         valid_for: LONG,
         replaces: None,
@@ -121,6 +126,7 @@ async fn inv_r4_a_lost_disk_is_replaced_and_the_old_one_cannot_come_back_and_vot
 #[tokio::test(flavor = "multi_thread")]
 async fn nodes_leave_the_leader_among_them_until_the_last_that_votes() {
     let mut cluster = Cluster::start(3, as_configured).await;
+    cluster.expect_logged(MEMBERS_CHANGE);
     cluster.node(1).propose(&create()).await.unwrap();
     cluster.lead_by(3).await;
     cluster.node(1).remove(3).await.unwrap();
@@ -141,6 +147,7 @@ async fn nodes_leave_the_leader_among_them_until_the_last_that_votes() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_without_which_there_would_be_no_majority_stays() {
     let mut cluster = Cluster::start(3, impatient).await;
+    cluster.expect_logged(MEMBERS_CHANGE);
     taken(cluster.node(1), &create()).await;
     cluster.lead_by(1).await;
     cluster.stop(3).await;

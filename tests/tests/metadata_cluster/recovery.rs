@@ -6,6 +6,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use ferrymq_metadata::{ForcedRecovery, ForcedRecoveryError, RecoveryOptions, force_recovery};
+use ferrymq_tests::warnings::MEMBERS_CHANGE;
 use ferrymq_types::ReasonCode;
 
 use crate::support::*;
@@ -48,6 +49,7 @@ async fn reports(cluster: &Cluster, at: u64, of: u64, text: Option<&str>) {
 /// Three nodes, of which node 3 is stopped and lacks all later changes.
 async fn without_third() -> Cluster {
     let mut cluster = Cluster::start(3, impatient).await;
+    cluster.expect_logged(&["FMQ9511W"]);
     let done = taken(cluster.node(1), &create()).await;
     cluster.agreed(done.index).await;
     cluster.stop(3).await;
@@ -134,6 +136,7 @@ async fn regression_the_leader_repairs_a_node_whose_definitions_went_back() {
 #[tokio::test(flavor = "multi_thread")]
 async fn regression_a_node_that_contradicts_the_leader_never_counts() {
     let (mut cluster, copy) = acknowledged_by_two().await;
+    cluster.expect_logged(&["FMQ9514E"]);
     put_back(&cluster, 2, &copy, false);
     cluster.restart(2).await;
     cluster.restart(3).await;
@@ -182,6 +185,7 @@ async fn recover(
 #[tokio::test(flavor = "multi_thread")]
 async fn forced_recovery_is_refused_beside_a_majority_or_later_definitions() {
     let mut cluster = Cluster::start(5, impatient).await;
+    cluster.expect_logged(MEMBERS_CHANGE);
     let done = taken(cluster.node(1), &create()).await;
     cluster.agreed(done.index).await;
     cluster.stop(1).await;

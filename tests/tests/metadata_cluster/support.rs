@@ -16,6 +16,7 @@ use ferrymq_objects::{Action, AttributeValue, Command, Definitions, ObjectKind};
 use ferrymq_store::StoreError;
 use ferrymq_store_rocksdb::{Durability, Kv, KvBatch, RocksOptions};
 use ferrymq_tests::cluster::private_address;
+use ferrymq_tests::warnings::{MEMBERS_CHANGE, NODE_STOPS};
 use ferrymq_tls::authority::{Authority, CertificatePaths, Validity, parse_subject};
 use ferrymq_tls::{ClientVerification, RevocationPolicy, ServerRule, TlsFiles, TlsReloader};
 use ferrymq_transport::{
@@ -24,6 +25,8 @@ use ferrymq_transport::{
 };
 use ferrymq_types::{QueueManagerId, QueueManagerName, Timestamp};
 use tonic::transport::Channel;
+
+use crate::log::Log;
 
 /// Long enough for any machine: a test that waits so long has failed.
 pub(crate) const LONG: Duration = Duration::from_secs(60);
@@ -66,6 +69,7 @@ pub(crate) struct Site {
     pub(crate) directory: tempfile::TempDir,
     pub(crate) authority: Authority,
     pub(crate) cut: Cut,
+    log: Log,
 }
 
 pub(crate) type Cut = Arc<Mutex<BTreeSet<(u64, u64)>>>;
@@ -92,6 +96,7 @@ impl Site {
             authority: Authority::load(&paths).unwrap(),
             directory,
             cut: Cut::default(),
+            log: Log::start(),
         }
     }
 
@@ -319,6 +324,7 @@ impl Cluster {
         at: u64,
         replaces: Option<u64>,
     ) {
+        self.expect_logged(MEMBERS_CHANGE);
         let listener = bind(self.site.tls(certificate), &private_address().to_string());
         let terms = TokenTerms {
             valid_for: LONG,
@@ -372,7 +378,13 @@ impl Cluster {
         self.run(id, listener).await;
     }
 
+    /// Declares warnings and errors that the nodes may log.
+    pub(crate) fn expect_logged(&self, patterns: &[&str]) {
+        self.site.log.warnings.expect(patterns);
+    }
+
     pub(crate) async fn stop(&mut self, id: u64) {
+        self.expect_logged(NODE_STOPS);
         self.nodes.remove(&id).unwrap().stop().await;
     }
 
@@ -422,6 +434,7 @@ impl Cluster {
 
     /// Cuts or heals every wire of a node.
     pub(crate) fn isolate(&self, id: u64, cut: bool) {
+        self.expect_logged(&["the wire is cut"]);
         for other in self.members.iter().map(|m| m.id).filter(|o| *o != id) {
             let pair = (id.min(other), id.max(other));
             let mut pairs = self.site.cut.lock().unwrap();
@@ -458,6 +471,7 @@ impl Cluster {
     }
 
     pub(crate) async fn end(self) {
+        self.expect_logged(NODE_STOPS);
         for node in self.nodes.into_values() {
             node.stop().await;
         }

@@ -7,6 +7,7 @@ use std::path::PathBuf;
 
 use ferrymq_client::{Client, wire};
 use ferrymq_tests::traffic::{get_from, put_to};
+use ferrymq_tests::warnings::REPLICA_REBUILT;
 
 use crate::support::{Group, eventually, numbered};
 
@@ -37,13 +38,7 @@ async fn churn(group: &Group, bytes: u64) {
         }
         Ok(())
     };
-    eventually(async || match group.call(&put_and_get).await {
-        // The journal is full until a checkpoint ends.
-        Err(error) if error.reason().get() == 2192 => Err(error.to_string()),
-        result => Ok(result),
-    })
-    .await
-    .expect("put and get");
+    group.call(put_and_get).await.expect("put and get");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
@@ -123,6 +118,7 @@ async fn a_damaged_body_is_read_from_a_peer_and_a_deleted_store_is_rebuilt() {
     .await;
     let file = fs::File::options().write(true).open(&segment).unwrap();
     file.write_all_at(b"A", offset as u64).unwrap();
+    group.declare_fault(1, REPLICA_REBUILT);
     eventually(async || {
         // The replica hands over again as soon as it finds the damage.
         let switched = group.try_run(damaged, &format!("replica switch QM1 --to n{damaged}"));

@@ -3,33 +3,31 @@
 use ferrymq_client::{Client, wire};
 use ferrymq_tests::cluster::Nodes;
 use ferrymq_tests::traffic::{get_from, put_to};
+use ferrymq_tests::warnings::MEMBERS_CHANGE;
 
-use crate::support::{Group, eventually, number_of, numbered, reconfigure};
+use crate::support::{Group, eventually, number_of, numbered};
 
-/// With an election timeout so long that only a handover changes the active replica.
 async fn single_copy(count: usize) -> Group {
     let nodes = Nodes::prepare(count, true).await;
-    for number in 1..=count {
-        reconfigure(
-            &nodes,
-            number,
-            "[sessions]",
-            "[replication]\nelection_timeout = '10s'\n[sessions]",
-        );
-    }
     Group::start_on(nodes, &Vec::from_iter(1..=count)).await
+}
+
+/// `ALTER QMGR REPLICAS`. A node that is slow to answer counts as unreachable, and the command is then refused.
+async fn set_replicas(group: &Group, on: usize, list: &str) -> Result<String, String> {
+    let command = format!("ALTER QMGR REPLICAS({list})");
+    eventually(async || match group.nodes.mqsc(on, 1, &command).await {
+        Err(refusal) if refusal.contains("is not reachable") => Err(refusal),
+        result => Ok(result),
+    })
+    .await
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn a_running_queue_manager_is_converted_with_its_messages_and_sessions() {
     let mut group = single_copy(3).await;
     for (list, expected) in [("n1,n2,n9", "n1, n2, n3"), ("n2", "must include node n1")] {
-        let command = format!("ALTER QMGR REPLICAS({list})");
-        eventually(async || {
-            let refusal = group.nodes.mqsc(1, 1, &command).await.unwrap_err();
-            refusal.find(expected).ok_or(refusal)
-        })
-        .await;
+        let refusal = set_replicas(&group, 1, list).await.unwrap_err();
+        assert!(refusal.contains(expected), "{refusal}");
     }
     group.mqsc("DEFINE QLOCAL(FAST) REPLACE").await;
     group.put_all("Q", 0..20).await;
@@ -55,7 +53,9 @@ async fn a_running_queue_manager_is_converted_with_its_messages_and_sessions() {
         0
     );
 
-    group.mqsc("ALTER QMGR REPLICAS(n1,n2,n3)").await;
+    set_replicas(&group, 3, "n1,n2,n3").await.unwrap();
+    // While the store is converted, the other nodes find no active replica to pass a command on to.
+    group.declare_fault(0, &[]);
     let mut next = 20;
     eventually(async || {
         session.put(numbered("Q", next), None).await.unwrap();
@@ -89,7 +89,7 @@ async fn a_running_queue_manager_is_converted_with_its_messages_and_sessions() {
 async fn a_node_leaves_only_after_its_replica_has_moved() {
     let group = single_copy(4).await;
     group.put_all("Q", 0..5).await;
-    group.mqsc("ALTER QMGR REPLICAS(n1,n2,n3)").await;
+    set_replicas(&group, 4, "n1,n2,n3").await.unwrap();
     group.in_sync().await;
     let refusal = group.try_run(4, "cluster leave n1 --yes").unwrap_err();
     assert!(refusal.contains("holds a replica of QM1"), "{refusal}");
@@ -98,6 +98,7 @@ async fn a_node_leaves_only_after_its_replica_has_moved() {
         .unwrap_err();
     assert!(refusal.contains("has a majority"), "{refusal}");
 
+    group.declare_fault(1, MEMBERS_CHANGE);
     group.mqsc("ALTER QMGR REPLICAS(n2,n3,n4)").await;
     group.wait_logged(1, "FMQ9854I").await;
     assert!(!group.nodes.data(1).join("qmgrs/QM1").exists());

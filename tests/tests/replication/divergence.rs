@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use ferrymq_tests::command_line::text;
+use ferrymq_tests::warnings::REPLICA_REBUILT;
 
 use crate::support::{Group, eventually};
 
@@ -45,7 +46,8 @@ async fn put_without_node_3(group: &mut Group, numbers: std::ops::Range<u32>) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn regression_a_message_that_one_disk_has_lost_is_delivered_from_the_other() {
-    let mut group = Group::start().await;
+    let mut group = Group::start_for_elections().await;
+    group.declare_fault(0, REPLICA_REBUILT);
     let flip = |file: &fs::File, at: usize| file.write_all_at(b"l", at as u64).unwrap();
     // The lost write takes any later record with it, so nothing in the journal shows that it was there.
     let zero = |file: &fs::File, at: usize| {
@@ -96,7 +98,7 @@ async fn regression_a_message_that_one_disk_has_lost_is_delivered_from_the_other
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn regression_a_replica_that_contradicts_its_leader_is_rebuilt_and_drops_nothing() {
-    let mut group = Group::start().await;
+    let mut group = Group::start_for_elections().await;
     group.put_all("Q", 0..1).await;
     group.switch_to(1).await;
     group.in_sync().await;
@@ -112,6 +114,8 @@ async fn regression_a_replica_that_contradicts_its_leader_is_rebuilt_and_drops_n
     put_without_node_3(&mut group, 1..2).await;
     group.terminate(1);
 
+    group.declare_fault(1, REPLICA_REBUILT);
+    group.nodes.expect_logged(&["FMQ9830E", "FMQ9834E"]);
     // Without the voter's record, nothing shows that the copy is old: the others go on without message 1.
     fs::remove_dir_all(store(&group, 2)).unwrap();
     fs::rename(&older, store(&group, 2)).unwrap();

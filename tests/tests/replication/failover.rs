@@ -13,7 +13,7 @@ use crate::support::{Group, eventually, is_failover, numbered};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn messages_and_definitions_survive_failovers() {
-    let mut group = Group::start().await;
+    let mut group = Group::start_for_elections().await;
     Box::pin(stored_state_survives_the_death_of_the_active_replica(
         &mut group,
     ))
@@ -23,7 +23,7 @@ async fn messages_and_definitions_survive_failovers() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn a_leader_without_a_majority_is_fenced() {
-    let mut group = Group::start().await;
+    let mut group = Group::start_for_elections().await;
     Box::pin(a_paused_leader_acknowledges_nothing_and_hands_out_nothing(
         &mut group,
     ))
@@ -99,7 +99,8 @@ async fn stored_state_survives_the_death_of_the_active_replica(group: &mut Group
         .expect("the call succeeds");
     group.put_all("ORDERS", 0..1).await;
     back_out_first(group, "ORDERS").await;
-    eventually(async || group.try_run(2, "dlq jobs plan DLQ.ORDERS --why fixed")).await;
+    let plan = async || group.try_run(2, "dlq jobs plan DLQ.ORDERS --why fixed");
+    group.after_faults(plan).await;
     assert_eq!(resolve(group, 50).await, wire::UnitOfWorkState::BackedOut);
     let before = group.browse("Q").await;
     assert!(
@@ -204,6 +205,7 @@ async fn the_successor_has_the_last_definitions(group: &mut Group) {
         .await;
     group.kill(old);
     group.restart(behind);
+    group.nodes.expect_logged(&["AMQ8077W"]);
 
     for (queue, reason) in [
         ("Q", ReasonCode::NOT_AUTHORIZED),
@@ -221,13 +223,13 @@ async fn the_successor_has_the_last_definitions(group: &mut Group) {
 
 async fn a_paused_leader_acknowledges_nothing_and_hands_out_nothing(group: &mut Group) {
     group.put_all("Q", 0..1).await;
-    let (old, session, unit) = eventually(async || {
+    let begin = async || {
         let (old, client) = group.active().await;
         let session = client.session().await.map_err(|e| e.to_string())?;
         let unit = session.begin(None).await.map_err(|e| e.to_string())?;
         Ok((old, session, unit))
-    })
-    .await;
+    };
+    let (old, session, unit) = group.after_faults(begin).await;
     group.pause(old);
     group.active().await;
     group.mqsc("CLEAR QLOCAL(Q)").await;

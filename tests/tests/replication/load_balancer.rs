@@ -8,7 +8,7 @@ use tokio::net::{TcpListener, TcpStream};
 
 use crate::clients::{advance, start_python_with};
 use crate::site::Flow;
-use crate::support::{Group, eventually};
+use crate::support::{Group, QUICK, eventually};
 
 /// Three nodes that clients can reach only at the returned address. A connection to a node that is down is closed.
 async fn behind_a_balancer() -> (Nodes, SocketAddr) {
@@ -80,7 +80,7 @@ async fn exchange(mut group: Group, balancer: SocketAddr, fault: impl AsyncFn(&m
 #[tokio::test(flavor = "multi_thread")]
 async fn clients_follow_a_failover_through_one_load_balancer() {
     let (nodes, balancer) = behind_a_balancer().await;
-    let group = Group::start_with(nodes, Nodes::start).await;
+    let group = Group::start_with(nodes, QUICK, Nodes::start).await;
     // A standby names the advertised address, which leads nowhere.
     let redirect = eventually(async || {
         let standby = group.others(group.active().await.0)[0];

@@ -6,6 +6,7 @@ mod clients;
 mod conversion;
 mod divergence;
 mod failover;
+mod full_journal;
 mod load_balancer;
 mod manual;
 mod operations;

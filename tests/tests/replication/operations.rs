@@ -8,17 +8,19 @@ use ferrymq_proto::admin_v1 as pb;
 use ferrymq_proto::admin_v1::replication_server::{Replication, ReplicationServer};
 use ferrymq_tests::command_line::{Home, check, json, text};
 use ferrymq_tests::slow_disk::HUNG;
+use ferrymq_tests::warnings::{MEMBERS_CHANGE, REPLICA_REBUILT};
 use serde_json::Value;
 use tonic::transport::server::TcpIncoming;
 use tonic::{Request, Response, Status};
 
-use crate::support::{Group, eventually, reconfigure};
+use crate::support::{Group, STEADY, eventually, reconfigure};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn regression_a_node_that_joins_again_with_its_stores_gets_its_replica_back() {
     let mut group = Group::start().await;
     group.put_all("Q", 0..3).await;
     group.kill(3);
+    group.declare_fault(0, &[MEMBERS_CHANGE, REPLICA_REBUILT].concat());
     fs::remove_dir_all(group.nodes.data(3).join("metadata")).unwrap();
     reconfigure(&group.nodes, 3, "id = 3\n", "");
     eventually(async || group.try_run(1, "cluster token --replace n3 --out n3.token")).await;
@@ -34,7 +36,7 @@ async fn regression_a_node_that_joins_again_with_its_stores_gets_its_replica_bac
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn regression_commands_wait_for_a_successor_and_leave_gives_no_advice_for_a_moved_replica() {
-    let mut group = Group::start().await;
+    let mut group = Group::start_for_elections().await;
     group.switch_to(1).await;
     group.in_sync().await;
     group.kill(1);
@@ -42,6 +44,7 @@ async fn regression_commands_wait_for_a_successor_and_leave_gives_no_advice_for_
     let (shown, _) = check(&group.nodes.run(2, &display), 0);
     assert!(shown.contains("ROLE(ACTIVE)"), "{shown}");
 
+    group.declare_fault(1, MEMBERS_CHANGE);
     group.mqsc("ALTER QMGR REPLICAS('n2')").await;
     let (left, remarks) = eventually(async || {
         let output = group
@@ -86,7 +89,7 @@ async fn restore_on_node_2(group: &mut Group) -> Value {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn regression_a_recovery_discards_a_later_copy_only_when_told_to() {
-    let mut group = Group::start().await;
+    let mut group = Group::start_for_elections().await;
     group.put_all("Q", 0..10).await;
     group.switch_to(2).await;
     eventually(async || group.try_run(2, "backup create backup")).await;
@@ -125,7 +128,7 @@ async fn regression_a_recovery_discards_a_later_copy_only_when_told_to() {
     group.in_sync().await;
     restore_on_node_2(&mut group).await;
     let discard = "replica recover QM1 --from n2 --yes --discard-later-data";
-    let (said, warnings) = check(&group.nodes.run(1, &Vec::from_iter(discard.split(' '))), 0);
+    let (said, warnings) = check(&group.output(1, discard), 0);
     assert!(said.contains(&format!("position {restored};")), "{said}");
     assert!(warnings.contains("the later copy on n3"), "{warnings}");
     assert_eq!(group.numbers("Q").await, Vec::from_iter(0..10));
@@ -133,7 +136,7 @@ async fn regression_a_recovery_discards_a_later_copy_only_when_told_to() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn regression_a_node_with_old_definitions_is_not_counted_and_not_switched_to() {
-    let (group, disks) = Group::start_on_slow_disks("1500ms").await;
+    let (group, disks) = Group::start_on_slow_disks(STEADY).await;
     eventually(async || group.try_run(1, "cluster leader transfer n1")).await;
     group.switch_to(1).await;
     disks.delay(3, &group.nodes.data(3).join("metadata"), HUNG);

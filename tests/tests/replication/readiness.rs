@@ -5,13 +5,13 @@ use std::process::Command;
 use ferrymq_tests::cluster::{Nodes, private_address};
 use ferrymq_tests::command_line::text;
 
-use crate::support::{Group, eventually};
+use crate::support::{Group, QUICK, eventually};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_restarted_node_is_ready_for_a_rollout_once_its_replicas_have_been_in_sync() {
     let (nodes, metrics) = (Nodes::prepare(3, true).await, private_address());
     nodes.configure(3, "listen", &format!("metrics = '{metrics}'"));
-    let mut group = Group::start_with(nodes, Nodes::start).await;
+    let mut group = Group::start_with(nodes, QUICK, Nodes::start).await;
     let probe = |query: &str| {
         let mut curl = Command::new("curl");
         curl.args(["-s", "--noproxy", "*", "-w", " %{http_code}"]);

@@ -6,6 +6,7 @@ use std::net::TcpStream;
 use std::path::PathBuf;
 
 use ferrymq_tests::cluster::private_address;
+use ferrymq_tests::warnings::{MEMBERS_CHANGE, REPLICA_REBUILT};
 
 use crate::support::{Group, configure_replica, eventually};
 
@@ -18,6 +19,7 @@ async fn a_damaged_replica_and_a_wiped_node_are_rebuilt_from_their_peers() {
     let mut group = Group::start().await;
     group.put_all("Q", 0..5).await;
     group.kill(2);
+    group.declare_fault(0, REPLICA_REBUILT);
     fs::write(store(&group, 2).join("journal/journal.meta"), "damaged").unwrap();
     let monitoring = private_address();
     group
@@ -45,6 +47,7 @@ async fn a_damaged_replica_and_a_wiped_node_are_rebuilt_from_their_peers() {
 
     // Node 1 created the queue manager, and must not do so again.
     group.kill(1);
+    group.declare_fault(0, MEMBERS_CHANGE);
     group.nodes.lose_disk(1);
     configure_replica(&group.nodes, 1);
     group.put_all("Q", 5..10).await;
@@ -66,7 +69,7 @@ async fn a_damaged_replica_and_a_wiped_node_are_rebuilt_from_their_peers() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn a_forced_recovery_continues_from_the_survivor_and_supersedes_the_others() {
-    let mut group = Group::start().await;
+    let mut group = Group::start_for_elections().await;
     group.put_all("Q", 0..3).await;
     group.switch_to(3).await;
     group.kill(1);
@@ -89,7 +92,7 @@ async fn a_forced_recovery_continues_from_the_survivor_and_supersedes_the_others
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn a_restored_backup_yields_to_a_living_group_and_revives_a_lost_one() {
-    let mut group = Group::start().await;
+    let mut group = Group::start_for_elections().await;
     group.put_all("Q", 0..3).await;
     group.switch_to(1).await;
     group.switch_to(2).await;

@@ -6,8 +6,9 @@ use ferrymq_tests::cluster::Nodes;
 use ferrymq_tests::command_line::{check, json, text};
 use ferrymq_tests::slow_disk::HUNG;
 use ferrymq_tests::small_disk::SmallDisk;
+use ferrymq_tests::warnings::DISK_FULL;
 
-use crate::support::{Group, eventually, numbered};
+use crate::support::{Group, QUICK, eventually, numbered};
 
 const HANDED_OVER: &str = "FMQ9862W";
 
@@ -54,8 +55,9 @@ async fn regression_a_leader_with_a_full_disk_hands_over_and_does_not_take_the_l
     let Some(disk) = SmallDisk::mount(nodes.data(1), 160) else {
         return;
     };
-    let group = Group::start_with(nodes, Nodes::start).await;
+    let group = Group::start_with(nodes, QUICK, Nodes::start).await;
     group.switch_to(1).await;
+    group.declare_fault(1, DISK_FULL);
     let filler = disk.fill();
     let count = put_until_handover(&group, 0).await;
     wait_reported(&group, 2, 1, "MiB free").await;
@@ -76,6 +78,7 @@ async fn regression_a_leader_with_a_slow_disk_hands_over_unless_all_are_slow() {
         disks.delay(number, &store, Duration::from_millis(600));
     };
     group.switch_to(1).await;
+    group.declare_fault(1, &[]);
     slow(1);
     let count = put_until_handover(&group, 0).await;
     wait_reported(&group, 2, 1, "slow").await;
@@ -92,9 +95,10 @@ async fn regression_a_leader_with_a_slow_disk_hands_over_unless_all_are_slow() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn regression_a_leader_with_a_hung_disk_hands_over_and_names_its_successor() {
-    let (group, disks) = Group::start_on_slow_disks("400ms").await;
+    let (group, disks) = Group::start_on_slow_disks(QUICK).await;
     eventually(async || group.try_run(1, "cluster leader transfer n1")).await;
     group.switch_to(1).await;
+    group.declare_fault(1, &[]);
     disks.delay(1, &group.nodes.data(1), HUNG);
     let count = put_until_handover(&group, 0).await;
     for on in [2, 1] {

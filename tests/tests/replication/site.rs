@@ -10,6 +10,7 @@ use ferrymq_client::{
 };
 use ferrymq_tests::cluster::PATIENCE;
 use ferrymq_tests::command_line::{Home, check, json, text};
+use ferrymq_tests::warnings::{NODE_STOPS, Warnings};
 use nix::sys::signal::{Signal, kill};
 use nix::sys::wait::{WaitPidFlag, waitpid};
 use nix::unistd::Pid;
@@ -241,6 +242,8 @@ impl Site {
 
 impl Drop for Site {
     fn drop(&mut self) {
+        let read = |node| fs::read_to_string(self.path(&format!("{node}.log"))).unwrap_or_default();
+        let logs = [0, 1, 2].map(read).join("\n");
         for node in &mut self.nodes {
             drop(node.kill().and_then(|()| node.wait()));
         }
@@ -252,6 +255,11 @@ impl Drop for Site {
                 &log[log.floor_char_boundary(log.len().saturating_sub(8000))..]
             );
         }
+        let warnings = Warnings::default();
+        warnings.expect(NODE_STOPS);
+        // A refused certificate; autoconfig and channels that a failover interrupts.
+        warnings.expect(&["FMQ9420W", "FMQ9860E", "AMQ9509E", "AMQ9999E"]);
+        warnings.check(&logs);
     }
 }
 

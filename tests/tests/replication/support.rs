@@ -1,22 +1,37 @@
-//! Three nodes with `QM1` replicated on all of them. A busy machine can cause an election at any time, so every helper looks for
-//! the active replica and repeats what a failover interrupts.
+//! Three nodes with `QM1` replicated on all of them. The helpers repeat a call only after a fault, and the test fails if the queue
+//! manager was taken over more often than its faults explain.
 
+use std::cell::Cell;
 use std::fs;
 use std::ops::Range;
+use std::process::Output;
 use std::time::{Duration, Instant};
 
 use ferrymq_client::{Client, ClientError, wire};
 use ferrymq_proto::admin_v1::ReplicaSet;
 use ferrymq_tests::cluster::{Nodes, PATIENCE};
-use ferrymq_tests::command_line::check;
+use ferrymq_tests::command_line::{check, json, text};
 use ferrymq_tests::slow_disk::SlowDisks;
 use ferrymq_tests::traffic::put_to;
+use ferrymq_tests::warnings::{NODE_STOPS, REPLICA_REBUILT};
 use nix::sys::signal::Signal;
 use nix::sys::wait::{WaitPidFlag, waitpid};
 use nix::unistd::Pid;
 
 /// What a call may fail with while the active replica changes.
 const FAILOVER_REASONS: [u32; 8] = [2009, 2059, 2161, 2162, 2538, 2543, 9002, 9007];
+
+/// An election timeout that no busy machine reaches. Only a handover changes the active replica.
+pub(crate) const STEADY: &str = "10s";
+
+/// The default election timeout, for tests that wait for an election. A forced recovery does.
+pub(crate) const QUICK: &str = "400ms";
+
+/// A replica has taken over, in a new epoch.
+const TOOK_OVER: &str = "FMQ9850I";
+
+/// The active replica has lost its majority, or has handed over because its disk is slow.
+const GAVE_UP: [&str; 2] = ["FMQ9851W", "FMQ9862W"];
 
 pub(crate) fn is_failover(error: &ClientError) -> bool {
     FAILOVER_REASONS.contains(&error.reason().get())
@@ -53,54 +68,126 @@ pub(crate) struct Group {
     pub(crate) nodes: Nodes,
     /// The nodes that run and are not paused.
     up: Vec<usize>,
+    /// Whether the election timeout is [`STEADY`]. With a shorter one, a stall of the machine is a fault too.
+    is_steady: bool,
+    /// The takeovers that the start and the test's faults explain.
+    takeovers: Cell<usize>,
 }
 
 impl Group {
-    /// `QM1` with queue `Q`, replicated through `replication.nodes`.
+    /// `QM1` with queue `Q`, replicated through `replication.nodes`. No election is expected.
     pub(crate) async fn start() -> Self {
-        Self::start_with(Nodes::prepare(3, true).await, Nodes::start).await
+        Self::start_with(Nodes::prepare(3, true).await, STEADY, Nodes::start).await
+    }
+
+    /// As [`Group::start`], for a test that waits for an election.
+    pub(crate) async fn start_for_elections() -> Self {
+        Self::start_with(Nodes::prepare(3, true).await, QUICK, Nodes::start).await
     }
 
     /// As [`Group::start`], on disks that the test can slow down.
     pub(crate) async fn start_on_slow_disks(election_timeout: &str) -> (Self, SlowDisks) {
         let (nodes, disks) = (Nodes::prepare(3, true).await, SlowDisks::build());
-        let setting = format!("election_timeout = '{election_timeout}'");
-        let start = |nodes: &mut Nodes, number: usize| {
-            nodes.configure(number, "replication", &setting);
-            disks.start(nodes, number);
-        };
-        let group = Self::start_with(nodes, start).await;
+        let start = |nodes: &mut Nodes, number: usize| disks.start(nodes, number);
+        let group = Self::start_with(nodes, election_timeout, start).await;
         (group, disks)
     }
 
     /// As [`Group::start`], with three prepared nodes that `start` starts.
-    pub(crate) async fn start_with(mut nodes: Nodes, start: impl Fn(&mut Nodes, usize)) -> Self {
+    pub(crate) async fn start_with(
+        mut nodes: Nodes,
+        election_timeout: &str,
+        start: impl Fn(&mut Nodes, usize),
+    ) -> Self {
+        let setting = format!("election_timeout = '{election_timeout}'");
         for number in 1..=3 {
             configure_replica(&nodes, number);
+            nodes.configure(number, "replication", &setting);
             start(&mut nodes, number);
         }
-        let up = vec![1, 2, 3];
-        let group = Self { nodes, up }.with_objects().await;
+        let group = Self::of(nodes, &[1, 2, 3], election_timeout);
         group.in_sync().await;
-        group
-    }
-
-    /// Starts the nodes as they are configured, and defines `Q` and the channel of applications on `QM1`.
-    pub(crate) async fn start_on(nodes: Nodes, numbers: &[usize]) -> Self {
-        let mut group = Self {
-            nodes,
-            up: Vec::new(),
-        };
-        for number in numbers {
-            group.restart(*number);
-        }
         group.with_objects().await
     }
 
-    async fn with_objects(self) -> Self {
+    /// Starts the nodes, each with a single copy of its queue manager, and defines `Q` and the channel of applications on `QM1`.
+    pub(crate) async fn start_on(mut nodes: Nodes, numbers: &[usize]) -> Self {
+        let section = format!("[replication]\nelection_timeout = '{STEADY}'\n[sessions]");
+        for number in numbers {
+            reconfigure(&nodes, *number, "[sessions]", &section);
+            nodes.start(*number);
+        }
+        Self::of(nodes, numbers, STEADY).with_objects().await
+    }
+
+    /// The nodes `up`, which have been started.
+    pub(crate) fn of(nodes: Nodes, up: &[usize], election_timeout: &str) -> Self {
+        if election_timeout != STEADY {
+            // After a stall, the engine stops as its node would.
+            nodes.expect_logged(NODE_STOPS);
+        }
+        Self {
+            nodes,
+            up: up.to_vec(),
+            is_steady: election_timeout == STEADY,
+            takeovers: Cell::new(1),
+        }
+    }
+
+    /// Waits until every node knows where `QM1` runs, and defines `Q` and the channel of applications.
+    pub(crate) async fn with_objects(self) -> Self {
+        for number in &self.up {
+            eventually(async || self.nodes.mqsc(*number, 1, "PING QMGR").await).await;
+        }
         self.mqsc("DEFINE QLOCAL(Q) REPLACE").await;
         self.mqsc("DEFINE CHANNEL(APP.SVRCONN) CHLTYPE(SVRCONN) REPLACE SSLCIPH(ANY_TLS12_OR_HIGHER) SSLPEER('OU=Applications,O=FerryMQ')").await;
         self
+    }
+
+    /// Declares a fault or a planned change: how many takeovers it explains, and what the nodes may log.
+    pub(crate) fn declare_fault(&self, takeovers: usize, lines: &[&str]) {
+        self.nodes.declare_fault(lines);
+        self.takeovers.update(|explained| explained + takeovers);
+    }
+
+    /// Losing a node explains a takeover only if it was the active one.
+    fn lose(&mut self, number: usize) {
+        self.up.retain(|n| *n != number);
+        let logs = self.nodes.logs();
+        let is_takeover = |line: &&str| line.contains(TOOK_OVER) && line.ends_with('}');
+        let takeovers = logs.lines().filter(is_takeover).map(json);
+        let latest = takeovers.max_by_key(|line| line["ts"].to_string());
+        let was_active = latest.is_some_and(|line| line["node"] == format!("n{number}"));
+        self.declare_fault(usize::from(was_active), &[]);
+    }
+
+    /// How often the active replica gave up for a reason that a stall of the machine can cause.
+    fn stalls(&self, logs: &str) -> usize {
+        let count = |id: &&str| logs.matches(id).count();
+        let possible = GAVE_UP.iter().filter(|_| !self.is_steady);
+        possible.map(count).sum()
+    }
+
+    /// Repeats `attempt` until it succeeds, if there was a fault. Otherwise its first failure fails the test.
+    pub(crate) async fn after_faults<T>(
+        &self,
+        mut attempt: impl AsyncFnMut() -> Result<T, String>,
+    ) -> T {
+        let error = match attempt().await {
+            Ok(value) => return value,
+            Err(error) => error,
+        };
+        if !self.nodes.has_fault() {
+            let unexplained = format!("no fault explains this: {error}");
+            assert!(!self.is_steady, "{unexplained}");
+            // The log may be behind the answer.
+            eventually(async || match self.stalls(&self.nodes.logs()) {
+                0 => Err(unexplained.clone()),
+                _ => Ok(()),
+            })
+            .await;
+        }
+        eventually(attempt).await
     }
 
     pub(crate) fn restart(&mut self, number: usize) {
@@ -110,19 +197,20 @@ impl Group {
 
     pub(crate) fn kill(&mut self, number: usize) {
         self.nodes.kill(number);
-        self.up.retain(|n| *n != number);
+        self.lose(number);
     }
 
     pub(crate) fn terminate(&mut self, number: usize) {
+        // Its successor may have taken over by the time it has ended.
+        self.lose(number);
         self.nodes.terminate(number);
-        self.up.retain(|n| *n != number);
     }
 
     pub(crate) fn pause(&mut self, number: usize) {
         self.nodes.signal(number, Signal::SIGSTOP);
         let pid = Pid::from_raw(self.nodes.process_id(number).cast_signed());
         waitpid(pid, Some(WaitPidFlag::WUNTRACED)).expect("it stops");
-        self.up.retain(|n| *n != number);
+        self.lose(number);
     }
 
     pub(crate) fn resume(&mut self, number: usize) {
@@ -140,6 +228,7 @@ impl Group {
     }
 
     pub(crate) async fn wait_logged(&self, number: usize, id: &str) {
+        self.nodes.expect_logged(&[id]);
         eventually(async || {
             self.log(number)
                 .find(id)
@@ -151,14 +240,13 @@ impl Group {
     /// An application's connection to `QM1` on one node, whatever its role.
     pub(crate) async fn client(&self, number: usize) -> Client {
         let options = self.nodes.application(number);
-        let client =
-            eventually(async || Client::connect(&options).await.map_err(|e| e.to_string())).await;
-        client.with_queue_manager("QM1")
+        let connect = async || Client::connect(&options).await.map_err(|e| e.to_string());
+        self.after_faults(connect).await.with_queue_manager("QM1")
     }
 
     /// The node that serves `QM1`, and a connection to it.
     pub(crate) async fn active(&self) -> (usize, Client) {
-        eventually(async || {
+        self.after_faults(async || {
             let mut refusals = String::new();
             for number in &self.up {
                 let client = self.client(*number).await;
@@ -177,7 +265,7 @@ impl Group {
         &self,
         call: impl AsyncFn(&Client) -> Result<T, ClientError>,
     ) -> Result<T, ClientError> {
-        eventually(async || match call(&self.active().await.1).await {
+        self.after_faults(async || match call(&self.active().await.1).await {
             Err(error) if is_failover(&error) => Err(error.to_string()),
             result => Ok(result),
         })
@@ -214,25 +302,39 @@ impl Group {
         self.browse(queue).await.iter().map(number_of).collect()
     }
 
-    /// Repeats a command on `QM1` until it succeeds. The last node that came up passes it on if it is not the active one.
+    /// Runs a command that must succeed on `QM1`. The last node that came up passes it on if it is not the active one.
     pub(crate) async fn mqsc(&self, command: &str) -> String {
         self.mqsc_on(*self.up.last().expect("a node is up"), command)
             .await
     }
 
     pub(crate) async fn mqsc_on(&self, on: usize, command: &str) -> String {
-        eventually(async || self.nodes.mqsc(on, 1, command).await).await
+        self.after_faults(async || self.nodes.mqsc(on, 1, command).await)
+            .await
+    }
+
+    /// Runs a command line. One that has moved the queue manager, or has begun to, explains a takeover.
+    pub(crate) fn output(&self, on: usize, line: &str) -> Output {
+        let output = self.nodes.run(on, &Vec::from_iter(line.split(' ')));
+        let has_moved = output.status.success() || !is_refusal(&text(&output.stderr));
+        if line.starts_with("replica switch") {
+            self.declare_fault(usize::from(has_moved), &[]);
+        } else if line.starts_with("replica recover") {
+            self.declare_fault(usize::from(has_moved), REPLICA_REBUILT);
+            self.nodes.expect_logged(&["FMQ9856W"]);
+        }
+        output
     }
 
     /// Runs a command line that must succeed.
     #[track_caller]
     pub(crate) fn run(&self, on: usize, line: &str) -> String {
-        check(&self.nodes.run(on, &Vec::from_iter(line.split(' '))), 0).0
+        check(&self.output(on, line), 0).0
     }
 
     /// The output of a command line, or its error text.
     pub(crate) fn try_run(&self, on: usize, line: &str) -> Result<String, String> {
-        let output = self.nodes.run(on, &Vec::from_iter(line.split(' ')));
+        let output = self.output(on, line);
         if output.status.success() {
             Ok(String::from_utf8_lossy(&output.stdout).into_owned())
         } else {
@@ -273,6 +375,40 @@ impl Group {
             .await;
         }
     }
+}
+
+impl Drop for Group {
+    fn drop(&mut self) {
+        let logs = self.nodes.logs();
+        let takeovers = Vec::from_iter(logs.lines().filter(|line| line.contains(TOOK_OVER)));
+        let explained = self.takeovers.get() + self.stalls(&logs);
+        assert!(
+            takeovers.len() <= explained || std::thread::panicking(),
+            "the faults explain {explained} epochs, but there were more:\n{}",
+            takeovers.join("\n")
+        );
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+#[should_panic(expected = "the faults explain 1 epochs")]
+async fn a_takeover_that_no_fault_explains_fails_the_test() {
+    let group = Group::start_on(Nodes::prepare(1, false).await, &[1]).await;
+    let log = fs::File::options().append(true).open(group.nodes.log(1));
+    let lines = format!("{TOOK_OVER}\n").repeat(2);
+    std::io::Write::write_all(&mut log.unwrap(), lines.as_bytes()).unwrap();
+}
+
+/// Whether a switch or a recovery failed before it changed anything.
+fn is_refusal(error: &str) -> bool {
+    const REFUSALS: [&str; 5] = [
+        "that is in sync and can take over",
+        "is not active on node",
+        "has a later copy",
+        "has a majority",
+        "(2538)",
+    ];
+    REFUSALS.iter().any(|refusal| error.contains(refusal))
 }
 
 /// Replaces text in the configuration of a node.

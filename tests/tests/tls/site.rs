@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use ferrymq_client::{Client, Session};
 use ferrymq_tests::cluster::{Nodes, PATIENCE, binary};
 use ferrymq_tests::traffic::put_to;
+use ferrymq_tests::warnings::REFUSALS;
 
 use crate::pki::{APPLICATION, Pki, Spec};
 
@@ -46,6 +47,11 @@ pub(crate) fn assert_contains(text: &str, wanted: &str) {
 impl Site {
     pub(crate) async fn prepare(count: usize, together: bool) -> Self {
         let nodes = Nodes::prepare(count, together).await;
+        nodes.expect_logged(REFUSALS);
+        // Certificate files change under running nodes, which may read them at any moment.
+        nodes.expect_logged(&["FMQ9047E", "FMQ9401W", "FMQ9402E"]);
+        // The tests of limits: too many connections, and a data directory that others can read.
+        nodes.expect_logged(&["FMQ9421W", "FMQ9430W"]);
         let directory = nodes.data(1).parent().unwrap().to_owned();
         Self {
             nodes,

@@ -54,6 +54,7 @@ pub fn run(plan: &Plan, nodes: usize, cases: Cases, messages: usize) -> io::Resu
     let cases = cases.select();
     in_network(plan.seed, nodes, move |hosts, relay| async move {
         let nodes = Nodes::prepare_on(hosts.into_iter().map(Some).collect(), true).await;
+        nodes.declare_fault(crate::warnings::ANYTHING);
         let disks = make_disks(&nodes, DISK_MIB);
         let options = nodes.numbers().map(|n| (n, nodes.application(n))).collect();
         let world = Arc::new(World::new(options, plan.seed).replicated());
