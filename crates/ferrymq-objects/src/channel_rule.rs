@@ -471,16 +471,13 @@ impl ChannelRule {
     pub fn to_attributes(&self) -> Attributes {
         let own = [
             (
-                stored::TYPE.to_owned(),
+                stored::TYPE,
                 AttributeValue::text(self.rule_type.type_word()),
             ),
-            (
-                stored::ALTERED.to_owned(),
-                AttributeValue::Number(self.altered.as_millis()),
-            ),
+            (stored::ALTERED, stored::millis(self.altered)),
         ];
         let all = self.to_command();
-        let all = all.iter().map(|(k, v)| (k.to_owned(), v.clone()));
+        let all = all.iter().map(|(k, v)| (k, v.clone()));
         own.into_iter().chain(all).collect()
     }
 
@@ -489,12 +486,9 @@ impl ChannelRule {
     /// # Errors
     /// [`AttributeError`] for what is not known, not allowed, or missing.
     pub fn from_attributes(profile: &str, attributes: &Attributes) -> Result<Self, AttributeError> {
-        let rule_type = stored::required(attributes, stored::TYPE, |v| {
-            ChannelRuleType::from_type_word(v.as_str()?)
-        })?;
-        let altered = stored::required(attributes, stored::ALTERED, AttributeValue::as_u64)?;
+        let rule_type = stored::parsed(attributes, stored::TYPE, ChannelRuleType::from_type_word)?;
         let mut rule = Self::new(profile, rule_type);
-        rule.altered = Timestamp::from_millis(altered);
+        rule.altered = stored::time(attributes, stored::ALTERED)?;
         attributes
             .iter()
             .filter(|(k, _)| ![stored::TYPE, stored::ALTERED].contains(k))

@@ -9,13 +9,11 @@ use ferrymq_deadletter::{
 };
 use ferrymq_types::{ObjectId, ObjectName, QueueManagerName, QueueName, Timestamp};
 
-use crate::object::{Object, object_name};
 use crate::table::codec::{Seconds, YesNo, codec, date, time};
 use crate::table::forms::{DESCRIPTION, NAME, NINES, SHOWN, number, one_of, text};
-use crate::table::{Row, Tabled, attributes, find_spec, specs, stored, words};
+use crate::table::{Row, Tabled, attributes, find_spec, specs, words};
 use crate::{
-    AttributeError, AttributeForm, AttributeProblem, AttributeSpec, AttributeValue, Attributes,
-    CommandError, ObjectClass, ObjectKind, ObjectMap, QueueManager,
+    AttributeError, AttributeForm, AttributeProblem, AttributeSpec, AttributeValue, ObjectKind,
 };
 
 words!(DeadLetterAction: "IGNORE" = Ignore, "RETRY" = Retry, "KILL" = Kill, "FORWARD" = Forward, "REJECT" = Reject, "HOLD" = Hold);
@@ -166,54 +164,6 @@ impl DeadLetterRule {
         }
     }
 
-    /// What commands can set, with its values.
-    #[must_use]
-    pub fn settings(&self) -> Attributes {
-        self.settable().collect()
-    }
-
-    /// What `DISPLAY DLQRULE` shows besides the name, alphabetically.
-    #[must_use]
-    pub fn displayed(&self) -> Vec<(&'static str, AttributeValue)> {
-        self.all()
-    }
-
-    /// Everything, for a snapshot: [`DeadLetterRule::from_attributes`] reads it back.
-    #[must_use]
-    pub fn to_attributes(&self) -> Attributes {
-        [
-            (stored::NAME, AttributeValue::text(self.name.as_str())),
-            (stored::ID, AttributeValue::Number(self.id.get())),
-            (
-                stored::ALTERED,
-                AttributeValue::Number(self.altered.as_millis()),
-            ),
-        ]
-        .into_iter()
-        .chain(self.settable())
-        .collect()
-    }
-
-    /// Reads what [`DeadLetterRule::to_attributes`] made. An attribute that is missing, because it came later, has its default.
-    ///
-    /// # Errors
-    /// [`AttributeError`] for an attribute that is not known (a newer format), a value that is not allowed, or a missing
-    /// name, id or time.
-    pub fn from_attributes(attributes: &Attributes) -> Result<Self, AttributeError> {
-        let name = stored::required(attributes, stored::NAME, |v| {
-            ObjectName::new(v.as_str()?).ok()
-        })?;
-        let mut rule = Self::with_defaults(name);
-        let number = |key| stored::required(attributes, key, AttributeValue::as_u64);
-        rule.id = ObjectId::new(number(stored::ID)?);
-        rule.altered = Timestamp::from_millis(number(stored::ALTERED)?);
-        attributes
-            .iter()
-            .filter(|(k, _)| ![stored::NAME, stored::ID, stored::ALTERED].contains(k))
-            .try_for_each(|(k, v)| rule.set(k, v))?;
-        Ok(rule)
-    }
-
     /// Whether it can be meant.
     ///
     /// # Errors
@@ -223,54 +173,5 @@ impl DeadLetterRule {
             return Err(AttributeError::new("FWDQ", AttributeProblem::Required));
         }
         Ok(())
-    }
-}
-
-impl Object for DeadLetterRule {
-    type Name = ObjectName;
-
-    fn class(_: &ObjectName) -> ObjectClass {
-        ObjectClass::DeadLetterRule
-    }
-
-    fn objects(queue_manager: &QueueManager) -> &ObjectMap<ObjectName, Self> {
-        &queue_manager.dead_letter_rules
-    }
-
-    fn objects_mut(queue_manager: &mut QueueManager) -> &mut ObjectMap<ObjectName, Self> {
-        &mut queue_manager.dead_letter_rules
-    }
-
-    fn sibling(_: &ObjectName, text: &str) -> Result<ObjectName, CommandError> {
-        object_name(text)
-    }
-
-    fn built_in(_: ObjectKind, name: ObjectName) -> Option<Self> {
-        Some(Self::with_defaults(name))
-    }
-
-    fn kind_of(&self) -> ObjectKind {
-        ObjectKind::DeadLetterRule
-    }
-
-    fn id(&self) -> ObjectId {
-        self.id
-    }
-
-    fn set_identity(&mut self, id: ObjectId, name: ObjectName) {
-        self.id = id;
-        self.name = name;
-    }
-
-    fn created(&self) -> Timestamp {
-        self.altered
-    }
-
-    fn set_times(&mut self, _: Timestamp, altered: Timestamp) {
-        self.altered = altered;
-    }
-
-    fn check(&self, _: &QueueManager, _: u32) -> Result<(), CommandError> {
-        Ok(self.check_required()?)
     }
 }

@@ -3,10 +3,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
-use ferrymq_types::{
-    ChannelName, ObjectId, ObjectName, ProcessName, QueueManagerId, QueueManagerName, QueueName,
-    Timestamp,
-};
+use ferrymq_types::{ObjectId, QueueManagerId, QueueManagerName, Timestamp};
 
 use crate::attribute::{Attributes, shorten};
 use crate::authority_record::change_authorities;
@@ -17,9 +14,9 @@ use crate::object::{Object, channel_name, object_name, pattern, process_name, qu
 use crate::table::Tabled;
 use crate::{
     Action, Applied, AuthorityChange, AuthorityChecks, AuthorityObject, AuthorityProfile, Channel,
-    ChannelRule, Command, CommandError, DeadLetterRule, Entity, KeptName, KeptObject, LocalQueue,
+    ChannelRule, Command, CommandError, DeadLetterRule, Entity, KeptObject, LocalQueue,
     ObjectClass, ObjectKind, Process, Queue, QueueManager, QueueManagerAttributes, RETAINED_QUEUE,
-    RedeliveryPattern, RedeliveryPolicy, Remembered, RuleChange,
+    RedeliveryPolicy, Remembered, RuleChange,
 };
 
 /// How many answers are remembered for repeated requests.
@@ -191,23 +188,33 @@ impl Definitions {
                 let mut id = self.next_object_id;
                 let applied = match kind.class() {
                     ObjectClass::Queue => {
-                        definition.perform(&queue_name(name)?, queue_manager, &mut id)?
+                        definition.perform::<Queue>(&queue_name(name)?, queue_manager, &mut id)?
                     }
-                    ObjectClass::Channel => {
-                        definition.perform(&channel_name(name)?, queue_manager, &mut id)?
-                    }
-                    ObjectClass::Process => {
-                        definition.perform(&process_name(name)?, queue_manager, &mut id)?
-                    }
-                    ObjectClass::Redelivery => {
-                        definition.perform(&pattern(name)?, queue_manager, &mut id)?
-                    }
-                    ObjectClass::DeadLetterRule => {
-                        definition.perform(&object_name(name)?, queue_manager, &mut id)?
-                    }
-                    ObjectClass::Kept(kind) => {
-                        definition.perform(&kept_name(kind, name)?, queue_manager, &mut id)?
-                    }
+                    ObjectClass::Channel => definition.perform::<Channel>(
+                        &channel_name(name)?,
+                        queue_manager,
+                        &mut id,
+                    )?,
+                    ObjectClass::Process => definition.perform::<Process>(
+                        &process_name(name)?,
+                        queue_manager,
+                        &mut id,
+                    )?,
+                    ObjectClass::Redelivery => definition.perform::<RedeliveryPolicy>(
+                        &pattern(name)?,
+                        queue_manager,
+                        &mut id,
+                    )?,
+                    ObjectClass::DeadLetterRule => definition.perform::<DeadLetterRule>(
+                        &object_name(name)?,
+                        queue_manager,
+                        &mut id,
+                    )?,
+                    ObjectClass::Kept(kind) => definition.perform::<KeptObject>(
+                        &kept_name(kind, name)?,
+                        queue_manager,
+                        &mut id,
+                    )?,
                 };
                 self.next_object_id = id;
                 Ok(applied)
@@ -230,15 +237,23 @@ impl Definitions {
                     {
                         alteration.of_retained_queue(queue_manager, &mut self.next_object_id)
                     }
-                    ObjectClass::Queue => alteration.perform(&queue_name(name)?, queue_manager),
-                    ObjectClass::Channel => alteration.perform(&channel_name(name)?, queue_manager),
-                    ObjectClass::Process => alteration.perform(&process_name(name)?, queue_manager),
-                    ObjectClass::Redelivery => alteration.perform(&pattern(name)?, queue_manager),
+                    ObjectClass::Queue => {
+                        alteration.perform::<Queue>(&queue_name(name)?, queue_manager)
+                    }
+                    ObjectClass::Channel => {
+                        alteration.perform::<Channel>(&channel_name(name)?, queue_manager)
+                    }
+                    ObjectClass::Process => {
+                        alteration.perform::<Process>(&process_name(name)?, queue_manager)
+                    }
+                    ObjectClass::Redelivery => {
+                        alteration.perform::<RedeliveryPolicy>(&pattern(name)?, queue_manager)
+                    }
                     ObjectClass::DeadLetterRule => {
-                        alteration.perform(&object_name(name)?, queue_manager)
+                        alteration.perform::<DeadLetterRule>(&object_name(name)?, queue_manager)
                     }
                     ObjectClass::Kept(of) => {
-                        alteration.perform(&kept_name(of, name)?, queue_manager)
+                        alteration.perform::<KeptObject>(&kept_name(of, name)?, queue_manager)
                     }
                 }
             }
@@ -356,12 +371,14 @@ fn delete_object(
     queue_manager: &mut Arc<QueueManager>,
 ) -> Result<Applied, CommandError> {
     match kind.class() {
-        ObjectClass::Queue => delete(kind, &queue_name(name)?, queue_manager),
-        ObjectClass::Channel => delete(kind, &channel_name(name)?, queue_manager),
-        ObjectClass::Process => delete(kind, &process_name(name)?, queue_manager),
-        ObjectClass::Redelivery => delete(kind, &pattern(name)?, queue_manager),
-        ObjectClass::DeadLetterRule => delete(kind, &object_name(name)?, queue_manager),
-        ObjectClass::Kept(of) => delete(kind, &kept_name(of, name)?, queue_manager),
+        ObjectClass::Queue => delete::<Queue>(kind, &queue_name(name)?, queue_manager),
+        ObjectClass::Channel => delete::<Channel>(kind, &channel_name(name)?, queue_manager),
+        ObjectClass::Process => delete::<Process>(kind, &process_name(name)?, queue_manager),
+        ObjectClass::Redelivery => delete::<RedeliveryPolicy>(kind, &pattern(name)?, queue_manager),
+        ObjectClass::DeadLetterRule => {
+            delete::<DeadLetterRule>(kind, &object_name(name)?, queue_manager)
+        }
+        ObjectClass::Kept(of) => delete::<KeptObject>(kind, &kept_name(of, name)?, queue_manager),
     }
 }
 
@@ -419,12 +436,13 @@ fn set_channel_rule(
 
 fn find<'a, T: Object>(
     queue_manager: &'a QueueManager,
+    class: ObjectClass,
     name: &T::Name,
 ) -> Result<&'a T, CommandError> {
     T::objects(queue_manager)
         .get(name)
         .ok_or_else(|| CommandError::NotFound {
-            class: T::class(name),
+            class,
             name: name.as_ref().to_owned(),
         })
 }
@@ -441,16 +459,13 @@ struct Define<'a> {
 
 impl Define<'_> {
     /// Defines `name`; takes `next_id` for a new object, and moves it on.
-    fn perform<N>(
+    fn perform<T: Object>(
         &self,
-        name: &N,
+        name: &T::Name,
         queue_manager: &mut Arc<QueueManager>,
         next_id: &mut ObjectId,
-    ) -> Result<Applied, CommandError>
-    where
-        N: Named,
-    {
-        let existing = N::Object::objects(queue_manager).get(name);
+    ) -> Result<Applied, CommandError> {
+        let existing = T::objects(queue_manager).get(name);
         if let Some(found) = existing {
             let (kind, text) = (found.kind_of(), name.as_ref().to_owned());
             if !self.replace {
@@ -467,10 +482,10 @@ impl Define<'_> {
             }
         }
         let (id, created) =
-            existing.map_or((*next_id, self.now), |found| (found.id(), found.created()));
+            existing.map_or((*next_id, None), |found| (found.id(), found.created()));
         let replaced = existing.is_some();
 
-        let mut object = self.source::<N::Object>(queue_manager, name)?;
+        let mut object = self.source::<T>(queue_manager, name)?;
         object.set_identity(id, name.clone());
         object.set_times(created, self.now);
         object.set_all(self.attributes)?;
@@ -479,7 +494,7 @@ impl Define<'_> {
             object.check_new(queue_manager)?;
         }
 
-        N::Object::objects_mut(Arc::make_mut(queue_manager)).insert(name.clone(), object);
+        T::objects_mut(Arc::make_mut(queue_manager)).insert(name.clone(), object);
         let (kind, name) = (self.kind, name.as_ref().to_owned());
         Ok(if replaced {
             Applied::Replaced { kind, name, id }
@@ -496,8 +511,9 @@ impl Define<'_> {
         queue_manager: &QueueManager,
         name: &T::Name,
     ) -> Result<T, CommandError> {
+        let class = self.kind.class();
         if let Some(like) = self.like {
-            let source = find::<T>(queue_manager, &T::sibling(name, like)?)?;
+            let source = find::<T>(queue_manager, class, &T::sibling(name, like)?)?;
             let found = source.kind_of();
             return if found == self.kind {
                 Ok(source.clone())
@@ -511,7 +527,7 @@ impl Define<'_> {
         let default_name = self.kind.default_object_of(self.attributes);
         if default_name.is_empty() {
             return T::built_in(self.kind, name.clone()).ok_or_else(|| CommandError::NotFound {
-                class: T::class(name),
+                class,
                 name: name.as_ref().to_owned(),
             });
         }
@@ -522,39 +538,10 @@ impl Define<'_> {
             .cloned()
             .or_else(|| T::built_in(self.kind, name.clone()))
             .ok_or_else(|| CommandError::NotFound {
-                class: T::class(name),
+                class,
                 name: default_name.to_owned(),
             })
     }
-}
-
-/// A name, and what it names.
-trait Named: Ord + Clone + AsRef<str> {
-    type Object: Object<Name = Self>;
-}
-
-impl Named for QueueName {
-    type Object = Queue;
-}
-
-impl Named for ChannelName {
-    type Object = Channel;
-}
-
-impl Named for ProcessName {
-    type Object = Process;
-}
-
-impl Named for RedeliveryPattern {
-    type Object = RedeliveryPolicy;
-}
-
-impl Named for ObjectName {
-    type Object = DeadLetterRule;
-}
-
-impl Named for KeptName {
-    type Object = KeptObject;
 }
 
 struct Alter<'a> {
@@ -575,24 +562,24 @@ impl Alter<'_> {
         let mut queue = LocalQueue::for_retained_publications();
         let name = queue.base.name.clone();
         if queue_manager.queues.contains_key(&name) {
-            return self.perform(&name, queue_manager);
+            return self.perform::<Queue>(&name, queue_manager);
         }
         (queue.base.id, queue.created) = (*next_id, self.now);
         let mut with_queue = Arc::clone(queue_manager);
         Arc::make_mut(&mut with_queue)
             .queues
             .insert(name.clone(), Queue::Local(queue));
-        let applied = self.perform(&name, &mut with_queue)?;
+        let applied = self.perform::<Queue>(&name, &mut with_queue)?;
         (*queue_manager, *next_id) = (with_queue, next_id.next());
         Ok(applied)
     }
 
-    fn perform<N: Named>(
+    fn perform<T: Object>(
         &self,
-        name: &N,
+        name: &T::Name,
         queue_manager: &mut Arc<QueueManager>,
     ) -> Result<Applied, CommandError> {
-        let found = find::<N::Object>(queue_manager, name)?;
+        let found = find::<T>(queue_manager, self.kind.class(), name)?;
         if found.kind_of() != self.kind {
             return Err(CommandError::WrongType {
                 name: name.as_ref().to_owned(),
@@ -604,7 +591,7 @@ impl Alter<'_> {
         altered.set_times(found.created(), self.now);
         altered.check(queue_manager, self.version)?;
         let id = altered.id();
-        N::Object::objects_mut(Arc::make_mut(queue_manager)).insert(name.clone(), altered);
+        T::objects_mut(Arc::make_mut(queue_manager)).insert(name.clone(), altered);
         Ok(Applied::Altered {
             kind: self.kind,
             name: name.as_ref().to_owned(),
@@ -613,19 +600,19 @@ impl Alter<'_> {
     }
 }
 
-fn delete<N: Named>(
+fn delete<T: Object>(
     kind: DeleteKind,
-    name: &N,
+    name: &T::Name,
     queue_manager: &mut Arc<QueueManager>,
 ) -> Result<Applied, CommandError> {
-    let found = find::<N::Object>(queue_manager, name)?;
+    let found = find::<T>(queue_manager, kind.class(), name)?;
     let (id, object, found) = (found.id(), found, found.kind_of());
     let text = name.as_ref().to_owned();
     if !kind.matches(found) {
         return Err(CommandError::WrongType { name: text, found });
     }
     object.check_deletion(queue_manager)?;
-    N::Object::objects_mut(Arc::make_mut(queue_manager)).remove(name);
+    T::objects_mut(Arc::make_mut(queue_manager)).remove(name);
     Ok(Applied::Deleted {
         kind: found,
         name: text,

@@ -22,6 +22,7 @@ mod kept;
 mod kind;
 mod last_change;
 mod object;
+mod object_attributes;
 mod outcome;
 mod placeholders;
 mod process;

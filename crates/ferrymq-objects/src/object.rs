@@ -1,13 +1,16 @@
 //! What the objects of all classes have in common: names, an identity, times, and checks against the others.
 
+use core::str::FromStr;
+
 use ferrymq_types::{ChannelName, ObjectId, ObjectName, ProcessName, QueueName, Timestamp};
 
 use crate::attribute::shorten;
 use crate::redelivery::check::{check_change, check_new_queue};
-use crate::table::Tabled;
+use crate::table::{Tabled, stored};
 use crate::{
-    Channel, Command, CommandError, ObjectClass, ObjectKind, ObjectMap, Process, Queue,
-    QueueManager, RedeliveryPattern, RedeliveryPolicy,
+    AttributeError, AttributeProblem, AttributeValue, Attributes, Channel, Command, CommandError,
+    DeadLetterRule, ObjectKind, ObjectMap, Process, Queue, QueueManager, RedeliveryPattern,
+    RedeliveryPolicy, queue,
 };
 
 pub(crate) fn not_a_name(text: &str, why: &ferrymq_types::NameError) -> CommandError {
@@ -47,48 +50,130 @@ pub(crate) fn pattern(text: &str) -> Result<RedeliveryPattern, CommandError> {
     })
 }
 
-/// What objects of all classes have in common.
+/// What objects of all classes have in common. `identity!` implements the items up to `identity_mut`.
 pub(crate) trait Object: Tabled + Clone {
     type Name: Ord + Clone + AsRef<str>;
 
-    fn class(name: &Self::Name) -> ObjectClass;
+    /// The key of the name in a snapshot.
+    const NAME_KEY: &str;
 
     fn objects(queue_manager: &QueueManager) -> &ObjectMap<Self::Name, Self>;
     fn objects_mut(queue_manager: &mut QueueManager) -> &mut ObjectMap<Self::Name, Self>;
+    /// Its id, its name and the time of its last change.
+    fn identity(&self) -> (ObjectId, &Self::Name, Timestamp);
+    fn identity_mut(&mut self) -> (&mut ObjectId, &mut Self::Name, &mut Timestamp);
+
+    /// The keys in a snapshot that are not in the attribute table.
+    const FIXED_KEYS: &[&str] = &[Self::NAME_KEY, stored::ID, stored::ALTERED];
+
     /// The name `text`, in the name space of `name`.
     fn sibling(name: &Self::Name, text: &str) -> Result<Self::Name, CommandError>;
     fn built_in(kind: ObjectKind, name: Self::Name) -> Option<Self>;
-    fn kind_of(&self) -> ObjectKind;
-    fn id(&self) -> ObjectId;
-    fn set_identity(&mut self, id: ObjectId, name: Self::Name);
-    fn created(&self) -> Timestamp;
-    fn set_times(&mut self, created: Timestamp, altered: Timestamp);
+    /// An object with the name and kind that a snapshot gives, and default attributes.
+    fn blank(attributes: &Attributes) -> Result<Self, AttributeError>;
+
+    /// How a snapshot gives its kind, if the class has several.
+    fn stored_kind(&self) -> Option<(&'static str, AttributeValue)> {
+        None
+    }
+
+    /// `None` if its kind records no time of creation.
+    fn created(&self) -> Option<Timestamp> {
+        None
+    }
+
+    fn created_mut(&mut self) -> Option<&mut Timestamp> {
+        None
+    }
+
     /// Whether it can be among the others, where all nodes understand commands up to `version`.
-    fn check(&self, queue_manager: &QueueManager, version: u32) -> Result<(), CommandError>;
+    fn check(&self, _: &QueueManager, _version: u32) -> Result<(), CommandError> {
+        Ok(())
+    }
+
     /// Whether it can come to the others, where it is new.
     fn check_new(&self, _: &QueueManager) -> Result<(), CommandError> {
         Ok(())
     }
+
     /// Whether the others can do without it.
     fn check_deletion(&self, _: &QueueManager) -> Result<(), CommandError> {
         Ok(())
     }
+
+    fn kind_of(&self) -> ObjectKind {
+        self.object_kind()
+            .expect("only a queue manager has no kind")
+    }
+
+    fn id(&self) -> ObjectId {
+        self.identity().0
+    }
+
+    fn set_identity(&mut self, id: ObjectId, name: Self::Name) {
+        let (own_id, own_name, _) = self.identity_mut();
+        (*own_id, *own_name) = (id, name);
+    }
+
+    /// Without `created`, the object is new.
+    fn set_times(&mut self, created: Option<Timestamp>, altered: Timestamp) {
+        *self.identity_mut().2 = altered;
+        if let Some(own) = self.created_mut() {
+            *own = created.unwrap_or(altered);
+        }
+    }
+}
+
+/// Names the map of the queue manager that holds a class, the field and type of its names, and their key in a snapshot. If the fields
+/// `id`, `altered` and the name are in a part of the object, the two methods that return this part follow.
+macro_rules! identity {
+    ($map:ident, $name:ident: $type:ty as $key:path $(, $part:ident, $part_mut:ident)?) => {
+        type Name = $type;
+
+        const NAME_KEY: &str = $key;
+
+        fn objects(queue_manager: &QueueManager) -> &$crate::ObjectMap<$type, Self> {
+            &queue_manager.$map
+        }
+
+        fn objects_mut(queue_manager: &mut QueueManager) -> &mut $crate::ObjectMap<$type, Self> {
+            &mut queue_manager.$map
+        }
+
+        fn identity(&self) -> (ObjectId, &$type, Timestamp) {
+            let own = self$(.$part())?;
+            (own.id, &own.$name, own.altered)
+        }
+
+        fn identity_mut(&mut self) -> (&mut ObjectId, &mut $type, &mut Timestamp) {
+            let own = self$(.$part_mut())?;
+            (&mut own.id, &mut own.$name, &mut own.altered)
+        }
+    };
+}
+
+pub(crate) use identity;
+
+/// The kind of a queue or channel in a snapshot.
+fn stored_type(kind: ObjectKind) -> (&'static str, AttributeValue) {
+    (
+        stored::TYPE,
+        AttributeValue::Word(kind.type_word().to_owned()),
+    )
+}
+
+/// [`Object::blank`] of a queue or channel.
+fn blank_of_type<T: Object<Name: FromStr>>(attributes: &Attributes) -> Result<T, AttributeError> {
+    let name = stored::name(attributes, T::NAME_KEY)?;
+    let kind = stored::parsed(attributes, stored::TYPE, ObjectKind::from_type_word)?;
+    T::built_in(kind, name)
+        .ok_or_else(|| AttributeError::new(stored::TYPE, AttributeProblem::NotApplicable))
 }
 
 impl Object for Queue {
-    type Name = QueueName;
+    identity!(queues, name: QueueName as stored::QUEUE, base, base_mut);
 
-    fn class(_: &QueueName) -> ObjectClass {
-        ObjectClass::Queue
-    }
-
-    fn objects(queue_manager: &QueueManager) -> &ObjectMap<QueueName, Self> {
-        &queue_manager.queues
-    }
-
-    fn objects_mut(queue_manager: &mut QueueManager) -> &mut ObjectMap<QueueName, Self> {
-        &mut queue_manager.queues
-    }
+    const FIXED_KEYS: &[&str] = &stored::KEYS;
 
     fn sibling(_: &QueueName, text: &str) -> Result<QueueName, CommandError> {
         queue_name(text)
@@ -98,36 +183,20 @@ impl Object for Queue {
         Self::with_defaults(kind, name)
     }
 
-    fn kind_of(&self) -> ObjectKind {
-        self.kind()
+    fn blank(attributes: &Attributes) -> Result<Self, AttributeError> {
+        blank_of_type(attributes)
     }
 
-    fn id(&self) -> ObjectId {
-        self.base().id
+    fn stored_kind(&self) -> Option<(&'static str, AttributeValue)> {
+        Some(stored_type(self.kind()))
     }
 
-    fn set_identity(&mut self, id: ObjectId, name: QueueName) {
-        let base = self.base_mut();
-        base.id = id;
-        base.name = name;
+    fn created(&self) -> Option<Timestamp> {
+        queue::local(self).map(|q| q.created)
     }
 
-    fn created(&self) -> Timestamp {
-        match self {
-            Self::Local(q) => q.created,
-            Self::Remote(q) => q.base.altered,
-            Self::Alias(q) => q.base.altered,
-            Self::Model(q) => q.template.created,
-        }
-    }
-
-    fn set_times(&mut self, created: Timestamp, altered: Timestamp) {
-        self.base_mut().altered = altered;
-        match self {
-            Self::Local(q) => q.created = created,
-            Self::Model(q) => q.template.created = created,
-            Self::Remote(_) | Self::Alias(_) => {}
-        }
+    fn created_mut(&mut self) -> Option<&mut Timestamp> {
+        queue::local_mut(self).map(|q| &mut q.created)
     }
 
     fn check(&self, queue_manager: &QueueManager, version: u32) -> Result<(), CommandError> {
@@ -147,19 +216,9 @@ impl Object for Queue {
 }
 
 impl Object for Channel {
-    type Name = ChannelName;
+    identity!(channels, name: ChannelName as stored::CHANNEL, base, base_mut);
 
-    fn class(_: &ChannelName) -> ObjectClass {
-        ObjectClass::Channel
-    }
-
-    fn objects(queue_manager: &QueueManager) -> &ObjectMap<ChannelName, Self> {
-        &queue_manager.channels
-    }
-
-    fn objects_mut(queue_manager: &mut QueueManager) -> &mut ObjectMap<ChannelName, Self> {
-        &mut queue_manager.channels
-    }
+    const FIXED_KEYS: &[&str] = &stored::KEYS;
 
     fn sibling(_: &ChannelName, text: &str) -> Result<ChannelName, CommandError> {
         channel_name(text)
@@ -169,26 +228,12 @@ impl Object for Channel {
         Self::with_defaults(kind, name)
     }
 
-    fn kind_of(&self) -> ObjectKind {
-        self.kind()
+    fn blank(attributes: &Attributes) -> Result<Self, AttributeError> {
+        blank_of_type(attributes)
     }
 
-    fn id(&self) -> ObjectId {
-        self.base().id
-    }
-
-    fn set_identity(&mut self, id: ObjectId, name: ChannelName) {
-        let base = self.base_mut();
-        base.id = id;
-        base.name = name;
-    }
-
-    fn created(&self) -> Timestamp {
-        self.base().altered
-    }
-
-    fn set_times(&mut self, _: Timestamp, altered: Timestamp) {
-        self.base_mut().altered = altered;
+    fn stored_kind(&self) -> Option<(&'static str, AttributeValue)> {
+        Some(stored_type(self.kind()))
     }
 
     fn check(&self, _: &QueueManager, version: u32) -> Result<(), CommandError> {
@@ -201,19 +246,7 @@ impl Object for Channel {
 }
 
 impl Object for Process {
-    type Name = ProcessName;
-
-    fn class(_: &ProcessName) -> ObjectClass {
-        ObjectClass::Process
-    }
-
-    fn objects(queue_manager: &QueueManager) -> &ObjectMap<ProcessName, Self> {
-        &queue_manager.processes
-    }
-
-    fn objects_mut(queue_manager: &mut QueueManager) -> &mut ObjectMap<ProcessName, Self> {
-        &mut queue_manager.processes
-    }
+    identity!(processes, name: ProcessName as stored::PROCESS);
 
     fn sibling(_: &ProcessName, text: &str) -> Result<ProcessName, CommandError> {
         process_name(text)
@@ -223,46 +256,13 @@ impl Object for Process {
         Some(Self::with_defaults(name))
     }
 
-    fn kind_of(&self) -> ObjectKind {
-        ObjectKind::Process
-    }
-
-    fn id(&self) -> ObjectId {
-        self.id
-    }
-
-    fn set_identity(&mut self, id: ObjectId, name: ProcessName) {
-        self.id = id;
-        self.name = name;
-    }
-
-    fn created(&self) -> Timestamp {
-        self.altered
-    }
-
-    fn set_times(&mut self, _: Timestamp, altered: Timestamp) {
-        self.altered = altered;
-    }
-
-    fn check(&self, _: &QueueManager, _: u32) -> Result<(), CommandError> {
-        Ok(())
+    fn blank(attributes: &Attributes) -> Result<Self, AttributeError> {
+        stored::name(attributes, Self::NAME_KEY).map(Self::with_defaults)
     }
 }
 
 impl Object for RedeliveryPolicy {
-    type Name = RedeliveryPattern;
-
-    fn class(_: &RedeliveryPattern) -> ObjectClass {
-        ObjectClass::Redelivery
-    }
-
-    fn objects(queue_manager: &QueueManager) -> &ObjectMap<RedeliveryPattern, Self> {
-        &queue_manager.redelivery
-    }
-
-    fn objects_mut(queue_manager: &mut QueueManager) -> &mut ObjectMap<RedeliveryPattern, Self> {
-        &mut queue_manager.redelivery
-    }
+    identity!(redelivery, pattern: RedeliveryPattern as stored::PATTERN);
 
     fn sibling(_: &RedeliveryPattern, text: &str) -> Result<RedeliveryPattern, CommandError> {
         pattern(text)
@@ -272,25 +272,8 @@ impl Object for RedeliveryPolicy {
         Some(Self::empty(name))
     }
 
-    fn kind_of(&self) -> ObjectKind {
-        ObjectKind::Redelivery
-    }
-
-    fn id(&self) -> ObjectId {
-        self.id
-    }
-
-    fn set_identity(&mut self, id: ObjectId, name: RedeliveryPattern) {
-        self.id = id;
-        self.pattern = name;
-    }
-
-    fn created(&self) -> Timestamp {
-        self.altered
-    }
-
-    fn set_times(&mut self, _: Timestamp, altered: Timestamp) {
-        self.altered = altered;
+    fn blank(attributes: &Attributes) -> Result<Self, AttributeError> {
+        stored::parsed(attributes, Self::NAME_KEY, |text| pattern(text).ok()).map(Self::empty)
     }
 
     /// Whether it can be meant, and so can every other with it: it may be what they inherit from.
@@ -301,5 +284,25 @@ impl Object for RedeliveryPolicy {
     /// Whether the others can be meant without it.
     fn check_deletion(&self, queue_manager: &QueueManager) -> Result<(), CommandError> {
         check_change(queue_manager, &self.pattern, None)
+    }
+}
+
+impl Object for DeadLetterRule {
+    identity!(dead_letter_rules, name: ObjectName as stored::NAME);
+
+    fn sibling(_: &ObjectName, text: &str) -> Result<ObjectName, CommandError> {
+        object_name(text)
+    }
+
+    fn built_in(_: ObjectKind, name: ObjectName) -> Option<Self> {
+        Some(Self::with_defaults(name))
+    }
+
+    fn blank(attributes: &Attributes) -> Result<Self, AttributeError> {
+        stored::name(attributes, Self::NAME_KEY).map(Self::with_defaults)
+    }
+
+    fn check(&self, _: &QueueManager, _: u32) -> Result<(), CommandError> {
+        Ok(self.check_required()?)
     }
 }

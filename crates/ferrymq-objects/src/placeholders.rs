@@ -160,7 +160,7 @@ fn add<T: Object>(
     let name = name?;
     let mut object = T::built_in(kind, name.clone())?;
     object.set_identity(id, name.clone());
-    object.set_times(to.attributes.created, to.attributes.created);
+    object.set_times(None, to.attributes.created);
     for (keyword, text) in settings {
         let value = kind.attribute(keyword).ok()?.form.read(text).ok()?;
         object.set(keyword, &value).ok()?;

@@ -4,10 +4,10 @@ use ferrymq_types::{ObjectId, ProcessName, Timestamp};
 
 use crate::table::codec::{codec, date, time};
 use crate::table::forms::{DESCRIPTION, SHOWN, text};
-use crate::table::{Row, Tabled, attributes, find_spec, specs, stored};
+use crate::table::{Row, Tabled, attributes, find_spec, specs};
 use crate::{
-    AttributeError, AttributeForm, AttributeProblem, AttributeSpec, AttributeValue, Attributes,
-    ObjectKind, application_type_number, application_type_value,
+    AttributeForm, AttributeProblem, AttributeSpec, ObjectKind, application_type_number,
+    application_type_value,
 };
 
 /// An application that a trigger monitor starts. `PROCESS`.
@@ -91,53 +91,5 @@ impl Process {
             user_data: String::new(),
             altered: Timestamp::ZERO,
         }
-    }
-
-    /// What commands can set, with its values.
-    #[must_use]
-    pub fn settings(&self) -> Attributes {
-        self.settable().collect()
-    }
-
-    /// What `DISPLAY PROCESS` shows besides the name, alphabetically.
-    #[must_use]
-    pub fn displayed(&self) -> Vec<(&'static str, AttributeValue)> {
-        self.all()
-    }
-
-    /// Everything, for a snapshot: [`Process::from_attributes`] reads it back.
-    #[must_use]
-    pub fn to_attributes(&self) -> Attributes {
-        [
-            (stored::PROCESS, AttributeValue::text(self.name.as_str())),
-            (stored::ID, AttributeValue::Number(self.id.get())),
-            (
-                stored::ALTERED,
-                AttributeValue::Number(self.altered.as_millis()),
-            ),
-        ]
-        .into_iter()
-        .chain(self.settable())
-        .collect()
-    }
-
-    /// Reads what [`Process::to_attributes`] made. An attribute that is missing, because it came later, has its default.
-    ///
-    /// # Errors
-    /// [`AttributeError`] for an attribute that is not known (a newer format), a value that is not allowed, or a missing
-    /// name, id or time.
-    pub fn from_attributes(attributes: &Attributes) -> Result<Self, AttributeError> {
-        let name = stored::required(attributes, stored::PROCESS, |v| {
-            ProcessName::new(v.as_str()?).ok()
-        })?;
-        let mut process = Self::with_defaults(name);
-        let number = |key| stored::required(attributes, key, AttributeValue::as_u64);
-        process.id = ObjectId::new(number(stored::ID)?);
-        process.altered = Timestamp::from_millis(number(stored::ALTERED)?);
-        attributes
-            .iter()
-            .filter(|(k, _)| ![stored::PROCESS, stored::ID, stored::ALTERED].contains(k))
-            .try_for_each(|(k, v)| process.set(k, v))?;
-        Ok(process)
     }
 }

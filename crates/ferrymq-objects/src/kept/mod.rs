@@ -15,13 +15,13 @@ pub(crate) mod topic;
 use ferrymq_types::{ChannelName, NameError, ObjectId, ObjectName, Timestamp};
 
 use crate::attribute::shorten;
-use crate::object::{Object, not_a_name};
+use crate::object::{Object, identity, not_a_name};
 use crate::table::codec::{date, time};
 use crate::table::forms::{SHOWN, number};
 use crate::table::{Declaration, Row, Tabled, attributes, stored};
 use crate::{
     AttributeError, AttributeProblem, AttributeSpec, AttributeValue, Attributes, CommandError,
-    NoEffect, ObjectClass, ObjectKind, ObjectMap, QueueManager,
+    NoEffect, ObjectKind, QueueManager,
 };
 
 /// A kind of object that is kept and shown. Each has a name space of its own.
@@ -353,74 +353,12 @@ impl KeptObject {
         let row = rows.find(|r| r.declaration.spec.keyword == keyword)?;
         row.get(self)?.as_str().map(str::to_owned)
     }
-
-    /// What commands can set, with its values.
-    #[must_use]
-    pub fn settings(&self) -> Attributes {
-        self.settable().collect()
-    }
-
-    /// What `DISPLAY` shows besides the name, in the order of the table; dates come last.
-    #[must_use]
-    pub fn displayed(&self) -> Vec<(&'static str, AttributeValue)> {
-        self.all()
-    }
-
-    /// Everything, for a snapshot: [`KeptObject::from_attributes`] reads it back.
-    #[must_use]
-    pub fn to_attributes(&self) -> Attributes {
-        let fixed = [
-            (stored::KIND, AttributeValue::text(self.name.kind.noun())),
-            (stored::NAME, AttributeValue::text(self.name.as_str())),
-            (stored::ID, AttributeValue::Number(self.id.get())),
-            (
-                stored::ALTERED,
-                AttributeValue::Number(self.altered.as_millis()),
-            ),
-        ];
-        let fixed = fixed.into_iter().map(|(k, v)| (k.to_owned(), v));
-        fixed.chain(self.to_store()).collect()
-    }
-
-    /// Reads what [`KeptObject::to_attributes`] made. An attribute that is missing has its default.
-    ///
-    /// # Errors
-    /// [`AttributeError`] for an attribute that is not known (a newer format), a value that is not allowed, or a missing kind,
-    /// name, id or time.
-    pub fn from_attributes(attributes: &Attributes) -> Result<Self, AttributeError> {
-        const FIXED: [&str; 4] = [stored::KIND, stored::NAME, stored::ID, stored::ALTERED];
-        let kind = stored::required(attributes, stored::KIND, |v| {
-            let noun = v.as_str()?;
-            KeptKind::ALL.into_iter().find(|k| k.noun() == noun)
-        })?;
-        let name = stored::required(attributes, stored::NAME, |v| {
-            KeptName::new(kind, v.as_str()?).ok()
-        })?;
-        let mut object = Self::with_defaults(name);
-        let number = |key| stored::required(attributes, key, AttributeValue::as_u64);
-        object.id = ObjectId::new(number(stored::ID)?);
-        object.altered = Timestamp::from_millis(number(stored::ALTERED)?);
-        let rest = attributes.iter().filter(|(k, _)| !FIXED.contains(k));
-        let rest: Attributes = rest.map(|(k, v)| (k.to_owned(), v.clone())).collect();
-        object.set_all(&rest)?;
-        Ok(object)
-    }
 }
 
 impl Object for KeptObject {
-    type Name = KeptName;
+    identity!(kept, name: KeptName as stored::NAME);
 
-    fn class(name: &KeptName) -> ObjectClass {
-        ObjectClass::Kept(name.kind)
-    }
-
-    fn objects(queue_manager: &QueueManager) -> &ObjectMap<KeptName, Self> {
-        &queue_manager.kept
-    }
-
-    fn objects_mut(queue_manager: &mut QueueManager) -> &mut ObjectMap<KeptName, Self> {
-        &mut queue_manager.kept
-    }
+    const FIXED_KEYS: &[&str] = &[stored::KIND, stored::NAME, stored::ID, stored::ALTERED];
 
     fn sibling(name: &KeptName, text: &str) -> Result<KeptName, CommandError> {
         kept_name(name.kind, text)
@@ -430,25 +368,16 @@ impl Object for KeptObject {
         Some(Self::with_defaults(name))
     }
 
-    fn kind_of(&self) -> ObjectKind {
-        ObjectKind::Kept(self.name.kind)
+    fn stored_kind(&self) -> Option<(&'static str, AttributeValue)> {
+        Some((stored::KIND, AttributeValue::text(self.name.kind.noun())))
     }
 
-    fn id(&self) -> ObjectId {
-        self.id
-    }
-
-    fn set_identity(&mut self, id: ObjectId, name: KeptName) {
-        self.id = id;
-        self.name = name;
-    }
-
-    fn created(&self) -> Timestamp {
-        self.altered
-    }
-
-    fn set_times(&mut self, _: Timestamp, altered: Timestamp) {
-        self.altered = altered;
+    fn blank(attributes: &Attributes) -> Result<Self, AttributeError> {
+        let kind = stored::parsed(attributes, stored::KIND, |noun| {
+            KeptKind::ALL.into_iter().find(|k| k.noun() == noun)
+        })?;
+        let name = |text: &str| KeptName::new(kind, text).ok();
+        stored::parsed(attributes, Self::NAME_KEY, name).map(Self::with_defaults)
     }
 
     /// Its type is for good.

@@ -9,7 +9,7 @@ use ferrymq_types::{
     ObjectId, Persistence, Priority, ProcessName, QueueManagerName, QueueName, Timestamp,
 };
 
-use crate::table::{Tabled, stored};
+use crate::table::Tabled;
 use crate::{
     AttributeError, AttributeProblem, AttributeValue, Attributes, ObjectKind, QueueEvents,
 };
@@ -311,7 +311,7 @@ pub(crate) const fn local(queue: &Queue) -> Option<&LocalQueue> {
     }
 }
 
-const fn local_mut(queue: &mut Queue) -> Option<&mut LocalQueue> {
+pub(crate) const fn local_mut(queue: &mut Queue) -> Option<&mut LocalQueue> {
     match queue {
         Queue::Local(q) => Some(q),
         Queue::Model(q) => Some(&mut q.template),
@@ -368,85 +368,9 @@ impl Queue {
         Ok(altered)
     }
 
-    /// What commands can set, with its values.
-    #[must_use]
-    pub fn settings(&self) -> Attributes {
-        self.settable().collect()
-    }
-
-    /// One of them.
+    /// One of the [`Self::settings`].
     #[must_use]
     pub fn setting(&self, keyword: &str) -> Option<AttributeValue> {
         self.value_of(keyword)
-    }
-
-    /// What `DISPLAY` shows besides name and type, alphabetically.
-    #[must_use]
-    pub fn displayed(&self) -> Vec<(&'static str, AttributeValue)> {
-        self.all()
-    }
-
-    /// Everything, for a snapshot: [`Queue::from_attributes`] reads it back.
-    #[must_use]
-    pub fn to_attributes(&self) -> Attributes {
-        let base = self.base();
-        let mut fixed = vec![
-            (stored::QUEUE, AttributeValue::text(base.name.as_str())),
-            (
-                stored::TYPE,
-                AttributeValue::Word(self.kind().type_word().to_owned()),
-            ),
-            (stored::ID, AttributeValue::Number(base.id.get())),
-            (
-                stored::ALTERED,
-                AttributeValue::Number(base.altered.as_millis()),
-            ),
-        ];
-        if let Some(q) = local(self) {
-            fixed.push((
-                stored::CREATED,
-                AttributeValue::Number(q.created.as_millis()),
-            ));
-        }
-        let fixed = fixed.into_iter().map(|(k, v)| (k.to_owned(), v));
-        fixed.chain(self.to_store()).collect()
-    }
-
-    /// Reads what [`Queue::to_attributes`] made. An attribute that is missing, because it came later, has its default.
-    ///
-    /// # Errors
-    /// [`AttributeError`] for an attribute that is not known (a newer format), a value that is not allowed, or a missing
-    /// name, type, id or time.
-    pub fn from_attributes(attributes: &Attributes) -> Result<Self, AttributeError> {
-        let name = stored::required(attributes, stored::QUEUE, |v| {
-            QueueName::new(v.as_str()?).ok()
-        })?;
-        let kind = stored::required(attributes, stored::TYPE, |v| {
-            ObjectKind::from_type_word(v.as_str()?)
-        })?;
-        let mut queue = Self::with_defaults(kind, name)
-            .ok_or_else(|| AttributeError::new(stored::TYPE, AttributeProblem::NotApplicable))?;
-        queue.base_mut().id = ObjectId::new(stored::required(
-            attributes,
-            stored::ID,
-            AttributeValue::as_u64,
-        )?);
-        queue.base_mut().altered = Timestamp::from_millis(stored::required(
-            attributes,
-            stored::ALTERED,
-            AttributeValue::as_u64,
-        )?);
-        if let Some(q) = local_mut(&mut queue) {
-            q.created = Timestamp::from_millis(stored::required(
-                attributes,
-                stored::CREATED,
-                AttributeValue::as_u64,
-            )?);
-        }
-        attributes
-            .iter()
-            .filter(|(k, _)| !stored::KEYS.contains(k))
-            .try_for_each(|(k, v)| queue.set(k, v))?;
-        Ok(queue)
     }
 }

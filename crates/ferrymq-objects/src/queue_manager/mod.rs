@@ -147,17 +147,10 @@ impl QueueManagerAttributes {
         let fixed = [
             (stored::QMNAME, AttributeValue::text(self.name.as_str())),
             (stored::QMIDBYTES, AttributeValue::Text(self.id.to_string())),
-            (
-                stored::CREATED,
-                AttributeValue::Number(self.created.as_millis()),
-            ),
-            (
-                stored::ALTERED,
-                AttributeValue::Number(self.altered.as_millis()),
-            ),
+            (stored::CREATED, stored::millis(self.created)),
+            (stored::ALTERED, stored::millis(self.altered)),
         ];
-        let fixed = fixed.into_iter().map(|(k, v)| (k.to_owned(), v));
-        fixed.chain(self.to_store()).collect()
+        self.to_store(fixed)
     }
 
     /// Reads what [`QueueManagerAttributes::to_attributes`] made. An attribute that is missing, because it came later, has
@@ -167,22 +160,13 @@ impl QueueManagerAttributes {
     /// [`AttributeError`] for an attribute that is not known (a newer format), a value that is not allowed, or a missing
     /// name, id or time.
     pub fn from_attributes(attributes: &Attributes) -> Result<Self, AttributeError> {
-        let name = stored::required(attributes, stored::QMNAME, |v| {
-            QueueManagerName::new(v.as_str()?).ok()
-        })?;
-        let id = stored::required(attributes, stored::QMIDBYTES, |v| {
-            let text = v.as_str()?;
+        let name = stored::name(attributes, stored::QMNAME)?;
+        let id = stored::parsed(attributes, stored::QMIDBYTES, |text| {
             QueueManagerId::from_hex(text).filter(|id| id.to_string() == text)
         })?;
-        let time = |key| {
-            stored::required(attributes, key, AttributeValue::as_u64).map(Timestamp::from_millis)
-        };
-        let mut found = Self::with_defaults(name, id, time(stored::CREATED)?);
-        found.altered = time(stored::ALTERED)?;
-        attributes
-            .iter()
-            .filter(|(k, _)| !stored::KEYS.contains(k))
-            .try_for_each(|(k, v)| found.set(k, v))?;
+        let mut found = Self::with_defaults(name, id, stored::time(attributes, stored::CREATED)?);
+        found.altered = stored::time(attributes, stored::ALTERED)?;
+        found.set_stored(attributes, &stored::KEYS)?;
         Ok(found)
     }
 }

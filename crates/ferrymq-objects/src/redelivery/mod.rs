@@ -13,10 +13,9 @@ use core::time::Duration;
 use ferrymq_deadletter::{Backoff, Schedule};
 use ferrymq_types::{ObjectId, QueueName, Timestamp};
 
-use crate::table::{Tabled, find_spec, specs, stored, words};
+use crate::table::{find_spec, specs, words};
 use crate::{
-    AttributeError, AttributeProblem, AttributeSpec, AttributeValue, Attributes, QueueManager,
-    RedeliveryPattern, Usage,
+    AttributeProblem, AttributeSpec, AttributeValue, QueueManager, RedeliveryPattern, Usage,
 };
 
 /// Longest delay, milliseconds: a day.
@@ -198,54 +197,6 @@ impl RedeliveryPolicy {
             expiry_name: Some(None),
             ..Self::empty(pattern)
         }
-    }
-
-    /// What commands can set and this policy gives, with its values.
-    #[must_use]
-    pub fn settings(&self) -> Attributes {
-        self.settable().collect()
-    }
-
-    /// What `DISPLAY REDELIVERY` shows besides the pattern, alphabetically: only what the policy gives.
-    #[must_use]
-    pub fn displayed(&self) -> Vec<(&'static str, AttributeValue)> {
-        self.all()
-    }
-
-    /// Everything, for a snapshot: [`RedeliveryPolicy::from_attributes`] reads it back.
-    #[must_use]
-    pub fn to_attributes(&self) -> Attributes {
-        [
-            (stored::PATTERN, AttributeValue::text(self.pattern.as_str())),
-            (stored::ID, AttributeValue::Number(self.id.get())),
-            (
-                stored::ALTERED,
-                AttributeValue::Number(self.altered.as_millis()),
-            ),
-        ]
-        .into_iter()
-        .chain(self.settable())
-        .collect()
-    }
-
-    /// Reads what [`RedeliveryPolicy::to_attributes`] made.
-    ///
-    /// # Errors
-    /// [`AttributeError`] for an attribute that is not known (a newer format), a value that is not allowed, or a missing
-    /// pattern, id or time.
-    pub fn from_attributes(attributes: &Attributes) -> Result<Self, AttributeError> {
-        let pattern = stored::required(attributes, stored::PATTERN, |v| {
-            RedeliveryPattern::new(v.as_str()?).ok()
-        })?;
-        let mut policy = Self::empty(pattern);
-        let number = |key| stored::required(attributes, key, AttributeValue::as_u64);
-        policy.id = ObjectId::new(number(stored::ID)?);
-        policy.altered = Timestamp::from_millis(number(stored::ALTERED)?);
-        attributes
-            .iter()
-            .filter(|(k, _)| ![stored::PATTERN, stored::ID, stored::ALTERED].contains(k))
-            .try_for_each(|(k, v)| policy.set(k, v))?;
-        Ok(policy)
     }
 }
 

@@ -87,13 +87,24 @@ pub(crate) trait Tabled: Sized + 'static {
         found.next().map(|(_, value)| value)
     }
 
-    /// The attributes in a snapshot: all fields, and the other attributes that differ from their defaults.
-    fn to_store(&self) -> impl Iterator<Item = (String, AttributeValue)> {
+    /// The attributes in a snapshot: the `fixed` parts that no command sets, all fields, and the other attributes that differ from their
+    /// defaults.
+    fn to_store(
+        &self,
+        fixed: impl IntoIterator<Item = (&'static str, AttributeValue)>,
+    ) -> Attributes {
         let fields = self.values(|row| row.spec.settable && row.default.is_none());
         let kept = self.kept().into_iter().flat_map(Attributes::iter);
-        fields
+        (fixed.into_iter().chain(fields))
             .map(|(k, v)| (k.to_owned(), v))
             .chain(kept.map(|(k, v)| (k.to_owned(), v.clone())))
+            .collect()
+    }
+
+    /// Sets the attributes of a snapshot, except its `fixed` parts.
+    fn set_stored(&mut self, stored: &Attributes, fixed: &[&str]) -> Result<(), AttributeError> {
+        let rest = stored.iter().filter(|(k, _)| !fixed.contains(k));
+        self.set_all(&rest.map(|(k, v)| (k, v.clone())).collect())
     }
 
     /// Every attribute, in display order.

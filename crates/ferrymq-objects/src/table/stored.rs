@@ -1,5 +1,9 @@
 //! The parts of a stored definition that no command sets.
 
+use core::str::FromStr;
+
+use ferrymq_types::Timestamp;
+
 use crate::{AttributeError, AttributeProblem, AttributeValue, Attributes};
 
 pub(crate) const QUEUE: &str = "QUEUE";
@@ -34,4 +38,24 @@ pub(crate) fn required<'a, T>(
         .get(key)
         .and_then(read)
         .ok_or_else(|| AttributeError::new(key, AttributeProblem::Required))
+}
+
+pub(crate) fn parsed<T>(
+    attributes: &Attributes,
+    key: &str,
+    parse: impl FnOnce(&str) -> Option<T>,
+) -> Result<T, AttributeError> {
+    required(attributes, key, |value| parse(value.as_str()?))
+}
+
+pub(crate) fn name<N: FromStr>(attributes: &Attributes, key: &str) -> Result<N, AttributeError> {
+    parsed(attributes, key, |text| text.parse().ok())
+}
+
+pub(crate) fn time(attributes: &Attributes, key: &str) -> Result<Timestamp, AttributeError> {
+    required(attributes, key, AttributeValue::as_u64).map(Timestamp::from_millis)
+}
+
+pub(crate) const fn millis(time: Timestamp) -> AttributeValue {
+    AttributeValue::Number(time.as_millis())
 }
