@@ -10,13 +10,14 @@ use bytes::Bytes;
 use prost::Message as _;
 
 use ferrymq_objects::{
-    Action, Applied, Attributes, Author, AuthorityProfile, AuthorityRecords, Channel, ChannelRule,
-    ChannelRuleType, Command, CommandError, DeadLetterRule, DefinitionKey, Definitions, DeleteKind,
-    KeptObject, LastChange, ObjectClass, ObjectKind, Process, Queue, QueueManager,
-    QueueManagerAttributes, RedeliveryPolicy, Remembered, RequestId, RuleChange,
+    Action, Applied, AttributeError, Attributes, Author, AuthorityProfile, AuthorityRecords,
+    Channel, ChannelRule, ChannelRuleType, Command, CommandError, DeadLetterRule, DefinitionKey,
+    Definitions, DeleteKind, KeptObject, LastChange, ObjectClass, ObjectKind, Process, Queue,
+    QueueManager, QueueManagerAttributes, RedeliveryPolicy, Remembered, RequestId, RuleChange,
 };
 use ferrymq_proto::storage::{FormatError, attribute_from_stored, attribute_to_stored};
 use ferrymq_proto::storage_v1 as pb;
+use ferrymq_proto::storage_v1::definition_row::Definition;
 use ferrymq_types::{QueueManagerId, QueueManagerName, Timestamp};
 
 /// What `DELETE CHANNEL` without a type says as its kind.
@@ -308,91 +309,31 @@ pub(crate) fn decode_request(bytes: &[u8]) -> Result<Remembered, FormatError> {
     })
 }
 
-/// A definition as a row holds it.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum DefinitionRow {
-    QueueManager(Box<QueueManager>),
-    Queue(QueueManagerName, Box<Queue>),
-    Channel(QueueManagerName, Box<Channel>),
-    Process(QueueManagerName, Box<Process>),
-    Redelivery(QueueManagerName, Box<RedeliveryPolicy>),
-    DeadLetterRule(QueueManagerName, Box<DeadLetterRule>),
-    ChannelRules(QueueManagerName, String, Vec<ChannelRule>),
-    Kept(QueueManagerName, Box<KeptObject>),
-    Authorities(QueueManagerName, AuthorityProfile, AuthorityRecords),
-}
-
 /// The row of a queue manager without its objects.
 pub(crate) fn encode_queue_manager(queue_manager: &QueueManager) -> Vec<u8> {
-    definition(pb::definition_row::Definition::QueueManager(
-        pb::QueueManagerDefinition {
-            node: queue_manager.node,
-            attributes: attributes_to_proto(&queue_manager.attributes.to_attributes()),
-        },
-    ))
+    definition(Definition::QueueManager(pb::QueueManagerDefinition {
+        node: queue_manager.node,
+        attributes: attributes_to_proto(&queue_manager.attributes.to_attributes()),
+    }))
 }
 
-/// The row of a queue.
-pub(crate) fn encode_queue(queue_manager: &QueueManagerName, queue: &Queue) -> Vec<u8> {
-    definition(pb::definition_row::Definition::Queue(
-        pb::ObjectDefinition {
-            queue_manager: queue_manager.to_string(),
-            attributes: attributes_to_proto(&queue.to_attributes()),
-        },
-    ))
-}
-
-/// The row of a channel.
-pub(crate) fn encode_channel(queue_manager: &QueueManagerName, channel: &Channel) -> Vec<u8> {
-    definition(pb::definition_row::Definition::Channel(
-        pb::ObjectDefinition {
-            queue_manager: queue_manager.to_string(),
-            attributes: attributes_to_proto(&channel.to_attributes()),
-        },
-    ))
-}
-
-/// The row of a process.
-pub(crate) fn encode_process(queue_manager: &QueueManagerName, process: &Process) -> Vec<u8> {
-    definition(pb::definition_row::Definition::Process(
-        pb::ObjectDefinition {
-            queue_manager: queue_manager.to_string(),
-            attributes: attributes_to_proto(&process.to_attributes()),
-        },
-    ))
-}
-
-/// The row of a redelivery policy.
-pub(crate) fn encode_redelivery(
+/// The row of an object.
+pub(crate) fn encode_object(
     queue_manager: &QueueManagerName,
-    policy: &RedeliveryPolicy,
+    class: ObjectClass,
+    attributes: &Attributes,
 ) -> Vec<u8> {
-    definition(pb::definition_row::Definition::Redelivery(
-        pb::ObjectDefinition {
-            queue_manager: queue_manager.to_string(),
-            attributes: attributes_to_proto(&policy.to_attributes()),
-        },
-    ))
-}
-
-/// The row of a rule of the dead-letter service.
-pub(crate) fn encode_dead_letter_rule(
-    queue_manager: &QueueManagerName,
-    rule: &DeadLetterRule,
-) -> Vec<u8> {
-    definition(pb::definition_row::Definition::DeadLetterRule(
-        pb::ObjectDefinition {
-            queue_manager: queue_manager.to_string(),
-            attributes: attributes_to_proto(&rule.to_attributes()),
-        },
-    ))
-}
-
-/// The row of an object that is kept and shown.
-pub(crate) fn encode_kept(queue_manager: &QueueManagerName, object: &KeptObject) -> Vec<u8> {
-    definition(pb::definition_row::Definition::Kept(pb::ObjectDefinition {
+    let variant = match class {
+        ObjectClass::Queue => Definition::Queue,
+        ObjectClass::Channel => Definition::Channel,
+        ObjectClass::Process => Definition::Process,
+        ObjectClass::Redelivery => Definition::Redelivery,
+        ObjectClass::DeadLetterRule => Definition::DeadLetterRule,
+        ObjectClass::Kept(_) => Definition::Kept,
+    };
+    definition(variant(pb::ObjectDefinition {
         queue_manager: queue_manager.to_string(),
-        attributes: attributes_to_proto(&object.to_attributes()),
+        attributes: attributes_to_proto(attributes),
     }))
 }
 
@@ -402,9 +343,11 @@ pub(crate) fn encode_authorities(
     profile: &AuthorityProfile,
     records: &AuthorityRecords,
 ) -> Vec<u8> {
-    definition(pb::definition_row::Definition::Authorities(
-        authorities::records_to_proto(queue_manager, profile, records),
-    ))
+    definition(Definition::Authorities(authorities::records_to_proto(
+        queue_manager,
+        profile,
+        records,
+    )))
 }
 
 /// The row of the channel authentication records of a profile.
@@ -413,21 +356,19 @@ pub(crate) fn encode_channel_rules(
     profile: &str,
     rules: &[ChannelRule],
 ) -> Vec<u8> {
-    definition(pb::definition_row::Definition::ChannelRules(
-        pb::ChannelRules {
-            queue_manager: queue_manager.to_string(),
-            profile: profile.to_owned(),
-            rules: rules
-                .iter()
-                .map(|rule| pb::ChannelRule {
-                    attributes: attributes_to_proto(&rule.to_attributes()),
-                })
-                .collect(),
-        },
-    ))
+    definition(Definition::ChannelRules(pb::ChannelRules {
+        queue_manager: queue_manager.to_string(),
+        profile: profile.to_owned(),
+        rules: rules
+            .iter()
+            .map(|rule| pb::ChannelRule {
+                attributes: attributes_to_proto(&rule.to_attributes()),
+            })
+            .collect(),
+    }))
 }
 
-fn definition(definition: pb::definition_row::Definition) -> Vec<u8> {
+fn definition(definition: Definition) -> Vec<u8> {
     pb::DefinitionRow {
         definition: Some(definition),
         last_change: None,
@@ -449,27 +390,21 @@ pub(crate) fn add_last_change(row: &mut Vec<u8>, change: &LastChange) {
     row.extend(change.encode_to_vec());
 }
 
-/// Reads the row of a definition, and who changed it last.
+/// Reads the row of a definition, and puts the definition and its last change where they belong.
 ///
 /// # Errors
-/// [`FormatError`] if it makes no sense to this release.
-pub(crate) fn decode_definition(
+/// [`FormatError`] if it makes no sense to this release, or is of an object whose queue manager is not there: that row is lost.
+pub(crate) fn load_definition(
+    definitions: &mut Definitions,
     bytes: &[u8],
-) -> Result<(DefinitionRow, Option<LastChange>), FormatError> {
-    use pb::definition_row::Definition;
-
+) -> Result<(), FormatError> {
     let row = pb::DefinitionRow::decode(bytes)?;
-    let last_change = row.last_change.map(|change| LastChange {
-        index: change.index,
-        time: Timestamp::from_millis(change.time_ms),
-        author: change.author,
-    });
-    let definition = match row.definition.ok_or(FormatError::Missing("definition"))? {
+    let key = |class, name: &str| DefinitionKey::Object(class, name.to_owned());
+    let (owner, key) = match row.definition.ok_or(FormatError::Missing("definition"))? {
         Definition::QueueManager(stored) => {
-            let attributes = attributes_from_proto(stored.attributes)?;
-            let attributes = QueueManagerAttributes::from_attributes(&attributes)
-                .map_err(|e| value("attributes", e))?;
-            DefinitionRow::QueueManager(Box::new(QueueManager {
+            let attributes = read(stored.attributes, QueueManagerAttributes::from_attributes)?;
+            let name = attributes.name.clone();
+            let empty = QueueManager {
                 attributes,
                 queues: Default::default(),
                 channels: Default::default(),
@@ -482,181 +417,102 @@ pub(crate) fn decode_definition(
                 changes: Default::default(),
                 clusters: Default::default(),
                 node: stored.node,
-            }))
-        }
-        Definition::Queue(stored) => {
-            let attributes = attributes_from_proto(stored.attributes)?;
-            let queue = Queue::from_attributes(&attributes).map_err(|e| value("attributes", e))?;
-            DefinitionRow::Queue(queue_manager_name(&stored.queue_manager)?, Box::new(queue))
-        }
-        Definition::Channel(stored) => {
-            let attributes = attributes_from_proto(stored.attributes)?;
-            let channel =
-                Channel::from_attributes(&attributes).map_err(|e| value("attributes", e))?;
-            DefinitionRow::Channel(
-                queue_manager_name(&stored.queue_manager)?,
-                Box::new(channel),
-            )
-        }
-        Definition::ChannelRules(stored) => {
-            let rules = stored.rules.into_iter().map(|rule| {
-                let attributes = attributes_from_proto(rule.attributes)?;
-                ChannelRule::from_attributes(&stored.profile, &attributes)
-                    .map_err(|e| value("attributes", e))
-            });
-            let rules = rules.collect::<Result<_, _>>()?;
-            let name = queue_manager_name(&stored.queue_manager)?;
-            DefinitionRow::ChannelRules(name, stored.profile, rules)
-        }
-        Definition::Redelivery(stored) => {
-            let attributes = attributes_from_proto(stored.attributes)?;
-            let policy = RedeliveryPolicy::from_attributes(&attributes)
-                .map_err(|e| value("attributes", e))?;
-            DefinitionRow::Redelivery(queue_manager_name(&stored.queue_manager)?, Box::new(policy))
-        }
-        Definition::DeadLetterRule(stored) => {
-            let attributes = attributes_from_proto(stored.attributes)?;
-            let rule =
-                DeadLetterRule::from_attributes(&attributes).map_err(|e| value("attributes", e))?;
-            let name = queue_manager_name(&stored.queue_manager)?;
-            DefinitionRow::DeadLetterRule(name, Box::new(rule))
-        }
-        Definition::Kept(stored) => {
-            let attributes = attributes_from_proto(stored.attributes)?;
-            let object =
-                KeptObject::from_attributes(&attributes).map_err(|e| value("attributes", e))?;
-            DefinitionRow::Kept(queue_manager_name(&stored.queue_manager)?, Box::new(object))
-        }
-        Definition::Authorities(stored) => {
-            let name = queue_manager_name(&stored.queue_manager)?;
-            let (profile, records) = authorities::records_from_proto(stored)?;
-            DefinitionRow::Authorities(name, profile, records)
-        }
-        Definition::Process(stored) => {
-            let attributes = attributes_from_proto(stored.attributes)?;
-            let process =
-                Process::from_attributes(&attributes).map_err(|e| value("attributes", e))?;
-            DefinitionRow::Process(
-                queue_manager_name(&stored.queue_manager)?,
-                Box::new(process),
-            )
-        }
-    };
-    Ok((definition, last_change))
-}
-
-impl DefinitionRow {
-    /// The queue manager that it belongs to, and which of its definitions it is.
-    fn key(&self) -> (&QueueManagerName, DefinitionKey) {
-        let object = |class, name: &str| DefinitionKey::Object(class, name.to_owned());
-        match self {
-            Self::QueueManager(own) => (&own.attributes.name, DefinitionKey::QueueManager),
-            Self::Queue(owner, queue) => (
-                owner,
-                object(ObjectClass::Queue, queue.base().name.as_str()),
-            ),
-            Self::Channel(owner, channel) => (
-                owner,
-                object(ObjectClass::Channel, channel.base().name.as_str()),
-            ),
-            Self::Process(owner, process) => {
-                (owner, object(ObjectClass::Process, process.name.as_str()))
-            }
-            Self::Redelivery(owner, policy) => (
-                owner,
-                object(ObjectClass::Redelivery, policy.pattern.as_str()),
-            ),
-            Self::DeadLetterRule(owner, rule) => (
-                owner,
-                object(ObjectClass::DeadLetterRule, rule.name.as_str()),
-            ),
-            Self::Kept(owner, kept) => (
-                owner,
-                object(ObjectClass::Kept(kept.name.kind()), kept.name.as_str()),
-            ),
-            Self::ChannelRules(owner, profile, _) => {
-                (owner, DefinitionKey::ChannelRules(profile.clone()))
-            }
-            Self::Authorities(owner, profile, _) => {
-                (owner, DefinitionKey::Authorities(profile.clone()))
-            }
-        }
-    }
-}
-
-/// Puts a decoded row where it belongs.
-///
-/// # Errors
-/// [`FormatError::Value`] for an object whose queue manager is not there: its row is lost.
-pub(crate) fn insert_definition(
-    definitions: &mut Definitions,
-    (row, last_change): (DefinitionRow, Option<LastChange>),
-) -> Result<(), FormatError> {
-    let changed = last_change.map(|change| {
-        let (owner, key) = row.key();
-        (owner.clone(), key, change)
-    });
-    match row {
-        DefinitionRow::QueueManager(queue_manager) => {
-            let name = queue_manager.attributes.name.clone();
+            };
             definitions
                 .queue_managers
-                .insert(name, Arc::new(*queue_manager));
+                .insert(name.clone(), Arc::new(empty));
+            (
+                owner(definitions, name.as_str())?,
+                DefinitionKey::QueueManager,
+            )
         }
-        DefinitionRow::Queue(name, queue) => {
-            owner(definitions, &name)?
-                .queues
-                .insert(queue.base().name.clone(), *queue);
+        Definition::Queue(stored) => {
+            let (owner, queue) = object(definitions, stored, Queue::from_attributes)?;
+            let key = key(ObjectClass::Queue, queue.base().name.as_str());
+            owner.queues.insert(queue.base().name.clone(), queue);
+            (owner, key)
         }
-        DefinitionRow::Channel(name, channel) => {
-            owner(definitions, &name)?
-                .channels
-                .insert(channel.base().name.clone(), *channel);
+        Definition::Channel(stored) => {
+            let (owner, channel) = object(definitions, stored, Channel::from_attributes)?;
+            let key = key(ObjectClass::Channel, channel.base().name.as_str());
+            owner.channels.insert(channel.base().name.clone(), channel);
+            (owner, key)
         }
-        DefinitionRow::ChannelRules(name, profile, rules) => {
-            owner(definitions, &name)?
-                .channel_rules
-                .insert(profile, rules);
+        Definition::Process(stored) => {
+            let (owner, process) = object(definitions, stored, Process::from_attributes)?;
+            let key = key(ObjectClass::Process, process.name.as_str());
+            owner.processes.insert(process.name.clone(), process);
+            (owner, key)
         }
-        DefinitionRow::Redelivery(name, policy) => {
-            owner(definitions, &name)?
-                .redelivery
-                .insert(policy.pattern.clone(), *policy);
+        Definition::Redelivery(stored) => {
+            let (owner, policy) = object(definitions, stored, RedeliveryPolicy::from_attributes)?;
+            let key = key(ObjectClass::Redelivery, policy.pattern.as_str());
+            owner.redelivery.insert(policy.pattern.clone(), policy);
+            (owner, key)
         }
-        DefinitionRow::DeadLetterRule(name, rule) => {
-            owner(definitions, &name)?
-                .dead_letter_rules
-                .insert(rule.name.clone(), *rule);
+        Definition::DeadLetterRule(stored) => {
+            let (owner, rule) = object(definitions, stored, DeadLetterRule::from_attributes)?;
+            let key = key(ObjectClass::DeadLetterRule, rule.name.as_str());
+            owner.dead_letter_rules.insert(rule.name.clone(), rule);
+            (owner, key)
         }
-        DefinitionRow::Kept(name, object) => {
-            owner(definitions, &name)?
-                .kept
-                .insert(object.name.clone(), *object);
+        Definition::Kept(stored) => {
+            let (owner, kept) = object(definitions, stored, KeptObject::from_attributes)?;
+            let key = key(ObjectClass::Kept(kept.name.kind()), kept.name.as_str());
+            owner.kept.insert(kept.name.clone(), kept);
+            (owner, key)
         }
-        DefinitionRow::Authorities(name, profile, records) => {
-            owner(definitions, &name)?
-                .authorities
-                .insert(profile, records);
+        Definition::ChannelRules(stored) => {
+            let profile = stored.profile;
+            let rule = |attributes: &_| ChannelRule::from_attributes(&profile, attributes);
+            let rules = stored.rules.into_iter().map(|r| read(r.attributes, rule));
+            let rules = rules.collect::<Result<_, _>>()?;
+            let owner = owner(definitions, &stored.queue_manager)?;
+            owner.channel_rules.insert(profile.clone(), rules);
+            (owner, DefinitionKey::ChannelRules(profile))
         }
-        DefinitionRow::Process(name, process) => {
-            owner(definitions, &name)?
-                .processes
-                .insert(process.name.clone(), *process);
+        Definition::Authorities(stored) => {
+            let owner = owner(definitions, &stored.queue_manager)?;
+            let (profile, records) = authorities::records_from_proto(stored)?;
+            owner.authorities.insert(profile.clone(), records);
+            (owner, DefinitionKey::Authorities(profile))
         }
-    }
-    if let Some((name, key, change)) = changed {
-        owner(definitions, &name)?.changes.insert(key, change);
+    };
+    if let Some(change) = row.last_change {
+        let change = LastChange {
+            index: change.index,
+            time: Timestamp::from_millis(change.time_ms),
+            author: change.author,
+        };
+        owner.changes.insert(key, change);
     }
     Ok(())
 }
 
+fn read<T>(
+    stored: Vec<pb::DefinitionAttribute>,
+    from_attributes: impl FnOnce(&Attributes) -> Result<T, AttributeError>,
+) -> Result<T, FormatError> {
+    from_attributes(&attributes_from_proto(stored)?).map_err(|e| value("attributes", e))
+}
+
+/// The queue manager that a stored object belongs to, and the object.
+fn object<T>(
+    definitions: &mut Definitions,
+    stored: pb::ObjectDefinition,
+    from_attributes: fn(&Attributes) -> Result<T, AttributeError>,
+) -> Result<(&mut QueueManager, T), FormatError> {
+    let object = read(stored.attributes, from_attributes)?;
+    Ok((owner(definitions, &stored.queue_manager)?, object))
+}
+
 fn owner<'a>(
     definitions: &'a mut Definitions,
-    name: &QueueManagerName,
+    name: &str,
 ) -> Result<&'a mut QueueManager, FormatError> {
     definitions
         .queue_managers
-        .get_mut(name)
+        .get_mut(&queue_manager_name(name)?)
         .map(Arc::make_mut)
         .ok_or_else(|| value("queue_manager", name))
 }

@@ -13,13 +13,13 @@ use bytes::Bytes;
 use prost::Message as _;
 
 use ferrymq_objects::{
-    Applied, AuthorityObject, AuthorityProfile, Command, CommandError, DefinitionKey, Definitions,
-    KeptName, ObjectClass, QueueManager, RedeliveryPattern,
+    Applied, Attributes, AuthorityObject, AuthorityProfile, Command, CommandError, DefinitionKey,
+    Definitions, KeptName, ObjectClass, ObjectMap, QueueManager, RedeliveryPattern,
 };
 use ferrymq_proto::storage::FormatError;
 use ferrymq_proto::storage_v1 as pb;
 use ferrymq_store::StoreError;
-use ferrymq_types::{ChannelName, ObjectId, ObjectName, ProcessName, QueueManagerName, QueueName};
+use ferrymq_types::{ObjectId, QueueManagerName};
 
 use crate::codec;
 use crate::store::StateBatch;
@@ -307,48 +307,42 @@ impl Rows<'_> {
             DefinitionKey::Authorities(profile) => {
                 codec::encode_authorities(owner, profile, from.authorities.get(profile)?)
             }
-            DefinitionKey::Object(class, name) => match class {
-                ObjectClass::Queue => {
-                    codec::encode_queue(owner, from.queues.get(&QueueName::new(name).ok()?)?)
-                }
-                ObjectClass::Channel => {
-                    codec::encode_channel(owner, from.channels.get(&ChannelName::new(name).ok()?)?)
-                }
-                ObjectClass::Process => {
-                    codec::encode_process(owner, from.processes.get(&ProcessName::new(name).ok()?)?)
-                }
-                ObjectClass::Redelivery => {
-                    let pattern = RedeliveryPattern::new(name).ok()?;
-                    codec::encode_redelivery(owner, from.redelivery.get(&pattern)?)
-                }
-                ObjectClass::DeadLetterRule => {
-                    let rule = ObjectName::new(name).ok()?;
-                    codec::encode_dead_letter_rule(owner, from.dead_letter_rules.get(&rule)?)
-                }
-                ObjectClass::Kept(kind) => {
-                    let name = KeptName::new(*kind, name).ok()?;
-                    codec::encode_kept(owner, from.kept.get(&name)?)
-                }
-            },
+            DefinitionKey::Object(class, name) => {
+                codec::encode_object(owner, *class, &self.attributes(*class, name)?)
+            }
         };
         Some(self.row(definition, value).1)
+    }
+
+    /// The stored attributes of an object, if it exists.
+    fn attributes(&self, class: ObjectClass, name: &str) -> Option<Attributes> {
+        let from = self.1;
+        Some(match class {
+            ObjectClass::Queue => find(&from.queues, name.parse())?.to_attributes(),
+            ObjectClass::Channel => find(&from.channels, name.parse())?.to_attributes(),
+            ObjectClass::Process => find(&from.processes, name.parse())?.to_attributes(),
+            ObjectClass::Redelivery => {
+                find(&from.redelivery, RedeliveryPattern::new(name))?.to_attributes()
+            }
+            ObjectClass::DeadLetterRule => {
+                find(&from.dead_letter_rules, name.parse())?.to_attributes()
+            }
+            ObjectClass::Kept(kind) => find(&from.kept, KeptName::new(kind, name))?.to_attributes(),
+        })
     }
 
     /// Every row, the one of the queue manager itself first.
     fn all(&self) -> Vec<(Vec<u8>, Vec<u8>)> {
         let Self(owner, from) = self;
-        let object = |class, name: &str, value| {
+        let object = |class, name: &str, attributes: Attributes| {
+            let value = codec::encode_object(owner, class, &attributes);
             self.row(&DefinitionKey::Object(class, name.to_owned()), value)
         };
         let own = codec::encode_queue_manager(from);
         let mut rows = vec![self.row(&DefinitionKey::QueueManager, own)];
         for (name, kept) in &from.kept {
             let class = ObjectClass::Kept(name.kind());
-            rows.push(object(
-                class,
-                name.as_str(),
-                codec::encode_kept(owner, kept),
-            ));
+            rows.push(object(class, name.as_str(), kept.to_attributes()));
         }
         for (profile, records) in &from.authorities {
             let value = codec::encode_authorities(owner, profile, records);
@@ -359,27 +353,31 @@ impl Rows<'_> {
             rows.push(self.row(&DefinitionKey::ChannelRules(profile.clone()), value));
         }
         for (name, channel) in &from.channels {
-            let value = codec::encode_channel(owner, channel);
-            rows.push(object(ObjectClass::Channel, name.as_str(), value));
+            let stored = channel.to_attributes();
+            rows.push(object(ObjectClass::Channel, name.as_str(), stored));
         }
         for (name, process) in &from.processes {
-            let value = codec::encode_process(owner, process);
-            rows.push(object(ObjectClass::Process, name.as_str(), value));
+            let stored = process.to_attributes();
+            rows.push(object(ObjectClass::Process, name.as_str(), stored));
         }
         for (name, queue) in &from.queues {
-            let value = codec::encode_queue(owner, queue);
-            rows.push(object(ObjectClass::Queue, name.as_str(), value));
+            let stored = queue.to_attributes();
+            rows.push(object(ObjectClass::Queue, name.as_str(), stored));
         }
         for (pattern, policy) in &from.redelivery {
-            let value = codec::encode_redelivery(owner, policy);
-            rows.push(object(ObjectClass::Redelivery, pattern.as_str(), value));
+            let stored = policy.to_attributes();
+            rows.push(object(ObjectClass::Redelivery, pattern.as_str(), stored));
         }
         for (name, rule) in &from.dead_letter_rules {
-            let value = codec::encode_dead_letter_rule(owner, rule);
-            rows.push(object(ObjectClass::DeadLetterRule, name.as_str(), value));
+            let stored = rule.to_attributes();
+            rows.push(object(ObjectClass::DeadLetterRule, name.as_str(), stored));
         }
         rows
     }
+}
+
+fn find<K: Ord, V, E>(objects: &ObjectMap<K, V>, name: Result<K, E>) -> Option<&V> {
+    objects.get(&name.ok()?)
 }
 
 fn count(definitions: &Definitions) -> u64 {
@@ -424,8 +422,7 @@ impl Loader {
     fn read(&mut self, key: &[u8], value: &[u8]) -> Result<(), FormatError> {
         match key.first().copied() {
             Some(DEFINITION) => {
-                let row = codec::decode_definition(value)?;
-                codec::insert_definition(Arc::make_mut(&mut self.loaded.definitions), row)?;
+                codec::load_definition(Arc::make_mut(&mut self.loaded.definitions), value)?;
                 self.definitions = self.definitions.saturating_add(1);
             }
             Some(REQUEST) => {

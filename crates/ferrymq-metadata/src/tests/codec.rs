@@ -10,8 +10,8 @@ use ferrymq_proto::storage_v1 as pb;
 
 use super::{by, command, create, define};
 use crate::codec::{
-    DefinitionRow, decode_command, decode_definition, decode_request, encode_command,
-    encode_request, outcome_from_proto, outcome_to_proto,
+    decode_command, decode_request, encode_command, encode_request, load_definition,
+    outcome_from_proto, outcome_to_proto,
 };
 
 fn attributes() -> Attributes {
@@ -147,15 +147,21 @@ fn what_the_first_version_stored_is_read_as_it_was_meant() {
             name: "C".to_owned(),
         }
     );
-    let row = decode_definition(&bytes(
+    let mut definitions = ferrymq_objects::Definitions::new();
+    definitions.apply(1, &create(1)).unwrap();
+    let row = bytes(
         "12720a03514d31120b0a07414c5445524544104d120b0a07435245415445441042120c0a084d415844455054481007120c0a084f424a4543\
          5449441009120a0a0551554555451a014112090a0553484152452800120e0a04545950452206514c4f43414c120e0a055553414745220558\
          4d495451",
-    ));
-    let Ok((DefinitionRow::Queue(_, queue), None)) = row else {
-        panic!("{row:?}");
-    };
-    let ferrymq_objects::Queue::Local(queue) = *queue else {
+    );
+    load_definition(&mut definitions, &row).unwrap();
+    let owner = &definitions.queue_managers[&create(1).queue_manager];
+    assert!(owner.changes.is_empty());
+    let queue = owner
+        .queues
+        .values()
+        .find(|q| q.base().name.as_str() == "A");
+    let Some(ferrymq_objects::Queue::Local(queue)) = queue else {
         panic!("{queue:?}");
     };
     assert_eq!((queue.max_depth, queue.share), (7, false));
