@@ -20,7 +20,8 @@ use ferrymq_proto::storage_v1 as pb;
 use crate::config::{Member, MetadataConfig};
 use crate::error::{OpenError, io_error};
 use crate::files;
-use crate::types::{PeerNode, node_from_proto, node_to_proto};
+use crate::raft::Node as _;
+use crate::types::PeerNode;
 
 const VERSION: u32 = 1;
 const FILE: &str = "node.id";
@@ -196,7 +197,7 @@ impl Identity {
             .map(|peer| Ok((peer.node_id, instance(&peer.instance)?)))
             .collect::<Result<_, OpenError>>()?;
         let own = instance(&stored.instance)?;
-        let joined = stored.joined.into_iter().map(node_from_proto);
+        let joined = stored.joined.into_iter().map(PeerNode::from_proto);
         let joined = joined.collect::<Result<_, _>>().map_err(|_| damaged())?;
         Ok(Self {
             cluster: stored.cluster,
@@ -224,7 +225,7 @@ impl Identity {
             joined: self
                 .joined
                 .iter()
-                .map(|(id, node)| node_to_proto(*id, node))
+                .map(|(id, node)| node.to_proto(*id))
                 .collect(),
         };
         files::replace(&self.file, &files::seal(&stored.encode_to_vec()))

@@ -26,7 +26,8 @@ use crate::handle::{Inner, Metadata};
 use crate::identity::{Identity, Instance, Joined, new_instance};
 use crate::membership::Change;
 use crate::peers::{CLUSTER, Introduced};
-use crate::types::{PeerNode, instance_from_proto, node_from_proto, node_to_proto, with_cause};
+use crate::raft::Node as _;
+use crate::types::{PeerNode, instance_from_proto, with_cause};
 use crate::versions;
 
 /// Tokens of one node that can be used at the same time.
@@ -251,10 +252,7 @@ impl Inner {
         members.insert(id, node);
         Ok(wire::JoinResponse {
             node_id: id,
-            members: members
-                .iter()
-                .map(|(id, n)| node_to_proto(*id, n))
-                .collect(),
+            members: members.iter().map(|(id, n)| n.to_proto(*id)).collect(),
         })
     }
 }
@@ -386,7 +384,7 @@ pub async fn join(
         ));
     }
     let response = response.into_inner();
-    let members = response.members.into_iter().map(node_from_proto);
+    let members = response.members.into_iter().map(PeerNode::from_proto);
     let members = members
         .collect::<Result<_, _>>()
         .map_err(|e| JoinError::Lost(with_cause(&e)))?;

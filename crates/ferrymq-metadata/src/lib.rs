@@ -3,7 +3,7 @@
 //!
 //! Start at [`Metadata`]. A change needs a majority; reading what this node has does not, and messaging needs neither.
 //!
-//! **Invariant:** only this crate knows openraft, and none of its types is public.
+//! **Invariant:** only this crate and `ferrymq-replica` know openraft, and none of its types is in a supported API.
 
 mod codec;
 mod config;
@@ -21,6 +21,8 @@ mod network;
 mod peer_access;
 mod peers;
 mod propose;
+#[doc(hidden)]
+pub mod raft;
 mod service;
 mod shortage;
 mod state;
@@ -57,6 +59,8 @@ pub use service::{PeerServer, PeerService};
 pub use state::AppliedDefinitions;
 pub use status::{ClusterStatus, MemberStatus, Role};
 pub use store::{StateBatch, StateStore, VisitRow};
+#[doc(hidden)]
+pub use types::with_cause;
 pub use users::{UserAccount, Users};
 
 /// The crash points of this crate, for `ferrymq_store::register_crash_points`.

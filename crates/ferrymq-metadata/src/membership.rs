@@ -21,9 +21,9 @@ use crate::error::MembershipError;
 use crate::handle::{Inner, Metadata};
 use crate::network::{is_lost, was_not_sent, was_refused};
 use crate::propose::{NotLeading, PAUSE};
+use crate::raft::Node as _;
 use crate::types::{
-    PeerNode, StoredMembership, TypeConfig, node_from_proto, node_to_proto,
-    stored_membership_from_proto, with_cause,
+    PeerNode, StoredMembership, TypeConfig, stored_membership_from_proto, with_cause,
 };
 
 /// Nodes that the leader makes voters: a majority of them has to have each definition. Others stay learners until a voter goes.
@@ -534,7 +534,7 @@ impl Change {
 
         let change = match self {
             Self::Add { node, replaces } => Pb::Add(wire::AddMember {
-                node: Some(node_to_proto(0, node)),
+                node: Some(node.to_proto(0)),
                 replaces: replaces.unwrap_or(0),
             }),
             Self::Remove(id) => Pb::Remove(*id),
@@ -544,7 +544,7 @@ impl Change {
                     address: address.clone(),
                     ..PeerNode::default()
                 };
-                Pb::Move(node_to_proto(*node, &moved))
+                Pb::Move(moved.to_proto(*node))
             }
         };
         wire::ChangeMembersRequest {
@@ -561,7 +561,7 @@ impl Change {
                 Pb::Add(add) => {
                     let node = add.node.ok_or(FormatError::Missing("node"))?;
                     Self::Add {
-                        node: Box::new(node_from_proto(node)?.1),
+                        node: Box::new(PeerNode::from_proto(node)?.1),
                         replaces: Some(add.replaces).filter(|id| *id != 0),
                     }
                 }

@@ -30,6 +30,7 @@ use ferrymq_proto::storage_v1 as pb;
 
 use crate::config::{Member, SNAPSHOT_CHUNK_BYTES};
 use crate::peers::{PeerClient, Peers};
+use crate::raft;
 use crate::state::SnapshotFile;
 use crate::types::{
     LogId, PeerNode, TypeConfig, Vote, entry_to_proto, log_id_from_proto, log_id_to_proto,
@@ -190,12 +191,7 @@ impl Connection {
         &self,
         response: wire::VoteResponse,
     ) -> Result<VoteResponse<TypeConfig>, RpcError> {
-        let vote = response.vote.ok_or_else(|| self.missing("vote"))?;
-        Ok(VoteResponse {
-            vote: vote_from_proto(&vote),
-            vote_granted: response.granted,
-            last_log_id: response.last.as_ref().map(log_id_from_proto),
-        })
+        raft::vote_response_from_proto(response).ok_or_else(|| self.missing("vote"))
     }
 
     /// Tells the node that it has lost an entry. If this succeeds it is in recovery, and may be repaired.
@@ -219,22 +215,16 @@ impl Connection {
         &self,
         response: wire::StreamAppendResponse,
     ) -> Result<StreamAppendResult<TypeConfig>, RpcError> {
-        use wire::stream_append_response::Result as Answer;
-
-        match response.result.ok_or_else(|| self.missing("result"))? {
-            Answer::Matched(matched) => {
-                let matched = matched.log_id.as_ref().map(log_id_from_proto);
-                self.peers.note_matched(self.member.id, matched);
-                Ok(Ok(matched))
-            }
-            Answer::Conflict(at) => {
-                let at = log_id_from_proto(&at);
+        let result = raft::appended_from_proto(response).ok_or_else(|| self.missing("result"))?;
+        match result {
+            Ok(matched) => self.peers.note_matched(self.member.id, matched),
+            Err(StreamAppendError::Conflict(at)) => {
                 if let Some(acknowledged) = self.peers.lost_entry(self.member.id, &at) {
                     let reported = self.report_lost_entry(acknowledged);
                     let remedy = match tokio::time::timeout(APPEND_PATIENCE, reported).await {
                         Ok(Ok(())) => {
                             self.peers.forget_matched(self.member.id);
-                            return Ok(Err(StreamAppendError::Conflict(at)));
+                            return Ok(result);
                         }
                         Ok(Err(status)) if status.code() == Code::Unimplemented => {
                             "upgrade it, or join it again with `ferrymq cluster token --replace`"
@@ -248,12 +238,10 @@ impl Connection {
                     self.peers.note(self.member.id, Some(&problem));
                     return Err(unreachable(problem));
                 }
-                Ok(Err(StreamAppendError::Conflict(at)))
             }
-            Answer::HigherVote(vote) => {
-                Ok(Err(StreamAppendError::HigherVote(vote_from_proto(&vote))))
-            }
+            Err(StreamAppendError::HigherVote(_)) => {}
         }
+        Ok(result)
     }
 
     async fn send_snapshot(
@@ -392,7 +380,7 @@ impl NetVote<TypeConfig> for Connection {
         option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RpcError> {
         let mut client = self.client(option.soft_ttl()).await?;
-        let call = client.vote(vote_request(&rpc));
+        let call = client.vote(raft::vote_request_to_proto(&rpc));
         let response = self.answer(RPCTypes::Vote, option.hard_ttl(), call).await?;
         self.vote_response(response)
     }
@@ -404,18 +392,10 @@ impl NetVote<TypeConfig> for Connection {
     ) -> Result<VoteResponse<TypeConfig>, RpcError> {
         let mut client = self.client(option.soft_ttl()).await?;
         let call = client.pre_vote(wire::PreVoteRequest {
-            request: Some(vote_request(&rpc)),
+            request: Some(raft::vote_request_to_proto(&rpc)),
         });
         let response = self.answer(RPCTypes::Vote, option.hard_ttl(), call).await?;
         self.vote_response(response.response.ok_or_else(|| self.missing("response"))?)
-    }
-}
-
-fn vote_request(rpc: &VoteRequest<TypeConfig>) -> wire::VoteRequest {
-    wire::VoteRequest {
-        vote: Some(vote_to_proto(&rpc.vote)),
-        last: rpc.last_log_id.as_ref().map(log_id_to_proto),
-        leadership_transfer: rpc.leadership_transfer,
     }
 }
 

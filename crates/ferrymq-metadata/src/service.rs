@@ -5,7 +5,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 
 use futures::{Stream, StreamExt as _};
-use openraft::raft::{AppendEntriesRequest, StreamAppendError, StreamAppendResult};
+use openraft::raft::AppendEntriesRequest;
 use openraft::storage::{Snapshot, SnapshotMeta};
 use openraft::vote::RaftLeaderId as _;
 use tonic::metadata::{AsciiMetadataValue, MetadataMap};
@@ -28,6 +28,7 @@ use crate::join::NotJoined;
 use crate::membership::Change;
 use crate::peers::{CLUSTER, INSTANCE, Introduced, NODE, REMOVED, TARGET, TARGET_INSTANCE};
 use crate::propose::{NotLeading, Taken};
+use crate::raft;
 use crate::types::{
     Entry, LogId, TypeConfig, Vote, entry_from_proto, log_id_from_proto, log_id_to_proto,
     stored_membership_from_proto, stored_membership_to_proto, vote_from_proto, vote_to_proto,
@@ -76,20 +77,11 @@ pub(crate) fn append_from_proto(
         .into_iter()
         .map(entry_from_proto)
         .collect::<Result<Vec<Entry>, _>>()?;
-    let mut before = previous;
-    for entry in &entries {
-        let expected = before.map_or(Some(0), |id| id.index.checked_add(1));
-        let term = before.map_or(0, |id| id.leader_id.term);
-        if Some(entry.log_id.index) != expected
-            || entry.log_id.leader_id.term < term
-            || entry.log_id.leader_id.term > vote.leader_id.term()
-        {
-            return Err(FormatError::Value {
-                field: "entries",
-                value: format!("{} out of order", entry.log_id),
-            });
-        }
-        before = Some(entry.log_id);
+    if let Some(id) = raft::out_of_order(&vote, previous, &entries) {
+        return Err(FormatError::Value {
+            field: "entries",
+            value: format!("{id} out of order"),
+        });
     }
     Ok(AppendEntriesRequest {
         vote,
@@ -99,37 +91,10 @@ pub(crate) fn append_from_proto(
     })
 }
 
-fn append_to_proto(result: StreamAppendResult<TypeConfig>) -> wire::StreamAppendResponse {
-    use wire::stream_append_response::Result as Answer;
-
-    let result = match result {
-        Ok(matched) => Answer::Matched(wire::Matched {
-            log_id: matched.as_ref().map(log_id_to_proto),
-        }),
-        Err(StreamAppendError::Conflict(at)) => Answer::Conflict(log_id_to_proto(&at)),
-        Err(StreamAppendError::HigherVote(vote)) => Answer::HigherVote(vote_to_proto(&vote)),
-    };
-    wire::StreamAppendResponse {
-        result: Some(result),
-    }
-}
-
 fn vote_request(
     request: wire::VoteRequest,
 ) -> Result<openraft::raft::VoteRequest<TypeConfig>, Status> {
-    Ok(openraft::raft::VoteRequest {
-        vote: vote(request.vote).map_err(|e| malformed(&e))?,
-        last_log_id: log_id(request.last),
-        leadership_transfer: request.leadership_transfer,
-    })
-}
-
-fn vote_response(response: &openraft::raft::VoteResponse<TypeConfig>) -> wire::VoteResponse {
-    wire::VoteResponse {
-        vote: Some(vote_to_proto(&response.vote)),
-        granted: response.vote_granted,
-        last: response.last_log_id.as_ref().map(log_id_to_proto),
-    }
+    raft::vote_request_from_proto(request).ok_or_else(|| malformed(&missing("vote")))
 }
 
 /// The caller was a node of this cluster, and is told that it is none any more.
@@ -361,7 +326,7 @@ impl RaftService for PeerService {
             .inner
             .raft
             .stream_append(requests)
-            .map(|result| result.map(append_to_proto).map_err(stopped))
+            .map(|result| result.map(raft::appended_to_proto).map_err(stopped))
             .take_until(self.inner.stopping.clone().cancelled_owned());
         self.introduced(Box::pin(results))
     }
@@ -376,7 +341,7 @@ impl RaftService for PeerService {
             Some(refusal) => refusal,
             None => self.inner.raft.vote(request).await.map_err(stopped)?,
         };
-        self.introduced(vote_response(&response))
+        self.introduced(raft::vote_response_to_proto(&response))
     }
 
     async fn pre_vote(
@@ -394,7 +359,7 @@ impl RaftService for PeerService {
             None => self.inner.raft.pre_vote(request).await.map_err(stopped)?,
         };
         self.introduced(wire::PreVoteResponse {
-            response: Some(vote_response(&response)),
+            response: Some(raft::vote_response_to_proto(&response)),
         })
     }
 

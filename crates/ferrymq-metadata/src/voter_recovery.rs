@@ -23,6 +23,7 @@ use crate::config::Member;
 use crate::handle::{Inner, PROBE_TIMEOUT};
 use crate::network::is_lost;
 use crate::peers::{PeerClient, Peers};
+use crate::raft::log_point;
 use crate::types::{LogId, TypeConfig, Vote, log_id_to_proto, vote_to_proto, with_cause};
 
 pub(crate) type Voter = ferrymq_voter::Voter<OsDisk>;
@@ -31,10 +32,6 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// No node has this id.
 const NOBODY: u64 = 0;
-
-pub(crate) fn log_point(id: LogId) -> LogPoint {
-    LogPoint::new(id.leader_id.term, id.index)
-}
 
 /// The voter's record, and the progress of its recovery.
 #[derive(Debug)]

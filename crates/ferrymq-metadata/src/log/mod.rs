@@ -26,9 +26,10 @@ use ferrymq_store::{RecordLog, StoreError};
 use ferrymq_voter::{Found, LogPoint, OsHost};
 
 use crate::config::{LOG_QUEUE_MAX, PEER_MESSAGE_BYTES_MAX, REPLICATED_ENTRIES_MAX};
+use crate::raft::log_point;
 use crate::shortage::Shortage;
 use crate::types::{Entry, LogId, TypeConfig, Vote};
-use crate::voter_recovery::{Voter, log_point};
+use crate::voter_recovery::Voter;
 
 pub(crate) use view::LogView;
 pub(crate) use writer::LogThread;

@@ -17,8 +17,8 @@ use ferrymq_voter::{Found, Host, LogPoint, Voter};
 
 use super::writer::Writer;
 use super::{Job, replay};
+use crate::raft::log_point;
 use crate::types::{self, LogId, PeerNode, Proposal, TypeConfig};
-use crate::voter_recovery::log_point;
 
 /// A vote, as openraft stores it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]

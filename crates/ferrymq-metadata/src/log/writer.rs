@@ -20,11 +20,12 @@ use ferrymq_types::Position;
 
 use super::replay::Replayed;
 use super::{Contents, Job, record};
+use crate::raft::log_point;
 use crate::shortage::Shortage;
 use crate::types::{
     Entry, LogId, TypeConfig, Vote, entry_to_proto, log_id_to_proto, vote_to_proto, with_cause,
 };
-use crate::voter_recovery::{Voter, log_point};
+use crate::voter_recovery::Voter;
 
 /// Writes that share one sync.
 const GATHERED_MAX: usize = 256;

@@ -3,6 +3,8 @@
 use std::error::Error;
 use std::time::Duration;
 
+use ferrymq_metadata::with_cause;
+
 use super::config::ELECTION_TIMEOUT_RANGE;
 
 /// An operation on a replica failed.
@@ -34,7 +36,7 @@ pub enum ReplicaError {
 
 impl ReplicaError {
     pub(super) fn start(error: impl Error) -> Self {
-        Self::Start(with_causes(&error))
+        Self::Start(with_cause(&error))
     }
 }
 
@@ -53,16 +55,4 @@ pub enum Ended {
     /// Its store failed.
     #[error("the replica failed: {0}")]
     Failed(String),
-}
-
-/// An error and its causes in one line.
-pub(super) fn with_causes(error: &dyn Error) -> String {
-    let mut text = error.to_string();
-    for cause in std::iter::successors(error.source(), |&cause| cause.source()) {
-        let cause = cause.to_string();
-        if !text.contains(&cause) {
-            text = format!("{text}: {cause}");
-        }
-    }
-    text
 }

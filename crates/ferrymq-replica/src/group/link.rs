@@ -12,12 +12,11 @@ use tonic::metadata::MetadataMap;
 use tonic::transport::Channel;
 use tonic::{Code, Extensions, Request, Response, Status};
 
-use ferrymq_metadata::{Connecting, Metadata};
+use ferrymq_metadata::{Connecting, Metadata, with_cause};
 use ferrymq_proto::replica_v1 as pb;
 use ferrymq_proto::replica_v1::replica_service_client::ReplicaServiceClient;
 
 use super::answer::Answer;
-use super::error::with_causes;
 use super::lock;
 use super::wire::{Address, MESSAGE_BYTES_MAX};
 
@@ -82,7 +81,7 @@ impl Link {
         let opening = connection.get_or_insert_with(|| {
             let task = tokio::spawn(self.transport.connect(self.node));
             let opened = task.map(|joined| match joined {
-                Ok(connected) => connected.map_err(|error| with_causes(error.as_ref())),
+                Ok(connected) => connected.map_err(|error| with_cause(error.as_ref())),
                 Err(error) => Err(error.to_string()),
             });
             opened.boxed().shared()
@@ -128,7 +127,7 @@ impl Link {
         match status.source() {
             Some(cause) => {
                 self.reset();
-                format!("connection lost: {}", with_causes(cause))
+                format!("connection lost: {}", with_cause(cause))
             }
             None if status.code() == Code::Unimplemented => {
                 "the node runs a release without replication: upgrade it".to_owned()

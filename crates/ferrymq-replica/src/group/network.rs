@@ -15,17 +15,16 @@ use openraft::raft::{
 };
 use openraft::type_config::alias::SnapshotOf;
 
-use ferrymq_proto::{raft_v1, replica_v1 as pb};
+use ferrymq_metadata::raft;
+use ferrymq_proto::replica_v1 as pb;
 
 use super::append::AppendStream;
 use super::link::Link;
 use super::replica::Local;
 use super::snapshot;
-use super::wire::{Address, Append, Appended, append_to_proto, appended_from_proto, required_vote};
+use super::wire::{Address, Append, Appended, append_to_proto, appended_from_proto, invalid};
 use crate::storage::SnapshotData;
-use crate::types::{
-    ReplicaNode, TypeConfig, Vote, log_id_from_proto, log_id_to_proto, vote_to_proto,
-};
+use crate::types::{ReplicaNode, TypeConfig, Vote, log_id_to_proto, vote_to_proto};
 
 type RpcError = RPCError<TypeConfig>;
 
@@ -115,11 +114,7 @@ impl Peer {
         pre_vote: bool,
     ) -> Result<VoteResponse<TypeConfig>, RpcError> {
         let message = pb::VoteRequest {
-            request: Some(raft_v1::VoteRequest {
-                vote: Some(vote_to_proto(&request.vote)),
-                last: request.last_log_id.as_ref().map(log_id_to_proto),
-                leadership_transfer: request.leadership_transfer,
-            }),
+            request: Some(raft::vote_request_to_proto(&request)),
             pre_vote,
         };
         let timeout = self.local.config.stall_max();
@@ -129,16 +124,9 @@ impl Peer {
             message,
             |mut client, request| async move { client.vote(request).await },
         );
-        let response = call
-            .await
-            .map_err(unreachable)?
-            .response
-            .unwrap_or_default();
-        Ok(VoteResponse {
-            vote: required_vote(response.vote).map_err(unreachable)?,
-            vote_granted: response.granted,
-            last_log_id: response.last.as_ref().map(log_id_from_proto),
-        })
+        let response = call.await.map_err(unreachable)?.response;
+        let response = response.and_then(raft::vote_response_from_proto);
+        response.ok_or_else(|| unreachable(invalid("vote")))
     }
 
     async fn append_failed(&self, problem: String) -> RpcError {

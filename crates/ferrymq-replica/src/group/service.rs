@@ -9,21 +9,21 @@ use futures::stream::BoxStream;
 use futures::{StreamExt as _, stream};
 use tonic::{Request, Response, Status, Streaming};
 
+use ferrymq_metadata::{raft, with_cause};
+use ferrymq_proto::replica_v1 as pb;
 use ferrymq_proto::replica_v1::replica_service_server::{ReplicaService, ReplicaServiceServer};
-use ferrymq_proto::{raft_v1, replica_v1 as pb};
 use ferrymq_store::Pressure;
 use ferrymq_types::BodyId;
 
 use super::comparison;
-use super::error::with_causes;
 use super::registry::Replicas;
 use super::replica::Replica;
 use super::snapshot::blocking;
 use super::wire::{
-    Address, Append, CHUNK_BYTES, MESSAGE_BYTES_MAX, UNUSABLE, append_from_proto,
-    appended_to_proto, invalid, required_vote,
+    Address, Append, CHUNK_BYTES, MESSAGE_BYTES_MAX, UNUSABLE, append_from_proto, invalid,
+    required_vote,
 };
-use crate::types::{LogId, Vote, log_id_from_proto, log_id_to_proto, vote_to_proto};
+use crate::types::{LogId, Vote, log_id_from_proto, vote_to_proto};
 
 /// Routes calls from other nodes to this node's replicas.
 #[derive(Debug)]
@@ -145,7 +145,7 @@ async fn install(replica: Replica, transfer: u64, vote: Vote) -> Result<Vote, St
         Err(error) => {
             // The next attempt must not resume a damaged file.
             blocking(move || incoming.clear()).await?;
-            Err(with_causes(&error))
+            Err(with_cause(&error))
         }
     }
 }
@@ -173,7 +173,7 @@ impl ReplicaService for PeerService {
             .raft()
             .stream_append(requests.take_until(stopping()));
         let responses = results.take_until(stopping()).map(|result| {
-            let response = Some(appended_to_proto(result.map_err(stopped)?));
+            let response = Some(raft::appended_to_proto(result.map_err(stopped)?));
             Ok(pb::AppendResponse { response })
         });
         Ok(Response::new(responses.boxed()))
@@ -190,7 +190,7 @@ impl ReplicaService for PeerService {
         replica.note_leader_contact(&request.vote);
         let mut results = pin!(replica.raft().stream_append(stream::iter([request])));
         let result = results.next().await.ok_or_else(|| stopped("shut down"))?;
-        let response = Some(appended_to_proto(result.map_err(stopped)?));
+        let response = Some(raft::appended_to_proto(result.map_err(stopped)?));
         Ok(Response::new(pb::HeartbeatResponse { response }))
     }
 
@@ -200,11 +200,7 @@ impl ReplicaService for PeerService {
     ) -> Result<Response<pb::VoteResponse>, Status> {
         let (replica, message) = self.admit(request).await?;
         let request = message.request.unwrap_or_default();
-        let request = openraft::raft::VoteRequest {
-            vote: required_vote(request.vote)?,
-            last_log_id: request.last.as_ref().map(log_id_from_proto),
-            leadership_transfer: request.leadership_transfer,
-        };
+        let request = raft::vote_request_from_proto(request).ok_or_else(|| invalid("vote"))?;
         replica.check_candidate(&request.vote, request.last_log_id)?;
         let response = if message.pre_vote {
             replica.raft().pre_vote(request).await
@@ -213,11 +209,7 @@ impl ReplicaService for PeerService {
         };
         let response = response.map_err(stopped)?;
         Ok(Response::new(pb::VoteResponse {
-            response: Some(raft_v1::VoteResponse {
-                vote: Some(vote_to_proto(&response.vote)),
-                granted: response.vote_granted,
-                last: response.last_log_id.as_ref().map(log_id_to_proto),
-            }),
+            response: Some(raft::vote_response_to_proto(&response)),
         }))
     }
 

@@ -14,9 +14,9 @@ use std::time::Duration;
 use bytes::Bytes;
 use openraft::type_config::alias::SnapshotOf;
 
+use ferrymq_metadata::with_cause;
 use ferrymq_proto::replica_v1 as pb;
 
-use super::error::with_causes;
 use super::network::Peer;
 use super::wire::{CHUNK_BYTES, required_vote};
 use crate::storage::SnapshotData;
@@ -32,7 +32,7 @@ pub(super) async fn blocking<T: Send + 'static>(
     let joined = tokio::task::spawn_blocking(work).await;
     joined
         .map_err(|e| e.to_string())?
-        .map_err(|e| with_causes(&e))
+        .map_err(|e| with_cause(&e))
 }
 
 /// Sends a snapshot and returns the receiver's vote.
@@ -50,7 +50,7 @@ pub(super) async fn send(
         .snapshot
         .files()
         .await
-        .map_err(|e| with_causes(&e))?;
+        .map_err(|e| with_cause(&e))?;
     if files
         .meta()
         .last_log_id

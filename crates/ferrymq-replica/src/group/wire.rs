@@ -1,14 +1,12 @@
 //! Conversions between openraft's messages and the replica protocol.
 
-use openraft::LogIdOptionExt as _;
-use openraft::raft::{AppendEntriesRequest, StreamAppendError, StreamAppendResult};
+use openraft::raft::{AppendEntriesRequest, StreamAppendResult};
 use tonic::Status;
 use tonic::metadata::MetadataMap;
 
-use ferrymq_proto::raft_v1::stream_append_response::Result as Outcome;
+use ferrymq_metadata::{raft, with_cause};
 use ferrymq_proto::{raft_v1, replica_v1 as pb, storage_v1};
 
-use super::error::with_causes;
 use crate::types::{
     TypeConfig, Vote, decode_entry, encode_entry, log_id_from_proto, log_id_to_proto,
     vote_from_proto, vote_to_proto,
@@ -90,21 +88,14 @@ pub(super) fn append_to_proto(request: &Append) -> pb::AppendRequest {
 pub(super) fn append_from_proto(request: pb::AppendRequest) -> Result<Append, Status> {
     let vote = required_vote(request.vote.filter(|vote| vote.committed))?;
     let prev_log_id = request.previous.as_ref().map(log_id_from_proto);
-    let mut last = prev_log_id;
     let mut entries = Vec::with_capacity(request.entries.len());
     for bytes in request.entries {
-        let entry = decode_entry(bytes).map_err(|e| Status::invalid_argument(with_causes(&e)))?;
-        let id = entry.log_id;
-        if id.index != last.next_index()
-            || Some(id) < last
-            || id.leader_id.term > vote.leader_id.term
-        {
-            return Err(Status::invalid_argument(format!(
-                "entry {id} is out of order"
-            )));
-        }
-        last = Some(id);
-        entries.push(entry);
+        entries.push(decode_entry(bytes).map_err(|e| Status::invalid_argument(with_cause(&e)))?);
+    }
+    if let Some(id) = raft::out_of_order(&vote, prev_log_id, &entries) {
+        return Err(Status::invalid_argument(format!(
+            "entry {id} is out of order"
+        )));
     }
     Ok(Append {
         vote,
@@ -114,26 +105,9 @@ pub(super) fn append_from_proto(request: pb::AppendRequest) -> Result<Append, St
     })
 }
 
-pub(super) fn appended_to_proto(result: Appended) -> raft_v1::StreamAppendResponse {
-    let outcome = match result {
-        Ok(matched) => Outcome::Matched(raft_v1::Matched {
-            log_id: matched.as_ref().map(log_id_to_proto),
-        }),
-        Err(StreamAppendError::Conflict(at)) => Outcome::Conflict(log_id_to_proto(&at)),
-        Err(StreamAppendError::HigherVote(vote)) => Outcome::HigherVote(vote_to_proto(&vote)),
-    };
-    raft_v1::StreamAppendResponse {
-        result: Some(outcome),
-    }
-}
-
 pub(super) fn appended_from_proto(
     response: Option<raft_v1::StreamAppendResponse>,
 ) -> Result<Appended, String> {
-    let outcome = response.and_then(|response| response.result);
-    Ok(match outcome.ok_or("the response has no result")? {
-        Outcome::Matched(matched) => Ok(matched.log_id.as_ref().map(log_id_from_proto)),
-        Outcome::Conflict(at) => Err(StreamAppendError::Conflict(log_id_from_proto(&at))),
-        Outcome::HigherVote(vote) => Err(StreamAppendError::HigherVote(vote_from_proto(&vote))),
-    })
+    let result = response.and_then(raft::appended_from_proto);
+    Ok(result.ok_or("the response has no result")?)
 }
