@@ -8,6 +8,8 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 
+use ferrymq_journal::sync_parent;
+
 use crate::error::{OpenError, io_error};
 use crate::files;
 use crate::handle::{Inner, Metadata};
@@ -48,7 +50,7 @@ impl Divergence {
         if self.problem.get().is_none() {
             return Ok(());
         }
-        let removed = fs::remove_file(&self.file).and_then(|()| files::sync_directory(&self.file));
+        let removed = fs::remove_file(&self.file).and_then(|()| sync_parent(&self.file));
         removed.map_err(|e| io_error("remove", &self.file, e))
     }
 

@@ -1,9 +1,10 @@
 //! Files in the data directory that are replaced whole or not at all.
 
-use std::fs::{self, File};
-use std::io::{self, BufWriter, Write};
+use std::fs;
+use std::io::{self, Write};
 use std::path::Path;
 
+use ferrymq_journal::{Writers, replace_file, sync_parent};
 use ferrymq_store::StoreError;
 
 /// The text of a file; `None` if there is no such file.
@@ -25,28 +26,12 @@ pub(crate) fn write_with(
     path: &Path,
     fill: impl FnOnce(&mut dyn Write) -> io::Result<()>,
 ) -> Result<(), StoreError> {
-    let unfinished = path.with_extension("unfinished");
-    let write = || {
-        let mut file = BufWriter::new(File::create(&unfinished)?);
-        fill(&mut file)?;
-        file.flush()?;
-        file.get_ref().sync_all()?;
-        fs::rename(&unfinished, path)?;
-        sync_parent(path)
-    };
-    write().map_err(|error| {
-        // Its space is needed more elsewhere.
-        drop(fs::remove_file(&unfinished));
-        StoreError::io("write", path.display(), error)
-    })
+    replace_file(path, Writers::One, None, fill)
+        .map_err(|e| StoreError::io("write", path.display(), e))
 }
 
 /// Removes a file durably.
 pub(crate) fn remove(path: &Path) -> Result<(), StoreError> {
     let removed = fs::remove_file(path).and_then(|()| sync_parent(path));
     removed.map_err(|e| StoreError::io("remove", path.display(), e))
-}
-
-fn sync_parent(path: &Path) -> io::Result<()> {
-    File::open(path.with_file_name("."))?.sync_all()
 }

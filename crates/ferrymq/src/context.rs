@@ -3,13 +3,14 @@
 mod settings;
 
 use std::collections::BTreeMap;
-use std::fs::{self, File, OpenOptions};
-use std::io::{ErrorKind, Write as _};
+use std::fs::{self, File};
+use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 
 use ferrymq_client::{Credentials, KeyPassword, ServerUrl};
 use ferrymq_conversion::text_file::{self, Syntax};
+use ferrymq_journal::{Writers, replace_file};
 use serde::{Deserialize, Serialize};
 
 use crate::failure::Failure;
@@ -277,13 +278,9 @@ fn replace_private(path: &Path, bytes: &[u8]) -> std::io::Result<()> {
     if let Some(directory) = path.parent() {
         fs::create_dir_all(directory)?;
     }
-    let fresh = path.with_extension(format!("toml.{}", std::process::id()));
-    let mut options = OpenOptions::new();
-    options.write(true).create(true).truncate(true);
-    #[cfg(unix)]
-    std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
-    options.open(&fresh)?.write_all(bytes)?;
-    fs::rename(&fresh, path)
+    replace_file(path, Writers::Many, Some(0o600), |file| {
+        file.write_all(bytes)
+    })
 }
 
 fn unknown_context(name: &str) -> Failure {

@@ -2,6 +2,7 @@ mod conformance;
 mod damage;
 mod life;
 mod limits;
+mod replace;
 
 use std::time::Duration;
 

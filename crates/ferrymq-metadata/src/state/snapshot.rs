@@ -14,11 +14,11 @@ use bytes::Bytes;
 use prost::Message as _;
 use xxhash_rust::xxh3::Xxh3;
 
+use ferrymq_journal::{UNFINISHED, sync_parent};
 use ferrymq_proto::storage_v1 as pb;
 use ferrymq_store::crash_point;
 
 use super::rows::{Applicable, Loader, snapshot_row};
-use crate::files;
 use crate::types::{LogId, StoredMembership, with_cause};
 
 const MAGIC: &[u8; 8] = b"FMQSNAP1";
@@ -78,7 +78,7 @@ impl SnapshotDirectory {
     pub(crate) fn open(directory: &Path, cluster: &str) -> io::Result<Self> {
         for entry in fs::read_dir(directory)? {
             let path = entry?.path();
-            if path.extension().is_some_and(|e| e == files::UNFINISHED) {
+            if path.extension().is_some_and(|e| e == UNFINISHED) {
                 fs::remove_file(&path)?;
             }
         }
@@ -99,7 +99,7 @@ impl SnapshotDirectory {
         let number = self.next.fetch_add(1, Ordering::Relaxed);
         let path = self
             .directory
-            .join(format!("snapshot-{number}.{}", files::UNFINISHED));
+            .join(format!("snapshot-{number}.{}", UNFINISHED));
         let file = File::options()
             .read(true)
             .write(true)
@@ -170,7 +170,8 @@ impl SnapshotDirectory {
             let published = snapshot
                 .file
                 .sync_all()
-                .and_then(|()| files::publish(&unfinished, &self.path()));
+                .and_then(|()| fs::rename(&unfinished, self.path()))
+                .and_then(|()| sync_parent(&self.path()));
             if published.is_err() {
                 snapshot.unfinished = Some(unfinished);
             }

@@ -9,6 +9,7 @@ use std::ops::Range;
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 
+use ferrymq_journal::{Writers, replace_file};
 use ring::digest::{SHA256, digest};
 use serde::{Deserialize, Serialize};
 
@@ -168,12 +169,13 @@ impl Unsynced {
         for first in self.log.files.iter().filter(|first| **first >= self.from) {
             File::open(file_path(directory, *first))?.sync_data()?;
         }
-        let temporary = directory.join("bounds.tmp");
-        let mut file = private_file().write(true).truncate(true).open(&temporary)?;
-        file.write_all(&serde_json::to_vec(&self.log.bounds)?)?;
-        file.sync_data()?;
-        fs::rename(temporary, directory.join(BOUNDS_FILE))?;
-        File::open(directory)?.sync_all()?;
+        let bounds = serde_json::to_vec(&self.log.bounds)?;
+        replace_file(
+            &directory.join(BOUNDS_FILE),
+            Writers::One,
+            Some(0o600),
+            |file| file.write_all(&bounds),
+        )?;
         self.pruned
             .iter()
             .try_for_each(|first| fs::remove_file(file_path(directory, *first)))

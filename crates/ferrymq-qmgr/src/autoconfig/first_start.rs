@@ -3,12 +3,13 @@
 //! A progress file in the data directory exists from before the first command until after the last, so that a start that fails or
 //! is killed half-way continues at the next start, and a later start never overwrites an operator's changes.
 
-use std::fs::{self, File};
-use std::io::{self, Write as _};
-use std::path::{Path, PathBuf};
+use std::fs;
+use std::io;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use ferrymq_journal::{Writers, replace_file, sync_parent};
 use ferrymq_mqsc::read_script_with;
 use ferrymq_objects::Command;
 use ferrymq_types::{ReasonCode, mqrccf};
@@ -187,18 +188,12 @@ impl ProgressFile {
 
     /// Replaces the file durably; `None` removes it.
     fn save(&self, progress: Option<&Progress>) -> Result<(), RunError> {
-        let save = || -> io::Result<()> {
-            if let Some(progress) = progress {
-                let partial = self.0.with_extension("partial");
-                let mut file = File::create(&partial)?;
-                file.write_all(&serde_json::to_vec(progress)?)?;
-                file.sync_all()?;
-                fs::rename(&partial, &self.0)?;
-            } else {
-                fs::remove_file(&self.0)?;
-            }
-            File::open(self.0.parent().unwrap_or(Path::new(".")))?.sync_all()
+        let saved = match progress {
+            Some(progress) => replace_file(&self.0, Writers::One, None, |file| {
+                Ok(serde_json::to_writer(file, progress)?)
+            }),
+            None => fs::remove_file(&self.0).and_then(|()| sync_parent(&self.0)),
         };
-        save().map_err(|cause| failed(self.0.display(), cause))
+        saved.map_err(|cause| failed(self.0.display(), cause))
     }
 }

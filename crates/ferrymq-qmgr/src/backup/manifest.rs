@@ -1,7 +1,7 @@
 //! What is in a backup: `manifest.json`.
 
 use std::fs::File;
-use std::io::{Read as _, Write as _};
+use std::io::Read as _;
 use std::path::{Path, PathBuf};
 
 use ferrymq_store::StoreError;
@@ -111,17 +111,10 @@ impl Manifest {
 
     /// Writes it, durably, whole or not at all.
     pub(crate) fn write(&self, backup: &Path) -> Result<(), StoreError> {
-        let path = backup.join(NAME);
-        let unfinished = path.with_extension("unfinished");
-        let write = || -> std::io::Result<()> {
-            let mut file = File::create(&unfinished)?;
-            serde_json::to_writer_pretty(&mut file, self)?;
-            file.write_all(b"\n")?;
-            file.sync_all()?;
-            std::fs::rename(&unfinished, &path)?;
-            File::open(backup)?.sync_all()
-        };
-        write().map_err(|e| StoreError::io("write", path.display(), e))
+        crate::small_file::write_with(&backup.join(NAME), |file| {
+            serde_json::to_writer_pretty(&mut *file, self)?;
+            file.write_all(b"\n")
+        })
     }
 }
 

@@ -1,12 +1,13 @@
 //! `ferrymq ccdt`: export, check and try client channel definition tables.
 
-use std::fs::{self, Permissions};
-use std::io::{self, Write as _};
+use std::fs;
+use std::io;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 
 use ferrymq_client::ccdt::{Affinity, Ccdt, Entry};
 use ferrymq_client::{Candidate, CcdtSource, ClientError, Connector, ReasonCode, Reconnect, Route};
+use ferrymq_journal::{Writers, replace_file};
 use futures::StreamExt as _;
 use serde::Serialize;
 use serde_json::json;
@@ -101,18 +102,15 @@ async fn export(invocation: &mut Invocation, out: Option<&Path>) -> Result<(), F
 
 /// Running clients read the file, so they must never see a part of it.
 fn replace(path: &Path, text: &str) -> io::Result<()> {
-    let permissions = match fs::metadata(path) {
+    let mode = match fs::metadata(path) {
         Ok(present) if !present.is_file() => return fs::write(path, text),
-        Ok(present) => present.permissions(),
-        Err(_) => Permissions::from_mode(0o644),
+        Ok(present) => present.permissions().mode() & 0o7777,
+        Err(_) => 0o644,
     };
     let path = path.canonicalize().or_else(|_| std::path::absolute(path))?;
-    let mut file = tempfile::NamedTempFile::new_in(path.parent().unwrap_or(&path))?;
-    writeln!(file, "{text}")?;
-    file.as_file().set_permissions(permissions)?;
-    file.as_file().sync_all()?;
-    file.persist(path)?;
-    Ok(())
+    replace_file(&path, Writers::Many, Some(mode), |file| {
+        writeln!(file, "{text}")
+    })
 }
 
 fn entries(table: &Ccdt) -> String {
