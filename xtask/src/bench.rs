@@ -13,9 +13,10 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 
+use ferrymq_launcher::PATIENCE;
 use serde_json::{Value, json};
 
-use server::{PATIENCE, Sample, Server, Tls};
+use server::{Sample, Server, with_certificates};
 
 /// Options of the command.
 #[derive(Debug, PartialEq, Eq)]
@@ -251,9 +252,9 @@ fn workloads(binary: &Path, directory: &Path, plan: &Plan) -> Result<Value, Stri
     let (name, reference) = match &plan.baseline {
         Some(baseline) => (
             "baseline",
-            Server::plain(baseline, &directory.join("baseline"))?.with_client(binary),
+            Server::plain(baseline, &directory.join("baseline"))?.with_client_of(&ours),
         ),
-        None => ("floor", Server::floor(binary, directory, None)?),
+        None => ("floor", Server::floor(binary, directory, false)?),
     };
     warm_up(&[&ours, &reference], plan)?;
     print_header("ours", name);
@@ -296,18 +297,11 @@ const TLS_WANTED: f64 = 1.3;
 
 /// The same with mutual TLS on both servers, and what it costs.
 fn with_tls(binary: &Path, directory: &Path, plan: &Plan) -> Result<Value, String> {
-    let tls = Tls::prepare(binary, directory)?;
-    let ours = Server::start(
-        binary,
-        directory,
-        &["serve", "--config", &tls.config()],
-        Some(&tls),
-    )?;
-    ours.mqsc(&server::channel())?;
-    let floor = Server::floor(binary, directory, Some(&tls))?;
+    let ours = Server::with_tls(&with_certificates(binary, directory)?)?;
+    let floor = Server::floor(binary, directory, true)?;
     let directory = directory.join("plain");
     let plain_ours = Server::plain(binary, &directory)?;
-    let plain_floor = Server::floor(binary, &directory, None)?;
+    let plain_floor = Server::floor(binary, &directory, false)?;
     warm_up(&[&ours, &plain_ours], plan)?;
     print_header("ours", "floor");
     let mut documents = Vec::new();
@@ -440,7 +434,7 @@ fn deep(binary: &Path, directory: &Path, plan: &Plan) -> Result<Value, String> {
     #[allow(clippy::cast_precision_loss, reason = "a share, not a sum")]
     let each = (ours.resident() - empty) / plan.deep as f64;
     // The journal has to be read.
-    ours.kill();
+    ours.process().kill();
     let before = Instant::now();
     ours = Server::plain(binary, directory)?;
     let got = loop {

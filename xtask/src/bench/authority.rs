@@ -5,7 +5,7 @@ use std::path::Path;
 use serde_json::{Value, json};
 
 use super::Plan;
-use super::server::{Server, Tls, channel};
+use super::server::{Server, channel, with_certificates};
 
 const MESSAGES: u64 = 400_000;
 const RECORDS: usize = 1_000;
@@ -15,15 +15,7 @@ const LOAD: &[&str] = &["put", "--nonpersistent", "--size", "64"];
 
 /// Runs the same load with `AUTHREC(DISABLED)` and `AUTHREC(ENABLED)` in turn, and prints the median ratio of the pairs.
 pub(super) fn measure(binary: &Path, directory: &Path, plan: &Plan) -> Result<Value, String> {
-    let directory = directory.join("authority");
-    std::fs::create_dir_all(&directory).map_err(|e| e.to_string())?;
-    let tls = Tls::prepare(binary, &directory)?;
-    let server = Server::start(
-        binary,
-        &directory,
-        &["serve", "--config", &tls.config()],
-        Some(&tls),
-    )?;
+    let server = Server::with_tls(&with_certificates(binary, directory)?)?;
     server.mqsc(&objects())?;
     let cpu_us = |setting: &str| {
         server.mqsc(&format!(

@@ -6,6 +6,7 @@ use std::process::Command;
 use serde_json::Value;
 
 use super::Plan;
+use super::server::json;
 
 /// Messages of each load.
 const MESSAGES: u64 = 50_000;
@@ -13,19 +14,13 @@ const MESSAGES: u64 = 50_000;
 /// Measures and prints.
 pub(super) fn measure(binary: &Path, directory: &Path, plan: &Plan) -> Result<Value, String> {
     let messages = (MESSAGES / plan.shorter.max(1)).max(1000).to_string();
-    let output = Command::new(binary)
+    let mut command = Command::new(binary);
+    command
         .args(["-o", "json", "--quiet", "bench", "channel"])
         .args(["--runs", &plan.runs.clamp(1, 99).to_string()])
         .args(["--messages", &messages, "--dir"])
-        .arg(directory)
-        .output()
-        .map_err(|e| e.to_string())?;
-    let text = String::from_utf8_lossy(&output.stdout);
-    if !output.status.success() {
-        let why = String::from_utf8_lossy(&output.stderr);
-        return Err(format!("bench channel: {text}{why}"));
-    }
-    let report: Value = serde_json::from_str(&text).map_err(|e| format!("{text}: {e}"))?;
+        .arg(directory);
+    let report = json(&mut command)?;
     println!("channels over mutual TLS");
     for row in report["rows"].as_array().into_iter().flatten() {
         let wanted = match (

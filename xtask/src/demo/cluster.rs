@@ -1,50 +1,43 @@
 //! Three nodes as processes, as `ferrymq init` configures them.
 
+use std::collections::BTreeMap;
 use std::fs;
-use std::io::Write as _;
+use std::io::BufReader;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
-use std::time::{Duration, Instant};
+use std::process::{Child, ChildStdin, ChildStdout, Stdio};
+use std::time::Duration;
 
+use ferrymq_launcher::{Launcher, Process, quote, retry, run};
 use serde_json::Value;
 
 /// How long a state may take to come, on a slow machine.
 const PATIENCE: Duration = Duration::from_secs(60);
 
-/// Pause between two looks at a state.
-const LOOK: Duration = Duration::from_millis(100);
-
 /// The nodes and how to talk to them.
 #[derive(Debug)]
 pub(crate) struct Cluster {
-    binary: PathBuf,
-    directory: PathBuf,
-    nodes: [Option<Child>; 3],
+    launcher: Launcher,
+    /// The running nodes by their numbers.
+    nodes: BTreeMap<usize, Process>,
 }
 
-impl Drop for Cluster {
-    fn drop(&mut self) {
-        for node in self.nodes.iter_mut().flatten() {
-            // A failure means that it has ended already.
-            drop(node.kill());
-            drop(node.wait());
-        }
-    }
+/// A launcher in a new directory for the demo's files.
+pub(super) fn launcher(binary: &Path) -> Result<Launcher, String> {
+    let directory = std::env::temp_dir().join(format!("ferrymq-demo-{}", std::process::id()));
+    Launcher::new(binary, &directory)
 }
 
 impl Cluster {
+    fn new(binary: &Path) -> Result<Self, String> {
+        let (launcher, nodes) = (launcher(binary)?, BTreeMap::new());
+        println!("The demo's files are in {}", launcher.directory().display());
+        Ok(Self { launcher, nodes })
+    }
+
     /// Makes certificates and configuration in a new directory, starts the nodes and waits until they are a cluster.
     pub(crate) fn start(binary: &Path) -> Result<Self, String> {
-        let directory = std::env::temp_dir().join(format!("ferrymq-demo-{}", std::process::id()));
-        fs::create_dir_all(&directory).map_err(|e| format!("{}: {e}", directory.display()))?;
-        println!("The demo's files are in {}", directory.display());
-        let cluster = Self {
-            binary: binary.to_owned(),
-            directory,
-            nodes: [None, None, None],
-        };
+        let mut cluster = Self::new(binary)?;
         cluster.configuration()?;
-        let mut cluster = cluster;
         for number in 1..=3 {
             cluster.start_node(number)?;
         }
@@ -70,14 +63,7 @@ impl Cluster {
 
     /// Starts one node to try things out with, and waits until it answers.
     pub(crate) fn start_one(binary: &Path) -> Result<Self, String> {
-        let directory = std::env::temp_dir().join(format!("ferrymq-demo-{}", std::process::id()));
-        fs::create_dir_all(&directory).map_err(|e| format!("{}: {e}", directory.display()))?;
-        println!("The demo's files are in {}", directory.display());
-        let mut cluster = Self {
-            binary: binary.to_owned(),
-            directory,
-            nodes: [None, None, None],
-        };
+        let mut cluster = Self::new(binary)?;
         let data = text(&cluster.path("data"));
         cluster.start_process(1, &["dev", "--dir", &data, "--port", "0"])?;
         cluster.wait("QM1 answers", || {
@@ -91,13 +77,13 @@ impl Cluster {
     fn configuration(&self) -> Result<(), String> {
         let init = [
             "init",
-            &text(&self.directory),
+            &text(self.launcher.directory()),
             "--nodes",
             "3",
             "--port",
             "0",
         ];
-        println!("$ ferrymq {}", quote(&init));
+        println!("$ ferrymq {}", quote(init));
         let written = self.json(&init)?.pop().unwrap_or_default();
         let add = |name: &str, user: &str, how: &[&str]| {
             let [ca, cert, key] = ["ca.crt", &format!("{user}.crt"), &format!("{user}.key")]
@@ -139,37 +125,23 @@ impl Cluster {
     }
 
     fn start_process(&mut self, number: usize, arguments: &[&str]) -> Result<(), String> {
-        let log = fs::OpenOptions::new()
-            .create(true)
-            .append(true)
-            .open(self.log_file(number))
-            .map_err(|e| e.to_string())?;
-        let out = log.try_clone().map_err(|e| e.to_string())?;
         println!("$ ferrymq {} &", quote(arguments));
-        let child = self
-            .command(arguments)
-            .stdin(Stdio::null())
-            .stdout(out)
-            .stderr(log)
-            .spawn()
-            .map_err(|e| format!("{}: {e}", self.binary.display()))?;
-        let slot = self
-            .nodes
-            .get_mut(number.wrapping_sub(1))
-            .ok_or("there are three nodes")?;
-        *slot = Some(child);
+        let mut command = self.launcher.command(arguments);
+        let node = self
+            .launcher
+            .start(&format!("node{number}"), &mut command)?;
+        self.nodes.insert(number, node);
         Ok(())
     }
 
     /// Kills node `number` with signal 9.
     pub(crate) fn kill_node(&mut self, number: usize) -> Result<(), String> {
-        let slot = self.nodes.get_mut(number.wrapping_sub(1));
-        let mut node = slot
-            .and_then(Option::take)
+        let mut node = self
+            .nodes
+            .remove(&number)
             .ok_or("that node is not running")?;
         println!("$ kill -9 {}    # QM{number}", node.id());
-        node.kill().map_err(|e| e.to_string())?;
-        node.wait().map_err(|e| e.to_string())?;
+        node.kill();
         Ok(())
     }
 
@@ -184,35 +156,20 @@ impl Cluster {
 
     /// Where node `number` logs.
     pub(crate) fn log_file(&self, number: usize) -> PathBuf {
-        self.path(&format!("node{number}.log"))
+        self.launcher.log(&format!("node{number}"))
     }
 
     /// A file of the demo.
     pub(crate) fn path(&self, name: &str) -> PathBuf {
-        self.directory.join(name)
-    }
-
-    fn command(&self, arguments: &[&str]) -> Command {
-        let mut command = Command::new(&self.binary);
-        command
-            .args(arguments)
-            .env("XDG_CONFIG_HOME", self.path("config"));
-        for (name, _) in std::env::vars_os() {
-            if ["FERRYMQ_", "MQ"]
-                .iter()
-                .any(|prefix| name.to_string_lossy().starts_with(prefix))
-            {
-                command.env_remove(name);
-            }
-        }
-        command
+        self.launcher.directory().join(name)
     }
 
     /// Starts a command that reads `input` and goes on beside the demo.
     pub(crate) fn spawn(&self, arguments: &[&str], input: &Path) -> Result<Child, String> {
         println!("$ ferrymq {} < {} &", quote(arguments), input.display());
         let input = fs::File::open(input).map_err(|e| e.to_string())?;
-        self.command(arguments)
+        self.launcher
+            .command(arguments)
             .stdin(input)
             .stdout(Stdio::null())
             .stderr(Stdio::piped())
@@ -221,50 +178,20 @@ impl Cluster {
     }
 
     /// Starts a command whose input the demo writes and whose output it reads.
-    pub(crate) fn spawn_piped(&self, arguments: &[&str]) -> Result<Child, String> {
+    pub(crate) fn spawn_piped(
+        &self,
+        arguments: &[&str],
+    ) -> Result<(Process, ChildStdin, BufReader<ChildStdout>), String> {
         println!("$ ferrymq {} &", quote(arguments));
-        self.command(arguments)
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .spawn()
-            .map_err(|e| e.to_string())
+        Process::piped(&mut self.launcher.command(arguments))
     }
 
     /// Runs a command quietly; its output, or what went wrong.
     pub(crate) fn run(&self, arguments: &[&str], input: Option<&str>) -> Result<String, String> {
-        let mut child = self
-            .command(arguments)
-            .stdin(if input.is_some() {
-                Stdio::piped()
-            } else {
-                Stdio::null()
-            })
-            .stdout(Stdio::piped())
-            .stderr(Stdio::piped())
-            .spawn()
-            .map_err(|e| format!("{}: {e}", self.binary.display()))?;
-        let writer = child.stdin.take().zip(input).map(|(mut stdin, input)| {
-            let input = input.to_owned();
-            std::thread::spawn(move || stdin.write_all(input.as_bytes()))
-        });
-        let output = child.wait_with_output().map_err(|e| e.to_string())?;
-        if let Some(writer) = writer {
-            match writer.join() {
-                Ok(Ok(())) => {}
-                Ok(Err(error)) => return Err(format!("write to ferrymq: {error}")),
-                Err(_) => return Err("the writer panicked".to_owned()),
-            }
-        }
-        let stdout = String::from_utf8_lossy(&output.stdout).into_owned();
-        if output.status.success() {
-            return Ok(stdout);
-        }
-        let stderr = String::from_utf8_lossy(&output.stderr);
-        Err(format!(
-            "{stdout}{stderr}ferrymq {} ended with {}",
-            quote(arguments),
-            output.status
-        ))
+        run(
+            &mut self.launcher.command(arguments),
+            input.unwrap_or_default(),
+        )
     }
 
     /// Runs a command and prints it with what came back.
@@ -294,19 +221,10 @@ impl Cluster {
         what: &str,
         mut found: impl FnMut() -> Option<T>,
     ) -> Result<T, String> {
-        let start = Instant::now();
-        loop {
-            if let Some(found) = found() {
-                return Ok(found);
-            }
-            if start.elapsed() > PATIENCE {
-                let directory = self.directory.display();
-                return Err(format!(
-                    "waited {PATIENCE:?} for {what}; the logs are in {directory}"
-                ));
-            }
-            std::thread::sleep(LOOK);
-        }
+        retry(PATIENCE, || found().ok_or(())).map_err(|()| {
+            let directory = self.launcher.directory().display();
+            format!("waited {PATIENCE:?} for {what}; the logs are in {directory}")
+        })
     }
 
     /// An attribute that DISPLAY shows, of the first object that it finds.
@@ -321,16 +239,11 @@ impl Cluster {
 
     /// Leaves the nodes running and says how to talk to them.
     pub(crate) fn keep(&mut self) {
-        let pids: Vec<String> = self
-            .nodes
-            .iter()
-            .flatten()
-            .map(|node| node.id().to_string())
-            .collect();
-        self.nodes = [const { None }; 3];
+        let pids: Vec<String> = self.nodes.values().map(|n| n.id().to_string()).collect();
+        std::mem::forget(std::mem::take(&mut self.nodes));
         println!("\nThe cluster is still running. Try:\n");
         println!("  export XDG_CONFIG_HOME={}", self.path("config").display());
-        println!("  alias ferrymq={}", self.binary.display());
+        println!("  alias ferrymq={}", self.launcher.binary().display());
         println!("  ferrymq --context app1 put ORDERS.QM2 'hello'");
         println!("  ferrymq --context app2 get ORDERS");
         println!("  ferrymq --context admin1 mqsc");
@@ -339,24 +252,13 @@ impl Cluster {
 
     /// Ends the nodes in good order. The files stay if something failed.
     pub(crate) fn stop(&mut self, failed: bool) -> Result<(), String> {
-        for node in self.nodes.iter().flatten() {
-            let pid = node.id().to_string();
-            let status = Command::new("kill").args(["-TERM", &pid]).status();
-            status.map_err(|e| format!("kill: {e}"))?;
-        }
-        for node in &mut self.nodes {
-            if let Some(mut node) = node.take() {
-                let status = node.wait().map_err(|e| e.to_string())?;
-                if !status.success() {
-                    return Err(format!("a node ended with {status}"));
-                }
-            }
-        }
+        let mut nodes = Vec::from_iter(std::mem::take(&mut self.nodes).into_values());
+        Process::stop(&mut nodes, PATIENCE)?;
         if failed {
-            println!("\nThe logs are in {}", self.directory.display());
+            println!("\nThe logs are in {}", self.launcher.directory().display());
             return Ok(());
         }
-        fs::remove_dir_all(&self.directory).map_err(|e| e.to_string())
+        fs::remove_dir_all(self.launcher.directory()).map_err(|e| e.to_string())
     }
 }
 
@@ -368,24 +270,4 @@ fn has_queue_manager(member: &Value) -> bool {
 
 fn text(path: &Path) -> String {
     path.display().to_string()
-}
-
-/// Arguments as one would type them.
-fn quote(arguments: &[&str]) -> String {
-    let plain = |a: &&str| {
-        a.chars()
-            .all(|c| c.is_ascii_alphanumeric() || "-_./:=@,".contains(c))
-            && !a.is_empty()
-    };
-    let quoted: Vec<String> = arguments
-        .iter()
-        .map(|a| {
-            if plain(a) {
-                (*a).to_owned()
-            } else {
-                format!("'{}'", a.replace('\'', "'\\''"))
-            }
-        })
-        .collect();
-    quoted.join(" ")
 }

@@ -1,11 +1,11 @@
 //! A three-node cluster with traffic and failures, to explore in the console until Ctrl-C.
 
 use std::convert::Infallible;
-use std::io::{self, BufRead as _, BufReader, Write as _};
-use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::path::Path;
+use std::process::{Command, Stdio};
 use std::time::Duration;
 
+use ferrymq_launcher::{Launcher, Process};
 use serde_json::{Value, json};
 
 /// A kind of message that an application fails on.
@@ -64,29 +64,16 @@ const ROUTES: [(&str, &str); 4] = [
     ("QM3", "ORDERS.QM1"),
 ];
 
-struct Demo<'a> {
-    binary: &'a Path,
-    /// Holds the command line's context, apart from the user's own.
-    directory: PathBuf,
-    processes: Vec<Child>,
-}
-
-impl Drop for Demo<'_> {
-    fn drop(&mut self) {
-        for process in self.processes.iter_mut().rev() {
-            // An error means that it has already exited.
-            drop(process.kill());
-            drop(process.wait());
-        }
-    }
+struct Demo {
+    /// Its directory holds the command line's context, apart from the user's own.
+    launcher: Launcher,
+    processes: Vec<Process>,
 }
 
 /// Returns only if the cluster cannot be set up.
-pub(super) fn run(binary: &Path) -> io::Result<Infallible> {
-    let directory = std::env::temp_dir().join(format!("ferrymq-demo-{}", std::process::id()));
+pub(super) fn run(binary: &Path) -> Result<Infallible, String> {
     let mut demo = Demo {
-        binary,
-        directory,
+        launcher: super::cluster::launcher(binary)?,
         processes: Vec::new(),
     };
     println!("Starting three nodes...");
@@ -111,45 +98,28 @@ pub(super) fn run(binary: &Path) -> io::Result<Infallible> {
     }
 }
 
-impl Demo<'_> {
+impl Demo {
     /// `words` are split at spaces.
     fn command(&self, words: &str) -> Command {
-        let mut command = Command::new(self.binary);
-        command
-            .args(words.split(' '))
-            .env_clear()
-            .env("HOME", &self.directory)
-            .stdout(Stdio::null());
-        command.envs(
-            std::env::vars_os()
-                .filter(|(name, _)| name == "FERRYMQ_ADMIN_PASSWORD" || name == "LD_LIBRARY_PATH"),
-        );
+        let mut command = self.launcher.command(words.split(' '));
+        command.envs(std::env::vars_os().filter(|(name, _)| name == "FERRYMQ_ADMIN_PASSWORD"));
         command
     }
 
-    fn start_cluster(&mut self) -> io::Result<Value> {
-        let mut dev = self
-            .command("dev --nodes 3 --port 0 --ephemeral -o ndjson")
-            .stdout(Stdio::piped())
-            .spawn()?;
-        let line = dev
-            .stdout
-            .as_mut()
-            .and_then(|stdout| BufReader::new(stdout).lines().next());
+    fn start_cluster(&mut self) -> Result<Value, String> {
+        let mut dev = self.command("dev --nodes 3 --port 0 --ephemeral -o ndjson");
+        let (dev, line) = Process::with_first_line(&mut dev)?;
         self.processes.push(dev);
-        Ok(line
-            .ok_or_else(|| io::Error::other("`ferrymq dev` exited"))??
-            .parse()?)
+        line.parse().map_err(|_| "`ferrymq dev` exited".to_owned())
     }
 
-    fn set_up(&mut self) -> io::Result<()> {
+    fn set_up(&mut self) -> Result<(), String> {
         for qmgr in ["QM1", "QM2", "QM3"] {
             feed(self.command("mqsc").arg(qmgr), include_str!("console.mqsc"))?;
-            let consumer = self
-                .command(&format!("get ORDERS -m {qmgr} --count all --wait 24h"))
-                .stderr(Stdio::null())
-                .spawn()?;
-            self.processes.push(consumer);
+            let mut consumer =
+                self.command(&format!("get ORDERS -m {qmgr} --count all --wait 24h"));
+            consumer.stdout(Stdio::null()).stderr(Stdio::null());
+            self.processes.push(Process::spawn(&mut consumer)?);
         }
         feed(&mut self.command("mqsc QM1"), "STOP CHANNEL(QM1.TO.QM3)\n")?;
         feed(
@@ -185,14 +155,14 @@ impl Demo<'_> {
         }
     }
 
-    fn put(&self, qmgr: &str, queue: &str, operation: &str, count: usize) -> io::Result<()> {
+    fn put(&self, qmgr: &str, queue: &str, operation: &str, count: usize) -> Result<(), String> {
         let lines: String = (0..count)
             .map(|index| body(operation, index) + "\n")
             .collect();
         feed(&mut self.command(&format!("put {queue} -m {qmgr} --lines --property operation={operation} --property region=EU")), &lines)
     }
 
-    fn fail(&self, failure: &Failure, count: usize) -> io::Result<()> {
+    fn fail(&self, failure: &Failure, count: usize) -> Result<(), String> {
         let Failure {
             qmgr,
             queue,
@@ -223,23 +193,6 @@ fn body(operation: &str, index: usize) -> String {
 }
 
 /// Runs a command to its end with `input` on stdin.
-fn feed(command: &mut Command, input: &str) -> io::Result<()> {
-    let mut child = command
-        .stdin(Stdio::piped())
-        .stderr(Stdio::piped())
-        .spawn()?;
-    let written = child
-        .stdin
-        .take()
-        .map_or(Ok(()), |mut stdin| stdin.write_all(input.as_bytes()));
-    let output = child.wait_with_output()?;
-    if output.status.success() {
-        return written;
-    }
-    let arguments: Vec<_> = command.get_args().collect();
-    Err(io::Error::other(format!(
-        "ferrymq {arguments:?}: {}. {}",
-        output.status,
-        String::from_utf8_lossy(&output.stderr)
-    )))
+fn feed(command: &mut Command, input: &str) -> Result<(), String> {
+    ferrymq_launcher::run(command, input).map(drop)
 }

@@ -1,7 +1,7 @@
 //! A point of the demo: a client loses its node and carries on at another.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::io::{BufRead as _, BufReader, Write as _};
+use std::io::{BufRead as _, Write as _};
 
 use serde_json::Value;
 
@@ -28,7 +28,7 @@ pub(super) fn show(cluster: &mut Cluster) -> Shown {
         ])?;
     }
     cluster.show(&["--context", "any", "ccdt", "test"])?;
-    let mut client = cluster.spawn_piped(&[
+    let (mut client, mut input, output) = cluster.spawn_piped(&[
         "--context",
         "any",
         "-o",
@@ -39,8 +39,6 @@ pub(super) fn show(cluster: &mut Cluster) -> Shown {
         "--in-doubt-timeout",
         "2m",
     ])?;
-    let mut input = client.stdin.take().ok_or("the client has no stdin")?;
-    let output = BufReader::new(client.stdout.take().ok_or("the client has no stdout")?);
     let mut confirmations = output.lines().map_while(Result::ok).filter_map(|line| {
         let record: Value = line.parse().ok()?;
         record["message_id"]
@@ -77,7 +75,7 @@ pub(super) fn show(cluster: &mut Cluster) -> Shown {
     cluster.start_node(victim)?;
     cluster.wait_node(victim)?;
     confirmed.extend(confirmations);
-    let status = client.wait().map_err(|e| e.to_string())?;
+    let status = client.wait()?;
     if !status.success() || confirmed.len() != orders.len() {
         return Err(format!(
             "{} of {} puts were confirmed ({status})",

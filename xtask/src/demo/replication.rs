@@ -1,7 +1,7 @@
 //! The last point of the demo: a replicated queue manager loses its active node and that node's disk.
 
 use std::fs;
-use std::io::{BufRead as _, BufReader, Write as _};
+use std::io::{BufRead as _, Write as _};
 use std::time::Instant;
 
 use super::Shown;
@@ -13,7 +13,7 @@ const HALF: usize = 200;
 pub(super) fn show(cluster: &mut Cluster) -> Shown {
     let victim = replicate(cluster)?;
     let (active, survivor) = (format!("admin{victim}"), format!("admin{}", victim % 3 + 1));
-    let mut client = cluster.spawn_piped(&[
+    let (mut client, mut input, output) = cluster.spawn_piped(&[
         "--context",
         &active,
         "-m",
@@ -22,8 +22,6 @@ pub(super) fn show(cluster: &mut Cluster) -> Shown {
         "LEDGER",
         "--lines",
     ])?;
-    let mut input = client.stdin.take().ok_or("the client has no stdin")?;
-    let output = BufReader::new(client.stdout.take().ok_or("the client has no stdout")?);
     let mut acknowledgements = output.lines().map_while(Result::ok);
     let entries: Vec<_> = (1..=2 * HALF)
         .map(|number| format!("entry {number:04}"))
@@ -45,7 +43,7 @@ pub(super) fn show(cluster: &mut Cluster) -> Shown {
     drop(input);
     let acknowledged = early + acknowledgements.count();
     let took = killed.elapsed();
-    let status = client.wait().map_err(|e| e.to_string())?;
+    let status = client.wait()?;
     if !status.success() || acknowledged != entries.len() {
         return Err(format!(
             "{acknowledged} of {} puts were acknowledged ({status})",

@@ -190,9 +190,10 @@ const CRATES: &[(&str, Layer, May)] = &[
             "ferrymq-transport",
         ]),
     ),
+    ("ferrymq-launcher", Layer::Runtime, May::Use(&[])),
     ("ferrymq", Layer::Binary, May::UseEveryLayerBelow),
     ("ferrymq-tests", Layer::Free, May::UseAll),
-    ("xtask", Layer::Free, May::Use(&[])),
+    ("xtask", Layer::Free, May::Use(&["ferrymq-launcher"])),
 ];
 
 /// What layers 0 and 1 must not reach, however far away.

@@ -1,15 +1,16 @@
 //! A cluster as a release sets it up, with a choice of binary for each node and client.
 
-use std::fs::{self, File};
-use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
-use std::time::{Duration, Instant};
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+use std::time::Duration;
+
+use ferrymq_launcher::{Launcher, Process, retry};
 
 use crate::release;
 use crate::run::{Workspace, stdout};
 
 pub(super) const NODES: [usize; 3] = [1, 2, 3];
-pub(super) const PAUSE: Duration = Duration::from_millis(500);
 const TIMEOUT: Duration = Duration::from_secs(180);
 
 /// The cluster that an upgrade starts from.
@@ -47,18 +48,13 @@ impl Origin {
 /// A `ferrymq` binary that runs in the cluster's directory.
 #[derive(Clone, Copy)]
 pub(super) struct Release<'a> {
-    binary: &'a Path,
-    directory: &'a Path,
+    launcher: &'a Launcher,
     origin: Origin,
 }
 
 impl<'a> Release<'a> {
-    pub(super) fn new(binary: &'a Path, directory: &'a Path, origin: Origin) -> Self {
-        Self {
-            binary,
-            directory,
-            origin,
-        }
+    pub(super) fn new(launcher: &'a Launcher, origin: Origin) -> Self {
+        Self { launcher, origin }
     }
 
     /// Writes the configuration and the certificates.
@@ -70,7 +66,7 @@ impl<'a> Release<'a> {
             // Under this load, the default election timeout causes constant failovers on a small machine.
             return NODES.into_iter().try_for_each(|n| {
                 let name = self.origin.config(n);
-                let text = fs::read_to_string(self.directory.join(&name));
+                let text = fs::read_to_string(self.launcher.directory().join(&name));
                 let text = text.map_err(|e| format!("read {name}: {e}"))?;
                 let table = "[replication]\n";
                 self.write(
@@ -99,18 +95,13 @@ impl<'a> Release<'a> {
     }
 
     pub(super) fn write(self, name: &str, text: &str) -> Result<(), String> {
-        fs::write(self.directory.join(name), text).map_err(|e| format!("write {name}: {e}"))
+        self.launcher.write(name, text)
     }
 
     /// `arguments` are separated by spaces.
     fn command(self, arguments: &str) -> Command {
-        let mut command = Command::new(self.binary);
-        command
-            .args(arguments.split_whitespace())
-            .current_dir(self.directory)
-            .env_clear()
-            .env("HOME", self.directory)
-            .stdin(Stdio::null());
+        let mut command = self.launcher.command(arguments.split_whitespace());
+        command.env_clear().env("HOME", self.launcher.directory());
         command
     }
 
@@ -159,52 +150,13 @@ impl<'a> Release<'a> {
         stdout(self.as_admin(via, &format!("mqsc QM{qmgr} -e")).arg(text))
     }
 
-    pub(super) fn serve(self, n: usize) -> Result<Node, String> {
-        let log = self.directory.join(format!("node{n}.log"));
-        let file = File::options().create(true).append(true).open(&log);
-        let process = self
-            .command(&format!("serve --config {}", self.origin.config(n)))
-            .stdout(Stdio::null())
-            .stderr(file.map_err(|e| format!("open {}: {e}", log.display()))?)
-            .spawn()
-            .map_err(|e| format!("run {}: {e}", self.binary.display()))?;
-        Ok(Node { process, log })
-    }
-}
-
-/// A node's process, killed when dropped.
-pub(super) struct Node {
-    process: Child,
-    log: PathBuf,
-}
-
-impl Node {
-    /// Stops the node as a service manager does.
-    pub(super) fn stop(&mut self) -> Result<(), String> {
-        stdout(Command::new("kill").args(["-TERM", &self.process.id().to_string()]))?;
-        let status = eventually(|| {
-            let status = self.process.try_wait().map_err(|e| e.to_string())?;
-            status.ok_or_else(|| "the node ignores SIGTERM".to_owned())
-        })?;
-        if status.success() {
-            return Ok(());
-        }
-        Err(format!(
-            "the node ended with {status}; see {}",
-            self.log.display()
-        ))
+    pub(super) fn serve(self, n: usize) -> Result<Process, String> {
+        let mut command = self.command(&format!("serve --config {}", self.origin.config(n)));
+        self.launcher.start(&format!("node{n}"), &mut command)
     }
 
-    pub(super) fn has_logged(&self, id: &str) -> bool {
-        fs::read_to_string(&self.log).is_ok_and(|log| log.contains(id))
-    }
-}
-
-impl Drop for Node {
-    fn drop(&mut self) {
-        // A failure means that it has ended already.
-        drop(self.process.kill());
-        drop(self.process.wait());
+    pub(super) fn has_logged(self, n: usize, id: &str) -> bool {
+        fs::read_to_string(self.launcher.log(&format!("node{n}"))).is_ok_and(|log| log.contains(id))
     }
 }
 
@@ -224,12 +176,11 @@ fn login(user: &str, nodes: &[usize]) -> String {
 }
 
 /// Repeats `attempt` until it succeeds. After the timeout, returns its last error.
-pub(super) fn eventually<T>(mut attempt: impl FnMut() -> Result<T, String>) -> Result<T, String> {
-    let start = Instant::now();
-    loop {
-        match attempt() {
-            Err(_) if start.elapsed() < TIMEOUT => std::thread::sleep(PAUSE),
-            result => return result,
-        }
-    }
+pub(super) fn eventually<T>(attempt: impl FnMut() -> Result<T, String>) -> Result<T, String> {
+    retry(TIMEOUT, attempt)
+}
+
+/// Stops a node as a service manager does.
+pub(super) fn stop(node: &mut Process) -> Result<(), String> {
+    Process::stop(std::slice::from_mut(node), TIMEOUT)
 }

@@ -3,9 +3,12 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, MutexGuard};
 use std::thread;
+use std::time::Duration;
 
-use super::cluster::{NODES, PAUSE, Release, eventually};
+use super::cluster::{NODES, Release, eventually};
 use crate::run::output;
+
+const PAUSE: Duration = Duration::from_millis(500);
 
 /// Messages per put command. The first of each batch is large.
 const BATCH: usize = 10;

@@ -6,7 +6,9 @@ mod load;
 use std::fs;
 use std::path::Path;
 
-use cluster::{NODES, Node, Origin, Release, eventually};
+use ferrymq_launcher::Launcher;
+
+use cluster::{NODES, Origin, Release, eventually, stop};
 use load::{Load, bodies, body, routes};
 
 use crate::run::{Workspace, stdout};
@@ -29,7 +31,9 @@ fn upgrade(workspace: &Workspace, origin: Origin, old: &Path, new: &Path) -> Res
         "xtask: {kind} queue managers; data and logs are in {}",
         directory.display()
     );
-    let [old, new] = [old, new].map(|binary| Release::new(binary, &directory, origin));
+    let [old, new] = [old, new].map(|binary| Launcher::new(binary, &directory));
+    let launchers = [old?, new?];
+    let [old, new] = launchers.each_ref().map(|l| Release::new(l, origin));
     old.configure(workspace)?;
     let mut nodes = [old.serve(1)?, old.serve(2)?, old.serve(3)?];
     for n in NODES {
@@ -45,7 +49,7 @@ fn upgrade(workspace: &Workspace, origin: Origin, old: &Path, new: &Path) -> Res
         load.wait_for_traffic()?;
         for (n, node) in NODES.into_iter().zip(&mut nodes) {
             eprintln!("xtask: upgrading node {n}");
-            node.stop()?;
+            stop(node)?;
             new.run(&format!("serve --check --config {}", origin.config(n)))?;
             *node = new.serve(n)?;
             eventually(|| old.admin(n, "cluster health"))?;
@@ -60,7 +64,7 @@ fn upgrade(workspace: &Workspace, origin: Origin, old: &Path, new: &Path) -> Res
             return Ok(());
         }
         eventually(|| {
-            let switched = nodes.iter().any(|node| node.has_logged("FMQ9077I"));
+            let switched = NODES.into_iter().any(|n| new.has_logged(n, "FMQ9077I"));
             switched
                 .then_some(())
                 .ok_or_else(|| "the cluster did not raise its command version".to_owned())
@@ -72,7 +76,7 @@ fn upgrade(workspace: &Workspace, origin: Origin, old: &Path, new: &Path) -> Res
         NODES.into_iter().try_for_each(|n| reset_models(old, n))?;
     }
     NODES.into_iter().try_for_each(|n| check_stored(old, n))?;
-    nodes.iter_mut().try_for_each(Node::stop)?;
+    nodes.iter_mut().try_for_each(stop)?;
     eprintln!("xtask: definitions, stored messages and dead letters are intact");
     fs::remove_dir_all(&directory).map_err(failed)
 }

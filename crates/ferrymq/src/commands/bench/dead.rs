@@ -15,7 +15,7 @@ use serde::Serialize;
 
 use super::body::Run;
 use super::load::Load;
-use super::nodes::Alone;
+use super::nodes::Group;
 use super::report::{Latency, Tally};
 use super::rows::client;
 use super::{Workload, depth, run_tasks};
@@ -157,10 +157,10 @@ pub(super) async fn run(invocation: &mut Invocation, args: &DeadBenchArgs) -> Re
     let delay = DELAY.as_millis();
     script += &format!("DEFINE REDELIVERY('{DELAYED}') MAXFAIL(9) INITDELAY({delay})\n");
     let bench = Bench {
-        node: Alone::start(&args.dir, &script)?,
+        group: Group::start(&args.dir, 1, &script)?,
         body: Bytes::from(vec![b'x'; args.size]),
     };
-    let client = client(invocation, &bench.node.node).await?;
+    let client = client(invocation, &bench.group.nodes[0]).await?;
     let session = client.session().await?;
     let mut report = DeadReport {
         messages: args.messages,
@@ -184,13 +184,13 @@ pub(super) async fn run(invocation: &mut Invocation, args: &DeadBenchArgs) -> Re
 }
 
 struct Bench {
-    node: Alone,
+    group: Group,
     body: Bytes,
 }
 
 impl Bench {
     fn cpu(&self) -> f64 {
-        self.node.node.cpu_seconds()
+        self.group.nodes[0].cpu_seconds()
     }
 
     /// Commits and deaths; says how long it took to put the messages.
@@ -278,8 +278,8 @@ impl Bench {
         };
         let load = Arc::new(Load::new(args, false, String::new(), Run::begin()?));
         let clients = vec![
-            self::client(invocation, &self.node.node).await?,
-            self::client(invocation, &self.node.node).await?,
+            self::client(invocation, &self.group.nodes[0]).await?,
+            self::client(invocation, &self.group.nodes[0]).await?,
         ];
         let tally = run_tasks(&load, Workload::PutGet, clients).await?;
         report.put_get_rate = rate(tally.messages, load.took());

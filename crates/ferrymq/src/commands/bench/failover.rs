@@ -86,7 +86,7 @@ pub(super) async fn run(
 }
 
 fn entry(node: &Node, weight: u32) -> Value {
-    let (host, port) = node.address.rsplit_once(':').unwrap_or_default();
+    let (host, port) = node.server.address.rsplit_once(':').unwrap_or_default();
     json!({
         "name": CONNECTIONS,
         "type": "clientConnection",
@@ -150,7 +150,7 @@ async fn first_put(
     let connection = Connection::connect(options(group, victim)?).await?;
     let put = || connection.put(Put::queue("BENCH").text("failover"));
     let before = put().await?.queue_manager;
-    if connection.client().await?.address() != victim.address {
+    if connection.client().await?.address() != victim.server.address {
         return Err(system(
             "connect",
             &"the first node was too slow; is the machine overloaded?",

@@ -15,6 +15,7 @@ mod report;
 mod rows;
 
 use ferrymq_client::{Client, wire};
+use ferrymq_launcher::cpu_seconds;
 use std::sync::Arc;
 use tokio::task::JoinSet;
 
@@ -142,9 +143,9 @@ async fn measure(
     let gets_only = workload == Workload::Get;
     let name = queue_manager.clone();
     let load = Arc::new(Load::new(args.clone(), gets_only, name, run));
-    let cpu_before = cpu_seconds("self");
+    let cpu_before = cpu_seconds(std::process::id());
     let tally = run_tasks(&load, workload, clients).await?;
-    let cpu = cpu_seconds("self") - cpu_before;
+    let cpu = cpu_seconds(std::process::id()) - cpu_before;
     if args.verify && workload != Workload::Put {
         let (client, _) = connect(invocation).await?;
         look_at_rest(&client, &load, workload, &queue_manager).await?;
@@ -325,19 +326,4 @@ async fn run_tasks(
             consumed.tally
         }
     })
-}
-
-/// User and system time of a process so far; 0 where the system does not tell. `process` is its id, or `self`.
-fn cpu_seconds(process: &str) -> f64 {
-    /// Ticks a second of `/proc/PID/stat`, the same on every Linux.
-    const TICKS: f64 = 100.0;
-    let stat = std::fs::read_to_string(format!("/proc/{process}/stat")).unwrap_or_default();
-    let after_name = stat.rsplit(')').next().unwrap_or_default();
-    after_name
-        .split_whitespace()
-        .skip(11)
-        .take(2)
-        .filter_map(|ticks| ticks.parse::<f64>().ok())
-        .sum::<f64>()
-        / TICKS
 }

@@ -1,30 +1,22 @@
 //! Nodes on this machine with a queue manager each, and channels from the first to the second over mutual TLS.
 
 use std::collections::BTreeMap;
-use std::io::{BufRead as _, BufReader, Write as _};
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Output, Stdio};
-use std::time::{Duration, Instant};
 
+pub(super) use ferrymq_launcher::CHANNEL as CONNECTIONS;
+use ferrymq_launcher::{Launcher, Server};
 use ferrymq_types::ChannelName;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
-use super::cpu_seconds;
 use crate::cli::GlobalOptions;
 use crate::failure::Failure;
-
-/// How long a node may take until it obeys.
-const START_MAX: Duration = Duration::from_secs(60);
 
 /// A queue on the first node, for comparison.
 pub(super) const NEAR_QUEUE: &str = "HERE";
 
 /// One that is only put to.
 pub(super) const PUT_QUEUE: &str = "HERE.PUT";
-
-/// By which the load comes in.
-pub(super) const CONNECTIONS: &str = "BENCH.SVRCONN";
 
 /// What is TLS for the channels.
 const SECURE: &str = "SSLCIPH(ANY_TLS12_OR_HIGHER)";
@@ -35,47 +27,40 @@ pub(super) fn system(what: &str, error: &dyn std::fmt::Display) -> Failure {
 
 /// A directory that goes with everything in it.
 #[derive(Debug)]
-struct Directory(PathBuf);
+struct Directory(Launcher);
 
 impl Drop for Directory {
     fn drop(&mut self) {
         // What is left is in a directory of its own, to be removed by hand.
-        drop(std::fs::remove_dir_all(&self.0));
+        drop(std::fs::remove_dir_all(self.0.directory()));
     }
 }
 
 impl Directory {
+    /// Creates it, with certificates for four queue managers.
     fn create(parent: &Path) -> Result<Self, Failure> {
+        let program = std::env::current_exe().map_err(|e| system("find this program", &e))?;
         let path = parent.join(format!("ferrymq-bench-{}", std::process::id()));
-        let wrong = |error| system(&format!("create {}", path.display()), &error);
-        std::fs::create_dir(&path).map_err(wrong)?;
-        // Configurations name files by whole paths.
-        let path = path.canonicalize().map_err(wrong)?;
-        Ok(Self(path))
+        let create = format!("create {}", path.display());
+        std::fs::create_dir(&path).map_err(|e| system(&create, &e))?;
+        let directory = Self(Launcher::new(&program, &path).map_err(|e| system(&create, &e))?);
+        let issued = directory
+            .0
+            .issue_certificates(&["QM1", "QM2", "QM3", "QM4"]);
+        issued.map_err(|e| system("issue a certificate", &e))?;
+        Ok(directory)
     }
 
     fn file(&self, name: &str) -> PathBuf {
-        self.0.join(name)
-    }
-}
-
-/// A process that ends with this.
-#[derive(Debug)]
-struct Process(Child);
-
-impl Drop for Process {
-    fn drop(&mut self) {
-        // A failure means that it has ended already.
-        drop(self.0.kill());
-        drop(self.0.wait());
+        self.0.directory().join(name)
     }
 }
 
 /// A node with one queue manager.
 #[derive(Debug)]
 pub(super) struct Node {
-    process: Process,
-    pub(super) address: String,
+    name: String,
+    pub(super) server: Server,
     /// How the command line reaches it.
     pub(super) options: GlobalOptions,
 }
@@ -88,86 +73,13 @@ pub(super) struct Nodes {
     _directory: Directory,
 }
 
-fn ferrymq() -> Result<Command, Failure> {
-    let program = std::env::current_exe().map_err(|e| system("find this program", &e))?;
-    let mut command = Command::new(program);
-    // What the user has set is for other queue managers.
-    for (_, variable) in crate::context::KEYS {
-        command.env_remove(variable);
-    }
-    command.env_remove("FERRYMQ_CONTEXT");
-    command.stdin(Stdio::null());
-    Ok(command)
-}
-
-fn succeeded(what: &str, output: std::io::Result<Output>) -> Result<(), Failure> {
-    let output = output.map_err(|e| system(what, &e))?;
-    if output.status.success() {
-        return Ok(());
-    }
-    let (said, complained) = (
-        String::from_utf8_lossy(&output.stdout),
-        String::from_utf8_lossy(&output.stderr),
-    );
-    Err(system(what, &format!("{said}{complained}")))
-}
-
-fn certificates(directory: &Directory) -> Result<(), Failure> {
-    let dir = directory.0.as_os_str();
-    let issue = |arguments: &[&str], name: Option<&str>| {
-        let mut command = ferrymq()?;
-        command.arg("cert").args(arguments).arg("--dir").arg(dir);
-        if let Some(name) = name {
-            command.arg("--out").arg(directory.file(name));
-        }
-        succeeded("issue a certificate", command.output())
-    };
-    issue(&["ca", "CN=Bench authority,O=FerryMQ"], None)?;
-    for name in ["QM1", "QM2", "QM3", "QM4"] {
-        let subject = format!("CN={name},O=FerryMQ");
-        issue(&["server", &subject, "--san", "127.0.0.1"], Some(name))?;
-    }
-    issue(&["client", "CN=admin,O=FerryMQ"], Some("admin"))
-}
-
 impl Node {
     fn start(directory: &Directory, name: &str) -> Result<Self, Failure> {
-        let config = directory.file(&format!("{name}.toml"));
-        let data = directory.file(&format!("{name}.data"));
-        let text = format!(
-            "[cluster]\nname = \"bench-{name}\"\n\
-             [node]\nname = \"{name}\"\nid = 1\ndata_dir = {data:?}\nqmgrs = [\"{name}\"]\n\
-             [listen]\nmq = \"127.0.0.1:0\"\npeer = \"127.0.0.1:0\"\n\
-             [tls]\ncert = \"{name}.crt\"\nkey = \"{name}.key\"\nca = \"ca.crt\"\n\
-             [auth]\nadmin_peers = [\"CN=admin,O=FerryMQ\"]\n"
-        );
-        std::fs::write(&config, text).map_err(|e| system("write a configuration", &e))?;
-        let log = std::fs::File::create(directory.file(&format!("{name}.log")))
-            .map_err(|e| system("write a log", &e))?;
-        let child = ferrymq()?
-            .args(["serve", "--config"])
-            .arg(&config)
-            .stdout(Stdio::piped())
-            .stderr(log)
-            .spawn()
-            .map_err(|e| system("start a node", &e))?;
-        let mut process = Process(child);
-        let stdout = process.0.stdout.take();
-        let mut lines = BufReader::new(stdout.ok_or_else(|| system("start a node", &"no output"))?);
-        let mut first = String::new();
-        lines
-            .read_line(&mut first)
-            .map_err(|e| system("read the node's address", &e))?;
-        // The rest is read so that it never waits for a reader.
-        std::thread::spawn(move || std::io::copy(&mut lines, &mut std::io::sink()));
-        let address = first.split_whitespace().last().unwrap_or_default();
-        if !address.contains(':') {
-            let log = std::fs::read_to_string(directory.file(&format!("{name}.log")));
-            return Err(system("start a node", &log.unwrap_or_default()));
-        }
+        let server = Server::standalone(&directory.0, name, true);
+        let server = server.map_err(|e| system("start a node", &e))?;
         let channel = ChannelName::new(CONNECTIONS).expect("a constant that is a name");
         let options = GlobalOptions {
-            url: Some(format!("https://{address}")),
+            url: Some(format!("https://{}", server.address)),
             ca: Some(directory.file("ca.crt")),
             cert: Some(directory.file("admin.crt")),
             key: Some(directory.file("admin.key")),
@@ -175,78 +87,40 @@ impl Node {
             ..GlobalOptions::default()
         };
         Ok(Self {
-            process,
-            address: address.to_owned(),
+            name: name.to_owned(),
+            server,
             options,
         })
     }
 
     /// Runs commands as soon as the node obeys.
     fn mqsc(&self, script: &str) -> Result<(), Failure> {
-        let end = Instant::now() + START_MAX;
-        loop {
-            let result = self.try_mqsc(script);
-            if result.is_ok() || Instant::now() > end {
-                return result;
-            }
-            std::thread::sleep(Duration::from_millis(100));
-        }
-    }
-
-    fn try_mqsc(&self, script: &str) -> Result<(), Failure> {
-        let files = [
-            ("--ca", &self.options.ca),
-            ("--cert", &self.options.cert),
-            ("--key", &self.options.key),
-        ];
-        let mut command = ferrymq()?;
-        command.args(self.options.url.iter().flat_map(|url| ["--url", url]));
-        for (option, file) in files {
-            command.args(file.iter().flat_map(|f| [option.as_ref(), f.as_os_str()]));
-        }
-        let wrong = |error| system("define the objects", &error);
-        let mut child = command
-            .arg("mqsc")
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .stderr(Stdio::piped())
-            .spawn()
-            .map_err(wrong)?;
-        if let Some(mut stdin) = child.stdin.take() {
-            stdin.write_all(script.as_bytes()).map_err(wrong)?;
-        }
-        succeeded("define the objects", child.wait_with_output())
+        let result = self.server.mqsc(&self.name, script);
+        result.map_err(|e| system("define the objects", &e))
     }
 
     pub(super) fn signal(&self, signal: Signal) -> Result<(), Failure> {
-        kill(Pid::from_raw(self.process.0.id().cast_signed()), signal)
-            .map_err(|e| system("signal a node", &e))
+        kill(
+            Pid::from_raw(self.server.process.id().cast_signed()),
+            signal,
+        )
+        .map_err(|e| system("signal a node", &e))
     }
 
     /// Its resident memory now.
     pub(super) fn resident_mib(&self) -> Result<f64, Failure> {
-        let path = format!("/proc/{}/status", self.process.0.id());
-        let status = std::fs::read_to_string(&path)
-            .map_err(|error| system(&format!("read {path}"), &error))?;
-        let kib = status
-            .split_whitespace()
-            .skip_while(|word| *word != "VmRSS:")
-            .nth(1);
-        let kib: f64 = kib
-            .unwrap_or_default()
-            .parse()
-            .map_err(|error| system(&format!("read {path}"), &error))?;
-        Ok(kib / 1024.0)
+        let bytes = self.server.process.resident_bytes();
+        Ok(bytes.map_err(|e| system("read the node's memory", &e))? / (1024.0 * 1024.0))
     }
 
     /// User and system time so far.
     pub(super) fn cpu_seconds(&self) -> f64 {
-        cpu_seconds(&self.process.0.id().to_string())
+        self.server.process.cpu_seconds()
     }
 
     /// The part of it that the threads of its runtime took, by their ids: whoever talks to the network does so there.
     fn runtime_seconds(&self) -> BTreeMap<u32, f64> {
-        let threads = PathBuf::from(format!("/proc/{}/task", self.process.0.id()));
+        let threads = PathBuf::from(format!("/proc/{}/task", self.server.process.id()));
         let entries = std::fs::read_dir(&threads).into_iter().flatten().flatten();
         let seconds = |thread: &Path| {
             let name = std::fs::read_to_string(thread.join("comm")).ok()?;
@@ -281,13 +155,6 @@ impl Cpu {
     }
 }
 
-/// One node alone.
-#[derive(Debug)]
-pub(super) struct Alone {
-    pub(super) node: Node,
-    _directory: Directory,
-}
-
 /// Up to four independent nodes with the same definitions.
 #[derive(Debug)]
 pub(super) struct Group {
@@ -298,7 +165,6 @@ pub(super) struct Group {
 impl Group {
     pub(super) fn start(parent: &Path, count: usize, script: &str) -> Result<Self, Failure> {
         let directory = Directory::create(parent)?;
-        certificates(&directory)?;
         let mut nodes = Vec::new();
         for number in 1..=count {
             let node = Node::start(&directory, &format!("QM{number}"))?;
@@ -320,20 +186,6 @@ fn applications() -> String {
         "ALTER QMGR {length}\n\
          DEFINE CHANNEL({CONNECTIONS}) CHLTYPE(SVRCONN) {SECURE} {length} SSLPEER('CN=admin,O=FerryMQ')\n"
     )
-}
-
-impl Alone {
-    /// Starts it, and runs a script.
-    pub(super) fn start(parent: &Path, script: &str) -> Result<Self, Failure> {
-        let directory = Directory::create(parent)?;
-        certificates(&directory)?;
-        let node = Node::start(&directory, "QM1")?;
-        node.mqsc(&(applications() + script))?;
-        Ok(Self {
-            node,
-            _directory: directory,
-        })
-    }
 }
 
 /// What was put on this queue of the first node arrives on the same of the second: the queue of the channel `name`.
@@ -393,7 +245,6 @@ impl Nodes {
     /// Starts both. The first has two queues of its own.
     pub(super) fn start(parent: &Path) -> Result<Self, Failure> {
         let directory = Directory::create(parent)?;
-        certificates(&directory)?;
         let far = Node::start(&directory, "QM2")?;
         let near = Node::start(&directory, "QM1")?;
         far.mqsc(&applications())?;

@@ -12,7 +12,7 @@ use tokio::task::JoinSet;
 use tokio::time::{MissedTickBehavior, interval};
 
 use super::dead::{get, put};
-use super::nodes::{Alone, Node};
+use super::nodes::{Group, Node};
 use super::report::{Latency, Tally};
 use super::rows::client;
 use crate::failure::Failure;
@@ -42,8 +42,8 @@ pub(super) async fn run(
     duration: Duration,
     dir: &Path,
 ) -> Result<(), Failure> {
-    let alone = Alone::start(dir, &format!("DEFINE QLOCAL({QUEUE})\n"))?;
-    let node = &alone.node;
+    let alone = Group::start(dir, 1, &format!("DEFINE QLOCAL({QUEUE})\n"))?;
+    let node = &alone.nodes[0];
     let session = client(invocation, node).await?.session().await?;
     let strangers = strangers(node)?;
     let phase = duration.max(Duration::from_secs(1)) / PHASES;
@@ -119,7 +119,7 @@ fn strangers(node: &Node) -> Result<[ConnectOptions; 2], Failure> {
         authorities.with_file_name("QM2.key"),
     );
     let plain = ConnectOptions::new(
-        format!("https://{}", node.address)
+        format!("https://{}", node.server.address)
             .parse()
             .map_err(system)?,
     );

@@ -144,11 +144,15 @@ impl<'a> Bench<'a> {
         let nodes = Nodes::start(&args.dir)?;
         let mut relays = BTreeMap::new();
         for row in [ChannelRow::Distance, ChannelRow::Reconnect] {
-            let relay = Relay::start(nodes.far.address.clone()).await;
+            let relay = Relay::start(nodes.far.server.address.clone()).await;
             let relay = relay.map_err(|e| Failure::System(format!("start a relay: {e}")))?;
             relays.insert(row, relay);
         }
-        let address = |row| relays.get(row).map_or(&nodes.far.address, |r| &r.address);
+        let address = |row| {
+            relays
+                .get(row)
+                .map_or(&nodes.far.server.address, |r| &r.address)
+        };
         let all: Vec<Route> = rows.iter().flat_map(|r| routes(*r, address(r))).collect();
         nodes.connect(&all)?;
         let bench = Self {
