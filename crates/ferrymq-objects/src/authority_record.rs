@@ -69,7 +69,7 @@ pub enum AuthorityObject {
     Topic,
 }
 
-words!(AuthorityObject: "AUTHINFO" = AuthenticationInformation, "CHANNEL" = Channel, "CLNTCONN" = ClientConnection,
+words!(AuthorityObject in "OBJTYPE": "AUTHINFO" = AuthenticationInformation, "CHANNEL" = Channel, "CLNTCONN" = ClientConnection,
     "COMMINFO" = CommunicationInformation, "LISTENER" = Listener, "NAMELIST" = NameList, "PROCESS" = Process,
     "QMGR" = QueueManager, "QUEUE" = Queue, "RQMNAME" = RemoteQueueManager, "SERVICE" = Service, "TOPIC" = Topic);
 
@@ -122,7 +122,7 @@ pub enum Authority {
     System,
 }
 
-words!(Authority: "ALTUSR" = AlternateUser, "BROWSE" = Browse, "CHG" = Change, "CLR" = Clear, "CONNECT" = Connect, "CRT" = Create,
+words!(Authority in "AUTHADD": "ALTUSR" = AlternateUser, "BROWSE" = Browse, "CHG" = Change, "CLR" = Clear, "CONNECT" = Connect, "CRT" = Create,
     "CTRL" = Control, "CTRLX" = ControlExtended, "DLT" = Delete, "DSP" = Display, "GET" = Get, "INQ" = Inquire,
     "PASSALL" = PassAll, "PASSID" = PassIdentity, "PUB" = Publish, "PUT" = Put, "RESUME" = Resume, "SET" = Set,
     "SETALL" = SetAll, "SETID" = SetIdentity, "SUB" = Subscribe, "SYSTEM" = System);
@@ -146,18 +146,6 @@ impl AuthorityObject {
         Self::Service,
         Self::Topic,
     ];
-
-    /// The value of `OBJTYPE`.
-    #[must_use]
-    pub fn type_word(self) -> &'static str {
-        Words::word(self)
-    }
-
-    /// From the value of `OBJTYPE`, in upper case.
-    #[must_use]
-    pub fn from_type_word(word: &str) -> Option<Self> {
-        Words::from_word(word)
-    }
 
     /// The kind whose records go with an object of `class`.
     #[must_use]
@@ -250,18 +238,6 @@ impl AuthorityObject {
 }
 
 impl Authority {
-    /// Its word.
-    #[must_use]
-    pub fn type_word(self) -> &'static str {
-        Words::word(self)
-    }
-
-    /// From its word, in upper case.
-    #[must_use]
-    pub fn from_type_word(word: &str) -> Option<Self> {
-        Words::from_word(word)
-    }
-
     /// Every word that `AUTHADD` and `AUTHRMV` take.
     pub fn words() -> impl Iterator<Item = &'static str> {
         Self::WORDS.iter().chain(&COLLECTIONS).copied()

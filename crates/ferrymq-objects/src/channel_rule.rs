@@ -62,9 +62,9 @@ pub enum CheckClient {
 pub(crate) const CHECK_CLIENT: &str = "CHCKCLNT";
 
 words!(CheckClient: "ASQMGR" = AsQueueManager, "REQDADM" = Administrators, "REQUIRED" = Required);
-words!(ChannelRuleType: "BLOCKADDR" = BlockAddress, "BLOCKUSER" = BlockUser, "SSLPEERMAP" = PeerName,
+words!(ChannelRuleType in "TYPE": "BLOCKADDR" = BlockAddress, "BLOCKUSER" = BlockUser, "SSLPEERMAP" = PeerName,
     "ADDRESSMAP" = Address, "USERMAP" = ClientUser, "QMGRMAP" = QueueManager);
-words!(UserSource: "MAP" = Map, "CHANNEL" = Channel, "NOACCESS" = NoAccess);
+words!(UserSource in "USERSRC": "MAP" = Map, "CHANNEL" = Channel, "NOACCESS" = NoAccess);
 
 impl ChannelRuleType {
     /// Every type.
@@ -76,18 +76,6 @@ impl ChannelRuleType {
         Self::ClientUser,
         Self::QueueManager,
     ];
-
-    /// The value of `TYPE`.
-    #[must_use]
-    pub fn type_word(self) -> &'static str {
-        Words::word(self)
-    }
-
-    /// From the value of `TYPE`, in upper case.
-    #[must_use]
-    pub fn from_type_word(word: &str) -> Option<Self> {
-        Words::from_word(word)
-    }
 
     /// Whether it maps partners to users; the others block.
     #[must_use]
@@ -108,14 +96,6 @@ impl ChannelRuleType {
             Self::ClientUser => "CLNTUSER",
             Self::QueueManager => "QMNAME",
         }
-    }
-}
-
-impl UserSource {
-    /// The value of `USERSRC`.
-    #[must_use]
-    pub fn type_word(self) -> &'static str {
-        Words::word(self)
     }
 }
 
@@ -173,23 +153,11 @@ pub enum RuleChange {
     RemoveAll,
 }
 
-words!(RuleChange: "ADD" = Add, "REPLACE" = Replace, "REMOVE" = Remove, "REMOVEALL" = RemoveAll);
+words!(RuleChange in "ACTION": "ADD" = Add, "REPLACE" = Replace, "REMOVE" = Remove, "REMOVEALL" = RemoveAll);
 
 impl RuleChange {
     /// Every action.
     pub const ALL: [Self; 4] = [Self::Add, Self::Replace, Self::Remove, Self::RemoveAll];
-
-    /// The value of `ACTION`.
-    #[must_use]
-    pub fn type_word(self) -> &'static str {
-        Words::word(self)
-    }
-
-    /// From the value of `ACTION`, in upper case.
-    #[must_use]
-    pub fn from_type_word(word: &str) -> Option<Self> {
-        Words::from_word(word)
-    }
 }
 
 /// Why a record cannot be set or removed.

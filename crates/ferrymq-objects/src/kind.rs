@@ -148,23 +148,10 @@ impl ObjectKind {
     /// The noun of its commands: `QLOCAL`, `CHANNEL`, `PROCESS`, `NAMELIST` and so on.
     #[must_use]
     pub fn noun(self) -> &'static str {
-        match self {
-            Self::LocalQueue => "QLOCAL",
-            Self::RemoteQueue => "QREMOTE",
-            Self::AliasQueue => "QALIAS",
-            Self::SenderChannel
-            | Self::ReceiverChannel
-            | Self::ServerConnectionChannel
-            | Self::ServerChannel
-            | Self::RequesterChannel
-            | Self::ClusterSenderChannel
-            | Self::ClusterReceiverChannel => "CHANNEL",
-            Self::Process => "PROCESS",
-            Self::ModelQueue => "QMODEL",
-            Self::Redelivery => "REDELIVERY",
-            Self::DeadLetterRule => "DLQRULE",
-            Self::Kept(KeptKind::ClientConnection) => "CHANNEL",
-            Self::Kept(kind) => kind.noun(),
+        if self.is_channel() || self == Self::Kept(KeptKind::ClientConnection) {
+            "CHANNEL"
+        } else {
+            self.type_word()
         }
     }
 

@@ -154,8 +154,25 @@ pub(crate) enum YesNo {
 
 codec!(YesNo: bool, |yes| if *yes { Self::Yes } else { Self::No }.value(), |v| Some(Self::from_value(v)? == Self::Yes));
 
-/// The words of an enumeration.
+/// The words of an enumeration. With `in "KEYWORD"`, the attribute that takes them, public methods convert them too.
 macro_rules! words {
+    ($type:ident in $keyword:literal: $($word:literal = $variant:ident),+) => {
+        $crate::table::words!($type: $($word = $variant),+);
+
+        impl $type {
+            #[doc = concat!("The value of `", $keyword, "`.")]
+            #[must_use]
+            pub fn type_word(self) -> &'static str {
+                $crate::table::Words::word(self)
+            }
+
+            #[doc = concat!("From the value of `", $keyword, "`, in upper case.")]
+            #[must_use]
+            pub fn from_type_word(word: &str) -> Option<Self> {
+                $crate::table::Words::from_word(word)
+            }
+        }
+    };
     ($type:ident: $($word:literal = $variant:ident),+) => {
         impl $crate::table::Words for $type {
             const WORDS: &'static [&'static str] = &[$($word),+];
