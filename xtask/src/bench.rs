@@ -105,11 +105,8 @@ const fn latency(
     arguments: &'static [&'static str],
 ) -> Workload {
     Workload {
-        name,
-        arguments,
-        messages,
         compared: Compared::Latency,
-        wanted,
+        ..rate(name, wanted, messages, arguments)
     }
 }
 
@@ -191,30 +188,21 @@ fn middle(mut values: Vec<f64>) -> f64 {
     values.get(values.len() / 2).copied().unwrap_or(0.0)
 }
 
-/// Defines the queues of a workload anew.
-fn queues(prefix: &str) -> String {
-    let mut script = String::new();
-    let attributes = "MAXDEPTH(999999999) MAXMSGL(4194304)";
-    script.push_str(&format!("DEFINE QLOCAL({prefix}) {attributes}\n"));
-    for n in 1..=8 {
-        script.push_str(&format!("DEFINE QLOCAL({prefix}.{n}) {attributes}\n"));
-    }
-    for n in 1..=16 {
-        script.push_str(&format!("DEFINE QLOCAL({prefix}.REPLY.{n}) {attributes}\n"));
-    }
-    script
+/// A command for each queue of a workload.
+fn for_queues(prefix: &str, verb: &str, options: &str) -> String {
+    let numbered = (1..=8).map(|n| format!("{prefix}.{n}"));
+    let replies = (1..=16).map(|n| format!("{prefix}.REPLY.{n}"));
+    let names = std::iter::once(prefix.to_owned())
+        .chain(numbered)
+        .chain(replies);
+    names
+        .map(|name| format!("{verb} QLOCAL({name}) {options}\n"))
+        .collect()
 }
 
-/// Removes the queues of a workload and what is on them.
-fn removal(prefix: &str) -> String {
-    let mut script = format!("DELETE QLOCAL({prefix}) PURGE\n");
-    for n in 1..=8 {
-        script.push_str(&format!("DELETE QLOCAL({prefix}.{n}) PURGE\n"));
-    }
-    for n in 1..=16 {
-        script.push_str(&format!("DELETE QLOCAL({prefix}.REPLY.{n}) PURGE\n"));
-    }
-    script
+/// Defines the queues of a workload anew.
+fn queues(prefix: &str) -> String {
+    for_queues(prefix, "DEFINE", "MAXDEPTH(999999999) MAXMSGL(4194304)")
 }
 
 /// Measures and prints. The table goes to stdout, and as JSON to `bench.json` in the target directory.
@@ -284,7 +272,7 @@ fn sample(server: &Server, messages: u64, arguments: &[&str]) -> Result<Sample, 
     }
     server.mqsc(&queues("LOAD"))?;
     let sample = server.bench("LOAD", messages, arguments)?;
-    server.mqsc(&removal("LOAD"))?;
+    server.mqsc(&for_queues("LOAD", "DELETE", "PURGE"))?;
     server.wait_until_idle();
     Ok(sample)
 }

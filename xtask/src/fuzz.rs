@@ -23,7 +23,7 @@ pub(crate) fn run(workspace: &Workspace, minutes: u64) -> Result<(), Outcome> {
     let folder = workspace.root.join("fuzz");
     let target = workspace.target.join("fuzz");
     // Said, so that the flags are not for build scripts too.
-    let machine = machine(workspace)?;
+    let machine = workspace.host()?;
     let mut build = workspace.cargo(&["build", "--release", "--manifest-path", "fuzz/Cargo.toml"]);
     build.args(["--target", &machine]);
     build.env("RUSTFLAGS", FLAGS);
@@ -71,18 +71,6 @@ fn write_seeds(folder: &Path, suffix: &str, corpus: &Path) -> Result<(), Outcome
         }
     }
     Ok(())
-}
-
-/// What the compiler calls this kind of machine.
-fn machine(workspace: &Workspace) -> Result<String, Outcome> {
-    let unknown =
-        |why: String| Outcome::Failed(format!("cannot get the host target from rustc: {why}"));
-    let output = workspace.command("rustc").arg("-vV").output();
-    let output = output.map_err(|error| unknown(error.to_string()))?;
-    let text = String::from_utf8_lossy(&output.stdout);
-    let host = text.lines().find_map(|line| line.strip_prefix("host: "));
-    host.map(str::to_owned)
-        .ok_or_else(|| unknown(text.to_string()))
 }
 
 fn make(folder: &Path) -> Result<(), Outcome> {

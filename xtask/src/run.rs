@@ -85,6 +85,13 @@ impl Workspace {
         command
     }
 
+    /// What the compiler calls this kind of machine.
+    pub(crate) fn host(&self) -> Result<String, String> {
+        let about = stdout(self.command("rustc").arg("-vV"))?;
+        let host = about.lines().find_map(|line| line.strip_prefix("host: "));
+        Ok(host.ok_or("rustc -vV names no host")?.to_owned())
+    }
+
     /// Prints, runs and times `command`.
     pub(crate) fn step(&self, command: &mut Command) -> Result<(), Outcome> {
         let shown = self.show(command);

@@ -205,6 +205,13 @@ impl Cluster {
         output
     }
 
+    /// Shows MQSC commands that are sent through `context`.
+    pub(crate) fn mqsc(&self, context: &str, commands: &[&str]) -> Result<String, String> {
+        let mut arguments = vec!["--context", context, "mqsc"];
+        arguments.extend(commands.iter().flat_map(|command| ["-e", command]));
+        self.show(&arguments)
+    }
+
     /// Runs a command with JSON output, a document per line or one in all.
     pub(crate) fn json(&self, arguments: &[&str]) -> Result<Vec<Value>, String> {
         let arguments = [&["-o", "ndjson"], arguments].concat();
@@ -235,6 +242,12 @@ impl Cluster {
         let start = output.find(&format!(" {keyword}("))?;
         let value = output.get(start..)?.split_once('(')?.1;
         Some(value.split(')').next()?.trim().to_owned())
+    }
+
+    /// `CURDEPTH` of a queue.
+    pub(crate) fn depth(&self, context: &str, queue: &str) -> Option<usize> {
+        let display = format!("DISPLAY QSTATUS('{queue}') CURDEPTH");
+        self.attribute(context, &display, "CURDEPTH")?.parse().ok()
     }
 
     /// Leaves the nodes running and says how to talk to them.

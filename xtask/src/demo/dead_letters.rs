@@ -1,10 +1,7 @@
 //! The life of failed messages: an application that cannot process orders, and what becomes of them.
 
-use super::Shown;
 use super::cluster::Cluster;
-
-/// A title, and what shows it.
-type Point = (&'static str, fn(&mut Cluster) -> Shown);
+use super::{Point, Shown};
 
 /// What the demo shows, in order.
 pub(crate) const POINTS: [Point; 6] = [
@@ -37,9 +34,9 @@ fn mqsc(cluster: &Cluster, commands: &[&str]) -> Result<(), String> {
     Ok(())
 }
 
-/// Gets an order and gives it back, as an application does that fails.
-fn fail(cluster: &Cluster, cause: &str) -> Result<String, String> {
-    let arguments = [
+/// The command that gets an order and gives it back, as an application does that fails.
+fn failure(cause: &str) -> [&str; 7] {
+    [
         "get",
         "ORDERS",
         "--wait",
@@ -47,14 +44,11 @@ fn fail(cluster: &Cluster, cause: &str) -> Result<String, String> {
         "--rollback",
         "--cause",
         cause,
-    ];
-    cluster.show(&arguments)
+    ]
 }
 
-fn depth(cluster: &Cluster, queue: &str) -> u64 {
-    let display = format!("DISPLAY QSTATUS('{queue}') CURDEPTH");
-    let depth = cluster.attribute("dev", &display, "CURDEPTH");
-    depth.and_then(|depth| depth.parse().ok()).unwrap_or(0)
+fn depth(cluster: &Cluster, queue: &str) -> usize {
+    cluster.depth("dev", queue).unwrap_or(0)
 }
 
 fn failing(cluster: &mut Cluster) -> Shown {
@@ -68,13 +62,13 @@ fn failing(cluster: &mut Cluster) -> Shown {
     )?;
     cluster.show(&["put", "ORDERS", "order 17"])?;
     cluster.show(&["put", "ORDERS", "order 18"])?;
-    fail(cluster, CAUSE)?;
+    cluster.show(&failure(CAUSE))?;
     let next = cluster.show(&["get", "ORDERS"])?;
     if !next.contains("order 18") {
         return Err(format!("order 18 was blocked: {next}"));
     }
     for _ in 0..2 {
-        let again = fail(cluster, CAUSE)?;
+        let again = cluster.show(&failure(CAUSE))?;
         if !again.contains("order 17") {
             return Err(format!("order 17 was not redelivered: {again}"));
         }
@@ -107,7 +101,7 @@ fn poison(cluster: &mut Cluster) -> Shown {
         &["DEFINE DLQRULE(AGAIN) ORIGQ(ORDERS) DLQACT(RETRY) CYCLEDELAY(1) MAXCYCLES(2)"],
     )?;
     for _ in 0..6 {
-        fail(cluster, CAUSE)?;
+        cluster.show(&failure(CAUSE))?;
     }
     cluster.wait("the message is on ORDERS;POISON", || {
         (depth(cluster, "ORDERS;POISON") == 1).then_some(())
@@ -129,18 +123,7 @@ fn groups(cluster: &mut Cluster) -> Shown {
         } else {
             format!("customer {n} is locked")
         };
-        cluster.run(
-            &[
-                "get",
-                "ORDERS",
-                "--wait",
-                "30s",
-                "--rollback",
-                "--cause",
-                &cause,
-            ],
-            None,
-        )?;
+        cluster.run(&failure(&cause), None)?;
     }
     let shown = cluster.show(&["dlq", "groups", "DLQ.ORDERS"])?;
     if shown.lines().count() != 2 {
@@ -170,7 +153,7 @@ fn canary(cluster: &mut Cluster) -> Shown {
     ])?;
     cluster.show(&["dlq", "jobs", "start", "1"])?;
     println!("The canary is sent, and the application still fails:");
-    fail(cluster, CAUSE)?;
+    cluster.show(&failure(CAUSE))?;
     state(cluster, "stopped")?;
     println!("Now the application is fixed:");
     cluster.show(&["dlq", "jobs", "start", "1"])?;

@@ -103,11 +103,9 @@ pub(super) fn show(cluster: &mut Cluster) -> Shown {
 /// Waits until the transmission queues are empty, then compares every message in the cluster with the orders.
 fn check_arrivals(cluster: &Cluster, orders: &[String]) -> Result<(), String> {
     for number in 1..=3 {
-        let display = format!("DISPLAY QLOCAL(QM{}) CURDEPTH", number % 3 + 1);
+        let (context, queue) = (format!("admin{number}"), format!("QM{}", number % 3 + 1));
         cluster.wait("empty transmission queues", || {
-            cluster
-                .attribute(&format!("admin{number}"), &display, "CURDEPTH")
-                .filter(|depth| depth == "0")
+            cluster.depth(&context, &queue).filter(|depth| *depth == 0)
         })?;
     }
     let mut missing: BTreeSet<&str> = orders.iter().map(String::as_str).collect();

@@ -17,6 +17,9 @@ use cluster::Cluster;
 /// How a point of the demo ended.
 type Shown = Result<String, String>;
 
+/// A title, and what shows it.
+type Point = (&'static str, fn(&mut Cluster) -> Shown);
+
 /// Which story is told.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(crate) enum Story {

@@ -4,11 +4,8 @@ use std::fs;
 
 use serde_json::Value;
 
-use super::Shown;
 use super::cluster::Cluster;
-
-/// A title, and what shows it.
-type Point = (&'static str, fn(&mut Cluster) -> Shown);
+use super::{Point, Shown};
 
 /// What the demo shows, in order.
 pub(crate) const POINTS: [Point; 8] = [
@@ -63,13 +60,7 @@ fn definition(cluster: &mut Cluster) -> Shown {
         "-e",
         "DEFINE QLOCAL(DEMO.QUEUE) DESCR('made on node 1')",
     ])?;
-    let shown = cluster.show(&[
-        "--context",
-        "admin2",
-        "mqsc",
-        "-e",
-        "DISPLAY QLOCAL(DEMO.QUEUE) DESCR",
-    ])?;
+    let shown = cluster.mqsc("admin2", &["DISPLAY QLOCAL(DEMO.QUEUE) DESCR"])?;
     if !shown.contains("made on node 1") {
         return Err("node 2 does not show the queue".into());
     }
@@ -125,31 +116,30 @@ fn compare(cluster: &Cluster, expected: &[String]) -> Result<(), String> {
     }
 }
 
+/// The command that puts each line of its input on QM1, for QM2.
+fn put_orders(timeout: &str) -> [&str; 8] {
+    [
+        "--context",
+        "app1",
+        "--timeout",
+        timeout,
+        "put",
+        "ORDERS.QM2",
+        "--lines",
+        "--persistent",
+    ]
+}
+
 fn crossing(cluster: &mut Cluster) -> Shown {
     let expected = lines("order", CROSSING);
     let input = expected.join("\n");
     println!("$ ferrymq --context app1 put ORDERS.QM2 --lines --persistent < 1000 lines");
-    cluster.run(
-        &[
-            "--context",
-            "app1",
-            "--timeout",
-            "120s",
-            "put",
-            "ORDERS.QM2",
-            "--lines",
-            "--persistent",
-        ],
-        Some(&input),
-    )?;
+    cluster.run(&put_orders("120s"), Some(&input))?;
     compare(cluster, &expected)?;
-    cluster.show(&[
-        "--context",
+    cluster.mqsc(
         "admin1",
-        "mqsc",
-        "-e",
-        "DISPLAY CHSTATUS(QM1.TO.QM2) MSGS BATCHES STATUS",
-    ])?;
+        &["DISPLAY CHSTATUS(QM1.TO.QM2) MSGS BATCHES STATUS"],
+    )?;
     Ok(format!(
         "{CROSSING} put on QM1, {CROSSING} got on QM2, in the order of the puts"
     ))
@@ -159,36 +149,16 @@ fn killed(cluster: &mut Cluster) -> Shown {
     let expected = lines("while killed", FLOWING);
     let input = cluster.path("flowing.txt");
     fs::write(&input, expected.join("\n")).map_err(|e| e.to_string())?;
-    let put = cluster.spawn(
-        &[
-            "--context",
-            "app1",
-            "--timeout",
-            "180s",
-            "put",
-            "ORDERS.QM2",
-            "--lines",
-            "--persistent",
-        ],
-        &input,
-    )?;
+    let put = cluster.spawn(&put_orders("180s"), &input)?;
     cluster.wait("messages flow", || {
-        let depth = cluster.attribute("admin2", "DISPLAY QLOCAL(ORDERS) CURDEPTH", "CURDEPTH")?;
-        (depth.parse::<usize>().ok()? >= FLOWING / 10).then_some(())
+        (cluster.depth("admin2", "ORDERS")? >= FLOWING / 10).then_some(())
     })?;
     cluster.kill_node(2)?;
-    cluster.wait("the channel retries", || {
-        let status =
-            cluster.attribute("admin1", "DISPLAY CHSTATUS(QM1.TO.QM2) STATUS", "STATUS")?;
-        (status == "RETRYING").then_some(())
-    })?;
-    cluster.show(&[
-        "--context",
+    channel_status(cluster, "admin1", "QM1.TO.QM2", "RETRYING")?;
+    cluster.mqsc(
         "admin1",
-        "mqsc",
-        "-e",
-        "DISPLAY CHSTATUS(QM1.TO.QM2) STATUS INDOUBT SHORTRTS",
-    ])?;
+        &["DISPLAY CHSTATUS(QM1.TO.QM2) STATUS INDOUBT SHORTRTS"],
+    )?;
     cluster.start_node(2)?;
     cluster.wait_node(2)?;
     let output = put.wait_with_output().map_err(|e| e.to_string())?;
@@ -204,23 +174,13 @@ fn killed(cluster: &mut Cluster) -> Shown {
     ))
 }
 
-fn depth(cluster: &Cluster, context: &str, queue: &str) -> Option<usize> {
-    let display = format!("DISPLAY QLOCAL({queue}) CURDEPTH");
-    cluster
-        .attribute(context, &display, "CURDEPTH")?
-        .parse()
-        .ok()
+/// Puts a message for a queue that QM2 does not have.
+fn put_nowhere(cluster: &Cluster, body: &str, persistence: &str) -> Result<String, String> {
+    cluster.show(&["--context", "app1", "put", "NOWHERE@QM2", body, persistence])
 }
 
 fn undeliverable(cluster: &mut Cluster) -> Shown {
-    cluster.show(&[
-        "--context",
-        "app1",
-        "put",
-        "NOWHERE@QM2",
-        "for nobody",
-        "--persistent",
-    ])?;
+    put_nowhere(cluster, "for nobody", "--persistent")?;
     let message = cluster.wait("the message is on QM2's dead-letter queue", || {
         let all = cluster
             .json(&["--context", "admin2", "browse", "DEAD.LETTER.QUEUE"])
@@ -243,57 +203,30 @@ fn undeliverable(cluster: &mut Cluster) -> Shown {
         ),
         ("admin1", "STOP CHANNEL(QM1.TO.QM2)"),
     ] {
-        cluster.show(&["--context", context, "mqsc", "-e", command])?;
+        cluster.mqsc(context, &[command])?;
     }
     channel_status(cluster, "admin1", "QM1.TO.QM2", "STOPPED")?;
-    cluster.show(&[
-        "--context",
-        "admin1",
-        "mqsc",
-        "-e",
-        "START CHANNEL(QM1.TO.QM2)",
-    ])?;
+    cluster.mqsc("admin1", &["START CHANNEL(QM1.TO.QM2)"])?;
     channel_status(cluster, "admin1", "QM1.TO.QM2", "RUNNING")?;
-    cluster.show(&[
-        "--context",
-        "app1",
-        "put",
-        "NOWHERE@QM2",
-        "kept",
-        "--persistent",
-    ])?;
+    put_nowhere(cluster, "kept", "--persistent")?;
     channel_status(cluster, "admin1", "QM1.TO.QM2", "RETRYING")?;
-    cluster.show(&[
-        "--context",
+    cluster.mqsc(
         "admin1",
-        "mqsc",
-        "-e",
-        "DISPLAY QLOCAL(QM2) CURDEPTH",
-        "-e",
-        "DISPLAY CHSTATUS(QM1.TO.QM2) STATUS",
-    ])?;
-    if depth(cluster, "admin1", "QM2") != Some(1) {
+        &[
+            "DISPLAY QLOCAL(QM2) CURDEPTH",
+            "DISPLAY CHSTATUS(QM1.TO.QM2) STATUS",
+        ],
+    )?;
+    if cluster.depth("admin1", "QM2") != Some(1) {
         return Err("the message is not on the transmission queue".into());
     }
     // What an operator does: give it somewhere to go. The next try delivers it.
-    cluster.show(&[
-        "--context",
-        "admin2",
-        "mqsc",
-        "-e",
-        "DEFINE QLOCAL(NOWHERE)",
-    ])?;
+    cluster.mqsc("admin2", &["DEFINE QLOCAL(NOWHERE)"])?;
     let got = cluster.show(&["--context", "app2", "get", "NOWHERE", "--wait", "30s"])?;
     if got.trim_end() != "kept" {
         return Err(format!("got {got:?}"));
     }
-    cluster.show(&[
-        "--context",
-        "admin2",
-        "mqsc",
-        "-e",
-        "DELETE QLOCAL(NOWHERE)",
-    ])?;
+    cluster.mqsc("admin2", &["DELETE QLOCAL(NOWHERE)"])?;
     Ok("dead-lettered with 2085; with USEDLQ(NO) kept on the transmission queue while the channel retried".into())
 }
 
@@ -312,14 +245,7 @@ fn channel_status(
 
 fn discarded(cluster: &mut Cluster) -> Shown {
     channel_status(cluster, "admin1", "QM1.TO.QM2", "RUNNING")?;
-    cluster.show(&[
-        "--context",
-        "app1",
-        "put",
-        "NOWHERE@QM2",
-        "fast",
-        "--nonpersistent",
-    ])?;
+    put_nowhere(cluster, "fast", "--nonpersistent")?;
     let entry = cluster.wait("the message's entry in the message log", || {
         let entries = cluster
             .json(&["--context", "admin2", "log", "account"])
@@ -333,7 +259,7 @@ fn discarded(cluster: &mut Cluster) -> Shown {
     if reason != Some(2085) {
         return Err("the message log entry does not have reason 2085".into());
     }
-    if depth(cluster, "admin1", "QM2") != Some(0) {
+    if cluster.depth("admin1", "QM2") != Some(0) {
         return Err("the message is still on the transmission queue".into());
     }
     Ok("discarded at QM2 and logged with reason 2085; the channel kept running".into())
@@ -348,22 +274,11 @@ fn wrong_name(cluster: &mut Cluster) -> Shown {
                 .map(|p| p.trim_end_matches(')').to_owned())
         })
         .ok_or("CONNAME of QM1.TO.QM2 is not shown")?;
-    cluster.show(&[
-        "--context", "admin2", "mqsc", "-e",
-        "DEFINE CHANNEL(QM3.WRONG) CHLTYPE(RCVR) SSLCIPH(ANY_TLS12_OR_HIGHER) SSLPEER('CN=QM9,O=FerryMQ')",
-    ])?;
+    cluster.mqsc("admin2", &["DEFINE CHANNEL(QM3.WRONG) CHLTYPE(RCVR) SSLCIPH(ANY_TLS12_OR_HIGHER) SSLPEER('CN=QM9,O=FerryMQ')"])?;
     let sender = format!(
         "DEFINE CHANNEL(QM3.WRONG) CHLTYPE(SDR) CONNAME('127.0.0.1({port})') XMITQ(QM2) SSLCIPH(ANY_TLS12_OR_HIGHER) SHORTTMR(1)"
     );
-    cluster.show(&[
-        "--context",
-        "admin3",
-        "mqsc",
-        "-e",
-        &sender,
-        "-e",
-        "START CHANNEL(QM3.WRONG)",
-    ])?;
+    cluster.mqsc("admin3", &[&sender, "START CHANNEL(QM3.WRONG)"])?;
     let refusal = log_line(cluster, 2, "AMQ9636E")?;
     for word in ["CN=QM3", "CN=QM9"] {
         if !refusal.to_string().contains(word) {
@@ -374,15 +289,13 @@ fn wrong_name(cluster: &mut Cluster) -> Shown {
     if report.to_string().contains("QM9") {
         return Err("the receiver disclosed its SSLPEER to the sender".into());
     }
-    cluster.show(&[
-        "--context",
+    cluster.mqsc(
         "admin3",
-        "mqsc",
-        "-e",
-        "DISPLAY CHSTATUS(QM3.WRONG) STATUS",
-        "-e",
-        "STOP CHANNEL(QM3.WRONG)",
-    ])?;
+        &[
+            "DISPLAY CHSTATUS(QM3.WRONG) STATUS",
+            "STOP CHANNEL(QM3.WRONG)",
+        ],
+    )?;
     Ok("QM2 logged the presented and the expected name; QM3 learned only that it is not authorised".into())
 }
 

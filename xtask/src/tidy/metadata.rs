@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use serde_json::Value;
 
-use crate::run::{Outcome, Workspace};
+use crate::run::{Outcome, Workspace, stdout};
 
 /// How one package depends on another.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -95,26 +95,8 @@ impl Graph {
 
 /// Asks cargo for the graph on this machine's platform (others need not be downloaded).
 pub(crate) fn load(workspace: &Workspace) -> Result<Graph, Outcome> {
-    let rustc = workspace.command("rustc").arg("-vV").output();
-    let rustc = rustc.map_err(|error| format!("run rustc -vV: {error}"))?;
-    let about = String::from_utf8_lossy(&rustc.stdout).into_owned();
-    let host = about.lines().find_map(|line| line.strip_prefix("host: "));
-    let host = host.ok_or("rustc -vV names no host".to_owned())?;
-    let output = workspace
-        .cargo(&[
-            "metadata",
-            "--format-version",
-            "1",
-            "--filter-platform",
-            host,
-        ])
-        .output()
-        .map_err(|error| format!("run cargo metadata: {error}"))?;
-    if !output.status.success() {
-        let message = String::from_utf8_lossy(&output.stderr).into_owned();
-        return Err(Outcome::Failed(format!("cargo metadata: {message}")));
-    }
-    let value = serde_json::from_slice(&output.stdout)
-        .map_err(|error| format!("read cargo metadata: {error}"))?;
+    let mut cargo = workspace.cargo(&["metadata", "--format-version", "1"]);
+    let text = stdout(cargo.args(["--filter-platform", &workspace.host()?]))?;
+    let value = serde_json::from_str(&text).map_err(|e| format!("read cargo metadata: {e}"))?;
     Ok(Graph::parse(&value)?)
 }
