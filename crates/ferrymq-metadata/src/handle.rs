@@ -30,7 +30,7 @@ use crate::files;
 use crate::identity::Identity;
 use crate::join::Tokens;
 use crate::log::{LogThread, LogView, ReadLog};
-use crate::network::{Network, is_lost};
+use crate::network::Network;
 use crate::peers::Peers;
 use crate::propose::Committed;
 use crate::service::{self, PeerServer};
@@ -38,7 +38,7 @@ use crate::shortage::Shortage;
 use crate::state::{AppliedDefinitions, SnapshotDirectory, StateMachine};
 use crate::status::{self, ClusterStatus};
 use crate::store::StateStore;
-use crate::types::{PeerNode, StoredMembership, TypeConfig, with_cause};
+use crate::types::{PeerNode, StoredMembership, TypeConfig};
 use crate::users::Users;
 use crate::voter_recovery::{Voter, VoterRecovery};
 
@@ -133,10 +133,7 @@ impl Inner {
             let call = client.get_status(wire::GetStatusRequest {});
             call.await.map_err(|status| {
                 self.peers.check_refusal(&status);
-                if is_lost(&status) {
-                    self.peers.disconnect(member.id);
-                }
-                with_cause(&status)
+                self.peers.failed(member.id, &status)
             })
         });
         let response = answered

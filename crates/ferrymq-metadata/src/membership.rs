@@ -19,12 +19,11 @@ use ferrymq_proto::storage::FormatError;
 use crate::config::{MEMBERS_MAX, Member, check_members};
 use crate::error::MembershipError;
 use crate::handle::{Inner, Metadata};
-use crate::network::{is_lost, was_not_sent, was_refused};
+use crate::network::{was_not_sent, was_refused};
+use crate::peers::lock;
 use crate::propose::{NotLeading, PAUSE};
 use crate::raft::Node as _;
-use crate::types::{
-    PeerNode, StoredMembership, TypeConfig, stored_membership_from_proto, with_cause,
-};
+use crate::types::{PeerNode, StoredMembership, TypeConfig, stored_membership_from_proto};
 
 /// Nodes that the leader makes voters: a majority of them has to have each definition. Others stay learners until a voter goes.
 pub const VOTERS_MAX: usize = 7;
@@ -371,11 +370,8 @@ impl Inner {
                 Err(why) => Changed::Unknown(why),
             },
             Ok(Err(status)) => {
-                let why = with_cause(&status);
+                let why = self.peers.failed(leader, &status);
                 self.peers.note(leader, Some(&why));
-                if is_lost(&status) {
-                    self.peers.disconnect(leader);
-                }
                 if was_not_sent(&status) || was_refused(&status) {
                     no(None, why)
                 } else {
@@ -510,12 +506,6 @@ impl Inner {
              and can be drained. To rejoin, use an empty data directory"
         );
     }
-}
-
-fn lock<T>(mutex: &std::sync::Mutex<T>) -> std::sync::MutexGuard<'_, T> {
-    mutex
-        .lock()
-        .unwrap_or_else(std::sync::PoisonError::into_inner)
 }
 
 impl Change {

@@ -34,7 +34,7 @@ use crate::raft;
 use crate::state::SnapshotFile;
 use crate::types::{
     LogId, PeerNode, TypeConfig, Vote, entry_to_proto, log_id_from_proto, log_id_to_proto,
-    stored_membership_to_proto, vote_from_proto, vote_to_proto, with_cause,
+    stored_membership_to_proto, vote_from_proto, vote_to_proto,
 };
 
 type RpcError = RPCError<TypeConfig>;
@@ -102,11 +102,6 @@ pub(crate) fn was_not_sent(status: &Status) -> bool {
     false
 }
 
-/// Whether the connection is the problem, not what was said over it: the other node's own words have no cause.
-pub(crate) fn is_lost(status: &Status) -> bool {
-    std::error::Error::source(status).is_some()
-}
-
 /// Whether the other node refused the call as a matter of principle: who calls, or what.
 pub(crate) fn was_refused(status: &Status) -> bool {
     matches!(
@@ -134,12 +129,9 @@ impl Connection {
     }
 
     fn failed(&self, status: &Status) -> RpcError {
-        let problem = with_cause(status);
+        let problem = self.peers.failed(self.member.id, status);
         self.peers.check_refusal(status);
         self.peers.note(self.member.id, Some(&problem));
-        if is_lost(status) {
-            self.peers.disconnect(self.member.id);
-        }
         if was_not_sent(status) || was_refused(status) {
             unreachable(problem)
         } else {

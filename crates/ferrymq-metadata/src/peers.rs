@@ -107,7 +107,7 @@ pub(crate) struct Peers {
     removed: CancellationToken,
 }
 
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
@@ -169,9 +169,13 @@ impl Peers {
         connection
     }
 
-    /// Gives a connection up, so that the next call opens another.
-    pub(crate) fn disconnect(&self, node: u64) {
-        lock(&self.connections).remove(&node);
+    /// Describes a failed call. If the connection is the problem, it is given up, so that the next call opens another. The other
+    /// node's own words have no cause.
+    pub(crate) fn failed(&self, node: u64, status: &Status) -> String {
+        if std::error::Error::source(status).is_some() {
+            lock(&self.connections).remove(&node);
+        }
+        with_cause(status)
     }
 
     /// A client of a node. All clients of one node share a connection.

@@ -18,7 +18,7 @@ use crate::codec;
 use crate::config::{COMMAND_BYTES_MAX, PEER_MESSAGE_BYTES_MAX};
 use crate::error::{ProposeError, ReadError};
 use crate::handle::Inner;
-use crate::network::{is_lost, was_not_sent, was_refused};
+use crate::network::{was_not_sent, was_refused};
 use crate::types::{Proposal, TypeConfig, with_cause};
 
 /// How long to wait before asking again, when nobody says when it is worth it.
@@ -267,11 +267,8 @@ impl Inner {
         let response = match timeout(time, client.propose(request)).await {
             Ok(Ok(response)) => response,
             Ok(Err(status)) => {
-                let why = with_cause(&status);
+                let why = self.peers.failed(leader, &status);
                 self.peers.note(leader, Some(&why));
-                if is_lost(&status) {
-                    self.peers.disconnect(leader);
-                }
                 return if was_not_sent(&status) || was_refused(&status) {
                     no(None, why)
                 } else {
@@ -430,12 +427,10 @@ impl Inner {
             let mut client = self.peers.client(&member).await?;
             let mut request = tonic::Request::new(wire::ReadIndexRequest {});
             request.set_timeout(time);
-            client.read_index(request).await.map_err(|status| {
-                if is_lost(&status) {
-                    self.peers.disconnect(leader);
-                }
-                with_cause(&status)
-            })
+            client
+                .read_index(request)
+                .await
+                .map_err(|status| self.peers.failed(leader, &status))
         });
         let response = answered
             .await

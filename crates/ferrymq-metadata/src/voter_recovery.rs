@@ -21,7 +21,6 @@ use ferrymq_voter::{Cause, LogPoint, Report, Step};
 
 use crate::config::Member;
 use crate::handle::{Inner, PROBE_TIMEOUT};
-use crate::network::is_lost;
 use crate::peers::{PeerClient, Peers};
 use crate::raft::log_point;
 use crate::types::{LogId, TypeConfig, Vote, log_id_to_proto, vote_to_proto, with_cause};
@@ -95,12 +94,7 @@ impl Peers {
                 }
                 answer => answer,
             };
-            answer.map_err(|status| {
-                if is_lost(&status) {
-                    self.disconnect(member.id);
-                }
-                with_cause(&status)
-            })
+            answer.map_err(|status| self.failed(member.id, &status))
         });
         let response = answered.await.map_err(|_| "no answer in time")??;
         self.check_answer(member.id, response.metadata())?;

@@ -14,7 +14,7 @@ use std::fmt::{self, Debug};
 use std::io;
 use std::ops::{Bound, RangeBounds};
 use std::path::Path;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 
 use openraft::OptionalSend;
 use openraft::storage::{IOFlushed, LogState, RaftLogReader, RaftLogStorage};
@@ -26,6 +26,7 @@ use ferrymq_store::{RecordLog, StoreError};
 use ferrymq_voter::{Found, LogPoint, OsHost};
 
 use crate::config::{LOG_QUEUE_MAX, PEER_MESSAGE_BYTES_MAX, REPLICATED_ENTRIES_MAX};
+use crate::peers::lock;
 use crate::raft::log_point;
 use crate::shortage::Shortage;
 use crate::types::{Entry, LogId, TypeConfig, Vote};
@@ -184,10 +185,6 @@ impl<L: RecordLog> ReadLog<L> {
         };
         Ok((storage, LogThread::new(thread, jobs, crowding)))
     }
-}
-
-fn lock(contents: &Mutex<Contents>) -> MutexGuard<'_, Contents> {
-    contents.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 fn stopped() -> io::Error {

@@ -2,9 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 
-use openraft::impls::leader_id_std::LeaderId;
 use openraft::storage::IOFlushed;
 use openraft::type_config::TypeConfigExt as _;
 use openraft::vote::RaftLeaderId as _;
@@ -17,7 +16,8 @@ use ferrymq_voter::{Found, Host, LogPoint, Voter};
 
 use super::writer::Writer;
 use super::{Job, replay};
-use crate::raft::log_point;
+use crate::peers::lock;
+use crate::raft::{LeaderId, log_point};
 use crate::types::{self, LogId, PeerNode, Proposal, TypeConfig};
 
 /// A vote, as openraft stores it.
@@ -336,10 +336,6 @@ fn stored_entry(entry: &Entry) -> Result<types::Entry, StoreError> {
 
 fn log_id(id: LogPoint) -> LogId {
     LogId::new_term_index(id.term, id.index)
-}
-
-fn lock(rows: &AppliedEntries) -> MutexGuard<'_, Vec<Entry>> {
-    rows.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// An error of the simulated store itself.

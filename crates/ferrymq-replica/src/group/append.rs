@@ -13,6 +13,7 @@ use tonic::Streaming;
 
 use ferrymq_proto::replica_v1 as pb;
 
+use super::link::call;
 use super::network::Peer;
 use super::wire::{Append, Appended, append_to_proto, appended_from_proto};
 use crate::types::LogId;
@@ -100,12 +101,7 @@ impl<'a> AppendStream<'a> {
     ) -> Result<Self, String> {
         let timeout = peer.local.config.stall_max();
         let (requests, body) = mpsc::unbounded();
-        let call = peer.bulk.call(
-            &peer.address,
-            timeout,
-            body,
-            |mut client, request| async move { client.append(request).await },
-        );
+        let call = call!(peer.bulk, append(body), timeout);
         let responses = call.await?;
         Ok(Self {
             peer,

@@ -143,6 +143,20 @@ impl Link {
     }
 }
 
+/// Calls `$method` of a peer's replica over one of its links: `call!(peer.bulk, write_snapshot(chunk), timeout)`.
+macro_rules! call {
+    ($peer:ident.$link:ident, $method:ident($message:expr), $timeout:expr) => {
+        $peer.$link.call(
+            &$peer.address,
+            $timeout,
+            $message,
+            |mut client, request| async move { client.$method(request).await },
+        )
+    };
+}
+
+pub(super) use call;
+
 /// A node's connections to the others.
 #[derive(Debug)]
 pub(super) struct Links {

@@ -19,7 +19,7 @@ use ferrymq_metadata::raft;
 use ferrymq_proto::replica_v1 as pb;
 
 use super::append::AppendStream;
-use super::link::Link;
+use super::link::{Link, call};
 use super::replica::Local;
 use super::snapshot;
 use super::wire::{Address, Append, Appended, append_to_proto, appended_from_proto, invalid};
@@ -98,12 +98,7 @@ impl Peer {
             request: Some(append_to_proto(&request)),
         };
         let timeout = self.local.config.stall_max();
-        let call = self.control.call(
-            &self.address,
-            timeout,
-            message,
-            |mut client, request| async move { client.heartbeat(request).await },
-        );
+        let call = call!(self.control, heartbeat(message), timeout);
         let result = appended_from_proto(call.await?.response)?;
         self.check(request.vote.leader_id.term, result)
     }
@@ -118,12 +113,7 @@ impl Peer {
             pre_vote,
         };
         let timeout = self.local.config.stall_max();
-        let call = self.control.call(
-            &self.address,
-            timeout,
-            message,
-            |mut client, request| async move { client.vote(request).await },
-        );
+        let call = call!(self.control, vote(message), timeout);
         let response = call.await.map_err(unreachable)?.response;
         let response = response.and_then(raft::vote_response_from_proto);
         response.ok_or_else(|| unreachable(invalid("vote")))
@@ -140,11 +130,10 @@ impl Peer {
         &self,
         message: pb::DigestRowsRequest,
     ) -> Result<pb::DigestRowsResponse, String> {
-        let call = self.bulk.call(
-            &self.address,
-            self.local.config.stall_max(),
-            message,
-            |mut client, request| async move { client.digest_rows(request).await },
+        let call = call!(
+            self.bulk,
+            digest_rows(message),
+            self.local.config.stall_max()
         );
         call.await
     }
@@ -152,12 +141,7 @@ impl Peer {
     pub(super) async fn fetch_body(&self, body: u64) -> Result<Vec<u8>, String> {
         let timeout = self.local.config.stall_max();
         let message = pb::FetchBodyRequest { body };
-        let call = self.bulk.call(
-            &self.address,
-            timeout,
-            message,
-            |mut client, request| async move { client.fetch_body(request).await },
-        );
+        let call = call!(self.bulk, fetch_body(message), timeout);
         let mut chunks = call.await?;
         let mut body = Vec::new();
         loop {
@@ -263,12 +247,7 @@ impl NetTransferLeader<TypeConfig> for Peer {
             last: request.last_log_id().map(log_id_to_proto),
         };
         let timeout = self.local.config.stall_max();
-        let call = self.control.call(
-            &self.address,
-            timeout,
-            message,
-            |mut client, request| async move { client.transfer_leader(request).await },
-        );
+        let call = call!(self.control, transfer_leader(message), timeout);
         call.await.map(|_| Ok(())).map_err(unreachable)
     }
 }

@@ -17,6 +17,7 @@ use openraft::type_config::alias::SnapshotOf;
 use ferrymq_metadata::with_cause;
 use ferrymq_proto::replica_v1 as pb;
 
+use super::link::call;
 use super::network::Peer;
 use super::wire::{CHUNK_BYTES, required_vote};
 use crate::storage::SnapshotData;
@@ -64,12 +65,7 @@ pub(super) async fn send(
         term,
         files: manifest.clone(),
     };
-    let call = peer.bulk.call(
-        &peer.address,
-        CHUNK_TIMEOUT,
-        offer,
-        |mut client, request| async move { client.offer_snapshot(request).await },
-    );
+    let call = call!(peer.bulk, offer_snapshot(offer), CHUNK_TIMEOUT);
     let pb::OfferSnapshotResponse { transfer, received } = call.await?;
 
     let mut sent_bytes = 0;
@@ -83,12 +79,7 @@ pub(super) async fn send(
                 data: blocking(move || read_chunk(&path, offset, rest)).await?,
             };
             sent_bytes += chunk.data.len();
-            let call = peer.bulk.call(
-                &peer.address,
-                CHUNK_TIMEOUT,
-                chunk,
-                |mut client, request| async move { client.write_snapshot(request).await },
-            );
+            let call = call!(peer.bulk, write_snapshot(chunk), CHUNK_TIMEOUT);
             call.await?;
         }
     }
@@ -97,12 +88,7 @@ pub(super) async fn send(
         transfer,
         vote: Some(vote_to_proto(&vote)),
     };
-    let call = peer.bulk.call(
-        &peer.address,
-        INSTALL_TIMEOUT,
-        install,
-        |mut client, request| async move { client.install_snapshot(request).await },
-    );
+    let call = call!(peer.bulk, install_snapshot(install), INSTALL_TIMEOUT);
     let their_vote = required_vote(call.await?.vote).map_err(|status| peer.bulk.failed(&status))?;
     if their_vote == vote {
         local
