@@ -10,8 +10,8 @@ use ferrymq_engine::{DumpItem, Failure, Reply, Request as Ask};
 use ferrymq_metadata::{Member, PROPOSED_TOGETHER_MAX};
 use ferrymq_mqsc::Answer;
 use ferrymq_objects::{AttributeValue, Definitions};
+use ferrymq_proto::admin_v1 as pb;
 use ferrymq_proto::status::CallError;
-use ferrymq_proto::{admin_v1 as pb, convert, v1};
 use ferrymq_transport::PeerInfo;
 use ferrymq_types::{ObjectId, QueueManagerName, ReasonCode, Sequence, mqrccf};
 use futures::Stream;
@@ -25,7 +25,7 @@ use crate::engine_thread::handle::Connection;
 use crate::engine_thread::handle::unexpected;
 use crate::queue_managers::LocalQueueManager;
 use crate::security::{self, AdminRequest, Operation};
-use crate::services::dlq::log::LogReader;
+use crate::services::dlq::{log::LogReader, reading};
 use crate::services::status;
 use crate::text::shorten;
 
@@ -601,36 +601,13 @@ pub(crate) async fn whole(
     connection: &Connection,
     item: DumpItem,
 ) -> Result<Option<pb::DumpResponse>, Failure> {
-    let queue_manager = connection.queue_manager();
-    let message = match item.message {
-        Some(message) => message,
-        None => {
-            let read = queue_manager.read(item.queue.0, item.sequence).await;
-            let read = read.map_err(|text| Failure {
-                reason: ReasonCode::CORRUPT_STORE,
-                object: Some(format!(
-                    "{} position {}: {text}",
-                    item.queue.1, item.sequence
-                )),
-            })?;
-            match read {
-                Some(message) => Arc::new(message),
-                None => return Ok(None),
-            }
-        }
+    let Some(message) = reading::load(connection, &item).await? else {
+        return Ok(None);
     };
-    let now = queue_manager.clock().now();
     Ok(Some(pb::DumpResponse {
         queue: item.queue.1.to_string(),
         position: item.sequence.get(),
-        message: Some(v1::Message {
-            descriptor: Some(convert::descriptor_to_wire(
-                &message.descriptor,
-                item.backout_count,
-                now,
-            )),
-            data: message.data(),
-        }),
+        message: Some(reading::to_wire(connection, &message, &item)),
         held: item.held,
     }))
 }

@@ -5,7 +5,7 @@ mod edit;
 mod jobs;
 pub(crate) mod log;
 mod pages;
-mod reading;
+pub(crate) mod reading;
 
 use std::convert::identity;
 use std::pin::Pin;

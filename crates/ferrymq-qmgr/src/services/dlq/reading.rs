@@ -13,7 +13,7 @@ use crate::engine_thread::handle::unexpected;
 const IMPORT_MAX: usize = 256;
 
 /// The message that the engine has named; `None` if it has left its queue since.
-pub(super) async fn load(
+pub(crate) async fn load(
     connection: &Connection,
     item: &DumpItem,
 ) -> Result<Option<Message>, Failure> {
@@ -26,6 +26,16 @@ pub(super) async fn load(
         reason: ReasonCode::CORRUPT_STORE,
         object: Some(format!("{name} position {}: {text}", item.sequence)),
     })
+}
+
+/// A message that [`load`] returned for `item`, as callers see it.
+pub(crate) fn to_wire(connection: &Connection, message: &Message, item: &DumpItem) -> v1::Message {
+    let now = connection.queue_manager().clock().now();
+    let descriptor = convert::descriptor_to_wire(&message.descriptor, item.backout_count, now);
+    v1::Message {
+        descriptor: Some(descriptor),
+        data: message.data(),
+    }
 }
 
 /// As [`load`], with all that is known about the message.
@@ -50,18 +60,10 @@ pub(super) async fn describe(
         .failure
         .as_ref()
         .and_then(|record| record.intervention.as_deref());
-    let now = connection.queue_manager().clock().now();
     Ok(Some(pb::ReadMessageResponse {
         queue: item.queue.1.to_string(),
         position: item.sequence.get(),
-        message: Some(v1::Message {
-            descriptor: Some(convert::descriptor_to_wire(
-                descriptor,
-                item.backout_count,
-                now,
-            )),
-            data: message.data(),
-        }),
+        message: Some(to_wire(connection, &message, &item)),
         held: item.held,
         data_length: message.data_length() as u64,
         ruling: item.ruling.map(|ruling| ruling_to_wire(*ruling)),
