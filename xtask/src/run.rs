@@ -6,6 +6,8 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 use std::time::Instant;
 
+use ferrymq_launcher::quote;
+
 /// Why a command ended early.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Outcome {
@@ -115,12 +117,12 @@ impl Workspace {
         let mut words: Vec<String> = command
             .get_envs()
             .filter_map(|(name, value)| {
-                Some(format!("{}={}", name.to_str()?, quote(value?.to_str()?)))
+                Some(format!("{}={}", name.to_str()?, quote([value?.to_str()?])))
             })
             .collect();
         let program = Path::new(command.get_program()).file_name();
         words.extend(program.map(|name| name.to_string_lossy().into_owned()));
-        words.extend(command.get_args().map(|a| quote(&a.to_string_lossy())));
+        words.extend(command.get_args().map(|a| quote([a.to_string_lossy()])));
         words.join(" ")
     }
 }
@@ -138,14 +140,6 @@ pub(crate) fn stdout(command: &mut Command) -> Result<String, String> {
         return Ok(out.into_owned());
     }
     Err(format!("{command:?}: {}\n{out:.2000}{err}", output.status))
-}
-
-fn quote(word: &str) -> String {
-    if word.contains(' ') {
-        format!("'{word}'")
-    } else {
-        word.to_owned()
-    }
 }
 
 /// What `cargo run` sets for xtask and must not reach another cargo: build scripts that watch these variables
