@@ -9,7 +9,7 @@ use ferrymq_authority::{
 };
 use ferrymq_objects::{
     Authority, AuthorityObject, Channel, ChannelRule, ChannelRuleType, QUEUE_MANAGER_PROFILE,
-    UserSource,
+    UserSource, quote,
 };
 use ferrymq_proto::admin_v1 as pb;
 use ferrymq_proto::status::CallError;
@@ -193,7 +193,7 @@ impl Explanation<'_> {
         if let Some(channel) = admitted.channel {
             let base = &channel.base;
             let (name, alter) = (
-                quoted(base.name.as_str()),
+                quote(base.name.as_str()),
                 format!("ALTER CHANNEL('{}') CHLTYPE(SVRCONN)", base.name),
             );
             if (self.is_stopped)(&base.name) {
@@ -229,7 +229,7 @@ impl Explanation<'_> {
                 "SSLPEER",
                 format!(
                     "SSLCAUTH and SSLPEER({}) are satisfied",
-                    quoted(&base.ssl_peer_name)
+                    quote(&base.ssl_peer_name)
                 ),
             );
             let rule = admitted
@@ -257,7 +257,7 @@ impl Explanation<'_> {
     }
 
     fn describe_denial(&mut self, applicant: &Applicant, denial: Denial) {
-        let channel = format!("CHANNEL({}) CHLTYPE(SVRCONN)", quoted(&applicant.channel));
+        let channel = format!("CHANNEL({}) CHLTYPE(SVRCONN)", quote(&applicant.channel));
         let user = format!("'{}'", self.request.user.replace('\'', "'\\''"));
         let exists = self
             .security
@@ -270,7 +270,7 @@ impl Explanation<'_> {
             Check::Enforceable { remedy } => ("channel", remedy),
             Check::CipherSpec | Check::CertificateLabel | Check::Role => ("channel", String::new()),
             Check::Trust => ("certificate", String::new()),
-            Check::PeerName => match subject_pattern(&applicant.peer).as_deref().map(quoted) {
+            Check::PeerName => match subject_pattern(&applicant.peer).as_deref().map(quote) {
                 Some(pattern) => ("SSLPEER", format!("ALTER {channel} SSLPEER({pattern})")),
                 None => (
                     "SSLPEER",
@@ -282,7 +282,7 @@ impl Explanation<'_> {
                 "CHLAUTH",
                 format!(
                     "SET CHLAUTH({}) TYPE(BLOCKUSER) USERLIST({}) ACTION(REMOVE)",
-                    quoted(&profile),
+                    quote(&profile),
                     quoted_list(&entries)
                 ),
             ),
@@ -350,7 +350,7 @@ impl Explanation<'_> {
         let profile = if *kind == AuthorityObject::QueueManager {
             String::new()
         } else {
-            format!("PROFILE({}) ", quoted(name))
+            format!("PROFILE({}) ", quote(name))
         };
         // The new record hides the user's generic ones for this object, so it repeats what they grant.
         let grants = ferrymq_authority::grants(&objects, &asker.user, *kind, name);
@@ -364,12 +364,12 @@ impl Explanation<'_> {
         let remedy = match refusal.user.as_str() {
             "" => format!(
                 "ALTER CHANNEL({}) CHLTYPE(SVRCONN) MCAUSER('guest')",
-                quoted(&self.request.channel)
+                quote(&self.request.channel)
             ),
             user => format!(
                 "SET AUTHREC {profile}OBJTYPE({}) PRINCIPAL({}) AUTHADD({})",
                 kind.type_word(),
-                quoted(user),
+                quote(user),
                 words(all)
             ),
         };
@@ -406,7 +406,7 @@ fn unblock(rule: &ChannelRule, applicant: &Applicant) -> String {
         });
         return format!(
             "SET CHLAUTH({}) TYPE(BLOCKADDR) ADDRLIST({}) ACTION(REMOVE)",
-            quoted(&rule.profile),
+            quote(&rule.profile),
             quoted_list(matching)
         );
     }
@@ -489,14 +489,10 @@ fn subject_pattern(peer: &PeerInfo) -> Option<String> {
     Some(PeerPattern::of_subject(&peer.certificate.as_ref()?.subject)?.to_string())
 }
 
-fn quoted(text: &str) -> String {
-    format!("'{}'", text.replace('\'', "''"))
-}
-
 fn quoted_list<'a>(items: impl IntoIterator<Item = &'a String>) -> String {
     items
         .into_iter()
-        .map(|item| quoted(item))
+        .map(|item| quote(item))
         .collect::<Vec<_>>()
         .join(",")
 }
