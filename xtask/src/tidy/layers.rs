@@ -91,6 +91,7 @@ const CRATES: &[(&str, Layer, May)] = &[
             "ferrymq-engine",
         ]),
     ),
+    ("ferrymq-amqp", Layer::Core, May::Use(&["ferrymq-types"])),
     ("ferrymq-proto", Layer::Edges, May::Use(&["ferrymq-types"])),
     (
         "ferrymq-message",
@@ -210,6 +211,10 @@ const NOT_IN_CORE: &[&str] = &[
     "getrandom",
 ];
 
+/// Optional dependencies that nothing enables. `cargo metadata` lists them because a feature names them with `?`;
+/// `cargo tree` shows that they are not built.
+const NOT_BUILT: &[(&str, &str)] = &[("ordered-float", "rand")];
+
 /// Libraries that only the named crates may use.
 const KEPT: &[(&str, &[&str])] = &[
     ("rocksdb", &["ferrymq-store-rocksdb"]),
@@ -316,6 +321,10 @@ fn reaches(graph: &Graph, start: &str) -> Vec<Finding> {
             continue;
         }
         for (kind, next) in &package.dependencies {
+            let next_name = graph.packages.get(next).map_or("", |p| p.name.as_str());
+            if NOT_BUILT.contains(&(package.name.as_str(), next_name)) {
+                continue;
+            }
             if *kind == Kind::Normal && next != start && !came_from.contains_key(next.as_str()) {
                 came_from.insert(next, id);
                 waiting.push_back(next);

@@ -1,0 +1,420 @@
+//! One connection, from its protocol header to its close.
+
+mod sessions;
+mod timers;
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use bytes::Bytes;
+use fe2o3_amqp_types::performatives::{Close, Open, Performative};
+
+use ferrymq_types::{ReasonCode, Timestamp};
+
+use self::sessions::Sessions;
+use self::timers::Timers;
+use crate::sasl::Exchange;
+use crate::session::Shared;
+use crate::transactions::Transactions;
+use crate::wire::{Frame, Layer, Reader, Writer, decode};
+use crate::{
+    Command, CommandError, Credentials, Ending, Error, Event, Fault, Limits, LinkId, Mechanism,
+    OpenRequest, Verdict, open,
+};
+
+/// Room for events that is kept while there are none.
+const EVENTS_KEPT: usize = 4;
+
+/// What a connection waits for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Phase {
+    FirstHeader,
+    SaslFrame,
+    /// The owner's verdict on a peer that began with this layer.
+    Verdict(Layer),
+    SecondHeader,
+    PeerOpen,
+    OwnerOpen,
+    Open,
+    OwnerClose,
+    Closed,
+}
+
+/// The server side of one AMQP 1.0 connection.
+///
+/// Its owner repeats these steps:
+///
+/// 1. Wait for input if [`wants_input`](Self::wants_input), for the [`deadline`](Self::deadline), or for its own work.
+/// 2. Call [`receive`](Self::receive), [`receive_end`](Self::receive_end), [`tick`](Self::tick) or [`command`](Self::command).
+/// 3. Call [`poll_event`](Self::poll_event), and [`poll_output`](Self::poll_output) while the socket takes more,
+///    until neither gives anything. Each can make work for the other.
+///
+/// Input is handled only within `poll_event`, so an owner that stops polling stops the peer.
+/// Times are compared only with each other, and should come from a clock that does not step.
+#[derive(Debug)]
+pub struct Connection {
+    phase: Phase,
+    reader: Reader,
+    has_input_ended: bool,
+    sasl: Exchange,
+    timers: Timers,
+    sessions: Sessions,
+    shared: Shared,
+}
+
+impl Connection {
+    /// A connection that was accepted at `now`. It offers `mechanisms`, at least one, in this order.
+    #[must_use]
+    pub fn new(limits: Limits, mechanisms: &[Mechanism], now: Timestamp) -> Self {
+        Self {
+            phase: Phase::FirstHeader,
+            reader: Reader::default(),
+            has_input_ended: false,
+            sasl: Exchange::new(mechanisms),
+            timers: Timers::new(&limits, now),
+            sessions: Sessions::default(),
+            shared: Shared {
+                limits,
+                writer: Writer::new(),
+                events: VecDeque::new(),
+                transactions: Transactions::default(),
+                incomplete_bytes: 0,
+                unanswered_bytes: 0,
+            },
+        }
+    }
+
+    /// Whether to read from the socket. While this is heeded, input takes at most one frame and one read.
+    #[must_use]
+    pub fn wants_input(&self) -> bool {
+        self.phase != Phase::Closed
+            && !self.has_input_ended
+            && self.reader.length() < self.frame_size_max() as usize
+    }
+
+    /// Takes a copy of input, so the owner needs no read buffer for each connection.
+    pub fn receive(&mut self, now: Timestamp, bytes: &[u8]) {
+        if self.phase != Phase::Closed && !bytes.is_empty() {
+            self.timers.heard(now);
+            self.reader.append(bytes);
+        }
+    }
+
+    /// The input has ended. Frames that were received before are still handled.
+    pub const fn receive_end(&mut self) {
+        self.has_input_ended = true;
+    }
+
+    /// When to call [`tick`](Self::tick).
+    #[must_use]
+    pub fn deadline(&self) -> Option<Timestamp> {
+        self.timers.next().filter(|_| self.phase != Phase::Closed)
+    }
+
+    /// Sends a heartbeat or gives up the peer, if it is time.
+    pub fn tick(&mut self, now: Timestamp) {
+        if self.waits_for_owner() {
+            // The peer cannot be blamed for silence while we do not listen.
+            self.timers.heard(now);
+        }
+        match self.timers.check(now) {
+            Ok(true) if self.phase != Phase::Closed => {
+                self.timers.sent(now);
+                if self.shared.writer.length() == 0 {
+                    self.shared.writer.heartbeat();
+                }
+            }
+            Ok(_) => {}
+            Err(fault) => self.fail(fault),
+        }
+    }
+
+    /// The next event, for which it handles as much input as it must.
+    pub fn poll_event(&mut self) -> Option<Event> {
+        while self.shared.events.is_empty() && !self.is_paused() {
+            match self.step() {
+                Ok(true) => self.check_overflow(),
+                Ok(false) if self.has_input_ended => self.finish(Ending::Lost),
+                Ok(false) => break,
+                Err(fault) => self.fail(fault),
+            }
+        }
+        let event = self.shared.events.pop_front();
+        if event.is_none() {
+            self.shared.events.shrink_to(EVENTS_KEPT);
+        }
+        event
+    }
+
+    /// The next bytes to write. Take them only when the socket has taken the last ones: that is the back pressure.
+    pub fn poll_output(&mut self, now: Timestamp) -> Option<Bytes> {
+        let was_full = self.shared.writer.length() >= self.shared.limits.output_bytes_max;
+        let bytes = self.shared.writer.take()?;
+        self.timers.sent(now);
+        if was_full && self.phase == Phase::Open {
+            self.sessions.resume(&mut self.shared);
+        }
+        Some(bytes)
+    }
+
+    /// Messages that a consumer may be sent now. Back pressure can make it 0 after any [`Command::Send`].
+    #[must_use]
+    pub fn credit(&self, link: LinkId) -> u32 {
+        if self.phase == Phase::Open {
+            self.sessions.credit(link, &self.shared)
+        } else {
+            0
+        }
+    }
+
+    /// Carries out a decision of the owner.
+    ///
+    /// # Errors
+    /// [`CommandError`] if it had no effect.
+    pub fn command(&mut self, command: Command) -> Result<(), CommandError> {
+        let (sessions, shared) = (&mut self.sessions, &mut self.shared);
+        match (command, self.phase) {
+            (_, Phase::Closed) => return Err(CommandError::Unexpected),
+            (Command::Close(error), _) => self.close(error, Ending::Closed),
+            (Command::Authenticate(verdict), Phase::Verdict(layer)) => self.judge(verdict, layer),
+            (
+                Command::Open {
+                    container_id,
+                    failover,
+                },
+                Phase::OwnerOpen,
+            ) => {
+                let open = open::acceptance(container_id, &failover, &shared.limits);
+                shared.writer.frame(0, &open);
+                if !shared.writer.has_overflowed() {
+                    self.timers.opened();
+                    self.phase = Phase::Open;
+                }
+            }
+            (
+                Command::Attach {
+                    link,
+                    terminus,
+                    message_size_max,
+                },
+                _,
+            ) => {
+                sessions
+                    .of(link)?
+                    .accept(link, terminus, message_size_max, shared)?;
+            }
+            (Command::Send { link, tag, payload }, Phase::Open) => {
+                sessions.of(link)?.send(link, tag, payload, shared)?;
+            }
+            (Command::Drained(link), _) => sessions.of(link)?.drained(link, shared)?,
+            (Command::Settle { receipt, outcome }, _) => sessions.settle(&receipt, outcome, shared),
+            (Command::Detach { link, error }, _) => {
+                sessions.of(link)?.detach(link, error, shared)?
+            }
+            (Command::Authenticate(_) | Command::Open { .. } | Command::Send { .. }, _) => {
+                return Err(CommandError::Unexpected);
+            }
+        }
+        self.check_overflow();
+        Ok(())
+    }
+
+    fn frame_size_max(&self) -> u32 {
+        match self.phase {
+            Phase::Open => self.shared.limits.frame_size_max,
+            Phase::FirstHeader
+            | Phase::SaslFrame
+            | Phase::Verdict(_)
+            | Phase::SecondHeader
+            | Phase::PeerOpen
+            | Phase::OwnerOpen
+            | Phase::OwnerClose
+            | Phase::Closed => self.shared.limits.control_size_max,
+        }
+    }
+
+    fn waits_for_owner(&self) -> bool {
+        matches!(
+            self.phase,
+            Phase::Verdict(_) | Phase::OwnerOpen | Phase::OwnerClose
+        ) || self.shared.unanswered_bytes >= self.shared.limits.unanswered_bytes_max
+    }
+
+    /// Transfers alone never fill the output this far, so a peer that writes before it reads cannot deadlock on them.
+    fn is_paused(&self) -> bool {
+        let limits = &self.shared.limits;
+        let output_max = limits.output_bytes_max.saturating_mul(2);
+        self.phase == Phase::Closed
+            || self.waits_for_owner()
+            || self.shared.writer.length()
+                >= output_max.saturating_add(limits.frame_size_max as usize)
+    }
+
+    /// Handles one header or frame. Returns whether there was one.
+    fn step(&mut self) -> Result<bool, Fault> {
+        if matches!(self.phase, Phase::FirstHeader | Phase::SecondHeader) {
+            let Some(layer) = self.reader.header()? else {
+                return Ok(false);
+            };
+            self.on_header(layer)?;
+            return Ok(true);
+        }
+        let layer = if self.phase == Phase::SaslFrame {
+            Layer::Sasl
+        } else {
+            Layer::Amqp
+        };
+        let size_max = self.frame_size_max();
+        let Some(frame) = self.reader.frame(layer, size_max)? else {
+            return Ok(false);
+        };
+        if layer == Layer::Sasl {
+            let writer = &mut self.shared.writer;
+            if let Some(credentials) = self.sasl.step(&frame.body, size_max, writer)? {
+                self.ask(
+                    Phase::Verdict(layer),
+                    Event::AuthenticationRequested(credentials),
+                );
+            }
+        } else if !frame.body.is_empty() {
+            self.on_frame(&frame)?;
+        }
+        Ok(true)
+    }
+
+    fn on_header(&mut self, layer: Layer) -> Result<(), Fault> {
+        match (layer, self.phase == Phase::FirstHeader) {
+            (Layer::Sasl, false) => return Err(Fault::Violation("SASL began a second time")),
+            (Layer::Sasl, true) => self.phase = Phase::SaslFrame,
+            (Layer::Amqp, false) => self.phase = Phase::PeerOpen,
+            (Layer::Amqp, true) => {
+                self.ask(
+                    Phase::Verdict(layer),
+                    Event::AuthenticationRequested(Credentials::Absent),
+                );
+            }
+        }
+        self.shared.writer.header(layer);
+        if layer == Layer::Sasl {
+            self.sasl.offer(&mut self.shared.writer);
+        }
+        Ok(())
+    }
+
+    fn on_frame(&mut self, frame: &Frame) -> Result<(), Fault> {
+        let (sessions, shared, channel) = (&mut self.sessions, &mut self.shared, frame.channel);
+        let (performative, payload) = decode(&frame.body, shared.limits.control_size_max)?;
+        if matches!(performative, Performative::Open(_)) != (self.phase == Phase::PeerOpen) {
+            return Err(Fault::Violation(
+                "open must be the first frame, and only that",
+            ));
+        }
+        match performative {
+            Performative::Open(open) => self.on_open(open)?,
+            Performative::Begin(begin) => sessions.begin(channel, &begin, shared)?,
+            Performative::Attach(attach) => sessions.attach(channel, attach, shared)?,
+            Performative::Flow(flow) => sessions.on_channel(channel)?.on_flow(&flow, shared)?,
+            Performative::Transfer(transfer) => {
+                let session = sessions.on_channel(channel)?;
+                if let Some((control, receipt)) = session.on_transfer(&transfer, payload, shared)? {
+                    sessions.coordinate(&control, receipt, shared);
+                }
+            }
+            Performative::Disposition(it) => {
+                sessions.on_channel(channel)?.on_disposition(it, shared)
+            }
+            Performative::Detach(it) => sessions.on_channel(channel)?.on_detach(it, shared)?,
+            Performative::End(_) => sessions.end(channel, shared)?,
+            Performative::Close(close) => {
+                let error = close.error.map(Error::from_wire);
+                self.ask(Phase::OwnerClose, Event::CloseRequested(error));
+            }
+        }
+        Ok(())
+    }
+
+    fn on_open(&mut self, open: Open) -> Result<(), Fault> {
+        let limits = &self.shared.limits;
+        if let Some(ms @ 1..) = open.idle_time_out {
+            let timeout = Duration::from_millis(ms.into());
+            if timeout < limits.peer_idle_timeout_min {
+                return Err(Fault::Limit("the peer's idle timeout is too short"));
+            }
+            self.timers.set_peer_idle_timeout(timeout);
+        }
+        let frame_size_max = open.max_frame_size.0.min(limits.frame_size_max);
+        self.shared.writer.set_frame_size_max(frame_size_max);
+        let request = Box::new(OpenRequest::from_wire(open));
+        self.ask(Phase::OwnerOpen, Event::OpenRequested(request));
+        Ok(())
+    }
+
+    fn ask(&mut self, phase: Phase, event: Event) {
+        self.phase = phase;
+        self.shared.events.push_back(event);
+    }
+
+    fn judge(&mut self, verdict: Verdict, layer: Layer) {
+        if layer == Layer::Sasl {
+            verdict.write(&mut self.shared.writer);
+        }
+        match (verdict, layer) {
+            (Verdict::Accepted, Layer::Sasl) => self.phase = Phase::SecondHeader,
+            (Verdict::Accepted, Layer::Amqp) => self.phase = Phase::PeerOpen,
+            (Verdict::Refused | Verdict::Unavailable, Layer::Sasl) => {
+                self.finish(Ending::NotAuthenticated);
+            }
+            (Verdict::Refused, Layer::Amqp) => {
+                let error =
+                    Error::from_reason(ReasonCode::NOT_AUTHORIZED, "credentials are required");
+                self.close(Some(error), Ending::NotAuthenticated);
+            }
+            (Verdict::Unavailable, Layer::Amqp) => {
+                let error = Error::new("amqp:connection:forced", "try again later");
+                self.close(Some(error), Ending::NotAuthenticated);
+            }
+        }
+    }
+
+    fn check_overflow(&mut self) {
+        if self.shared.writer.has_overflowed() {
+            self.fail(Fault::Limit(
+                "an answer does not fit the peer's max-frame-size",
+            ));
+        }
+    }
+
+    fn fail(&mut self, fault: Fault) {
+        if self.phase == Phase::SaslFrame && fault != Fault::HandshakeTimeout {
+            Verdict::Refused.write(&mut self.shared.writer);
+        }
+        self.close(Some(fault.to_error()), Ending::Fault(fault));
+    }
+
+    /// Ends the connection, and says so as far as the protocol allows at this point.
+    fn close(&mut self, error: Option<Error>, ending: Ending) {
+        let writer = &mut self.shared.writer;
+        let close = Close {
+            error: error.map(Error::into_wire),
+        };
+        match self.phase {
+            Phase::Closed => return,
+            Phase::FirstHeader => writer.header(Layer::Sasl),
+            Phase::SecondHeader => writer.header(Layer::Amqp),
+            Phase::SaslFrame => {}
+            Phase::Verdict(Layer::Sasl) => Verdict::Unavailable.write(writer),
+            Phase::Verdict(Layer::Amqp) | Phase::PeerOpen | Phase::OwnerOpen => {
+                writer.frame(0, &open::refusal(&self.shared.limits));
+                writer.frame(0, &close);
+            }
+            Phase::Open | Phase::OwnerClose => writer.frame(0, &close),
+        }
+        self.finish(ending);
+    }
+
+    fn finish(&mut self, ending: Ending) {
+        self.reader = Reader::default();
+        self.sessions = Sessions::default();
+        self.ask(Phase::Closed, Event::Closed(ending));
+    }
+}

@@ -1,0 +1,72 @@
+//! Converts between AMQP messages and FerryMQ's descriptor, properties and data.
+//!
+//! | AMQP | Stored as |
+//! |---|---|
+//! | A string value | UTF-8 data of format `MQSTR` |
+//! | One data section, or a binary value | The bytes, without a format |
+//! | Any other body | The encoded sections, of format [`FORMAT_AMQP`] |
+//! | `durable`, `priority`, `ttl` or else `absolute-expiry-time` | Persistence, priority (4 by default, at most 9), expiry |
+//! | `message-id`, `correlation-id` | `jms.Mid`, `jms.Cid`; also `MsgId` and `CorrelId`, padded to 24 bytes or hashed |
+//! | `reply-to` | `jms.Rto`; also `ReplyToQ` and `ReplyToQMgr` if it names a queue |
+//! | `subject`, `creation-time`, `group-id`, `group-sequence` | `mcd.Type`, `jms.Tms`, `jms.Gid`, `jms.Seq` |
+//! | `x-opt-jms-msg-type` | Also `mcd.Msd` |
+//! | Application properties | Properties of the nearest type, where the name is allowed |
+//! | Whatever these do not preserve | Encoded sections in the property [`REMAINDER_PROPERTY`] |
+//!
+//! A message that comes back as AMQP has the same sections, values and types, with these exceptions:
+//!
+//! - Delivery annotations are for one hop, and are dropped. Application properties may change their order.
+//! - The header has the backout count and the remaining time to live.
+//! - A reply queue on another queue manager becomes `queue://QMGR/NAME`.
+//! - What was changed in the stored message, such as a property or the expiry of a dead letter, is changed.
+
+mod encode;
+mod ids;
+mod inbound;
+mod json;
+mod outbound;
+mod properties;
+mod sections;
+#[cfg(test)]
+mod tests;
+
+pub use inbound::{Put, to_native};
+pub use json::body_as_json;
+pub use outbound::{Delivery, to_amqp};
+pub(crate) use sections::{Section, sections};
+
+/// The format of data that consists of encoded AMQP body sections.
+pub const FORMAT_AMQP: &str = "MQAMQP";
+
+/// The property with what else an AMQP message had. Any application can set it, so it is checked again when it is read.
+pub const REMAINDER_PROPERTY: &str = "mqext.amqp";
+
+/// The priority of a message that states none (3.2.1).
+const PRIORITY_DEFAULT: u64 = 4;
+
+const JMS_TYPE: &str = "x-opt-jms-msg-type";
+const JMS_DESTINATION: &str = "x-opt-jms-dest";
+const JMS_REPLY_TO: &str = "x-opt-jms-reply-to";
+
+/// Positions in the header section (3.2.1).
+mod header {
+    pub(super) const DURABLE: usize = 0;
+    pub(super) const PRIORITY: usize = 1;
+    pub(super) const TTL: usize = 2;
+    pub(super) const COUNT: usize = 5;
+}
+
+/// Positions in the properties section (3.2.4).
+mod field {
+    pub(super) const MESSAGE_ID: usize = 0;
+    pub(super) const USER_ID: usize = 1;
+    pub(super) const TO: usize = 2;
+    pub(super) const SUBJECT: usize = 3;
+    pub(super) const REPLY_TO: usize = 4;
+    pub(super) const CORRELATION_ID: usize = 5;
+    pub(super) const EXPIRY_TIME: usize = 8;
+    pub(super) const CREATION_TIME: usize = 9;
+    pub(super) const GROUP_ID: usize = 10;
+    pub(super) const GROUP_SEQUENCE: usize = 11;
+    pub(super) const COUNT: usize = 13;
+}

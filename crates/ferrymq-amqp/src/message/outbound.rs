@@ -1,0 +1,320 @@
+//! From a stored message to an AMQP message.
+
+use bytes::Bytes;
+
+use ferrymq_types::{
+    DeadLetterHeader, Message, MessageDescriptor, PRIORITY_MAX, Persistence, PropertyValue,
+    Timestamp,
+};
+
+use super::encode::{self, Field};
+use super::ids::Id;
+use super::properties::{is_application_name, to_property, to_scalar};
+use super::sections::{Parts, fields};
+use super::{
+    FORMAT_AMQP, JMS_REPLY_TO, JMS_TYPE, PRIORITY_DEFAULT, REMAINDER_PROPERTY, Section, field,
+    header,
+};
+use crate::wire::{Item, Scalar};
+use crate::{Address, Payload};
+
+/// Values of `x-opt-jms-msg-type`.
+const BYTES_MESSAGE: i8 = 3;
+const TEXT_MESSAGE: i8 = 5;
+
+/// What the names of a dead letter's properties begin with. JMS reserves `JMS_` and a vendor's name for this.
+const DEAD_LETTER_PREFIX: &str = "JMS_FerryMQ_DeadLetter";
+
+/// The circumstances in which a message is sent.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Delivery<'a> {
+    /// The queue manager that the consumer is connected to.
+    pub queue_manager: &'a str,
+    /// Failed deliveries so far. `JMSXDeliveryCount` is one more.
+    pub backout_count: u32,
+    /// The time of day.
+    pub now: Timestamp,
+}
+
+impl<'a> Delivery<'a> {
+    /// From its fields.
+    #[must_use]
+    pub const fn new(queue_manager: &'a str, backout_count: u32, now: Timestamp) -> Self {
+        Self {
+            queue_manager,
+            backout_count,
+            now,
+        }
+    }
+}
+
+/// Converts a stored message. Its data is not copied.
+///
+/// A message that was not put as AMQP becomes a TextMessage if it is `MQSTR` in UTF-8, so convert other character sets first.
+/// Any other becomes a BytesMessage. A dead letter loses its `MQDLH`, and has the properties `JMS_FerryMQ_DeadLetterReason`,
+/// `...Queue`, `...QueueManager` and, if it is known, `...Cause`.
+#[must_use]
+pub fn to_amqp(message: &Message, delivery: &Delivery<'_>) -> Payload {
+    let descriptor = &message.descriptor;
+    let (dead_letter, data) = without_dead_letter_header(message);
+    let (format, character_set) = match &dead_letter {
+        Some(it) => (it.format.as_str(), it.coded_character_set_id),
+        None => (
+            descriptor.format.as_str(),
+            descriptor.coded_character_set_id,
+        ),
+    };
+    let is_text = format == MessageDescriptor::FORMAT_STRING
+        && character_set == MessageDescriptor::CCSID_UTF8
+        && str::from_utf8(&data).is_ok();
+    let is_encoded =
+        format == FORMAT_AMQP && Parts::read(&data).is_ok_and(|it| it.body.len() == data.len());
+    let remainder = match descriptor.properties.get(REMAINDER_PROPERTY) {
+        Some(PropertyValue::Bytes(bytes)) => Parts::read(bytes).ok(),
+        _ => None,
+    };
+    let source = Source {
+        descriptor,
+        delivery,
+        is_native: remainder.is_none(),
+        remainder: remainder.unwrap_or_default(),
+    };
+
+    let mut head = Vec::with_capacity(256);
+    source.header(&mut head);
+    let jms_type = if is_text { TEXT_MESSAGE } else { BYTES_MESSAGE };
+    source.annotations((!is_encoded).then_some(jms_type), &mut head);
+    source.properties(&mut head);
+    source.application_properties(dead_letter.as_ref(), &mut head);
+    if is_text {
+        encode::body_prefix(Section::Value, encode::STRING, data.len(), &mut head);
+    } else if !is_encoded {
+        let was_value = source.remainder.first_body.is_some();
+        let section = if was_value {
+            Section::Value
+        } else {
+            Section::Data
+        };
+        encode::body_prefix(section, encode::BINARY, data.len(), &mut head);
+    }
+    let footer = source.remainder.footer.map_or(&[][..], |it| it.raw);
+    Payload([head.into(), data, Bytes::copy_from_slice(footer)])
+}
+
+fn without_dead_letter_header(message: &Message) -> (Option<DeadLetterHeader>, Bytes) {
+    if message.descriptor.format != MessageDescriptor::FORMAT_DEAD_LETTER_HEADER {
+        return (None, message.data());
+    }
+    if message.header.len() == DeadLetterHeader::LENGTH
+        && let Ok(header) = DeadLetterHeader::read(&message.header)
+    {
+        return (Some(header), message.body.clone());
+    }
+    let data = message.data();
+    match DeadLetterHeader::read(&data) {
+        Ok(header) => (Some(header), data.slice(DeadLetterHeader::LENGTH..)),
+        Err(_) => (None, data),
+    }
+}
+
+/// What the sections in front of the body are made from.
+struct Source<'a> {
+    descriptor: &'a MessageDescriptor,
+    delivery: &'a Delivery<'a>,
+    /// It was not put as AMQP.
+    is_native: bool,
+    remainder: Parts<'a>,
+}
+
+impl<'a> Source<'a> {
+    fn property(&self, name: &str) -> Option<Scalar<'a>> {
+        self.descriptor.properties.get(name).map(to_scalar)
+    }
+
+    fn text(&self, name: &str) -> Option<&'a str> {
+        match self.property(name) {
+            Some(Scalar::String(text)) => Some(text),
+            _ => None,
+        }
+    }
+
+    fn header(&self, out: &mut Vec<u8>) {
+        let was = fields::<{ header::COUNT }>(self.remainder.header);
+        let descriptor = self.descriptor;
+        // A temporary queue stores a durable message as non-persistent.
+        let is_durable = descriptor.persistence == Persistence::Persistent
+            || was[header::DURABLE].and_then(Item::scalar) == Some(Scalar::Boolean(true));
+        let stated = was[header::PRIORITY].and_then(Item::number);
+        let priority = descriptor.priority.get();
+        let priority =
+            if stated.unwrap_or(PRIORITY_DEFAULT).min(PRIORITY_MAX.into()) == u64::from(priority) {
+                stated.map(|n| u8::try_from(n).unwrap_or(priority))
+            } else {
+                Some(priority)
+            };
+        let ttl = descriptor
+            .expires_at
+            .filter(|_| self.is_native || was[header::TTL].is_some());
+        let ttl =
+            ttl.and_then(|at| u32::try_from(at.since(self.delivery.now).as_millis().max(1)).ok());
+        let count = self.delivery.backout_count;
+        let fields = [
+            is_durable.then_some(Field::Scalar(Scalar::Boolean(true))),
+            priority.map(Field::Ubyte),
+            ttl.map(Field::Uint),
+            None,
+            (count > 0).then_some(Field::Uint(count)),
+        ];
+        // Always written: without a header, rhea and go-amqp show no delivery count at all.
+        encode::list(Section::Header, &fields, out);
+    }
+
+    fn annotations(&self, jms_type: Option<i8>, out: &mut Vec<u8>) {
+        if !self.is_native {
+            return out.extend_from_slice(self.remainder.annotations.map_or(&[], |it| it.raw));
+        }
+        // Without its annotation, JMS takes the reply address for the kind that the consumer reads from.
+        let reply_kind = self
+            .reply_to()
+            .map(|it| i8::from(Address::parse(&it, None).kind.is_topic()));
+        let entries = [(JMS_TYPE, jms_type), (JMS_REPLY_TO, reply_kind)].into_iter();
+        let entries = entries.filter_map(|(key, n)| {
+            Some([Scalar::Symbol(key), Scalar::Byte(n?)].map(Field::Scalar))
+        });
+        encode::map(
+            Section::MessageAnnotations,
+            &entries.collect::<Vec<_>>(),
+            out,
+        );
+    }
+
+    fn reply_to(&self) -> Option<String> {
+        let stated = self.text("jms.Rto");
+        let queue = &self.descriptor.reply_to_queue;
+        let queue_manager = &self.descriptor.reply_to_queue_manager;
+        let is_remote = !queue_manager.is_empty() && queue_manager != self.delivery.queue_manager;
+        match stated {
+            _ if is_remote && !queue.is_empty() => Some(format!("queue://{queue_manager}/{queue}")),
+            Some(stated) => Some(stated.to_owned()),
+            None => (!queue.is_empty() && self.is_native).then(|| queue.clone()),
+        }
+    }
+
+    fn properties(&self, out: &mut Vec<u8>) {
+        let descriptor = self.descriptor;
+        let was = fields::<{ field::COUNT }>(self.remainder.properties);
+        let id = |name, native: &[u8; 24]| {
+            let is_set = self.is_native && *native != [0; 24];
+            let stated = self.text(name).map(Id::from_text);
+            stated.or_else(|| is_set.then(|| Id::Binary(native.to_vec())))
+        };
+        let message_id = id("jms.Mid", descriptor.message_id.as_bytes());
+        let correlation_id = id("jms.Cid", descriptor.correlation_id.as_bytes());
+        let reply_to = self.reply_to();
+        let string = |text| Field::Scalar(Scalar::String(text));
+        let time = |at: Timestamp| {
+            Field::Scalar(Scalar::Timestamp(
+                at.as_millis().try_into().unwrap_or(i64::MAX),
+            ))
+        };
+        let created = match self.property("jms.Tms") {
+            Some(Scalar::Long(ms)) => Some(Field::Scalar(Scalar::Timestamp(ms))),
+            _ => self.is_native.then(|| time(descriptor.put_time)),
+        };
+        let sequence = match self.property("jms.Seq") {
+            Some(Scalar::Int(n)) => Some(Field::Uint(n.cast_unsigned())),
+            _ => None,
+        };
+
+        let mut fields = was.map(|item| Some(Field::Encoded(item?.raw())));
+        for (position, value) in [
+            (field::MESSAGE_ID, message_id.as_ref().map(Id::to_field)),
+            (
+                field::CORRELATION_ID,
+                correlation_id.as_ref().map(Id::to_field),
+            ),
+            (field::SUBJECT, self.text("mcd.Type").map(string)),
+            (field::REPLY_TO, reply_to.as_deref().map(string)),
+            (field::CREATION_TIME, created),
+            (field::GROUP_ID, self.text("jms.Gid").map(string)),
+            (field::GROUP_SEQUENCE, sequence),
+        ] {
+            fields[position] = value.or(fields[position]);
+        }
+        // Qpid JMS drops a message whose expiry time has passed, even a dead letter that expires no more.
+        let stated = was[field::EXPIRY_TIME]
+            .and_then(Item::number)
+            .filter(|ms| *ms > 0);
+        let is_stale = |ms| descriptor.expires_at.is_none() || ms <= self.delivery.now.as_millis();
+        if self.is_native || stated.is_some_and(is_stale) {
+            fields[field::EXPIRY_TIME] = descriptor.expires_at.map(time);
+        }
+        if self.remainder.properties.is_some() || fields.iter().any(Option::is_some) {
+            encode::list(Section::Properties, &fields, out);
+        }
+    }
+
+    fn application_properties(&self, dead_letter: Option<&DeadLetterHeader>, out: &mut Vec<u8>) {
+        let native = &self.descriptor.properties;
+        let death = self.death(dead_letter);
+        let mut entries = Vec::new();
+        let mut in_original_type = Vec::new();
+        for (key, value) in self
+            .remainder
+            .application
+            .iter()
+            .flat_map(|it| it.value.entries())
+        {
+            let name = key.text().unwrap_or_default();
+            let is_current = match to_property(key, value) {
+                Some((name, stored, _)) => native.get(name) == Some(&stored),
+                None if name.starts_with(DEAD_LETTER_PREFIX) => death.is_empty(),
+                None => !is_application_name(name) || native.get(name).is_none(),
+            };
+            if is_current {
+                in_original_type.push(name);
+                entries.push([Field::Encoded(key.raw()), Field::Encoded(value.raw())]);
+            }
+        }
+        in_original_type.sort_unstable();
+        let others = native
+            .iter()
+            .filter(|it| is_application_name(&it.name))
+            .filter(|it| in_original_type.binary_search(&it.name.as_str()).is_err())
+            .map(|it| (it.name.as_str(), to_scalar(&it.value)))
+            .chain(death.iter().map(|(name, value)| (name.as_str(), *value)));
+        entries
+            .extend(others.map(|(name, value)| [Scalar::String(name), value].map(Field::Scalar)));
+        if self.remainder.application.is_some() || !entries.is_empty() {
+            encode::map(Section::ApplicationProperties, &entries, out);
+        }
+    }
+
+    /// The properties that say why a message is on a dead-letter or backout queue.
+    fn death<'b>(&'b self, header: Option<&'b DeadLetterHeader>) -> Vec<(String, Scalar<'b>)> {
+        let death = self
+            .descriptor
+            .failure
+            .as_ref()
+            .and_then(|it| it.current.as_ref());
+        let (reason, queue, queue_manager) = match (header, death) {
+            (Some(it), _) => (
+                it.reason,
+                it.destination_queue.as_str(),
+                it.destination_queue_manager.as_str(),
+            ),
+            (None, Some(it)) => (it.reason, it.queue.as_str(), it.queue_manager.as_str()),
+            (None, None) => return Vec::new(),
+        };
+        let values = [
+            ("Reason", Scalar::Int(reason.get().cast_signed())),
+            ("Queue", Scalar::String(queue)),
+            ("QueueManager", Scalar::String(queue_manager)),
+        ];
+        let cause = death.map(|it| ("Cause", Scalar::String(&it.cause)));
+        let all = values.into_iter().chain(cause);
+        all.map(|(name, value)| (format!("{DEAD_LETTER_PREFIX}{name}"), value))
+            .collect()
+    }
+}
