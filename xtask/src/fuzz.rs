@@ -1,4 +1,4 @@
-//! Fuzzes the parsers of MQSC, distinguished names, SSLPEER patterns, selectors and MQRFH2 headers.
+//! Fuzzes the parsers of MQSC, distinguished names, SSLPEER patterns, selectors, MQRFH2 headers and AMQP frames.
 //!
 //! libFuzzer finds new inputs by what they reach in the code. The compiler's instrumentation for that is in the stable one; only its
 //! sanitizers are not, and they look for what safe code cannot do.
@@ -16,7 +16,7 @@ const FLAGS: &str = "--cfg fuzzing -Cpasses=sancov-module -Cllvm-args=-sanitizer
 const TEXT_BYTES_MAX: usize = 600;
 
 /// The binaries in `fuzz/`.
-const TARGETS: [&str; 5] = ["mqsc", "dn", "sslpeer", "selector", "rfh2"];
+const TARGETS: [&str; 6] = ["mqsc", "dn", "sslpeer", "selector", "rfh2", "amqp"];
 
 /// Builds the fuzzers in a target directory of their own, and runs each for so many minutes. Their corpora are kept for the next run.
 pub(crate) fn run(workspace: &Workspace, minutes: u64) -> Result<(), Outcome> {
@@ -65,12 +65,25 @@ fn write_seeds(folder: &Path, suffix: &str, corpus: &Path) -> Result<(), Outcome
         }
         for line in fs::read_to_string(&path).map_err(failed)?.lines() {
             if !line.trim().is_empty() && !line.starts_with('*') {
-                fs::write(corpus.join(number.to_string()), line).map_err(failed)?;
+                let bytes = if suffix == "amqp.txt" {
+                    from_hex(line)
+                } else {
+                    line.as_bytes().to_vec()
+                };
+                fs::write(corpus.join(number.to_string()), bytes).map_err(failed)?;
                 number = number.saturating_add(1);
             }
         }
     }
     Ok(())
+}
+
+/// The seeds of a binary format are lines of hex digits.
+fn from_hex(line: &str) -> Vec<u8> {
+    let pairs = line.as_bytes().chunks(2);
+    pairs
+        .filter_map(|pair| u8::from_str_radix(str::from_utf8(pair).ok()?, 16).ok())
+        .collect()
 }
 
 fn make(folder: &Path) -> Result<(), Outcome> {

@@ -32,7 +32,7 @@ pub enum Event {
         link: LinkId,
         /// Messages that may be sent now. It replaces any earlier number.
         credit: u32,
-        /// The consumer does not want to wait: send what there is, and if credit remains, [`Command::Drained`].
+        /// The consumer does not want to wait: send what there is and the credit allows, then [`Command::Drained`].
         drain: bool,
     },
     /// A consumer decided on a delivery. Reported at most once for each.
@@ -45,7 +45,7 @@ pub enum Event {
         outcome: Outcome,
         /// The open transaction with which the decision takes effect.
         transaction: Option<TransactionId>,
-        /// Present if the consumer waits for confirmation: [`Command::Settle`] it once the decision is durable.
+        /// Present if the consumer waits for confirmation: [`Command::Settle`] it with the same outcome once that is durable.
         receipt: Option<Receipt>,
     },
     /// A link ended, other than by [`Command::Detach`] or with its connection. No outcome follows for its unsettled deliveries.
@@ -115,6 +115,7 @@ pub enum Command {
         payload: Payload,
     },
     /// No message is left for a consumer that drains: its credit is used up. Ignored if it no longer drains.
+    /// Under back pressure it fails with [`CommandError::NoCredit`], and the drain is reported again later.
     Drained(LinkId),
     /// Answers the event that had this receipt.
     Settle {
@@ -141,7 +142,7 @@ pub enum CommandError {
     /// The link or the connection has ended, or does not expect this command.
     #[error("the link or connection has ended or does not expect this command")]
     Unexpected,
-    /// The message was not sent. Keep or release it; [`Event::CreditChanged`] says when to go on.
+    /// The consumer has no credit, or there is back pressure. Keep or release the message; [`Event::CreditChanged`] says when to go on.
     #[error("the consumer has no credit")]
     NoCredit,
     /// The message was not sent, because the consumer accepts none of this size.

@@ -12,6 +12,8 @@ use crate::wire::Item;
 /// Bytes of a description that are sent. With them a frame still fits the smallest frame size, 512 bytes.
 const DESCRIPTION_LENGTH_MAX: usize = 400;
 
+pub(crate) const ROLLBACK: &str = "amqp:transaction:rollback";
+
 /// An error that is sent to the peer, or came from it.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{condition}: {description}")]
@@ -53,7 +55,7 @@ impl Error {
                 "amqp:invalid-field"
             }
             ReasonCode::FORMAT_ERROR => "amqp:decode-error",
-            ReasonCode::BACKED_OUT => "amqp:transaction:rollback",
+            ReasonCode::BACKED_OUT => ROLLBACK,
             ReasonCode::Q_MGR_QUIESCING | ReasonCode::Q_MGR_STOPPING => "amqp:connection:forced",
             _ => "amqp:precondition-failed",
         };

@@ -35,6 +35,13 @@ pub struct OpenRequest {
 }
 
 impl OpenRequest {
+    /// Whether the peer calls itself Qpid JMS.
+    #[must_use]
+    pub fn is_qpid_jms(&self) -> bool {
+        let mut properties = self.properties.iter();
+        properties.any(|(name, value)| name == "product" && value == "QpidJMS")
+    }
+
     pub(crate) fn from_wire(open: Open) -> Self {
         let properties = open.properties.into_iter().flatten();
         let texts = properties.filter_map(|(name, value)| {

@@ -5,9 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use fe2o3_amqp_types::primitives::Binary;
 use fe2o3_amqp_types::transaction::{Declare, Discharge};
 
+use crate::error::ROLLBACK;
 use crate::message::{Section, sections};
 use crate::wire::decode;
-use crate::{Error, LinkId, TransactionId};
+use crate::{Error, LinkId, Outcome, TransactionId};
 
 /// Bytes of a message to the coordinator.
 pub(crate) const CONTROL_SIZE_MAX: u32 = 4096;
@@ -62,7 +63,7 @@ impl Control {
 #[derive(Debug)]
 pub(crate) struct Transaction {
     coordinator: LinkId,
-    /// Puts that are incomplete, were dropped or were refused, and provisional outcomes that ended with their link.
+    /// Puts that are incomplete, were dropped or were refused, and outcomes for deliveries whose link has ended.
     missing: u64,
     /// Channels and ids of deliveries that have an outcome in it, but that the consumer has not settled.
     provisional: BTreeSet<(u16, u32)>,
@@ -152,4 +153,18 @@ impl Transactions {
 
 pub(crate) fn unknown_transaction() -> Error {
     Error::new("amqp:transaction:unknown-id", "the transaction is not open")
+}
+
+/// The owner's answer to a declare or discharge, as the peer must hear it.
+pub(crate) fn coordinator_outcome(outcome: Outcome, is_qpid_jms: bool) -> Outcome {
+    match outcome {
+        // Qpid JMS 2.10 reports this condition as a commit in doubt, and every other one as a rollback.
+        Outcome::Rejected(Some(error)) if is_qpid_jms && error.condition() == ROLLBACK => {
+            let error = Error::new("amqp:precondition-failed", error.description());
+            Outcome::Rejected(Some(error))
+        }
+        Outcome::Accepted | Outcome::Rejected(_) => outcome,
+        // Clients take anything but a rejection for success.
+        Outcome::Released | Outcome::Modified { .. } => Outcome::Rejected(None),
+    }
 }

@@ -80,6 +80,7 @@ impl Connection {
                 transactions: Transactions::default(),
                 incomplete_bytes: 0,
                 unanswered_bytes: 0,
+                is_qpid_jms: false,
             },
         }
     }
@@ -345,6 +346,7 @@ impl Connection {
         let frame_size_max = open.max_frame_size.0.min(limits.frame_size_max);
         self.shared.writer.set_frame_size_max(frame_size_max);
         let request = Box::new(OpenRequest::from_wire(open));
+        self.shared.is_qpid_jms = request.is_qpid_jms();
         self.ask(Phase::OwnerOpen, Event::OpenRequested(request));
         Ok(())
     }

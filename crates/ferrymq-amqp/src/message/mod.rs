@@ -16,7 +16,7 @@
 //! A message that comes back as AMQP has the same sections, values and types, with these exceptions:
 //!
 //! - Delivery annotations are for one hop, and are dropped. Application properties may change their order.
-//! - The header has the backout count and the remaining time to live.
+//! - There is always a header, with the backout count and the remaining time to live.
 //! - A reply queue on another queue manager becomes `queue://QMGR/NAME`.
 //! - What was changed in the stored message, such as a property or the expiry of a dead letter, is changed.
 

@@ -166,7 +166,6 @@ impl<'a> Source<'a> {
             None,
             (count > 0).then_some(Field::Uint(count)),
         ];
-        // Always written: without a header, rhea and go-amqp show no delivery count at all.
         encode::list(Section::Header, &fields, out);
     }
 

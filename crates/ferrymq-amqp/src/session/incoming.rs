@@ -8,7 +8,7 @@ use fe2o3_amqp_types::transaction::Declared;
 use super::producer::transaction_of;
 use super::{Session, Shared, delivery_state};
 use crate::api::Subject;
-use crate::transactions::{Control, unknown_transaction};
+use crate::transactions::{Control, coordinator_outcome, unknown_transaction};
 use crate::{Error, Event, Fault, LinkId, Outcome, Receipt};
 
 impl Session {
@@ -93,9 +93,14 @@ impl Session {
                     (Role::Receiver, DeliveryState::Declared(Declared { txn_id }))
                 }
                 Subject::Declare(_) | Subject::Discharge => {
+                    let outcome = coordinator_outcome(outcome, shared.is_qpid_jms);
                     (Role::Receiver, delivery_state(outcome, None))
                 }
                 Subject::Put(transaction) => (Role::Receiver, delivery_state(outcome, transaction)),
+                // go-amqp takes an error here for a failure of its own call.
+                Subject::Confirmation if matches!(outcome, Outcome::Rejected(_)) => {
+                    (Role::Sender, delivery_state(Outcome::Rejected(None), None))
+                }
                 Subject::Confirmation => (Role::Sender, delivery_state(outcome, None)),
             };
             shared

@@ -34,6 +34,7 @@ pub(crate) struct Shared {
     pub(crate) incomplete_bytes: usize,
     /// Counts against [`Limits::unanswered_bytes_max`].
     pub(crate) unanswered_bytes: usize,
+    pub(crate) is_qpid_jms: bool,
 }
 
 #[derive(Debug)]

@@ -69,7 +69,12 @@ impl Session {
     pub(crate) fn drained(&mut self, id: LinkId, shared: &mut Shared) -> Result<(), CommandError> {
         let link = self.links.get_mut(&id).filter(|link| link.is_active());
         let consumer = link.and_then(|link| link.consumer_mut());
-        consumer.ok_or(CommandError::Unexpected)?.drained();
+        let consumer = consumer.ok_or(CommandError::Unexpected)?;
+        if self.sending.is_some() {
+            // Back pressure is not the end of the queue, which a browser would take it for.
+            return Err(CommandError::NoCredit);
+        }
+        consumer.drained();
         self.write_due_flow(id, shared);
         Ok(())
     }
@@ -208,6 +213,10 @@ impl Session {
         } else {
             return;
         };
+        if let Some(transaction) = transaction.filter(|_| ids.is_empty()) {
+            // The message has gone back to its queue, so the transaction cannot consume it.
+            shared.transactions.work_missing(transaction);
+        }
         let mut freed = Vec::new();
         for id in ids {
             let decision = outcome.clone().map(|outcome| (transaction, outcome));
