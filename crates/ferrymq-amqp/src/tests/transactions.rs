@@ -1,0 +1,250 @@
+//! The coordinator, and work in transactions.
+
+use super::*;
+
+const COORDINATOR: u32 = 9;
+const FIRST: TransactionId = TransactionId(1);
+
+fn control(peer: &mut Peer, body: Value) -> Vec<Event> {
+    peer.send_with(
+        &transfer(COORDINATOR, 50, false, NULL),
+        &encode(&described(0x77, body)),
+    )
+}
+
+fn discharge(peer: &mut Peer, commit: bool) -> Vec<Event> {
+    peer.output();
+    control(
+        peer,
+        list(0x32, [binary(&FIRST.to_wire()), (!commit).into()]),
+    )
+}
+
+fn in_transaction(outcome: Value) -> Value {
+    list(0x34, [binary(&FIRST.to_wire()), outcome])
+}
+
+/// With a producer on handle 0, and the first transaction open.
+fn declared_by(product: &str) -> Peer {
+    let properties = Value::Map([(symbol("product"), product.into())].into_iter().collect());
+    let open = list(
+        0x10,
+        [
+            "client".into(),
+            NULL,
+            NULL,
+            NULL,
+            NULL,
+            NULL,
+            NULL,
+            NULL,
+            NULL,
+            properties,
+        ],
+    );
+    let mut peer = Peer::with(
+        Limits {
+            transactions_max: 1,
+            ..Limits::default()
+        },
+        &open,
+    );
+    assert_eq!(peer.send(&attach_producer(COORDINATOR, list(0x30, []))), []);
+    peer.attach(&attach_producer(0, target()));
+    only!(
+        control(&mut peer, list(0x31, [])),
+        Event::Declared {
+            transaction: FIRST,
+            receipt
+        }
+    );
+    peer.settle(receipt, Outcome::Accepted);
+    assert!(matches!(peer.answer(), DeliveryState::Declared(it) if it.txn_id == FIRST.to_wire()));
+    peer
+}
+
+fn declared() -> Peer {
+    declared_by("other")
+}
+
+fn rejection(peer: &mut Peer) -> String {
+    let DeliveryState::Rejected(rejected) = peer.answer() else {
+        panic!()
+    };
+    condition(rejected.error)
+}
+
+fn put(peer: &mut Peer) -> Vec<Event> {
+    peer.send(&transfer(0, 0, false, in_transaction(NULL)))
+}
+
+#[test]
+fn a_commit_follows_its_work_and_is_answered_by_the_owner() {
+    let mut peer = declared();
+    peer.consumer_with(1);
+    only!(
+        put(&mut peer),
+        Event::Received {
+            transaction: Some(FIRST),
+            receipt,
+            ..
+        }
+    );
+    peer.settle(receipt, Outcome::Accepted);
+    assert!(matches!(
+        peer.answer(),
+        DeliveryState::TransactionalState(_)
+    ));
+    only!(
+        peer.send(&disposition(0, 0, true, in_transaction(accepted()))),
+        Event::Settled {
+            transaction: Some(FIRST),
+            ..
+        }
+    );
+    only!(
+        discharge(&mut peer, true),
+        Event::Discharged {
+            transaction: FIRST,
+            commit: true,
+            receipt
+        }
+    );
+    // Qpid JMS declares the next one without waiting.
+    only!(control(&mut peer, list(0x31, [])), Event::Declared { .. });
+    assert_eq!(peer.output(), b"");
+    peer.settle(receipt, Outcome::Accepted);
+    assert!(peer.answer().is_accepted());
+}
+
+#[test]
+fn a_refused_put_prevents_the_commit_and_qpid_jms_hears_another_condition() {
+    for (product, condition) in [
+        ("other", "amqp:transaction:rollback"),
+        ("QpidJMS", "amqp:precondition-failed"),
+    ] {
+        let mut peer = declared_by(product);
+        only!(put(&mut peer), Event::Received { receipt, .. });
+        peer.settle(receipt, Outcome::Rejected(None));
+        assert_eq!(discharge(&mut peer, true), [Event::Abandoned(FIRST)]);
+        assert_eq!(rejection(&mut peer), condition);
+    }
+}
+
+#[test]
+fn a_commit_that_is_not_accepted_is_rejected() {
+    let mut peer = declared();
+    only!(
+        discharge(&mut peer, true),
+        Event::Discharged { receipt, .. }
+    );
+    peer.settle(receipt, Outcome::Released);
+    assert!(peer.answer().is_rejected());
+}
+
+#[test]
+fn work_that_the_owner_never_saw_prevents_the_commit() {
+    let cases: [fn(&mut Peer); 4] = [
+        |peer| drop(peer.send(&transfer(0, 0, true, in_transaction(NULL)))),
+        |peer| {
+            let too_long = vec![0; MESSAGE_SIZE_MAX as usize + 1];
+            peer.send_with(&transfer(0, 0, false, in_transaction(NULL)), &too_long);
+        },
+        |peer| {
+            let link = peer.consumer_with(1);
+            peer.command(Command::Detach { link, error: None });
+            peer.send(&disposition(0, 0, true, in_transaction(accepted())));
+        },
+        |peer| {
+            peer.consumer_with(1);
+            peer.send(&disposition(0, 0, false, in_transaction(accepted())));
+            peer.send(&detach(1, true));
+        },
+    ];
+    for case in cases {
+        let mut peer = declared();
+        case(&mut peer);
+        assert_eq!(discharge(&mut peer, true), [Event::Abandoned(FIRST)]);
+    }
+}
+
+#[test]
+fn an_unsettled_outcome_as_proton_sends_it_is_reported_with_the_commit() {
+    let mut peer = declared();
+    peer.consumer_with(1);
+    assert_eq!(
+        peer.send(&disposition(0, 0, false, in_transaction(accepted()))),
+        []
+    );
+    let events = discharge(&mut peer, true);
+    assert!(matches!(
+        events[..],
+        [
+            Event::Settled {
+                tag: 100,
+                transaction: Some(FIRST),
+                ..
+            },
+            Event::Discharged { .. }
+        ]
+    ));
+    assert_eq!(
+        peer.send(&disposition(0, 0, true, in_transaction(accepted()))),
+        []
+    );
+}
+
+#[test]
+fn after_a_rollback_an_unsettled_delivery_stays_with_its_consumer() {
+    for (state, expected) in [
+        (accepted(), Outcome::Accepted),
+        (in_transaction(accepted()), Outcome::Released),
+        (NULL, Outcome::Released),
+    ] {
+        let mut peer = declared();
+        peer.consumer_with(1);
+        peer.send(&disposition(0, 0, false, in_transaction(accepted())));
+        only!(
+            discharge(&mut peer, false),
+            Event::Discharged { commit: false, .. }
+        );
+        only!(
+            peer.send(&disposition(0, 0, true, state)),
+            Event::Settled {
+                outcome,
+                transaction: None,
+                ..
+            }
+        );
+        assert_eq!(outcome, expected);
+    }
+}
+
+#[test]
+fn a_transaction_ends_with_its_coordinator_and_takes_no_more_work() {
+    let mut peer = declared();
+    assert_eq!(
+        peer.send(&detach(COORDINATOR, true)),
+        [Event::Abandoned(FIRST)]
+    );
+    only!(peer.frames(), Performative::Detach(_));
+    assert_eq!(put(&mut peer), []);
+    assert!(format!("{:?}", peer.answer()).contains("the transaction is not open"));
+}
+
+#[test]
+fn the_coordinator_rejects_what_it_cannot_do() {
+    for (body, condition) in [
+        (list(0x31, []), "amqp:resource-limit-exceeded"),
+        (list(0x31, [binary(b"xid")]), "amqp:not-implemented"),
+        (
+            list(0x32, [binary(b"other")]),
+            "amqp:transaction:unknown-id",
+        ),
+        ("text".into(), "amqp:decode-error"),
+    ] {
+        let mut peer = declared();
+        assert_eq!(control(&mut peer, body), []);
+        assert_eq!(rejection(&mut peer), condition);
+    }
+}
