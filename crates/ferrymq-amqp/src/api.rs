@@ -92,7 +92,8 @@ pub enum Command {
     Open {
         /// Our name.
         container_id: String,
-        /// Where the peer may connect if this connection fails. Qpid JMS replaces its own list with it.
+        /// Where the peer may connect if this connection fails. Qpid JMS replaces its own list with it, but tries this
+        /// server first, which must then refuse or redirect it.
         failover: Vec<Endpoint>,
     },
     /// Accepts [`Event::AttachRequested`].

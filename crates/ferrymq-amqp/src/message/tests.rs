@@ -162,6 +162,36 @@ fn a_jms_text_message_is_natural_to_a_native_application() {
 }
 
 #[test]
+fn the_stored_form_does_not_change() {
+    let stored = store(&vec![
+        (Section::Header, Value::List(vec![true.into()])),
+        fields(&[
+            (field::MESSAGE_ID, "ID:longer-than-twenty-four-bytes".into()),
+            (field::TO, "Q".into()),
+        ]),
+        (
+            Section::ApplicationProperties,
+            map([("a-b".into(), true.into())]),
+        ),
+        (Section::Value, binary(b"raw")),
+    ]);
+    let id = hex::encode(stored.descriptor.message_id.as_bytes());
+    assert_eq!(id, "dba5af372caf39ea1c2a9a1788ed280d7ae05a6fc05d3869");
+    let remainder = b"\x00\x53\x70\xc0\x02\x01\x41\
+        \x00\x53\x73\xc0\x06\x03\x40\x40\xa1\x01Q\
+        \x00\x53\x74\xc1\x07\x02\xa1\x03a-b\x41\
+        \x00\x53\x77\xa0\x00";
+    let expected = properties(vec![
+        ("jms.Mid", text("ID:longer-than-twenty-four-bytes")),
+        (
+            REMAINDER_PROPERTY,
+            PropertyValue::Bytes(remainder[..].into()),
+        ),
+    ]);
+    assert_eq!(stored.descriptor.properties, expected);
+}
+
+#[test]
 fn bytes_are_stored_as_they_are_also_from_the_binary_value_of_proton() {
     for section in [Section::Data, Section::Value] {
         let stored = store(&vec![(section, binary(b"raw"))]);
