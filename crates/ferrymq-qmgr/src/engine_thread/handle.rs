@@ -501,7 +501,7 @@ impl Connection {
             let mut waits = shared.puts_wait.subscribe();
             if *waits.borrow_and_update() {
                 // Any change ends the wait, so that the next full journal does not prolong it.
-                drop(shared.ended.run_until_cancelled(waits.changed()).await);
+                shared.ended.run_until_cancelled(waits.changed()).await;
             }
         }
         Ok(Permit {
