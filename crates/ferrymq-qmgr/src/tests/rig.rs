@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::future::poll_fn;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU16, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -44,6 +45,7 @@ pub(super) struct Rig {
     node: Arc<Node>,
     server: Arc<CommandServer>,
     applications: Applications,
+    last_port: AtomicU16,
     _directory: TempDir,
 }
 
@@ -63,6 +65,7 @@ impl Rig {
             applications: Applications::new(server.security().clone(), node.replication().clone()),
             node,
             server,
+            last_port: AtomicU16::new(0),
             _directory: directory,
         }
     }
@@ -72,7 +75,10 @@ impl Rig {
     }
 
     pub(super) async fn connect(&self, channel: &str) -> Result<Caller, CallError> {
-        let peer = PeerInfo::new(([127, 0, 0, 1], 1).into(), None, CancellationToken::new());
+        // Each is a connection of its own.
+        let port = self.last_port.fetch_add(1, Ordering::Relaxed) + 1;
+        let address = ([127, 0, 0, 1], port).into();
+        let peer = PeerInfo::new(address, None, CancellationToken::new());
         let call = security::Call::authenticate(self.server.security(), &peer, None).await?;
         let arrival = Arrival {
             call: &Arc::new(call),
