@@ -14,6 +14,7 @@ use ferrymq_types::{Epoch, ObjectId, Sequence};
 use super::cluster::{Cluster, body, in_time};
 use super::next_node;
 use crate::group::network::Peer;
+use crate::group::recovery::raise_term;
 use crate::storage::Checksum;
 use crate::types::Vote;
 use crate::{ELECTION_TIMEOUT, Ended, Start};
@@ -102,6 +103,11 @@ async fn a_replica_that_has_applied_what_its_leader_lacks_stops() {
     fs::remove_file(journal.join(ferrymq_voter::FILE_NAME)).unwrap();
     for node in [2, 3] {
         cluster.start(node, Start::Join).await;
+    }
+    // Beyond any term of node 1. In one of its terms, the group could write the very entries that it has lost.
+    let term = cluster.replica(2).local().store.voted_term() + 1000;
+    for node in [2, 3] {
+        raise_term(cluster.replica(node), term).await;
     }
     cluster.acknowledged = 3;
     cluster.put(3).await;
