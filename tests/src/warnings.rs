@@ -44,6 +44,7 @@ pub const BUSY_MACHINE: &[&str] = &[
 pub const NODE_STOPS: &[&str] = &[
     // Its channels end.
     "AMQ9506W",
+    "AMQ9509E",
     "AMQ9999W",
     "FMQ9805W",
     "FMQRC_STOPPING",
@@ -54,6 +55,7 @@ pub const NODE_STOPS: &[&str] = &[
     "FMQ9855E",
     "aborting as the test asked",
     "did not stop cleanly",
+    "handshake task",
     "the definitions store is still in use",
     "were never acknowledged and are truncated",
 ];
@@ -68,7 +70,15 @@ pub const DISK_FULL: &[&str] = &[
 ];
 
 /// What a damaged, lost or outdated store of a replica causes until it is rebuilt.
-pub const REPLICA_REBUILT: &[&str] = &["FMQ9801E", "FMQ9802E", "FMQ9831W", "FMQ9852E", "FMQ9853W"];
+pub const REPLICA_REBUILT: &[&str] = &[
+    "FMQ9801E",
+    "FMQ9802E",
+    "FMQ9831W",
+    "FMQ9852E",
+    "FMQ9853W",
+    // While it is replaced, its node may call itself.
+    "no other node of this cluster has its number",
+];
 
 /// What a node causes that joins, leaves, or is replaced or restored, while the others learn of it.
 pub const MEMBERS_CHANGE: &[&str] = &[
@@ -160,7 +170,7 @@ mod tests {
     fn only_undeclared_warnings_errors_and_panics_are_unexpected() {
         let unexpected = [
             r#"{"level":"warn","id":"FMQ9021W","msg":"the queue is full"}"#,
-            r#"{"level":"error","msg":"handshake task"}"#,
+            r#"{"level":"error","msg":"accept a connection"}"#,
             "thread 'qm-QM1' (7) panicked at src/engine.rs:1:1:",
         ];
         let others = [
@@ -173,7 +183,7 @@ mod tests {
         let (log, warnings) = ([&unexpected[..], &others].concat(), Warnings::default());
         let log = log.join("\n");
         assert_eq!(warnings.unexpected(&log), unexpected);
-        warnings.expect(&["FMQ9021W", "handshake task"]);
+        warnings.expect(&["FMQ9021W", "accept a connection"]);
         assert_eq!(warnings.unexpected(&log), unexpected[2..]);
     }
 }

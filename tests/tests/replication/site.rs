@@ -258,7 +258,7 @@ impl Drop for Site {
         let warnings = Warnings::default();
         warnings.expect(NODE_STOPS);
         // A refused certificate; autoconfig and channels that a failover interrupts.
-        warnings.expect(&["FMQ9420W", "FMQ9860E", "AMQ9509E", "AMQ9999E"]);
+        warnings.expect(&["FMQ9420W", "FMQ9860E", "AMQ9999E"]);
         warnings.check(&logs);
     }
 }

@@ -146,7 +146,8 @@ impl Group {
 
     /// Declares a fault or a planned change: how many takeovers it explains, and what the nodes may log.
     pub(crate) fn declare_fault(&self, takeovers: usize, lines: &[&str]) {
-        self.nodes.declare_fault(lines);
+        // An engine that hands over stops as its node would.
+        self.nodes.declare_fault(&[NODE_STOPS, lines].concat());
         self.takeovers.update(|explained| explained + takeovers);
     }
 
