@@ -30,6 +30,7 @@ use tracing::info;
 
 use crate::authorities::Asker;
 use crate::channels::{ChannelCommandError, Partner};
+use crate::engine_thread::handle::unexpected;
 use crate::error::RunError;
 use crate::ids;
 use crate::queue_managers::LocalQueueManager;
@@ -519,10 +520,7 @@ impl Executor<'_> {
     async fn dynamic_queues(&self) -> Result<BTreeMap<QueueName, LocalQueue>, Failure> {
         match self.ask(Request::DynamicQueues).await? {
             Reply::DynamicQueues(queues) => Ok(queues),
-            _ => Err(Failure {
-                reason: ReasonCode::UNEXPECTED_ERROR,
-                object: None,
-            }),
+            _ => Err(unexpected()),
         }
     }
 

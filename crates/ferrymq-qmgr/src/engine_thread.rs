@@ -319,10 +319,7 @@ impl EngineThread {
         }
         // What waits is in doubt: recovery at the next start decides.
         self.jobs.close();
-        let in_doubt = || Failure {
-            reason: ReasonCode::IN_DOUBT,
-            object: None,
-        };
+        let in_doubt = || Failure::from(ReasonCode::IN_DOUBT);
         for held in self.gate.abandon() {
             if let Held::Answer(answer, _) = held {
                 self.answer(answer, Err(in_doubt()));
@@ -479,10 +476,7 @@ impl EngineThread {
                 self.step(input);
                 // A request that still waited comes to nothing.
                 if let Some(answer) = cancelled.and_then(|id| self.answers.remove(&id)) {
-                    let none = Failure {
-                        reason: ReasonCode::NO_MSG_AVAILABLE,
-                        object: None,
-                    };
+                    let none = Failure::from(ReasonCode::NO_MSG_AVAILABLE);
                     self.hold(Position::ZERO, Held::Answer(answer, Err(none)));
                 }
             }

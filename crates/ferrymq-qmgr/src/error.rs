@@ -2,9 +2,11 @@
 
 use std::path::PathBuf;
 
+use ferrymq_proto::status::CallError;
 use ferrymq_store::StoreError;
 use ferrymq_transport::ListenError;
 use ferrymq_types::QueueManagerName;
+use ferrymq_types::ReasonCode;
 
 use crate::text::with_causes;
 
@@ -80,4 +82,12 @@ pub enum StartError {
         /// Why.
         source: std::io::Error,
     },
+}
+
+/// An error for a caller, with a sentence of its own in place of the reason code's.
+pub(crate) fn call_error_with(reason: ReasonCode, text: impl Into<String>) -> CallError {
+    CallError {
+        text: text.into(),
+        ..CallError::new(reason, None, None)
+    }
 }

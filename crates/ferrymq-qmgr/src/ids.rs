@@ -25,9 +25,6 @@ pub(crate) fn seed() -> Result<u128, Failure> {
 /// 2102 if the operating system gives no random bytes.
 pub(crate) fn random<const N: usize>() -> Result<[u8; N], Failure> {
     let mut bytes = [0; N];
-    getrandom::fill(&mut bytes).map_err(|_| Failure {
-        reason: ReasonCode::RESOURCE_PROBLEM,
-        object: None,
-    })?;
+    getrandom::fill(&mut bytes).map_err(|_| Failure::from(ReasonCode::RESOURCE_PROBLEM))?;
     Ok(bytes)
 }

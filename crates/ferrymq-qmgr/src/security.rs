@@ -31,6 +31,7 @@ use ferrymq_types::{QueueManagerName, ReasonCode};
 pub use crate::audit::Interface;
 use crate::audit::{Actor, AuditLog, Origin};
 use crate::config::NodeConfig;
+use crate::error::call_error_with as error;
 use crate::host::Host;
 use crate::text::shorten;
 use authenticator::Authenticator;
@@ -143,13 +144,6 @@ pub(crate) async fn maintain(security: Arc<Security>) {
 
 fn refused() -> CallError {
     CallError::new(ReasonCode::NOT_AUTHORIZED, None, None)
-}
-
-fn error(reason: ReasonCode, text: impl Into<String>) -> CallError {
-    CallError {
-        text: text.into(),
-        ..CallError::new(reason, None, None)
-    }
 }
 
 pub(crate) fn is_administrator(patterns: &[PeerPattern], peer: &PeerInfo) -> bool {

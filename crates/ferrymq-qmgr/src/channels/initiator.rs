@@ -20,7 +20,7 @@ use crate::channels::requester_task::RequesterTask;
 use crate::channels::sender_task::SenderTask;
 use crate::channels::totals::Totals;
 use crate::channels::{Call, ConnectionStatus, Dialer, Instance, Shown, Status, events, ping};
-use crate::engine_thread::handle::{Connection, QueueManagerHandle};
+use crate::engine_thread::handle::{Connection, QueueManagerHandle, unexpected};
 use crate::events::Triggered;
 use crate::ids;
 
@@ -197,10 +197,7 @@ impl ChannelInitiator {
             ..
         } = connection.ask(Request::ChannelRows).await?
         else {
-            return Err(Failure {
-                reason: ReasonCode::UNEXPECTED_ERROR,
-                object: None,
-            });
+            return Err(unexpected());
         };
         for channel in &stopped {
             handle.instances().set_stopped(channel, true);

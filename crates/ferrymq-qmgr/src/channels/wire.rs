@@ -122,47 +122,35 @@ pub(crate) fn sender_to_wire(
             product_version: b.product_version,
         })),
         SenderFrame::Message(m) => {
-            let Cut {
-                message,
-                following,
-                chunks,
-                compression,
-                unfolded,
-            } = cut(&m.message, now, packing);
+            let cut = cut(&m.message, now, packing);
             let mut frames = whole(Frame::Message(pb::BatchMessage {
                 number: m.number,
                 remote_queue: m.remote_queue,
                 remote_queue_manager: m.remote_queue_manager,
-                message: Some(message),
-                following,
+                message: Some(cut.message),
+                following: cut.following,
                 batch: id(m.batch),
                 hops: m.message.descriptor.channel_hops,
                 put_queue_manager: put_queue_manager(&m.message.descriptor),
-                compression,
-                unfolded,
+                compression: cut.compression,
+                unfolded: cut.unfolded,
             }));
-            frames.extend(chunks);
+            frames.extend(cut.chunks);
             frames
         }
         SenderFrame::Fast(m) => {
-            let Cut {
-                message,
-                following,
-                chunks,
-                compression,
-                unfolded,
-            } = cut(&m.message, now, packing);
+            let cut = cut(&m.message, now, packing);
             let mut frames = whole(Frame::Fast(pb::FastMessage {
                 remote_queue: m.remote_queue,
                 remote_queue_manager: m.remote_queue_manager,
-                message: Some(message),
-                following,
+                message: Some(cut.message),
+                following: cut.following,
                 hops: m.message.descriptor.channel_hops,
                 put_queue_manager: put_queue_manager(&m.message.descriptor),
-                compression,
-                unfolded,
+                compression: cut.compression,
+                unfolded: cut.unfolded,
             }));
-            frames.extend(chunks);
+            frames.extend(cut.chunks);
             frames
         }
         SenderFrame::BatchEnd(e) => whole(Frame::BatchEnd(pb::BatchEnd {

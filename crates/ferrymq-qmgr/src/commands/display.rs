@@ -16,6 +16,7 @@ use super::channel_status::{
 };
 use super::{Executor, rights, topics};
 use crate::authorities::Asker;
+use crate::engine_thread::handle::unexpected;
 
 impl Executor<'_> {
     /// `DISPLAY`: of the definitions, and of what runs.
@@ -110,10 +111,6 @@ impl Executor<'_> {
     /// What DISPLAY needs to know of the running queue manager.
     async fn status(&self, display: &Display) -> Result<RuntimeStatus, Failure> {
         let now = self.server.host().clock().now();
-        let unexpected = || Failure {
-            reason: ReasonCode::UNEXPECTED_ERROR,
-            object: None,
-        };
         // Of many queues few may be meant; a channel has the depth of its transmission queue.
         let beginning = match (&display.noun, &display.name) {
             (

@@ -586,16 +586,10 @@ impl Drop for Asked {
 
 /// The queue manager stops: recovery decides what is in doubt.
 pub(crate) fn stopping() -> Failure {
-    Failure {
-        reason: ReasonCode::STOPPING,
-        object: None,
-    }
+    Failure::from(ReasonCode::STOPPING)
 }
 
 /// The engine answered with another kind of reply than the request has: a fault of ours, told and not hidden.
 pub(crate) fn unexpected() -> Failure {
-    Failure {
-        reason: ReasonCode::UNEXPECTED_ERROR,
-        object: None,
-    }
+    Failure::from(ReasonCode::UNEXPECTED_ERROR)
 }

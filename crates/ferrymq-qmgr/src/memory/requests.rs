@@ -15,16 +15,16 @@ use futures::StreamExt as _;
 use tonic::service::Routes;
 
 use super::{Memory, Pressure};
+use crate::error::call_error_with;
 
 /// HTTP bodies up to this length always pass.
 const SHORT_BODY_BYTES: u64 = 64 * 1024;
 
 fn refusal() -> CallError {
-    CallError {
-        text: "the node is nearly out of memory and accepts no long request; try again later"
-            .to_owned(),
-        ..CallError::new(ReasonCode::STORAGE_NOT_AVAILABLE, None, None)
-    }
+    call_error_with(
+        ReasonCode::STORAGE_NOT_AVAILABLE,
+        "the node is nearly out of memory and accepts no long request; try again later",
+    )
 }
 
 fn admit(memory: &Memory, bytes: usize) -> Result<(), CallError> {

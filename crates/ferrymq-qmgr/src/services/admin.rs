@@ -21,8 +21,8 @@ use tonic::{Request, Response, Status};
 use crate::audit::Actor;
 use crate::backup::{self, BackupError};
 use crate::commands::CommandServer;
-use crate::engine_thread::handle::Connection;
-use crate::engine_thread::handle::unexpected;
+use crate::engine_thread::handle::{Connection, unexpected};
+use crate::error::call_error_with;
 use crate::queue_managers::LocalQueueManager;
 use crate::security::{self, AdminRequest, Operation};
 use crate::services::dlq::{log::LogReader, reading};
@@ -230,11 +230,7 @@ impl AdminService {
                     member.name
                 );
                 let reason = ReasonCode::Q_MGR_NOT_AVAILABLE;
-                CallError {
-                    text,
-                    ..CallError::new(reason, None, None)
-                }
-                .to_status()
+                call_error_with(reason, text).to_status()
             })
     }
 
@@ -515,11 +511,7 @@ fn backup_refused(error: &BackupError) -> Status {
         | BackupError::OneOfSeveral { .. }
         | BackupError::Check(_) => mqrccf::COMMAND_FAILED,
     };
-    CallError {
-        text: error.to_string(),
-        ..CallError::new(reason, None, None)
-    }
-    .to_status()
+    call_error_with(reason, error.to_string()).to_status()
 }
 
 fn run_response(answer: Answer) -> pb::RunMqscResponse {

@@ -259,13 +259,9 @@ fn answer(
 
 /// What `MQSET` is given. Values that an attribute does not take are passed on: each has a reason of its own.
 pub(crate) fn to_set(given: &[v1::Attribute]) -> Result<Attributes, Failure> {
-    let error = |reason| Failure {
-        reason,
-        object: None,
-    };
+    let selector_error = || Failure::from(ReasonCode::SELECTOR_ERROR);
     let mut attributes = Attributes::new();
     for attribute in given {
-        let selector_error = || error(ReasonCode::SELECTOR_ERROR);
         let (_, keyword, words) = QUEUE
             .iter()
             .find(|(name, ..)| *name == attribute.name)
@@ -280,7 +276,7 @@ pub(crate) fn to_set(given: &[v1::Attribute]) -> Result<Attributes, Failure> {
             .map_err(|_| selector_error())?;
     }
     if attributes.is_empty() {
-        return Err(error(ReasonCode::SELECTOR_ERROR));
+        return Err(selector_error());
     }
     Ok(attributes)
 }

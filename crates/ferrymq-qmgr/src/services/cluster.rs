@@ -9,6 +9,7 @@ use ferrymq_types::mqrccf;
 use tonic::{Request, Response, Status};
 use tracing::info;
 
+use crate::error::call_error_with;
 use crate::host::Host;
 use crate::network::subject_pattern;
 use crate::replication::placement;
@@ -19,9 +20,7 @@ use crate::services::admin::{AdminService, hosted};
 pub(crate) struct ClusterService(pub(crate) AdminService);
 
 pub(super) fn refused(text: impl ToString) -> Status {
-    let text = text.to_string();
-    let error = CallError::new(mqrccf::COMMAND_FAILED, None, None);
-    CallError { text, ..error }.to_status()
+    call_error_with(mqrccf::COMMAND_FAILED, text.to_string()).to_status()
 }
 
 fn failed(error: &MembershipError) -> Status {

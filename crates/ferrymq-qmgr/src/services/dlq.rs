@@ -20,8 +20,7 @@ use tonic::{Request, Response, Status};
 
 use crate::application::call_error;
 use crate::engine_thread::dead_letters::{ask, statistics};
-use crate::engine_thread::handle::Connection;
-use crate::engine_thread::handle::unexpected;
+use crate::engine_thread::handle::{Connection, unexpected};
 use crate::security::FoundMessage;
 use crate::services::admin::{AdminService, Place, passed_on};
 use crate::services::status;

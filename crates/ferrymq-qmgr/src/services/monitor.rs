@@ -16,8 +16,7 @@ use tonic::transport::Channel;
 use tonic::{Request, Response, Status};
 
 use crate::commands::channel_state;
-use crate::engine_thread::handle::Connection;
-use crate::engine_thread::handle::unexpected;
+use crate::engine_thread::handle::{Connection, unexpected};
 use crate::queue_managers::LocalQueueManager;
 use crate::services::admin::{AdminService, Place};
 use crate::services::status;

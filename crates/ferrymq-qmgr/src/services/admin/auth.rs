@@ -3,12 +3,12 @@
 use ferrymq_metadata::Member;
 use ferrymq_proto::admin_v1 as pb;
 use ferrymq_proto::admin_v1::auth_client::AuthClient;
-use ferrymq_proto::status::CallError;
 use ferrymq_types::ReasonCode;
 use prost::Message as _;
 use tonic::{Request, Response, Status};
 
 use crate::audit::{Entry, Snapshot};
+use crate::error::call_error_with;
 use crate::security::{self, users};
 use crate::services::admin::{AdminService, Place, passed_on};
 
@@ -50,11 +50,7 @@ impl AuthService {
             .flatten()
             .map_err(|cause| {
                 let text = format!("cannot read the audit log: {cause}");
-                CallError {
-                    text,
-                    ..CallError::new(ReasonCode::RESOURCE_PROBLEM, None, None)
-                }
-                .to_status()
+                call_error_with(ReasonCode::RESOURCE_PROBLEM, text).to_status()
             })
     }
 

@@ -11,8 +11,7 @@ use similar::TextDiff;
 use super::pages::page;
 use super::{asked, reading};
 use crate::authorities::retry_destinations;
-use crate::engine_thread::handle::Connection;
-use crate::engine_thread::handle::unexpected;
+use crate::engine_thread::handle::{Connection, unexpected};
 
 /// Bytes of a difference that are kept.
 const DIFFERENCE_LENGTH_MAX: usize = 8 * 1024;

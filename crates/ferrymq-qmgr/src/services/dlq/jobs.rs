@@ -5,8 +5,7 @@ use ferrymq_proto::admin_v1 as pb;
 use ferrymq_types::{JobFilter, JobOrder, JobRow, ReasonCode, Timestamp};
 
 use super::asked::{expiry_of, filter_of, queue};
-use crate::engine_thread::handle::Connection;
-use crate::engine_thread::handle::unexpected;
+use crate::engine_thread::handle::{Connection, unexpected};
 
 /// Groups of messages that go first, at most.
 const CANARY_MAX: usize = 16;

@@ -10,8 +10,7 @@ use ferrymq_types::{AccountEntry, ReasonCode, Timestamp};
 use tonic::Status;
 
 use super::operation_text;
-use crate::engine_thread::handle::Connection;
-use crate::engine_thread::handle::unexpected;
+use crate::engine_thread::handle::{Connection, unexpected};
 use crate::services::status;
 
 /// Entries that the engine is asked for at once.

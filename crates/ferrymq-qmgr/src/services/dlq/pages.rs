@@ -15,8 +15,7 @@ use tonic::Status;
 
 use super::asked::Asked;
 use super::{ask, operation_text, reading, refused};
-use crate::engine_thread::handle::Connection;
-use crate::engine_thread::handle::unexpected;
+use crate::engine_thread::handle::{Connection, unexpected};
 
 /// Messages that a page looks at, and moves at most: one write set.
 const PAGE: u32 = 256;

@@ -6,8 +6,7 @@ use ferrymq_proto::{admin_v1 as pb, convert, v1};
 use ferrymq_types::{BodyId, Message, MessageRow, ReasonCode, Timestamp};
 
 use super::{ask, asked, operation_text};
-use crate::engine_thread::handle::Connection;
-use crate::engine_thread::handle::unexpected;
+use crate::engine_thread::handle::{Connection, unexpected};
 
 /// Messages of one import call.
 const IMPORT_MAX: usize = 256;

@@ -9,7 +9,6 @@ use axum::extract::{Request, State};
 use axum::middleware::map_request_with_state;
 use axum::response::Response;
 use ferrymq_authority::User;
-use ferrymq_proto::status::CallError;
 use ferrymq_transport::{CONNECTIONS_MAX, Listener, PeerInfo, ServerLimits};
 use ferrymq_types::ReasonCode;
 use nix::unistd::{self, Group, Uid};
@@ -20,6 +19,7 @@ use tracing::warn;
 use super::routes::application_routes;
 use crate::descriptors::Budget;
 use crate::error::RunError;
+use crate::error::call_error_with;
 use crate::replication::Replication;
 use crate::security::{self, Security};
 
@@ -68,12 +68,12 @@ pub(crate) fn bind(
 
 /// The status stays `UNIMPLEMENTED`, which clients expect for an optional call.
 fn not_served() -> Response {
-    let error = CallError {
-        text: format!(
+    let error = call_error_with(
+        ReasonCode::FUNCTION_NOT_SUPPORTED,
+        format!(
             "the Unix socket ({KEY}) serves messaging only; for administration connect to the address of listen.mq"
         ),
-        ..CallError::new(ReasonCode::FUNCTION_NOT_SUPPORTED, None, None)
-    };
+    );
     error.to_status().into_http()
 }
 

@@ -9,6 +9,7 @@ use prost::Message as _;
 use tonic::Request;
 
 use super::{QUEUE_MANAGER_KEY, validation};
+use crate::error::call_error_with;
 
 const RECEIVE_MAX_KEY: &str = "ferrymq-receive-max";
 const CHUNKS_KEY: &str = "ferrymq-chunks";
@@ -56,10 +57,7 @@ impl ReceiveLimit {
                 .get(key)
                 .map(|v| v.to_str().unwrap_or_default())
         };
-        let invalid = |text| CallError {
-            text,
-            ..CallError::new(ReasonCode::OPTIONS_ERROR, None, None)
-        };
+        let invalid = |text| call_error_with(ReasonCode::OPTIONS_ERROR, text);
         let bytes = match value(RECEIVE_MAX_KEY).map(str::parse::<u64>) {
             None => RECEIVE_DEFAULT,
             Some(Ok(bytes)) if bytes >= u64::from(RECEIVE_MIN) => {

@@ -11,6 +11,7 @@ use ferrymq_types::{
 
 use super::QUEUE_MANAGER_KEY;
 use crate::application::failed;
+use crate::error::call_error_with;
 
 /// The longest expiry, in tenths of a second.
 const EXPIRY_MAX: u32 = 999_999_999;
@@ -137,9 +138,11 @@ pub(super) fn flag(
     let value = metadata
         .get(key)
         .map(|value| value.to_str().unwrap_or_default().parse::<bool>());
-    value.transpose().map_err(|_| CallError {
-        text: format!("metadata {key} must be true or false"),
-        ..CallError::new(ReasonCode::OPTIONS_ERROR, None, None)
+    value.transpose().map_err(|_| {
+        call_error_with(
+            ReasonCode::OPTIONS_ERROR,
+            format!("metadata {key} must be true or false"),
+        )
     })
 }
 
@@ -152,10 +155,7 @@ pub(super) fn not_hosted(name: &str) -> CallError {
         ),
         Err(_) => "the queue manager name is not valid".to_owned(),
     };
-    CallError {
-        text,
-        ..CallError::new(ReasonCode::Q_MGR_NAME_ERROR, None, None)
-    }
+    call_error_with(ReasonCode::Q_MGR_NAME_ERROR, text)
 }
 
 /// 2058 if a call names another queue manager than the one that serves it.
