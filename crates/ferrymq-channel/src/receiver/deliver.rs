@@ -587,6 +587,11 @@ impl ReceiverMca {
                 CloseReason::QueueManagerStopping,
                 "the queue manager is not accepting messages",
             )
+        } else if reason == ReasonCode::SYNCPOINT_LIMIT_REACHED {
+            (
+                CloseReason::BatchRefused,
+                "the batch is too large for a unit of work here (2024); if this persists, lower BATCHLIM or BATCHSZ of the sender",
+            )
         } else {
             (
                 CloseReason::BatchRefused,

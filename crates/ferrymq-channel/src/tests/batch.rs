@@ -351,6 +351,24 @@ fn what_does_not_fit_the_protocol_ends_the_conversation_and_backs_the_batch_out(
 }
 
 #[test]
+fn a_batch_that_is_too_large_is_refused_with_the_remedy() {
+    let mut pair = bound();
+    pair.hold_down = true;
+    pair.to.failures.insert("Commit", [reason(2024)].into());
+    feed(&mut pair, &[batch_message(1, "a"), end(1, 1)]);
+    pair.settle();
+    let Some(ReceiverFrame::Close(close)) = pair.down.back() else {
+        panic!("{:#?}", pair.log);
+    };
+    assert_eq!(close.reason, CloseReason::BatchRefused);
+    assert!(
+        close
+            .text
+            .ends_with("lower BATCHLIM or BATCHSZ of the sender")
+    );
+}
+
+#[test]
 fn u5_after_a_refused_commit_everything_is_dropped() {
     for (code, close) in [
         (9005, CloseReason::SequenceError),
