@@ -275,9 +275,12 @@ impl<L: RecordLog> ManagedStore<L> {
             .shortage()
             .or_else(|| self.upkeep.failure().map(str::to_owned));
         Some(match &self.stall {
-            Some((why, _)) => format!(
+            Some((why, _)) if cause.is_none() => format!(
+                "{why}: calls wait for a checkpoint, and puts are refused with 2192 if it makes no room"
+            ),
+            Some(_) => format!(
                 "{}: persistent puts are refused with 2192, and other calls wait",
-                cause.as_ref().unwrap_or(why)
+                cause?
             ),
             None => format!(
                 "{}: persistent puts are refused with 2192; consume messages or add resources",
