@@ -31,6 +31,8 @@ pub const BUSY_MACHINE: &[&str] = &[
     "FMQ9507W",
     "FMQ9515W",
     "FMQ9862W",
+    // The alerts are reviewed while a failed message waits to be moved. One that no queue accepts also logs FMQ9023E.
+    r#""alert":"held""#,
     // The machine's memory is short, or its clock was set.
     "FMQ9521W",
     "FMQ9506W",
