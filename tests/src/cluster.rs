@@ -1,5 +1,6 @@
 //! Real nodes: `ferrymq serve` processes with real certificates, real sockets and real disks, each on an address of its own.
 
+use std::ffi::OsString;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
@@ -88,6 +89,7 @@ pub struct Nodes {
     nodes: Vec<Node>,
     warnings: Warnings,
     has_fault: AtomicBool,
+    has_tls: bool,
     _turn: OwnedMutexGuard<()>,
 }
 
@@ -97,6 +99,7 @@ pub struct Node {
     number: usize,
     mq: SocketAddr,
     peer: SocketAddr,
+    amqp: SocketAddr,
     /// The host that it runs on, if not on this one.
     host: Option<Namespace>,
     child: Option<Child>,
@@ -110,6 +113,15 @@ impl Nodes {
     #[must_use]
     pub async fn prepare(count: usize, together: bool) -> Self {
         Self::prepare_on((0..count).map(|_| None).collect(), together).await
+    }
+
+    /// `count` nodes without TLS, each alone with its own definitions.
+    #[must_use]
+    pub async fn prepare_plain(count: usize) -> Self {
+        let mut nodes = Self::prepare(count, false).await;
+        nodes.has_tls = false;
+        nodes.write_configuration(false);
+        nodes
     }
 
     /// `QM1` and `QM2`, each alone with its own definitions, and a channel from the first to the second as [`Nodes::link`] makes it.
@@ -141,6 +153,7 @@ impl Nodes {
                     number,
                     mq: SocketAddr::new(ip, port()),
                     peer: SocketAddr::new(ip, port()),
+                    amqp: SocketAddr::new(ip, port()),
                     host,
                     child: None,
                 }
@@ -151,6 +164,7 @@ impl Nodes {
             nodes,
             warnings: Warnings::default(),
             has_fault: AtomicBool::new(false),
+            has_tls: true,
             _turn: turn,
         };
         this.write_certificates();
@@ -201,6 +215,7 @@ impl Nodes {
             number,
             mq: private_address(),
             peer: private_address(),
+            amqp: private_address(),
             host: None,
             child: None,
         };
@@ -226,18 +241,36 @@ impl Nodes {
     /// If it cannot be started.
     #[must_use]
     pub fn run(&self, on: usize, arguments: &[&str]) -> Output {
-        let paths = self.certificate("admin");
         let mut command = Command::new(binary());
         command
             .args(arguments)
             .current_dir(self.directory.path())
-            .env("HOME", self.directory.path())
-            .env("FERRYMQ_URL", format!("https://{}", self.node(on).mq))
-            .env("FERRYMQ_CA", self.certificate("ca").certificate)
-            .env("FERRYMQ_CERT", paths.certificate)
-            .env("FERRYMQ_KEY", paths.key)
+            .envs(self.admin_environment(on))
             .stdin(Stdio::null());
         command.output().expect("run ferrymq")
+    }
+
+    /// The variables with which the command line is an administrator of node `on`.
+    #[must_use]
+    pub fn admin_environment(&self, on: usize) -> Vec<(&'static str, OsString)> {
+        let mut variables = vec![
+            ("HOME", self.directory.path().into()),
+            ("FERRYMQ_URL", self.url(on).into()),
+        ];
+        if self.has_tls {
+            let admin = self.certificate("admin");
+            variables.extend([
+                ("FERRYMQ_CA", self.certificate("ca").certificate.into()),
+                ("FERRYMQ_CERT", admin.certificate.into()),
+                ("FERRYMQ_KEY", admin.key.into()),
+            ]);
+        }
+        variables
+    }
+
+    fn url(&self, number: usize) -> String {
+        let scheme = if self.has_tls { "https" } else { "http" };
+        format!("{scheme}://{}", self.node(number).mq)
     }
 
     fn certificate(&self, name: &str) -> CertificatePaths {
@@ -263,10 +296,13 @@ impl Nodes {
 
     fn write_node(&self, node: &Node, id: &str) {
         let (number, mq, peer) = (node.number, node.mq, node.peer);
+        let tls = format!(
+            "[tls]\ncert = \"QM{number}.crt\"\nkey = \"QM{number}.key\"\nca = \"ca.crt\"\n[auth]\nadmin_peers = [\"CN=admin,O=FerryMQ\"]\n"
+        );
+        let tls = if self.has_tls { &tls } else { "" };
         let config = format!(
             "include = \"cluster.toml\"\n[node]\nname = \"n{number}\"\n{id}data_dir = \"data{number}\"\nqmgrs = [\"QM{number}\"]\n\
-             [listen]\nmq = \"{mq}\"\npeer = \"{peer}\"\n[tls]\ncert = \"QM{number}.crt\"\nkey = \"QM{number}.key\"\nca = \"ca.crt\"\n\
-             [auth]\nadmin_peers = [\"CN=admin,O=FerryMQ\"]\n[sessions]\n[storage]\nsegment = \"8MiB\"\njournal = \"64MiB\"\n"
+             [listen]\nmq = \"{mq}\"\npeer = \"{peer}\"\n{tls}[sessions]\n[storage]\nsegment = \"8MiB\"\njournal = \"64MiB\"\n"
         );
         std::fs::write(self.config(number), config).expect("write");
     }
@@ -297,6 +333,18 @@ impl Nodes {
         assert!(config.contains(&heading), "{config}");
         let config = config.replace(&heading, &format!("{heading}{lines}\n"));
         std::fs::write(path, config).expect("write");
+    }
+
+    /// Gives node `number` an AMQP listener, before its next start.
+    pub fn listen_amqp(&self, number: usize) {
+        let address = self.amqp_address(number);
+        self.configure(number, "listen", &format!("amqp = \"{address}\""));
+    }
+
+    /// The address of that listener.
+    #[must_use]
+    pub fn amqp_address(&self, number: usize) -> SocketAddr {
+        self.node(number).amqp
     }
 
     /// The process id of node `number`.
@@ -476,12 +524,10 @@ impl Nodes {
     }
 
     fn options(&self, number: usize, name: &str) -> ConnectOptions {
-        let server = format!("https://{}", self.node(number).mq)
-            .parse()
-            .expect("an address");
+        let server = self.url(number).parse().expect("an address");
         let paths = self.certificate(name);
         ConnectOptions {
-            tls: Some(ClientFiles {
+            tls: self.has_tls.then(|| ClientFiles {
                 certificate_and_key: Some((paths.certificate, paths.key)),
                 authorities: self.certificate("ca").certificate,
                 revocation_lists: Vec::new(),
@@ -512,7 +558,7 @@ impl Nodes {
             None => 4 * PATIENCE,
         };
         ConnectOptions {
-            channel: Some(ChannelName::new("APP.SVRCONN").expect("a name")),
+            channel: (self.has_tls).then(|| ChannelName::new("APP.SVRCONN").expect("a name")),
             application: Some("test".into()),
             timeout: Some(timeout),
             ..self.options(number, name)

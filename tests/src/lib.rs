@@ -1,5 +1,6 @@
 //! Harness and simulator for the suites in `tests/`.
 
+pub mod amqp;
 pub mod cgroup;
 pub mod chaos;
 pub mod cluster;

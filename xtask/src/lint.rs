@@ -1,4 +1,4 @@
-//! rustfmt and clippy for the lines written since the first release, ruff and mypy for Python, and the API guard.
+//! rustfmt and clippy for the lines written since the first release, the linters of the other languages, and the API guard.
 //!
 //! Older lines are not gated, so that a new compiler's lints do not force changes to released code.
 
@@ -36,6 +36,7 @@ pub(crate) fn run(workspace: &Workspace) -> Result<(), Outcome> {
     }
     let python = Python::prepare(workspace)?;
     python.lint()?;
+    crate::amqp_clients::lint(workspace)?;
     crate::api::check(workspace, &python)
 }
 

@@ -97,6 +97,13 @@ pub(crate) fn is_installed() -> bool {
     succeeds(system_interpreter().args(["-c", "import ensurepip"]))
 }
 
+/// Whether the headers of Python and OpenSSL are installed.
+pub(crate) fn can_compile_proton() -> bool {
+    let header = "import os, sysconfig; os.stat(sysconfig.get_path('include') + '/Python.h')";
+    succeeds(system_interpreter().args(["-c", header]))
+        && succeeds(Command::new("pkg-config").arg("openssl"))
+}
+
 fn succeeds(command: &mut Command) -> bool {
     command.output().is_ok_and(|output| output.status.success())
 }

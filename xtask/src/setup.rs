@@ -109,6 +109,27 @@ const TEST_NEEDS: &[Need] = &[
         required: false,
         present: || on_path("ip").is_some(),
     },
+    Need {
+        name: "a JDK and Maven",
+        why: "the AMQP listener is tested with Qpid JMS",
+        packages: &[&["default-jdk-headless", "maven"]],
+        required: false,
+        present: || on_path("javac").and(on_path("mvn")).is_some(),
+    },
+    Need {
+        name: "Node.js and npm",
+        why: "the AMQP listener is tested with rhea",
+        packages: &[&["nodejs", "npm"]],
+        required: false,
+        present: || on_path("npm").is_some(),
+    },
+    Need {
+        name: "the headers of Python and OpenSSL",
+        why: "Qpid Proton is compiled with them",
+        packages: &[&["python3-dev", "libssl-dev", "pkg-config"]],
+        required: false,
+        present: crate::python::can_compile_proton,
+    },
 ];
 
 /// Installs what is missing, or says how. Nothing is touched when nothing is missing.

@@ -77,6 +77,7 @@ pub(crate) fn test(workspace: &Workspace) -> Result<(), Outcome> {
     let binary = build_binary(workspace)?;
     documented_commands_answer(workspace, &binary)?;
     let python = Python::prepare(workspace)?;
+    let amqp_clients = crate::amqp_clients::install(workspace, &python);
     let pytest = |suite: &&str| ((*suite).to_owned(), python.module(suite, &["pytest", "-q"]));
     let mut suites: Vec<_> = python::SUITES.iter().map(pytest).collect();
     suites.extend(runner::rust_suites(workspace)?);
@@ -95,6 +96,7 @@ pub(crate) fn test(workspace: &Workspace) -> Result<(), Outcome> {
         command.env("FERRYMQ_BIN", &binary);
         command.env("FERRYMQ_CRASH_POINTS_BIN", &crash_points);
         command.env("FERRYMQ_PYTHON", python.interpreter());
+        command.env("FERRYMQ_AMQP_CLIENTS", &amqp_clients);
         command.env("FERRYMQ_SKIPPED", &skipped);
     }
     let result = runner::run(workspace, suites);

@@ -1,0 +1,5 @@
+const { configs } = require('@eslint/js');
+
+const globals = { AbortSignal: 'readonly', Buffer: 'readonly', URL: 'readonly', process: 'readonly' };
+
+module.exports = [configs.recommended, { languageOptions: { sourceType: 'commonjs', globals } }];

@@ -1,0 +1,264 @@
+//! Runs the programs in `tests/amqp-clients`, which use stock AMQP 1.0 clients, against a node.
+//!
+//! A program finds the listener in `AMQP_URL`, and its credentials in `AMQP_USER`, `AMQP_PASSWORD`, `AMQP_CA`, `AMQP_CERT` and `AMQP_KEY`.
+//! Java gets the certificates as its default key store and trust store. `FERRYMQ_BIN` runs as an administrator of the node.
+
+use std::ffi::OsString;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+use std::sync::OnceLock;
+
+use ferrymq_client::ClientFiles;
+
+use crate::cluster::{Nodes, binary};
+use crate::skip::skipped;
+
+const SOURCES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/amqp-clients");
+
+/// Seconds after which a single case has hung.
+const CASE_TIMEOUT: u32 = 300;
+
+/// A short-lived JVM spends less CPU time with these.
+const JVM_OPTIONS: [&str; 2] = ["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"];
+
+const STORE_PASSWORD: &str = "test-only";
+
+/// Where a program connects, and as whom.
+#[derive(Debug, Clone)]
+pub struct Endpoint {
+    /// `amqp://` or `amqps://`, or any other URL that the client accepts, such as `failover:(...)`.
+    pub url: String,
+    /// The trusted authority and the client's certificate.
+    pub tls: Option<ClientFiles>,
+    /// User and password.
+    pub login: Option<(String, String)>,
+    /// Further variables for the program.
+    pub environment: Vec<(&'static str, OsString)>,
+}
+
+impl Endpoint {
+    /// The [AMQP listener](Nodes::listen_amqp) of node `number`, with the certificate `app` if the node has TLS.
+    #[must_use]
+    pub fn of(nodes: &Nodes, number: usize) -> Self {
+        let tls = nodes.application(number).tls;
+        let scheme = if tls.is_some() { "amqps" } else { "amqp" };
+        Self {
+            url: format!("{scheme}://{}", nodes.amqp_address(number)),
+            tls,
+            login: None,
+            environment: nodes.admin_environment(number),
+        }
+    }
+}
+
+/// A client library.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Library {
+    /// Qpid JMS 2.x.
+    Jms,
+    /// Qpid JMS 1.x, which runs the same sources with `javax.jms` in place of `jakarta.jms`.
+    JavaxJms,
+    /// Qpid Proton for Python.
+    Proton,
+    /// rhea for Node.js.
+    Rhea,
+}
+
+/// A library that `cargo xtask test` has installed.
+#[derive(Debug)]
+pub struct StockClient {
+    library: Library,
+    installation: PathBuf,
+}
+
+impl StockClient {
+    /// `None`, and the test is recorded as skipped, if the library is not installed.
+    #[must_use]
+    pub fn find(library: Library) -> Option<Self> {
+        let name = match library {
+            Library::Jms => "jms",
+            Library::JavaxJms => "jms-javax",
+            Library::Proton => "proton",
+            Library::Rhea => "rhea",
+        };
+        let installation = std::env::var_os("FERRYMQ_AMQP_CLIENTS")
+            .map(|clients| Path::new(&clients).join(name))
+            .filter(|installation| installation.is_dir());
+        if installation.is_none() {
+            skipped(format!(
+                "FERRYMQ_AMQP_CLIENTS lacks {name}; `cargo xtask test` installs it with Maven, pip or npm"
+            ));
+        }
+        Some(Self {
+            library,
+            installation: installation?,
+        })
+    }
+
+    /// Runs test cases in one process: JUnit classes (`Class` or `Class#method`), pytest ids, or files for `node --test`.
+    ///
+    /// # Panics
+    /// If a case fails, with the runner's report.
+    pub fn run_cases(&self, endpoint: &Endpoint, cases: &[&str]) {
+        let mut command = self.interpreter(endpoint);
+        match self.library {
+            Library::Jms | Library::JavaxJms => {
+                command
+                    .args(["org.junit.platform.console.ConsoleLauncher", "execute"])
+                    .args(["--fail-if-no-tests", "--disable-banner"])
+                    .args(["--disable-ansi-colors", "--details-theme=ascii"])
+                    .arg("--include-engine=junit-jupiter")
+                    .arg(format!(
+                        "--config=junit.jupiter.execution.timeout.default={CASE_TIMEOUT}"
+                    ));
+                for case in cases {
+                    command.args([if case.contains('#') { "-m" } else { "-c" }, case]);
+                }
+            }
+            Library::Proton => {
+                command.args(["-m", "pytest", "-q", "-p", "no:cacheprovider"]);
+                command.arg(format!("--timeout={CASE_TIMEOUT}")).args(cases);
+            }
+            Library::Rhea => {
+                command.args(["--test", "--test-reporter=spec"]).args(cases);
+            }
+        }
+        eprint!("{}", run(&mut command));
+    }
+
+    /// The command for a Java main class or a script.
+    #[must_use]
+    pub fn program(&self, endpoint: &Endpoint, name: &str) -> Command {
+        let mut command = self.interpreter(endpoint);
+        command.arg(name);
+        command
+    }
+
+    fn interpreter(&self, endpoint: &Endpoint) -> Command {
+        let (mut command, folder) = match self.library {
+            Library::Jms | Library::JavaxJms => (self.java(endpoint), "jms"),
+            Library::Proton => {
+                let python = std::env::var_os("FERRYMQ_PYTHON").expect("FERRYMQ_PYTHON is set");
+                let mut command = Command::new(python);
+                command.arg("-B").env("PYTHONPATH", &self.installation);
+                (command, "proton")
+            }
+            Library::Rhea => {
+                let mut command = Command::new("node");
+                command.env("NODE_PATH", self.installation.join("node_modules"));
+                (command, "rhea")
+            }
+        };
+        command
+            .current_dir(Path::new(SOURCES).join(folder))
+            .stdin(Stdio::null())
+            .env("FERRYMQ_BIN", binary())
+            .env("AMQP_URL", &endpoint.url)
+            .envs(endpoint.environment.iter().cloned());
+        if let Some((user, password)) = &endpoint.login {
+            command.envs([("AMQP_USER", user), ("AMQP_PASSWORD", password)]);
+        }
+        if let Some(tls) = &endpoint.tls {
+            command.env("AMQP_CA", &tls.authorities);
+            if let Some((certificate, key)) = &tls.certificate_and_key {
+                command.envs([("AMQP_CERT", certificate), ("AMQP_KEY", key)]);
+            }
+        }
+        command
+    }
+
+    fn java(&self, endpoint: &Endpoint) -> Command {
+        static JAKARTA: OnceLock<PathBuf> = OnceLock::new();
+        static JAVAX: OnceLock<PathBuf> = OnceLock::new();
+        let classes = if self.library == Library::JavaxJms {
+            JAVAX.get_or_init(|| self.compile("javax"))
+        } else {
+            JAKARTA.get_or_init(|| self.compile("jakarta"))
+        };
+        let path = format!("{}:{}/*", classes.display(), self.installation.display());
+        let mut command = Command::new("java");
+        command.args(JVM_OPTIONS).args(["-cp", &path]);
+        command.arg("-Dorg.slf4j.simpleLogger.defaultLogLevel=warn");
+        let mut add_store = |kind: &str, store: PathBuf| {
+            command.arg(format!("-Djavax.net.ssl.{kind}={}", store.display()));
+            command.arg(format!("-Djavax.net.ssl.{kind}Password={STORE_PASSWORD}"));
+        };
+        if let Some(tls) = &endpoint.tls {
+            add_store("trustStore", trust_store(&tls.authorities));
+            if let Some((certificate, key)) = &tls.certificate_and_key {
+                add_store("keyStore", key_store(certificate, key));
+            }
+        }
+        command
+    }
+
+    /// Compiles the Java sources for `api`.jms, into a folder beside the test executable.
+    fn compile(&self, api: &str) -> PathBuf {
+        let test = std::env::current_exe().expect("a test knows its own path");
+        let classes = test.with_extension(api);
+        if classes.exists() {
+            fs::remove_dir_all(&classes).expect("remove the old classes");
+        }
+        fs::create_dir(&classes).expect("create a folder for the classes");
+        let mut javac = Command::new("javac");
+        javac.args(JVM_OPTIONS.map(|option| format!("-J{option}")));
+        javac.args(["-encoding", "UTF-8", "-proc:none", "-cp"]);
+        javac.arg(self.installation.join("*"));
+        for source in fs::read_dir(Path::new(SOURCES).join("jms/src")).expect("list the sources") {
+            let source = source.expect("list the sources");
+            let text = fs::read_to_string(source.path()).expect("read a source");
+            let copy = classes.join(source.file_name());
+            fs::write(&copy, text.replace("jakarta.jms", &format!("{api}.jms"))).expect("write");
+            javac.arg(copy);
+        }
+        run(&mut javac);
+        classes
+    }
+}
+
+fn trust_store(authority: &Path) -> PathBuf {
+    let store = authority.with_extension("trust.p12");
+    if !store.exists() {
+        run(Command::new("keytool")
+            .args(["-importcert", "-noprompt", "-storepass", STORE_PASSWORD])
+            .arg("-file")
+            .arg(authority)
+            .arg("-keystore")
+            .arg(&store));
+    }
+    store
+}
+
+fn key_store(certificate: &Path, key: &Path) -> PathBuf {
+    let store = certificate.with_extension("p12");
+    if !store.exists() {
+        run(Command::new("openssl")
+            .args(["pkcs12", "-export", "-passout"])
+            .arg(format!("pass:{STORE_PASSWORD}"))
+            .arg("-in")
+            .arg(certificate)
+            .arg("-inkey")
+            .arg(key)
+            .arg("-out")
+            .arg(&store));
+    }
+    store
+}
+
+/// Runs a command and returns its standard output.
+///
+/// # Panics
+/// If it fails, with all its output.
+pub fn run(command: &mut Command) -> String {
+    let program = command.get_program().to_owned();
+    let output = command.output();
+    let output = output.unwrap_or_else(|error| panic!("run {program:?}: {error}"));
+    let [out, err] = [&output.stdout, &output.stderr].map(|bytes| String::from_utf8_lossy(bytes));
+    assert!(
+        output.status.success(),
+        "{program:?}: {}\n{err}{out}",
+        output.status
+    );
+    out.into_owned()
+}

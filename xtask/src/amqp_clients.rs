@@ -1,0 +1,87 @@
+//! Installs the stock AMQP clients that the tests run, and lints the Java and JavaScript code.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use crate::python::Python;
+use crate::run::{Outcome, Workspace};
+
+const JMS: &str = "tests/amqp-clients/jms/pom.xml";
+const PROTON: &str = "tests/amqp-clients/proton/requirements.txt";
+const RHEA: &str = "tests/amqp-clients/rhea/package.json";
+
+/// Returns the value of `FERRYMQ_AMQP_CLIENTS`. If a client cannot be installed, its tests are listed as skipped.
+pub(crate) fn install(workspace: &Workspace, python: &Python) -> PathBuf {
+    let jms = |name, profile: Option<&str>| {
+        install_one(workspace, name, JMS, |folder| {
+            let mut maven = maven(workspace, JMS);
+            maven.arg("dependency:copy-dependencies").args(profile);
+            maven.arg(format!("-DoutputDirectory={}", folder.display()));
+            maven
+        })
+    };
+    let proton = install_one(workspace, "proton", PROTON, |folder| {
+        let mut pip = python.module(".", &["pip", "install", "--quiet", "-r", PROTON]);
+        // Proton is compiled from source, several times faster without optimisation.
+        pip.arg("--target").arg(folder).env("CFLAGS", "-O0");
+        pip
+    });
+    let (jakarta, javax) = (jms("jms", None), jms("jms-javax", Some("-Pjavax")));
+    for result in [jakarta, javax, proton, install_rhea(workspace)] {
+        if let Err(Outcome::Failed(cause)) = result {
+            eprintln!("xtask: continuing without an AMQP client: {cause}");
+        }
+    }
+    workspace.target.join("amqp-clients")
+}
+
+/// PMD on Java, ESLint on JavaScript.
+pub(crate) fn lint(workspace: &Workspace) -> Result<(), Outcome> {
+    let pmd = ["pmd:check", "-Dpmd.printFailingErrors"];
+    workspace.step(maven(workspace, JMS).args(pmd))?;
+    let modules = install_rhea(workspace)?.join("node_modules");
+    let mut eslint = workspace.command(modules.join(".bin/eslint"));
+    eslint.current_dir(workspace.root.join(RHEA).with_file_name(""));
+    workspace.step(eslint.env("NODE_PATH", modules))
+}
+
+fn maven(workspace: &Workspace, project: &str) -> Command {
+    let mut command = workspace.command("mvn");
+    command.args(["--batch-mode", "--no-transfer-progress", "--file", project]);
+    command
+}
+
+fn install_rhea(workspace: &Workspace) -> Result<PathBuf, Outcome> {
+    install_one(workspace, "rhea", RHEA, |folder| {
+        let mut npm = workspace.command("npm");
+        npm.args(["install", "--no-audit", "--no-fund", "--ignore-scripts"]);
+        npm.current_dir(folder);
+        npm
+    })
+}
+
+/// Runs `installer` on a new folder with a copy of `manifest`, unless the installed copy is current. Only a complete installation gets `name`.
+fn install_one(
+    workspace: &Workspace,
+    name: &str,
+    manifest: &str,
+    installer: impl FnOnce(&Path) -> Command,
+) -> Result<PathBuf, Outcome> {
+    let folder = workspace.target.join("amqp-clients").join(name);
+    let partial = folder.with_extension("partial");
+    let failed = |error| format!("install {}: {error}", folder.display());
+    let file = manifest.rsplit('/').next().unwrap_or(manifest);
+    let wanted = fs::read(workspace.root.join(manifest)).map_err(failed)?;
+    if fs::read(folder.join(file)).is_ok_and(|installed| installed == wanted) {
+        return Ok(folder);
+    }
+    for old in [&folder, &partial].into_iter().filter(|old| old.exists()) {
+        fs::remove_dir_all(old).map_err(failed)?;
+    }
+    fs::create_dir_all(&partial).map_err(failed)?;
+    fs::write(partial.join(file), wanted).map_err(failed)?;
+    workspace.step(&mut installer(&partial))?;
+    fs::rename(&partial, &folder).map_err(failed)?;
+    Ok(folder)
+}
