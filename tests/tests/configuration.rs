@@ -17,7 +17,7 @@ fn a_script_for_ibm_mq_is_judged_without_a_queue_manager() {
     let script = "\
 DEFINE QLOCAL(A) ACCTQ(ON)
 DEFINE LISTENER(L) TRPTYPE(TCP) PORT(1414) CONTROL(QMGR)
-DEFINE CHANNEL(C) CHLTYPE(AMQP)
+DEFINE CHANNEL(C) CHLTYPE(MQTT)
 DEFINE QLOCAL(B) +
   MAXDEPHT(1)
 ";

@@ -2,7 +2,7 @@
 
 use core::fmt;
 
-use ferrymq_objects::{Attributes, ChannelBase, KeptKind, KeptName, QueueManager};
+use ferrymq_objects::{Attributes, Channel, ChannelBase, KeptKind, KeptName, QueueManager};
 use ferrymq_types::QueueName;
 
 /// A keyword, the value that clears it, and why it cannot be enforced.
@@ -11,12 +11,13 @@ type Setting = (&'static str, &'static str, &'static str);
 const NO_EXITS: &str = "FerryMQ does not run channel exits";
 const NO_POLICIES: &str = "FerryMQ does not sign or encrypt messages";
 
-const OF_CHANNELS: [Setting; 5] = [
+const OF_CHANNELS: [Setting; 6] = [
     ("SCYEXIT", "' '", NO_EXITS),
     ("MSGEXIT", "' '", NO_EXITS),
     ("SENDEXIT", "' '", NO_EXITS),
     ("RCVEXIT", "' '", NO_EXITS),
     ("SPLPROT", "PASSTHRU", NO_POLICIES),
+    ("USECLTID", "NO", "an AMQP client id is not verified"),
 ];
 
 const OF_QUEUE_MANAGERS: [Setting; 3] = [
@@ -62,7 +63,7 @@ pub fn check_channel_enforceable(
     check(&OF_CHANNELS, &channel.kept, || {
         let defined = objects.channels.get(&channel.name);
         // An automatic cluster sender takes its attributes from the partner's cluster receiver.
-        let kind = defined.map_or("CLUSRCVR", |channel| channel.kind().type_word());
+        let kind = defined.map_or("CLUSRCVR", Channel::type_word);
         format!("CHANNEL('{}') CHLTYPE({kind})", channel.name)
     })?;
     check(&OF_QUEUE_MANAGERS, &objects.attributes.kept, || {

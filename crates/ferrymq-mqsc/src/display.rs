@@ -76,7 +76,7 @@ pub fn display(
             queue_manager
                 .channels
                 .values()
-                .filter(|c| kind.is_none_or(|k| c.kind() == k))
+                .filter(|c| kind.is_none_or(|k| c.type_word() == k.type_word()))
                 .filter(|c| display.name.matches(c.base().name.as_str()))
                 .map(|c| channel(c, status))
                 .chain(of_clients.map(kept))
@@ -158,7 +158,9 @@ pub fn display(
             .filter(|q| display.name.matches(q.base().name.as_str()))
             .filter_map(|q| queue_status(q, status))
             .collect(),
-        DisplayNoun::ChannelStatus { view } => channel_statuses(display, view, status),
+        DisplayNoun::ChannelStatus { view } => {
+            channel_statuses(display, view, queue_manager, status)
+        }
     };
     selected(display, found)
 }
@@ -243,6 +245,7 @@ fn queue(queue: &Queue, status: &RuntimeStatus) -> Found {
 
 fn channel(channel: &Channel, status: &RuntimeStatus) -> Found {
     let mut rest = channel.displayed();
+    rest.retain(|(keyword, _)| *keyword != "CHLTYPE");
     if channel.kind() != ObjectKind::ServerConnectionChannel {
         let number = status.resets.get(&channel.base().name);
         let shown = number.map_or_else(|| word("NO"), |n| AttributeValue::number(*n));
@@ -252,7 +255,7 @@ fn channel(channel: &Channel, status: &RuntimeStatus) -> Found {
         heading: "AMQ8414I: Display Channel details.",
         keys: vec![
             ("CHANNEL", text(channel.base().name.as_str())),
-            ("CHLTYPE", word(channel.kind().type_word())),
+            ("CHLTYPE", word(channel.type_word())),
         ],
         rest,
     }
@@ -363,7 +366,12 @@ const RULE_KEYS: [&str; 9] = [
     "MCAUSER",
 ];
 
-fn channel_statuses(display: &Display, view: StatusView, status: &RuntimeStatus) -> Vec<Found> {
+fn channel_statuses(
+    display: &Display,
+    view: StatusView,
+    queue_manager: &QueueManager,
+    status: &RuntimeStatus,
+) -> Vec<Found> {
     let wanted = |value: &Option<String>, has: &str| {
         value.as_ref().is_none_or(|v| Pattern::new(v).matches(has))
     };
@@ -380,7 +388,7 @@ fn channel_statuses(display: &Display, view: StatusView, status: &RuntimeStatus)
         .filter(|s| display.name.matches(s.name.as_str()))
         .filter(|s| wanted(&display.connection_name, &s.connection_name))
         .filter(|s| wanted(&display.transmission_queue, &transmission_queue(s)))
-        .map(|s| channel_status(s, view))
+        .map(|s| channel_status(s, view, queue_manager))
         .collect()
 }
 
@@ -390,7 +398,7 @@ const SAVED_KEYS: [&str; 3] = ["CONNAME", "RQMNAME", "XMITQ"];
 /// All that the short form has.
 const SHORT_KEYS: [&str; 2] = ["CONNAME", "STATUS"];
 
-fn channel_status(status: &ChannelStatus, view: StatusView) -> Found {
+fn channel_status(status: &ChannelStatus, view: StatusView, queue_manager: &QueueManager) -> Found {
     let keys: &[&str] = match view {
         StatusView::Current => &CURRENT_KEYS,
         StatusView::Saved => &SAVED_KEYS,
@@ -408,9 +416,14 @@ fn channel_status(status: &ChannelStatus, view: StatusView) -> Found {
         })
         .filter_map(|r| Some((r.keyword, (r.get)(status)?)));
     let (of_key, rest): (Vec<_>, Vec<_>) = rows.partition(|(k, _)| key(k));
+    let defined = queue_manager
+        .channels
+        .get(&status.name)
+        .filter(|c| c.kind() == status.channel_type);
+    let of_type = defined.map_or(status.channel_type.type_word(), Channel::type_word);
     let mut keys = vec![
         ("CHANNEL", text(status.name.as_str())),
-        ("CHLTYPE", word(status.channel_type.type_word())),
+        ("CHLTYPE", word(of_type)),
     ];
     keys.push((view.word(), AttributeValue::Flag(true)));
     keys.extend(of_key);

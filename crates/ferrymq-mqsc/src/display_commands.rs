@@ -1,6 +1,8 @@
 //! DISPLAY, from words.
 
-use ferrymq_objects::{AttributeForm, AttributeProblem, KeptKind, ObjectKind, RedeliveryPattern};
+use ferrymq_objects::{
+    AmqpChannel, AttributeForm, AttributeProblem, KeptKind, ObjectKind, RedeliveryPattern,
+};
 use ferrymq_types::QueueName;
 
 use crate::channel_rule_commands::{profile, rule_type};
@@ -57,6 +59,8 @@ struct DisplayParts {
     check: ChannelCheck,
     /// The queue of `EFFECTIVE`.
     effective: Option<String>,
+    /// Where `CHLTYPE(AMQP)` ends, if it is given.
+    amqp: Option<usize>,
 }
 
 /// `MATCH` of `DISPLAY CHLAUTH`.
@@ -149,11 +153,13 @@ pub(crate) fn display(
         matching: None,
         check: ChannelCheck::default(),
         effective: None,
+        amqp: None,
     };
     for clause in &clauses {
         parts.read(noun, clause)?;
     }
     parts.expand_groups();
+    parts.select_amqp(&name)?;
     if let Some(what) = parts.not_supported {
         return Ok(Statement::NotSupported { what });
     }
@@ -283,11 +289,16 @@ impl DisplayParts {
                     ChannelType::Kind(kind) => {
                         self.noun = DisplayNoun::Channel { kind: Some(kind) }
                     }
+                    ChannelType::Amqp => self.amqp = Some(clause.end),
                     ChannelType::NotSupported(what) => {
                         self.not_supported.get_or_insert(what);
                     }
                 }
                 Ok(())
+            }
+            (DisplayNoun::ChannelStatus { .. }, "CHLTYPE") if valued => {
+                choice(clause, &[AmqpChannel::TYPE], core::convert::identity)?;
+                once(&mut self.amqp, clause, clause.end)
             }
             (DisplayNoun::Kept { kind, .. }, keyword)
                 if valued && kind.type_attribute().is_some_and(|s| s.is(keyword)) =>
@@ -330,6 +341,26 @@ impl DisplayParts {
             }
             _ => self.read_attribute(clause),
         }
+    }
+
+    /// `CHLTYPE(AMQP)` becomes a filter, because no `ObjectKind` stands for it.
+    fn select_amqp(&mut self, name: &Pattern) -> Result<(), SyntaxError> {
+        let Some(end) = self.amqp else {
+            return Ok(());
+        };
+        if self.filter.is_some() {
+            let message = "CHLTYPE(AMQP) cannot be combined with WHERE; give one of them";
+            return Err(SyntaxError::at(end, "CHLTYPE", message));
+        }
+        self.filter = Some(Filter {
+            keyword: "CHLTYPE".to_owned(),
+            operator: Operator::Equal,
+            value: FilterValue::Text(AmqpChannel::TYPE.to_owned()),
+        });
+        if !name.is_generic() && self.requested.is_empty() && self.missing.is_empty() {
+            self.all = Some(());
+        }
+        Ok(())
     }
 
     /// `AUTHTYPE(IDPWOS)`, `TRPTYPE(TCP)`: those of this type only.

@@ -1,12 +1,12 @@
 //! What DISPLAY can show of what runs, and which words it knows.
 
+use ferrymq_objects::{AmqpChannel, KeptKind, ObjectClass, ObjectKind};
 use ferrymq_objects::{
     AttributeForm, AttributeProblem, AttributeValue, MessageSpeed, any_channel_attribute,
     channel_rule_attribute, channel_rule_attributes, dead_letter_rule_attribute,
     dead_letter_rule_attributes, mqsc_date, mqsc_time, process_attribute, process_attributes,
     queue_manager_attribute, queue_manager_attributes, redelivery_attribute, redelivery_attributes,
 };
-use ferrymq_objects::{KeptKind, ObjectClass, ObjectKind};
 use ferrymq_types::{ATTRIBUTE_MAX, Timestamp, UnitOfWorkId};
 
 use crate::cluster_display;
@@ -381,6 +381,7 @@ pub(crate) fn shown_words(noun: DisplayNoun) -> Vec<&'static str> {
         DisplayNoun::Channel { .. } => {
             words.extend(["CHLTYPE", RESET_SEQUENCE]);
             words.extend(of_kinds(ObjectClass::Channel));
+            words.extend(AmqpChannel::attributes().iter().map(|s| s.keyword));
             words.extend(CLIENT_CONNECTION.attributes().iter().map(|s| s.keyword));
         }
         DisplayNoun::Process => words.extend(process_attributes().map(|s| s.keyword)),

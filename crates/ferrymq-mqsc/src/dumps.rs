@@ -6,8 +6,7 @@ use crate::lex::Clause;
 use crate::parse::value;
 
 /// Templates for channel types and transports that FerryMQ does not have.
-const TEMPLATES: [&str; 6] = [
-    "SYSTEM.DEF.AMQP",
+const TEMPLATES: [&str; 5] = [
     "SYSTEM.DEF.MQTT",
     "SYSTEM.DEFAULT.LISTENER.LU62",
     "SYSTEM.DEFAULT.LISTENER.NETBIOS",

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use ferrymq_objects::{
-    Attributes, Authority, AuthorityProfile, ChannelRule, ChannelRuleType, Entity, KeptKind,
-    ObjectKind, QueueManager, RuleChange, quote,
+    AmqpChannel, Attributes, Authority, AuthorityProfile, ChannelRule, ChannelRuleType, Entity,
+    KeptKind, ObjectKind, QueueManager, RuleChange, quote,
 };
 
 use crate::statement::Statement;
@@ -57,6 +57,20 @@ impl Definition {
             subject,
             attributes,
             authorities: BTreeSet::new(),
+        }
+    }
+
+    /// Its subject as text. Unlike the subject alone, it tells an AMQP channel from a server-connection channel.
+    #[must_use]
+    pub fn title(&self) -> String {
+        match &self.subject {
+            Subject::Object { name, .. } if AmqpChannel::is_named_in(&self.attributes) => {
+                format!("CHANNEL({}) CHLTYPE({})", quote(name), AmqpChannel::TYPE)
+            }
+            subject @ (Subject::QueueManager
+            | Subject::Object { .. }
+            | Subject::ChannelRule { .. }
+            | Subject::Authority { .. }) => subject.to_string(),
         }
     }
 
@@ -218,8 +232,12 @@ pub fn export(queue_manager: &QueueManager) -> Vec<String> {
             Subject::Object { .. } => "REPLACE".to_owned(),
             Subject::Authority { .. } => format!("AUTHADD({})", words(&definition.authorities)),
         };
-        push_continued(&mut lines, &format!("{} ", begin(&definition.subject)));
-        for (keyword, value) in definition.attributes.iter() {
+        push_continued(&mut lines, &format!("{} ", begin(&definition)));
+        for (keyword, value) in definition
+            .attributes
+            .iter()
+            .filter(|(k, _)| *k != "CHLTYPE")
+        {
             push_continued(&mut lines, &format!("  {} ", Attribute(keyword, value)));
         }
         lines.push(format!("   {end}"));
@@ -246,14 +264,15 @@ fn push_continued(lines: &mut Vec<String>, mut text: &str) {
 }
 
 /// The beginning of the command that makes a definition.
-fn begin(subject: &Subject) -> String {
+fn begin(definition: &Definition) -> String {
+    let subject = &definition.subject;
     match subject {
         Subject::QueueManager => "ALTER QMGR".to_owned(),
         Subject::Object {
             kind: ObjectKind::Kept(KeptKind::Policy),
             name,
         } => format!("SET POLICY({})", quote(name)),
-        Subject::Object { .. } => format!("DEFINE {subject}"),
+        Subject::Object { .. } => format!("DEFINE {}", definition.title()),
         Subject::ChannelRule { .. } | Subject::Authority { .. } => format!("SET {subject}"),
     }
 }

@@ -3,8 +3,9 @@
 use std::collections::BTreeSet;
 
 use ferrymq_objects::{
-    AttributeForm, AttributeValue, AuthorityChecks, KeptKind, NoEffect, ObjectKind, Queue,
-    QueueManager, Usage, channel_rule_no_effect, queue_manager_attribute, queue_manager_no_effect,
+    AttributeForm, AttributeValue, AuthorityChecks, DefinitionType, KeptKind, NoEffect, ObjectKind,
+    Queue, QueueManager, Usage, channel_rule_no_effect, queue_manager_attribute,
+    queue_manager_no_effect,
 };
 use ferrymq_types::{CipherSpec, ProcessName, QueueName};
 
@@ -64,7 +65,7 @@ pub fn findings(queue_manager: &QueueManager) -> Vec<Finding> {
             && let Some(why) = crate::dead_letter_problem(queue_manager, *kind, name)
         {
             found.push(Finding {
-                subject: definition.subject.to_string(),
+                subject: definition.title(),
                 attribute: None,
                 what: FindingKind::LeadsNowhere,
                 why,
@@ -103,7 +104,7 @@ fn no_effect(
     no_effect: NoEffect,
 ) -> Finding {
     Finding {
-        subject: definition.subject.to_string(),
+        subject: definition.title(),
         attribute: attribute.map(|(k, v)| Attribute(k, v).to_string()),
         what: if no_effect.missed {
             FindingKind::Missed
@@ -126,7 +127,7 @@ fn attributes(definition: &Definition, queue_manager: &QueueManager, found: &mut
             found.push(no_effect(definition, Some((keyword, value)), why));
         } else if let Some(why) = missing(&definition.subject, keyword, value, queue_manager) {
             found.push(Finding {
-                subject: definition.subject.to_string(),
+                subject: definition.title(),
                 attribute: Some(Attribute(keyword, value).to_string()),
                 what: FindingKind::LeadsNowhere,
                 why,
@@ -142,7 +143,8 @@ fn names_topic(subject: &Subject, keyword: &str, queue_manager: &QueueManager) -
     };
     let is_alias = *kind == ObjectKind::AliasQueue && keyword == "TARGET";
     let name = QueueName::new(name).ok().filter(|_| is_alias);
-    keyword == "TOPICOBJ" || name.is_some_and(|name| queue_manager.topic_alias(&name).is_some())
+    matches!(keyword, "TOPICOBJ" | "TPROOT")
+        || name.is_some_and(|name| queue_manager.topic_alias(&name).is_some())
 }
 
 /// What an attribute names that is not there.
@@ -160,6 +162,16 @@ fn missing(
     if keyword == "SSLCIPH" {
         let why = CipherSpec::parse(name).err()?;
         return Some(format!("the channel admits nobody: {why}"));
+    }
+    if matches!(keyword, "AUTOQ" | "TMPMODEL") {
+        let (wanted, word) = match keyword {
+            "AUTOQ" => (DefinitionType::PermanentDynamic, "PERMDYN"),
+            _ => (DefinitionType::TemporaryDynamic, "TEMPDYN"),
+        };
+        let queue = queue_manager.queues.get(&QueueName::new(name).ok()?);
+        let fits =
+            matches!(queue, Some(Queue::Model(model)) if model.template.definition_type == wanted);
+        return (!fits).then(|| format!("there is no model queue {name} with DEFTYPE({word})"));
     }
     if names_topic(subject, keyword, queue_manager) {
         let missing = queue_manager.resolve_topic(name, "x").is_err();

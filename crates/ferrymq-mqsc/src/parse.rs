@@ -1,9 +1,9 @@
 //! From words to statements.
 
 use ferrymq_objects::{
-    AttributeForm, AttributeProblem, AttributeSpec, AttributeValue, Attributes, DeleteKind,
-    KeptKind, KeptName, ObjectKind, RedeliveryPattern, flag_switched_off, queue_manager_attribute,
-    queue_manager_attributes,
+    AmqpChannel, AttributeForm, AttributeProblem, AttributeSpec, AttributeValue, Attributes,
+    DeleteKind, KeptKind, KeptName, ObjectKind, RedeliveryPattern, flag_switched_off,
+    queue_manager_attribute, queue_manager_attributes,
 };
 use ferrymq_types::{ChannelName, NameError, QueueName};
 
@@ -286,17 +286,19 @@ pub(crate) fn noun_kind(noun: &str) -> Option<ObjectKind> {
 }
 
 /// Types of channels that IBM MQ has and we do not.
-const OTHER_CHANNEL_TYPES: [&str; 2] = ["AMQP", "MQTT"];
+const OTHER_CHANNEL_TYPES: [&str; 1] = ["MQTT"];
 
 /// The values of `CHLTYPE`.
 pub(crate) fn channel_types() -> impl Iterator<Item = &'static str> {
     ObjectKind::ALL
         .into_iter()
         .filter_map(ObjectKind::channel_type)
+        .chain([AmqpChannel::TYPE])
 }
 
 pub(crate) enum ChannelType {
     Kind(ObjectKind),
+    Amqp,
     NotSupported(String),
 }
 
@@ -305,6 +307,9 @@ pub(crate) fn channel_type(clause: &Clause) -> Result<ChannelType, SyntaxError> 
     let word = item.text.to_ascii_uppercase();
     if let Some(kind) = ObjectKind::from_type_word(&word).filter(|k| k.channel_type().is_some()) {
         return Ok(ChannelType::Kind(kind));
+    }
+    if word == AmqpChannel::TYPE {
+        return Ok(ChannelType::Amqp);
     }
     if OTHER_CHANNEL_TYPES.contains(&word.as_str()) {
         return Ok(ChannelType::NotSupported(format!("CHLTYPE({word})")));
@@ -316,8 +321,51 @@ pub(crate) fn channel_type(clause: &Clause) -> Result<ChannelType, SyntaxError> 
 
 /// What `DEFINE` and `ALTER` say of an object besides its attributes.
 struct Given {
-    kind: ObjectKind,
+    of_type: ObjectType,
     attributes: Vec<Clause>,
+}
+
+/// Selects the attributes that a command can have.
+#[derive(Clone, Copy)]
+enum ObjectType {
+    Kind(ObjectKind),
+    AmqpChannel,
+}
+
+impl ObjectType {
+    const fn kind(self) -> ObjectKind {
+        match self {
+            Self::Kind(kind) => kind,
+            Self::AmqpChannel => ObjectKind::ServerConnectionChannel,
+        }
+    }
+
+    fn attribute(self, word: &str) -> Result<&'static AttributeSpec, AttributeProblem> {
+        match self {
+            Self::Kind(kind) => kind.attribute(word),
+            Self::AmqpChannel => AmqpChannel::attribute(word),
+        }
+    }
+
+    fn words(self) -> Vec<&'static str> {
+        settable_words(match self {
+            Self::Kind(kind) => kind.attributes(),
+            Self::AmqpChannel => AmqpChannel::attributes(),
+        })
+    }
+
+    fn collector(self) -> Collector {
+        match self {
+            Self::Kind(kind) => Collector::new(kind.to_string()),
+            Self::AmqpChannel => {
+                let word = AttributeValue::Word(AmqpChannel::TYPE.to_owned());
+                Collector {
+                    attributes: [("CHLTYPE", word)].into_iter().collect(),
+                    ..Collector::new("CHANNEL CHLTYPE(AMQP)".to_owned())
+                }
+            }
+        }
+    }
 }
 
 /// Finds the kind of object, so that the attributes can be read. `CHLTYPE` may stand anywhere.
@@ -337,7 +385,11 @@ fn kind_and_rest(
             let message = format!("{} is required", spec.keyword);
             return Err(SyntaxError::at(second.end, "", message));
         }
-        return Ok(Ok(Given { kind, attributes }));
+        let of_type = ObjectType::Kind(kind);
+        return Ok(Ok(Given {
+            of_type,
+            attributes,
+        }));
     }
     let mut found = None;
     let mut attributes = Vec::new();
@@ -349,11 +401,16 @@ fn kind_and_rest(
             attributes.push(clause);
         }
     }
-    match found {
-        Some(ChannelType::Kind(kind)) => Ok(Ok(Given { kind, attributes })),
-        Some(ChannelType::NotSupported(what)) => Ok(Err(what)),
-        None => Err(SyntaxError::at(second.end, "", "CHLTYPE is required")),
-    }
+    let of_type = match found {
+        Some(ChannelType::Kind(kind)) => ObjectType::Kind(kind),
+        Some(ChannelType::Amqp) => ObjectType::AmqpChannel,
+        Some(ChannelType::NotSupported(what)) => return Ok(Err(what)),
+        None => return Err(SyntaxError::at(second.end, "", "CHLTYPE is required")),
+    };
+    Ok(Ok(Given {
+        of_type,
+        attributes,
+    }))
 }
 
 /// Values that IBM MQ has and we do not, by keyword. Source: IBM MQ, "DEFINE CHANNEL", "DEFINE LISTENER".
@@ -497,13 +554,16 @@ fn move_queue(second: &Clause, rest: Clauses) -> Result<Statement, SyntaxError> 
 
 fn define(noun: &str, second: &Clause, rest: Clauses) -> Result<Statement, SyntaxError> {
     value(second)?;
-    let Given { kind, attributes } = match kind_and_rest(noun, second, rest)? {
+    let Given {
+        of_type,
+        attributes,
+    } = match kind_and_rest(noun, second, rest)? {
         Ok(given) => given,
         Err(what) => return Ok(Statement::NotSupported { what }),
     };
     let name = object_name(noun, second)?;
     let (mut like, mut replace) = (None, None);
-    let mut collector = Collector::new(kind.to_string());
+    let (kind, mut collector) = (of_type.kind(), of_type.collector());
     for clause in attributes {
         match clause.keyword.as_str() {
             _ if is_blank_filler(kind, &clause) => {}
@@ -514,12 +574,8 @@ fn define(noun: &str, second: &Clause, rest: Clauses) -> Result<Statement, Synta
             }
             _ => collector.read(
                 &clause,
-                |w| kind.attribute(w),
-                || {
-                    let mut words = settable_words(kind.attributes());
-                    words.extend(["LIKE", "REPLACE", "NOREPLACE"]);
-                    words
-                },
+                |w| of_type.attribute(w),
+                || [of_type.words(), vec!["LIKE", "REPLACE", "NOREPLACE"]].concat(),
             )?,
         }
     }
@@ -534,15 +590,18 @@ fn define(noun: &str, second: &Clause, rest: Clauses) -> Result<Statement, Synta
 
 fn alter(noun: &str, second: &Clause, rest: Clauses) -> Result<Statement, SyntaxError> {
     value(second)?;
-    let Given { kind, attributes } = match kind_and_rest(noun, second, rest)? {
+    let Given {
+        of_type,
+        attributes,
+    } = match kind_and_rest(noun, second, rest)? {
         Ok(given) => given,
         Err(what) => return Ok(Statement::NotSupported { what }),
     };
     let name = object_name(noun, second)?;
-    let mut collector = Collector::new(kind.to_string());
+    let (kind, mut collector) = (of_type.kind(), of_type.collector());
     let clauses = attributes.into_iter().filter(|c| !is_blank_filler(kind, c));
-    let words = || settable_words(kind.attributes());
-    let force = collector.read_alterations(clauses, |w| kind.attribute(w), words)?;
+    let words = || of_type.words();
+    let force = collector.read_alterations(clauses, |w| of_type.attribute(w), words)?;
     Ok(collector.finish(|attributes| Statement::Alter {
         kind,
         name,

@@ -147,7 +147,7 @@ impl Change {
     /// What an operator reads: the definition, and of one that changes each attribute with its old and its new value.
     #[must_use]
     pub fn lines(&self) -> Vec<String> {
-        let mut lines = vec![format!("{} {}", self.sign(), self.definition().subject)];
+        let mut lines = vec![format!("{} {}", self.sign(), self.definition().title())];
         match self {
             Self::Add(_) | Self::Remove(_) => {
                 let Subject::ChannelRule { partner, .. } = &self.definition().subject else {
@@ -304,7 +304,7 @@ fn object(kind: ObjectKind, name: &str, change: &Change) -> Statement {
 /// The attribute without which the command is not understood.
 fn required_type(kind: ObjectKind, of: &Definition) -> Option<(&'static str, &AttributeValue)> {
     let ObjectKind::Kept(kept) = kind else {
-        return None;
+        return Some(("CHLTYPE", of.attributes.get("CHLTYPE")?));
     };
     let spec = kept.type_attribute().filter(|_| kept.requires_type())?;
     Some((spec.keyword, of.attributes.get(spec.keyword)?))

@@ -1,7 +1,7 @@
 //! What of a command does nothing here, or is seldom meant, and what an answer says of that.
 
 use ferrymq_objects::{
-    NoEffect, ObjectKind, OperatorMessage, channel_rule_no_effect, is_placeholder,
+    AmqpChannel, NoEffect, ObjectKind, OperatorMessage, channel_rule_no_effect, is_placeholder,
     queue_manager_no_effect,
 };
 use ferrymq_types::{AttributeValue, CipherSpec};
@@ -111,7 +111,13 @@ impl Statement {
             id: "FMQ8014W",
             text: "DLQMODE(SHARED) mixes dead letters from several queues, so operators must filter them by origin. DLQMODE(INDIVIDUAL) keeps them apart.".to_owned(),
         });
+        let starts_template = matches!(self, Self::StartChannel { name, .. } if name.as_str() == AmqpChannel::DEFAULT_OBJECT);
+        let template = starts_template.then(|| OperatorMessage {
+            id: "FMQ8029W",
+            text: "SYSTEM.DEF.AMQP is a template that no client can use: DEFINE CHANNEL(APP.AMQP) CHLTYPE(AMQP) creates a channel from it.".to_owned(),
+        });
         missed
+            .chain(template)
             .chain(placeholder)
             .chain(not_shown)
             .chain(shares)

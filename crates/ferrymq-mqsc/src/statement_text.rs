@@ -3,7 +3,8 @@
 use core::fmt;
 
 use ferrymq_objects::{
-    AttributeValue, Attributes, AuthorityChange, DeleteKind, KeptKind, ObjectKind, flag_word, quote,
+    AmqpChannel, AttributeValue, Attributes, AuthorityChange, DeleteKind, KeptKind, ObjectKind,
+    flag_word, quote,
 };
 
 use crate::statement::{
@@ -50,6 +51,7 @@ fn write_object(
     verb: &str,
     kind: ObjectKind,
     name: &str,
+    attributes: &Attributes,
 ) -> fmt::Result {
     // Its one command replaces what is there.
     let verb = if kind == ObjectKind::Kept(KeptKind::Policy) {
@@ -58,7 +60,11 @@ fn write_object(
         verb
     };
     write!(f, "{verb} {}({})", kind.noun(), quote(name))?;
-    match kind.channel_type() {
+    // An AMQP channel has its type among the attributes.
+    match kind
+        .channel_type()
+        .filter(|_| !AmqpChannel::is_named_in(attributes))
+    {
         Some(of_type) => write!(f, " CHLTYPE({of_type})"),
         None => Ok(()),
     }
@@ -75,7 +81,7 @@ impl fmt::Display for Statement {
                 like,
                 replace,
             } => {
-                write_object(f, "DEFINE", *kind, name)?;
+                write_object(f, "DEFINE", *kind, name, attributes)?;
                 if let Some(like) = like {
                     write!(f, " LIKE({})", quote(like))?;
                 }
@@ -89,7 +95,7 @@ impl fmt::Display for Statement {
                 attributes,
                 force,
             } => {
-                write_object(f, "ALTER", *kind, name)?;
+                write_object(f, "ALTER", *kind, name, attributes)?;
                 write_attributes(f, attributes)?;
                 write_if(f, *force, "FORCE")
             }

@@ -47,7 +47,10 @@ pub struct Author {
 
 impl Command {
     /// The newest version that this code writes. It understands every version up to this one.
-    pub const VERSION: u32 = 10;
+    pub const VERSION: u32 = 11;
+
+    /// The first version with AMQP channels.
+    pub const VERSION_OF_AMQP: u32 = 11;
 
     /// The first version with replicated queue managers.
     pub const VERSION_OF_REPLICAS: u32 = 10;

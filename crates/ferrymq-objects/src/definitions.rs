@@ -474,6 +474,7 @@ impl Define<'_> {
                     name: text,
                 });
             }
+            found.check_type(self.kind, self.attributes)?;
             if kind != self.kind {
                 return Err(CommandError::WrongType {
                     name: text,
@@ -514,6 +515,7 @@ impl Define<'_> {
         let class = self.kind.class();
         if let Some(like) = self.like {
             let source = find::<T>(queue_manager, class, &T::sibling(name, like)?)?;
+            source.check_type(self.kind, self.attributes)?;
             let found = source.kind_of();
             return if found == self.kind {
                 Ok(source.clone())
@@ -534,7 +536,9 @@ impl Define<'_> {
         let default = T::sibling(name, default_name)?;
         T::objects(queue_manager)
             .get(&default)
-            .filter(|d| d.kind_of() == self.kind)
+            .filter(|d| {
+                d.kind_of() == self.kind && d.check_type(self.kind, self.attributes).is_ok()
+            })
             .cloned()
             .or_else(|| T::built_in(self.kind, name.clone()))
             .ok_or_else(|| CommandError::NotFound {
@@ -580,6 +584,7 @@ impl Alter<'_> {
         queue_manager: &mut Arc<QueueManager>,
     ) -> Result<Applied, CommandError> {
         let found = find::<T>(queue_manager, self.kind.class(), name)?;
+        found.check_type(self.kind, self.attributes)?;
         if found.kind_of() != self.kind {
             return Err(CommandError::WrongType {
                 name: name.as_ref().to_owned(),

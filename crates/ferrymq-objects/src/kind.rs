@@ -2,10 +2,12 @@
 
 use core::fmt;
 
+use crate::channel::amqp;
 use crate::table::{Declaration, find, find_spec, specs};
 use crate::{
-    AttributeProblem, AttributeSpec, AttributeValue, Attributes, Channel, Command, DeadLetterRule,
-    KeptKind, KeptObject, NoEffect, Process, Queue, QueueManagerAttributes, RedeliveryPolicy,
+    AmqpChannel, AttributeProblem, AttributeSpec, AttributeValue, Attributes, Channel, Command,
+    DeadLetterRule, KeptKind, KeptObject, NoEffect, Process, Queue, QueueManagerAttributes,
+    RedeliveryPolicy,
 };
 
 /// A kind of object. Queues of all kinds share one name space, and so do channels of all types; processes, redelivery policies
@@ -22,7 +24,7 @@ pub enum ObjectKind {
     SenderChannel,
     /// `CHANNEL`, `CHLTYPE(RCVR)`.
     ReceiverChannel,
-    /// `CHANNEL`, `CHLTYPE(SVRCONN)`.
+    /// `CHANNEL`, `CHLTYPE(SVRCONN)`; also `CHLTYPE(AMQP)`, see [`AmqpChannel`].
     ServerConnectionChannel,
     /// `CHANNEL`, `CHLTYPE(SVR)`.
     ServerChannel,
@@ -183,6 +185,16 @@ impl ObjectKind {
         }
     }
 
+    /// As [`Self::type_word`], for a command or a definition with these attributes: `AMQP` if they say so.
+    #[must_use]
+    pub fn type_word_of(self, attributes: &Attributes) -> &'static str {
+        if AmqpChannel::is_named_in(attributes) {
+            AmqpChannel::TYPE
+        } else {
+            self.type_word()
+        }
+    }
+
     /// From the value of `TYPE` or `CHLTYPE`, in upper case.
     #[must_use]
     pub fn from_type_word(word: &str) -> Option<Self> {
@@ -204,6 +216,9 @@ impl ObjectKind {
             Self::AliasQueue => "SYSTEM.DEFAULT.ALIAS.QUEUE",
             Self::SenderChannel => "SYSTEM.DEF.SENDER",
             Self::ReceiverChannel => "SYSTEM.DEF.RECEIVER",
+            Self::ServerConnectionChannel if AmqpChannel::is_named_in(attributes) => {
+                AmqpChannel::DEFAULT_OBJECT
+            }
             Self::ServerConnectionChannel => "SYSTEM.DEF.SVRCONN",
             Self::ServerChannel => "SYSTEM.DEF.SERVER",
             Self::RequesterChannel => "SYSTEM.DEF.REQUESTER",
@@ -264,13 +279,17 @@ impl ObjectKind {
     /// value is the default and asks for nothing, or if there is no such attribute.
     #[must_use]
     pub fn no_effect(self, keyword: &str, value: Option<&AttributeValue>) -> Option<NoEffect> {
-        self.declaration(keyword).ok()?.no_effect(value)
+        declaration(Some(self), keyword)?.no_effect(value)
     }
 }
 
 /// An attribute of `kind`; without a kind, of the queue manager.
 pub(crate) fn declaration(kind: Option<ObjectKind>, keyword: &str) -> Option<&'static Declaration> {
     match kind {
+        Some(kind @ ObjectKind::ServerConnectionChannel) => kind
+            .declaration(keyword)
+            .ok()
+            .or_else(|| amqp::declaration(keyword)),
         Some(kind) => kind.declaration(keyword).ok(),
         None => find::<QueueManagerAttributes>(None, keyword).ok(),
     }
@@ -289,5 +308,6 @@ pub fn any_queue_attribute(word: &str) -> Result<&'static AttributeSpec, Attribu
 /// # Errors
 /// [`AttributeProblem`]: not known or not supported.
 pub fn any_channel_attribute(word: &str) -> Result<&'static AttributeSpec, AttributeProblem> {
-    find_spec::<Channel>(None, word)
+    let of_amqp = |problem| amqp::declaration(word).map(|d| &d.spec).ok_or(problem);
+    find_spec::<Channel>(None, word).or_else(of_amqp)
 }

@@ -50,9 +50,9 @@ pub use authority_record::{
     authority_to_attributes,
 };
 pub use channel::{
-    Channel, ChannelBase, ClusterReceiverChannel, MessageCompression, MessageSpeed, PutAuthority,
-    ReceiverChannel, RequesterChannel, SenderChannel, ServerChannel, ServerConnectionChannel,
-    SslClientAuthentication, UseDlq,
+    AmqpChannel, Channel, ChannelBase, ClusterReceiverChannel, MessageCompression, MessageSpeed,
+    PutAuthority, ReceiverChannel, RequesterChannel, SenderChannel, ServerChannel,
+    ServerConnectionChannel, SslClientAuthentication, UseDlq,
 };
 pub use channel_rule::{
     ChannelRule, ChannelRuleProblem, ChannelRuleType, CheckClient, RULE_LIST_MAX,

@@ -8,9 +8,9 @@ use crate::attribute::shorten;
 use crate::redelivery::check::{check_change, check_new_queue};
 use crate::table::{Tabled, stored};
 use crate::{
-    AttributeError, AttributeProblem, AttributeValue, Attributes, Channel, Command, CommandError,
-    DeadLetterRule, ObjectKind, ObjectMap, Process, Queue, QueueManager, RedeliveryPattern,
-    RedeliveryPolicy, queue,
+    AmqpChannel, AttributeError, AttributeProblem, AttributeValue, Attributes, Channel, Command,
+    CommandError, DeadLetterRule, ObjectKind, ObjectMap, Process, Queue, QueueManager,
+    RedeliveryPattern, RedeliveryPolicy, queue,
 };
 
 pub(crate) fn not_a_name(text: &str, why: &ferrymq_types::NameError) -> CommandError {
@@ -84,6 +84,11 @@ pub(crate) trait Object: Tabled + Clone {
 
     fn created_mut(&mut self) -> Option<&mut Timestamp> {
         None
+    }
+
+    /// Whether it has the type that a command's attributes name, where the kind does not decide that.
+    fn check_type(&self, _kind: ObjectKind, _: &Attributes) -> Result<(), AttributeError> {
+        Ok(())
     }
 
     /// Whether it can be among the others, where all nodes understand commands up to `version`.
@@ -236,7 +241,24 @@ impl Object for Channel {
         Some(stored_type(self.kind()))
     }
 
+    fn check_type(&self, kind: ObjectKind, attributes: &Attributes) -> Result<(), AttributeError> {
+        let (given, own) = (kind.type_word_of(attributes), self.type_word());
+        if (given == AmqpChannel::TYPE) == (own == AmqpChannel::TYPE) {
+            return Ok(());
+        }
+        let problem = AttributeProblem::Value {
+            given: given.to_owned(),
+            allowed: format!("{own}, the type of channel {}", self.base().name),
+        };
+        Err(AttributeError::new("CHLTYPE", problem))
+    }
+
     fn check(&self, _: &QueueManager, version: u32) -> Result<(), CommandError> {
+        if let Self::ServerConnection(channel) = self
+            && let Some(amqp) = channel.amqp()
+        {
+            amqp.check()?;
+        }
         // The node fills in its own address; a dry run does not know it.
         if matches!(self, Self::ClusterReceiver(_)) && version >= Command::VERSION_OF_IBM_DEFAULTS {
             return Ok(());

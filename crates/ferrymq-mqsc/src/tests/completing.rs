@@ -30,6 +30,7 @@ fn attributes_of_a_channel_are_those_of_its_type() {
     assert_eq!(
         offered("DEF CHL(A) CHLTYPE("),
         [
+            "AMQP)",
             "CLNTCONN)",
             "CLUSRCVR)",
             "CLUSSDR)",

@@ -5,6 +5,7 @@
     reason = "tests"
 )]
 
+mod amqp_channels;
 mod channel_rules;
 mod clusters;
 mod commands_of_scripts;

@@ -235,7 +235,7 @@ fn what_ibm_mq_has_and_we_do_not_is_read_to_its_end() {
     for (command, expected) in [
         ("START SERVICE(SYSTEM.AMQP.SERVICE)", "?START SERVICE"),
         ("DIS SVSTATUS(*)", "?DISPLAY SVSTATUS"),
-        ("DEF CHL(A) CHLTYPE(AMQP) TPROOT(a)", "?CHLTYPE(AMQP)"),
+        ("DEF CHL(A) CHLTYPE(MQTT) BACKLOG(1)", "?CHLTYPE(MQTT)"),
         (
             "DEF QL(A) CFSTRUCT(C) MAXDEPTH(1)",
             "?attribute CFSTRUCT of QLOCAL",
@@ -454,7 +454,7 @@ fn what_is_wrong_is_named_with_its_place_and_a_suggestion() {
         (
             "DEF CHL(A) CHLTYPE(SDX)",
             "DEF CHL(A) CHLTYPE(SDX",
-            "not a channel type: expected SDR, RCVR, SVRCONN, SVR, RQSTR, CLNTCONN, CLUSSDR, CLUSRCVR near 'SDX'; did you mean SDR?",
+            "not a channel type: expected SDR, RCVR, SVRCONN, SVR, RQSTR, CLNTCONN, CLUSSDR, CLUSRCVR, AMQP near 'SDX'; did you mean SDR?",
         ),
         (
             "STOP CHL(A) MODE(HARD)",

@@ -172,7 +172,7 @@ DEFINE QLOCAL('A') +
    REPLACE
 
 DEFINE SERVICE(S) STARTCMD('x')
-DEFINE CHANNEL(C) CHLTYPE(AMQP) PORT(1) TPROOT('a')
+DEFINE CHANNEL(C) CHLTYPE(MQTT) PORT(1)
 DEFINE QLOCAL(B) MAXDEPHT(1); DEFINE QLOCAL(A)
 END
 never read
@@ -189,7 +189,7 @@ never read
     let expected = [
         (2, "accepted", "STREAMQ has no effect"),
         (7, "ignored", "SERVICE has no effect"),
-        (8, "unsupported", "CHLTYPE(AMQP)"),
+        (8, "unsupported", "CHLTYPE(MQTT)"),
         (9, "wrong", "attribute MAXDEPHT is not known"),
         (9, "wrong", "FerryMQ object A already exists"),
     ];

@@ -2,6 +2,7 @@
 
 use ferrymq_types::{ATTRIBUTE_MAX, BATCH_WINDOW_MAX, QueueName};
 
+use crate::channel::amqp;
 use crate::channel::defaults::{TRANSMISSION_QUEUE_BLANK, transmission_queue_blank};
 use crate::table::codec::{Milliseconds, Seconds, codec, date, time};
 use crate::table::forms::{
@@ -11,9 +12,10 @@ use crate::table::forms::{
 use crate::table::reasons::{EXITS, STATISTICS};
 use crate::table::{Part, Row, Tabled, Words, attributes, part};
 use crate::{
-    AttributeForm, AttributeValue, Attributes, Channel, ChannelBase, Command, MessageCompression,
-    MessageSpeed, NoEffect, ObjectKind, PutAuthority, ReceiverChannel, RequesterChannel,
-    SenderChannel, ServerChannel, ServerConnectionChannel, SslClientAuthentication, UseDlq,
+    AmqpChannel, AttributeError, AttributeForm, AttributeValue, Attributes, Channel, ChannelBase,
+    Command, MessageCompression, MessageSpeed, NoEffect, ObjectKind, PutAuthority, ReceiverChannel,
+    RequesterChannel, SenderChannel, ServerChannel, ServerConnectionChannel,
+    SslClientAuthentication, UseDlq,
 };
 
 /// Ends that send messages.
@@ -86,7 +88,7 @@ const EVERY: &[ObjectKind] = &[
     ObjectKind::ClusterReceiverChannel,
 ];
 
-const BASE: Part<Channel, ChannelBase> = Part {
+pub(super) const BASE: Part<Channel, ChannelBase> = Part {
     get: |c| Some(c.base()),
     get_mut: |c| Some(c.base_mut()),
 };
@@ -104,7 +106,8 @@ const RCVR: Part<Channel, ReceiverChannel> = part!(
 );
 const SVR: Part<Channel, ServerChannel> = part!(Channel::Server(c) => *c);
 const RQSTR: Part<Channel, RequesterChannel> = part!(Channel::Requester(c) => *c);
-const SVRCONN: Part<Channel, ServerConnectionChannel> = part!(Channel::ServerConnection(c) => *c);
+pub(super) const SVRCONN: Part<Channel, ServerConnectionChannel> =
+    part!(Channel::ServerConnection(c) => *c);
 
 const SIX_DIGITS: AttributeForm = number(0, 999_999);
 pub(crate) const HEADERS: AttributeForm = AttributeForm::WordList(&["NONE", "SYSTEM"]);
@@ -206,7 +209,7 @@ attributes! {
     XMITQ: CHOOSING, NAME => field(SDR, transmission_queue as TransmissionQueue);
 }
 
-struct CipherName;
+pub(super) struct CipherName;
 
 codec!(CipherName: String, |name| AttributeValue::text(name), |v| {
     let is_valid = |b: u8| b.is_ascii_alphanumeric() || matches!(b, b'_' | b'-');
@@ -225,7 +228,7 @@ codec!(
     }
 );
 
-/// For types of channels that are not here, or for z/OS alone. Source: IBM MQ, "DEFINE CHANNEL".
+/// For other types of channels, or for z/OS alone. Source: IBM MQ, "DEFINE CHANNEL".
 const NOT_SUPPORTED: &[&str] = &[
     "AFFINITY", "AMQPKA", "BACKLOG", "CLNTWGHT", "CMDSCOPE", "DEFCDISP", "DEFRECON", "JAASCFG",
     "PORT", "PROTOCOL", "QMNAME", "QSGDISP", "RESETSEQ", "SSLKEYP", "SSLKEYR", "TMPMODEL",
@@ -237,6 +240,21 @@ impl Tabled for Channel {
 
     fn rows(_: Option<ObjectKind>) -> impl Iterator<Item = &'static Row<Self>> {
         ROWS.iter()
+    }
+
+    fn own_rows(&self) -> impl Iterator<Item = &'static Row<Self>> {
+        let is_amqp = self.base().is_amqp();
+        if is_amqp { amqp::ROWS } else { ROWS }.iter()
+    }
+
+    /// `CHLTYPE(AMQP)` comes first, because it selects the table of the others.
+    fn set_all(&mut self, attributes: &Attributes) -> Result<(), AttributeError> {
+        if let Self::ServerConnection(channel) = self
+            && AmqpChannel::is_named_in(attributes)
+        {
+            channel.base.make_amqp();
+        }
+        attributes.iter().try_for_each(|(k, v)| self.set(k, v))
     }
 
     fn object_kind(&self) -> Option<ObjectKind> {

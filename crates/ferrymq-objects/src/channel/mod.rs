@@ -1,5 +1,6 @@
 //! Channel definitions, attribute by attribute.
 
+pub(crate) mod amqp;
 pub(crate) mod attributes;
 mod defaults;
 
@@ -12,6 +13,7 @@ use crate::channel::defaults::TRANSMISSION_QUEUE_BLANK;
 use crate::table::Tabled;
 use crate::{AttributeError, AttributeProblem, AttributeValue, Attributes, ObjectKind};
 
+pub use amqp::AmqpChannel;
 pub(crate) use attributes::keys;
 
 /// How non-persistent messages travel. `NPMSPEED`.
@@ -212,7 +214,7 @@ pub enum PutAuthority {
     Context,
 }
 
-/// Where applications connect. `CHLTYPE(SVRCONN)`.
+/// Where applications connect. `CHLTYPE(SVRCONN)`, or `CHLTYPE(AMQP)` if it has [`Self::amqp`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ServerConnectionChannel {
     /// What every channel has.
@@ -266,7 +268,7 @@ pub enum Channel {
     Sender(SenderChannel),
     /// `RCVR`.
     Receiver(ReceiverChannel),
-    /// `SVRCONN`.
+    /// `SVRCONN` or `AMQP`.
     ServerConnection(ServerConnectionChannel),
     /// `SVR`.
     Server(ServerChannel),
@@ -389,7 +391,7 @@ impl Channel {
     /// Whether it is the default object of its type: what others take their attributes from, and no channel.
     #[must_use]
     pub fn is_template(&self) -> bool {
-        self.base().name.as_str() == self.kind().default_object()
+        self.base().name.as_str() == self.kind().default_object_of(&self.base().kept)
     }
 
     /// That whoever sends names its transmission queue, and whoever must connect its partner. Templates need not.

@@ -7,8 +7,9 @@ use ferrymq_types::{
 };
 
 use crate::{
-    Channel, ChannelRule, Command, KeptObject, LocalQueue, ModelQueue, ObjectClass, ObjectKind,
-    ObjectMap, Process, Queue, QueueManager, QueueManagerAttributes,
+    AmqpChannel, Channel, ChannelRule, Command, KeptObject, LocalQueue, ModelQueue, ObjectClass,
+    ObjectKind, ObjectMap, Process, Queue, QueueManager, QueueManagerAttributes,
+    ServerConnectionChannel,
 };
 
 /// Where triggers for channels go; every new queue manager has it.
@@ -156,7 +157,15 @@ impl QueueManager {
             node,
         };
         if version >= Command::VERSION_OF_IBM_DEFAULTS {
-            crate::placeholders::add_all(&mut new, take_id);
+            crate::placeholders::add_all(&mut new, &mut take_id);
+        }
+        if version >= Command::VERSION_OF_AMQP {
+            let name = ChannelName::new(AmqpChannel::DEFAULT_OBJECT).expect("a constant name");
+            let mut channel = ServerConnectionChannel::with_defaults(name.clone());
+            channel.base.make_amqp();
+            (channel.base.id, channel.base.altered) = (take_id(), created);
+            new.channels
+                .insert(name, Channel::ServerConnection(channel));
         }
         new
     }

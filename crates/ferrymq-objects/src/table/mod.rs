@@ -37,6 +37,11 @@ pub(crate) trait Tabled: Sized + 'static {
     /// The table that covers `kind`, in display order. It may have rows of other kinds too.
     fn rows(kind: Option<ObjectKind>) -> impl Iterator<Item = &'static Row<Self>>;
 
+    /// The table that covers this definition.
+    fn own_rows(&self) -> impl Iterator<Item = &'static Row<Self>> {
+        Self::rows(self.object_kind())
+    }
+
     /// Its kind; `None` for the queue manager itself.
     fn object_kind(&self) -> Option<ObjectKind>;
 
@@ -56,7 +61,7 @@ pub(crate) trait Tabled: Sized + 'static {
 
     /// Sets one attribute.
     fn set(&mut self, keyword: &str, value: &AttributeValue) -> Result<(), AttributeError> {
-        find_row::<Self>(self.object_kind(), keyword)
+        find_row(|| self.own_rows(), self.object_kind(), keyword)
             .and_then(|row| row.set(self, value))
             .map_err(|problem| AttributeError::new(keyword, problem))
     }
@@ -71,7 +76,8 @@ pub(crate) trait Tabled: Sized + 'static {
         &self,
         select: impl Fn(&Declaration) -> bool,
     ) -> impl Iterator<Item = (&'static str, AttributeValue)> {
-        rows_of::<Self>(self.object_kind())
+        self.own_rows()
+            .filter(|row| row.declaration.applies_to(self.object_kind()))
             .filter(move |row| select(&row.declaration) && self.has(&row.declaration))
             .filter_map(|row| Some((row.declaration.spec.keyword, row.get(self)?)))
     }
@@ -117,11 +123,12 @@ fn rows_of<T: Tabled>(kind: Option<ObjectKind>) -> impl Iterator<Item = &'static
     T::rows(kind).filter(move |row| row.declaration.applies_to(kind))
 }
 
-fn find_row<T: Tabled>(
+fn find_row<T: Tabled, R: Iterator<Item = &'static Row<T>>>(
+    rows: impl Fn() -> R,
     kind: Option<ObjectKind>,
     word: &str,
 ) -> Result<&'static Row<T>, AttributeProblem> {
-    let named = || T::rows(kind).filter(|row| row.declaration.spec.is(word));
+    let named = || rows().filter(|row| row.declaration.spec.is(word));
     named()
         .find(|row| row.declaration.applies_to(kind))
         .ok_or_else(|| {
@@ -140,7 +147,7 @@ pub(crate) fn find<T: Tabled>(
     kind: Option<ObjectKind>,
     word: &str,
 ) -> Result<&'static Declaration, AttributeProblem> {
-    Ok(&find_row::<T>(kind, word)?.declaration)
+    Ok(&find_row(|| T::rows(kind), kind, word)?.declaration)
 }
 
 /// The public part of [`find`].

@@ -123,8 +123,8 @@ fn queue_managers_get_what_is_new_when_every_node_knows_it() {
     let added = b.definitions.raise_version(Command::VERSION_OF_STATISTICS);
     let added: Vec<String> = added.iter().map(|(qm, a)| format!("{qm} {a:?}")).collect();
     assert_eq!(added.len(), 3, "{added:?}");
-    // For each of the two: 50 default objects of IBM MQ, and two subscription models.
-    assert_eq!(b.definitions.raise_version(Command::VERSION).len(), 104);
+    // For each of the two: 51 default objects of IBM MQ, and two subscription models.
+    assert_eq!(b.definitions.raise_version(Command::VERSION).len(), 106);
     // What has the name stays, and what was deleted does not come back.
     let alias = &b.qm1().queues[&statistics];
     assert_eq!(alias.kind(), ObjectKind::AliasQueue);

@@ -278,7 +278,7 @@ impl ChangeDocument {
                 Change::Alter { .. } => "alter",
                 Change::Remove(_) => "remove",
             },
-            subject: change.definition().subject.to_string(),
+            subject: change.definition().title(),
             commands: commands.iter().map(ToString::to_string).collect(),
             refused: None,
         }
