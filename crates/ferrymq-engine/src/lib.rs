@@ -40,12 +40,12 @@ pub use api::{
     ClientReply, ClientRequest, CloseOption, Closing, ConnectionId, Context, ContextUse, Cursor,
     DeadGroup, DeadGroupPlace, DeadLetterReply, DeadLetterRequest, DeadLetterStatistics,
     DeadQueueStatistics, DumpItem, EditSummary, Edited, Effect, Event, Failure, FetchId, Fetched,
-    Get, Got, HandleId, Input, InputUse, Inquired, JobControl, LogCategory, Many, MarkOptions,
-    MatchIds, MessageState, Move, MoveFilter, MoveTo, MovedPage, Object, ObjectName, OpenOptions,
-    Opened, Operation, Presentation, PropertyOption, PublisherStatus, Put, PutDone, PutOptions,
-    QueueStatistics, REMOVED_QUEUE, RaisedAlert, ReceiverState, Reply, Request, RequestId,
-    Resolution, Ruling, ScopedId, SenderClaim, SenderState, Settlement, Source, Subscribe,
-    Subscribed, SubscriptionStatus, TopicName, TopicStatus, Transmission,
+    Get, Got, HandleId, Input, InputUse, Inquired, JmsSubscription, JobControl, LogCategory, Many,
+    MarkOptions, MatchIds, MessageState, Move, MoveFilter, MoveTo, MovedPage, Object, ObjectName,
+    OpenOptions, Opened, Operation, Presentation, PropertyOption, PublisherStatus, Put, PutDone,
+    PutOptions, QueueStatistics, REMOVED_QUEUE, RaisedAlert, ReceiverState, Reply, Request,
+    RequestId, Resolution, Ruling, ScopedId, SenderClaim, SenderState, Settlement, Source,
+    Subscribe, Subscribed, SubscriptionStatus, TopicName, TopicStatus, Transmission,
 };
 pub use engine::{Engine, EngineBuilder, PutAdmission};
 pub use ferrymq_types::MoveExpiry;

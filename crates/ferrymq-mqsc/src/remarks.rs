@@ -93,7 +93,7 @@ impl Statement {
         let placeholder = self.object_name().filter(|name| is_placeholder(name)).map(|name| OperatorMessage {
             id: "FMQ8029W",
             text: if name == "SYSTEM.JMS.MODEL.QUEUE" {
-                format!("{name} is not used by FerryMQ: subscriptions use SYSTEM.DURABLE.MODEL.QUEUE and SYSTEM.NDURABLE.MODEL.QUEUE.")
+                format!("{name} supplies only BOTHRESH and BOQNAME, to JMS subscriptions created from now on. Other attributes and subscriptions use SYSTEM.DURABLE.MODEL.QUEUE and SYSTEM.NDURABLE.MODEL.QUEUE.")
             } else {
                 format!("{name} is not used by FerryMQ: it exists so that IBM MQ scripts run unchanged.")
             },

@@ -12,6 +12,7 @@ mod put;
 mod read;
 mod session;
 mod single_get;
+mod subscriptions;
 mod unit_ids;
 
 use std::sync::Arc;

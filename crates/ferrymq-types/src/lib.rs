@@ -62,8 +62,8 @@ pub use pcf::{
     PcfError, PcfMessage, PcfParameter, PcfValue,
 };
 pub use properties::{
-    PROPERTIES_LENGTH_MAX, PROPERTIES_MAX, PROPERTY_NAME_LENGTH_MAX, Properties, Property,
-    PropertyValue,
+    AMQP_PROPERTY, PROPERTIES_LENGTH_MAX, PROPERTIES_MAX, PROPERTY_NAME_LENGTH_MAX, Properties,
+    Property, PropertyValue,
 };
 pub use reason::{CompletionCode, ReasonCode};
 pub use time::Timestamp;

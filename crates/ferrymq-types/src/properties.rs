@@ -16,6 +16,9 @@ pub const PROPERTIES_MAX: usize = 1024;
 /// `MAXPROPL` can be lower.
 pub const PROPERTIES_LENGTH_MAX: usize = 64 * 1024;
 
+/// Holds the sections of an AMQP message that have no native form. Every message that was put over AMQP has it.
+pub const AMQP_PROPERTY: &str = "mqext.amqp";
+
 /// Characters of an invalid name that an error repeats.
 const NAME_SHOWN_MAX: usize = 80;
 

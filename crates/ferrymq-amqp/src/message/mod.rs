@@ -39,7 +39,7 @@ pub(crate) use sections::{Section, sections};
 pub const FORMAT_AMQP: &str = "MQAMQP";
 
 /// The property with what else an AMQP message had. Any application can set it, so it is checked again when it is read.
-pub const REMAINDER_PROPERTY: &str = "mqext.amqp";
+pub const REMAINDER_PROPERTY: &str = ferrymq_types::AMQP_PROPERTY;
 
 /// The priority of a message that states none (3.2.1).
 const PRIORITY_DEFAULT: u64 = 4;

@@ -8,6 +8,7 @@ use ferrymq_types::{MessageId, QueueName, Sequence, UnitOfWorkId};
 
 use super::back_out_cause::BackOutCause;
 use super::effect::Got;
+use super::topics::JmsSubscription;
 
 /// What a backout did with a message.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -132,6 +133,15 @@ pub enum ClientRequest {
         /// Whether the user may resume the subscriptions of others.
         administrator: bool,
     },
+    /// Give the connection its JMS client id. Reply: [`crate::Reply::Done`].
+    SetClientId(String),
+    /// Create, resume or join a JMS subscription, or replace an unused one whose terms differ. 2429 if it is in use and cannot be joined,
+    /// 2432 if another kind of subscription has the name, 2035 if it is another user's. Reply: [`crate::Reply::Subscribed`].
+    AttachSubscription(Box<JmsSubscription>),
+    /// Look up a durable JMS subscription by name: 2428 if there is none. Reply: [`ClientReply::Subscription`].
+    FindSubscription(String),
+    /// Delete a durable JMS subscription by name: 2428 if there is none, 2429 while it has users. Reply: [`crate::Reply::Done`].
+    Unsubscribe(String),
 }
 
 /// The answer to a [`ClientRequest`].
@@ -144,4 +154,6 @@ pub enum ClientReply {
     Open,
     /// Ids of outcomes that an older release stored.
     UnscopedIds(BTreeSet<UnitOfWorkId>),
+    /// The terms of a durable JMS subscription.
+    Subscription(Box<JmsSubscription>),
 }

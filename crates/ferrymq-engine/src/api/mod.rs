@@ -42,5 +42,6 @@ pub use statistics::{
 };
 pub(crate) use step::{Answer, Step};
 pub use topics::{
-    PublisherStatus, Subscribe, Subscribed, SubscriptionStatus, TopicName, TopicStatus,
+    JmsSubscription, PublisherStatus, Subscribe, Subscribed, SubscriptionStatus, TopicName,
+    TopicStatus,
 };

@@ -34,6 +34,24 @@ pub struct Subscribe {
     pub fail_if_quiescing: bool,
 }
 
+/// A subscription with the rules of Jakarta Messaging. Its copies keep the publisher's ids, and it gets no retained publications.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+#[non_exhaustive]
+pub struct JmsSubscription {
+    /// Any text. Durable and non-durable subscriptions have separate names. Without one it is neither durable nor shared.
+    pub name: Option<String>,
+    /// Its topic, with the wildcards of `WSCHEMA(TOPIC)`.
+    pub topic: TopicName,
+    /// Blank is none.
+    pub selector: String,
+    /// It outlives its last user.
+    pub durable: bool,
+    /// It may have several users, and each publication goes to one of them.
+    pub shared: bool,
+    /// It gets no publications from its users' connections, nor, if it is durable, from any with the same client id.
+    pub no_local: bool,
+}
+
 /// An application has a subscription.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Subscribed {
@@ -68,7 +86,7 @@ pub struct SubscriptionStatus {
     pub topic: String,
     /// `DEST`.
     pub destination: String,
-    /// `ACTCONN`.
+    /// `ACTCONN`; of a shared subscription, the oldest connection that uses it.
     pub connection: Option<ConnectionId>,
     /// `NUMMSGS` since the queue manager started.
     pub messages: u64,

@@ -25,6 +25,8 @@ pub(crate) struct Connections {
     applications: BTreeMap<ConnectionId, Box<str>>,
     /// The users of sessions and receiving channels, and whether they are administrators.
     users: BTreeMap<ConnectionId, (String, bool)>,
+    /// JMS client ids; none is empty.
+    client_ids: BTreeMap<ConnectionId, String>,
     last_handle: u64,
 }
 
@@ -53,6 +55,16 @@ impl Connections {
             .is_none_or(|(user, administrator)| *administrator || user == owner)
     }
 
+    pub(crate) fn set_client_id(&mut self, connection: ConnectionId, client_id: String) {
+        if !client_id.is_empty() {
+            self.client_ids.insert(connection, client_id);
+        }
+    }
+
+    pub(crate) fn client_id(&self, connection: ConnectionId) -> Option<&str> {
+        self.client_ids.get(&connection).map(String::as_str)
+    }
+
     pub(crate) fn next_handle(&mut self) -> HandleId {
         self.last_handle = self.last_handle.saturating_add(1);
         HandleId(self.last_handle)
@@ -61,6 +73,7 @@ impl Connections {
     pub(crate) fn forget(&mut self, connection: ConnectionId) {
         self.applications.remove(&connection);
         self.users.remove(&connection);
+        self.client_ids.remove(&connection);
     }
 
     /// Who has a message in hand, for the record.

@@ -449,6 +449,19 @@ impl Engine {
                 self.connections.run_as(connection, user, administrator);
                 Ok((Position::ZERO, Reply::Done))
             }
+            ClientRequest::SetClientId(client_id) => {
+                self.connections.set_client_id(connection, client_id);
+                Ok((Position::ZERO, Reply::Done))
+            }
+            ClientRequest::AttachSubscription(wanted) => {
+                subscription_handler!(self).attach_jms(step, connection, &wanted)
+            }
+            ClientRequest::FindSubscription(name) => {
+                subscription_handler!(self).find_jms(connection, name)
+            }
+            ClientRequest::Unsubscribe(name) => {
+                subscription_handler!(self).unsubscribe_jms(step, connection, &name)
+            }
             ClientRequest::Restore { queue, got } => {
                 Ok((move_handler!(self).restore(step, queue, got), Reply::Done))
             }

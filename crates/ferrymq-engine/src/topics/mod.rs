@@ -11,6 +11,7 @@
 //! - A topic has at most one retained publication.
 
 mod handles;
+mod jms;
 mod matching;
 mod names;
 mod retained;
@@ -30,6 +31,7 @@ use retained::Retained;
 
 pub(crate) use ferrymq_authority::{PUBLICATIONS, TOPIC_PROPERTY};
 pub(crate) use handles::TopicHandle;
+pub(crate) use jms::{JmsTerms, jms_subscription_name};
 pub(crate) use names::{
     DURABLE_QUEUES, NON_DURABLE_QUEUES, PublishedTo, is_managed, resolve_topic, topic_of_alias,
 };
@@ -90,7 +92,7 @@ impl Topics {
                 id: s.id,
                 topic: s.terms.topic.to_string(),
                 destination: s.destination().queue.to_string(),
-                connection: s.user.map(|(connection, _)| connection),
+                connection: s.users.first().map(|(connection, _)| *connection),
                 messages: s.messages,
                 last_message: s.last_message,
                 resumed: s.resumed,

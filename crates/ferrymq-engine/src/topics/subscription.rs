@@ -1,5 +1,6 @@
 //! A subscription, and the places where it is filed.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use ferrymq_objects::{KeptObject, SubscriptionTerms};
@@ -9,8 +10,8 @@ use ferrymq_types::{
     Timestamp,
 };
 
-use super::Topics;
 use super::matching::TopicPattern;
+use super::{JmsTerms, Topics};
 use crate::api::{ConnectionId, HandleId, ObjectName};
 use crate::catalog::Catalog;
 use crate::journal::account_name;
@@ -40,8 +41,9 @@ pub(crate) struct Subscription {
     /// The queue that was made for it, and its name.
     pub(crate) managed: Option<(ObjectId, QueueName)>,
     pub(crate) created: Timestamp,
-    /// Who has it open.
-    pub(crate) user: Option<(ConnectionId, HandleId)>,
+    /// Who has it open: at most one, unless it is a shared JMS subscription.
+    pub(crate) users: BTreeSet<(ConnectionId, HandleId)>,
+    pub(crate) jms: Option<JmsTerms>,
     /// Of its row.
     pub(crate) position: Position,
     /// `NUMMSGS`, `LMSGDATE`, `RESMDATE`.
@@ -73,7 +75,8 @@ impl Subscription {
             origin,
             managed: None,
             created,
-            user: None,
+            users: BTreeSet::new(),
+            jms: None,
             position: Position::ZERO,
             messages: 0,
             last_message: None,
@@ -143,7 +146,10 @@ impl Subscription {
         let stored = |object: &KeptObject| {
             let attributes = object.to_attributes();
             let pairs = attributes.iter();
-            pairs.map(|(k, v)| (k.to_owned(), v.clone())).collect()
+            let pairs = pairs.map(|(k, v)| (k.to_owned(), v.clone()));
+            pairs
+                .chain(self.jms.iter().flat_map(JmsTerms::stored))
+                .collect()
         };
         let (object, definition) = match self.origin {
             Origin::Command(object) => (Some(object), Vec::new()),
@@ -206,8 +212,8 @@ impl Topics {
         if let Origin::Command(object) = subscription.origin {
             self.by_object.remove(&object);
         }
-        if let Some(handle) = subscription.user {
-            self.handles.remove(&handle);
+        for handle in &subscription.users {
+            self.handles.remove(handle);
         }
         Some(subscription)
     }
@@ -297,14 +303,14 @@ impl Topics {
         now: Timestamp,
     ) -> Option<&Subscription> {
         let subscription = self.subscription_mut(number)?;
-        subscription.user = Some(user);
+        subscription.users.insert(user);
         subscription.resumed = Some(now);
         Some(subscription)
     }
 
-    pub(crate) fn detach(&mut self, number: u64) {
+    pub(crate) fn detach(&mut self, number: u64, user: (ConnectionId, HandleId)) {
         if let Some(subscription) = self.subscription_mut(number) {
-            subscription.user = None;
+            subscription.users.remove(&user);
         }
     }
 }

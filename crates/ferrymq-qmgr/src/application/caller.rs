@@ -185,7 +185,12 @@ impl Caller {
     }
 
     /// Names that are none are refused by whoever they are for.
-    fn may_topic(&self, object: &str, string: &str, wanted: &[Authority]) -> Result<(), Failure> {
+    pub(super) fn may_topic(
+        &self,
+        object: &str,
+        string: &str,
+        wanted: &[Authority],
+    ) -> Result<(), Failure> {
         let queue_manager = self.queue_manager();
         let topic = queue_manager.objects().resolve_topic(object, string);
         let topic = topic.as_ref().map_or("", TopicString::as_str);

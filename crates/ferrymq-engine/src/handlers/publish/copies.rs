@@ -72,13 +72,15 @@ impl Publication {
         Properties::new(all)
     }
 
-    /// What a subscriber gets, before it is known what its queue says. Each copy has an id of its own.
+    /// What a subscriber gets, before it is known what its queue says. Except for JMS, each copy has an id of its own.
     fn copy_for(&self, subscription: &Subscription) -> Result<Message, ReasonCode> {
         let terms = &subscription.terms;
         let mut message = self.message.clone();
         let d = &mut message.descriptor;
         d.properties = self.properties(subscription)?;
-        d.message_id = MessageId::NONE;
+        if subscription.jms.is_none() {
+            d.message_id = MessageId::NONE;
+        }
         match terms.correlation {
             PublicationCorrelation::Subscription => d.correlation_id = subscription.id,
             PublicationCorrelation::Publisher => {}
@@ -331,7 +333,9 @@ impl PublishHandler<'_> {
             &me,
             step.now,
         );
-        descriptor.message_id = self.journal.next_message_id(self.catalog);
+        if descriptor.message_id.is_none() {
+            descriptor.message_id = self.journal.next_message_id(self.catalog);
+        }
         let dead = Message {
             descriptor,
             header,

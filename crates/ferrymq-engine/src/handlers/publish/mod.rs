@@ -131,8 +131,14 @@ impl PublishHandler<'_> {
             Persistence::NonPersistent => attributes.non_persistent_delivery,
         };
         let may_dead_letter = attributes.use_dead_letter_queue == UseDlq::Yes;
-        let reached =
-            self.address_copies(step, &publication, delivery, may_dead_letter, &mut copies)?;
+        let reached = self.address_copies(
+            step,
+            connection,
+            &publication,
+            delivery,
+            may_dead_letter,
+            &mut copies,
+        )?;
         let elsewhere = attributes.publishes_elsewhere && !to.is_from_another;
         let others = if elsewhere {
             self.tell_others(
@@ -198,6 +204,7 @@ impl PublishHandler<'_> {
     fn address_copies(
         &mut self,
         step: &mut Step<'_>,
+        publisher: ConnectionId,
         publication: &Publication,
         delivery: PublicationDelivery,
         may_dead_letter: bool,
@@ -214,7 +221,9 @@ impl PublishHandler<'_> {
             if publication.is_from_another && !(subscription.terms.hears_others && hears_others) {
                 continue;
             }
-            if !subscription.wants(&publication.message.descriptor, step.now) {
+            if subscription.excludes(publisher, self.connections.client_id(publisher))
+                || !subscription.wants(&publication.message.descriptor, step.now)
+            {
                 continue;
             }
             if reached.len() >= PUBLICATION_REACH_MAX {

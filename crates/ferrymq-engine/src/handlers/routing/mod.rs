@@ -8,8 +8,9 @@ use std::time::Duration;
 use bytes::Bytes;
 use ferrymq_objects::{DefinitionType, Enabled, LocalQueue, QueueManager, Target};
 use ferrymq_types::{
-    CHANNEL_HOPS_MAX, ChannelName, CorrelationId, Message, MessageDescriptor, MessageType,
-    ObjectId, Persistence, QueueManagerName, QueueName, ReasonCode, TransmissionHeader,
+    AMQP_PROPERTY, CHANNEL_HOPS_MAX, ChannelName, CorrelationId, Message, MessageDescriptor,
+    MessageType, ObjectId, Persistence, QueueManagerName, QueueName, ReasonCode,
+    TransmissionHeader,
 };
 
 use super::handler;
@@ -124,8 +125,12 @@ impl RoutingHandler<'_> {
             Persistence::Persistent
                 if queue.definition_type == DefinitionType::TemporaryDynamic =>
             {
-                let reason = ReasonCode::PERSISTENT_NOT_ALLOWED;
-                return Err(Failure::of(reason, &queue.base.name));
+                if descriptor.properties.get(AMQP_PROPERTY).is_none() {
+                    let reason = ReasonCode::PERSISTENT_NOT_ALLOWED;
+                    return Err(Failure::of(reason, &queue.base.name));
+                }
+                // JMS sends persistent messages by default, also to temporary queues.
+                descriptor.persistence = Persistence::NonPersistent;
             }
             Persistence::Persistent if !self.catalog.puts_allowed() => {
                 return Err(ReasonCode::STORAGE_MEDIUM_FULL.into());

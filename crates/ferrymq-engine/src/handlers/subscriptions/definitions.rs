@@ -8,7 +8,7 @@ use ferrymq_types::{CorrelationId, ObjectId, QueueName, Timestamp};
 use super::SubscriptionHandler;
 use crate::api::Step;
 use crate::handlers::queue_admin::queue_admin_handler;
-use crate::topics::{Origin, Subscription, is_managed};
+use crate::topics::{JmsTerms, Origin, Subscription, is_managed};
 
 /// What is remembered of a subscription that a command defined.
 struct Known {
@@ -81,12 +81,7 @@ impl SubscriptionHandler<'_> {
                 }
             }
             let number = number.unwrap_or_else(|| self.journal.next_sequence().get());
-            let topic = subscription.terms.topic.as_str();
-            let attributes = std::sync::Arc::clone(self.topics.attributes(topic));
-            if self
-                .add_subscription(step, number, subscription, &attributes)
-                .is_ok()
-            {
+            if self.add_subscription(step, number, subscription).is_ok() {
                 defined.insert(object.id);
             }
             if let Some((queue, _)) = unused {
@@ -134,7 +129,7 @@ impl SubscriptionHandler<'_> {
         let rows = self.topics.recovered(self.queues);
         let used: BTreeSet<ObjectId> = rows.iter().filter_map(|row| row.managed_queue).collect();
         let mut known = BTreeMap::new();
-        for row in rows {
+        for mut row in rows {
             let managed = row.managed_queue.and_then(|queue| {
                 let name = self.queues.get(queue)?.name().clone();
                 Some((queue, name))
@@ -149,6 +144,7 @@ impl SubscriptionHandler<'_> {
                 known.insert(object, row);
                 continue;
             }
+            let jms = JmsTerms::take_from(&mut row.definition);
             // What cannot be read, since a newer build wrote it, is kept as it is.
             let attributes: Attributes = row.definition.into_iter().collect();
             let Ok(definition) = KeptObject::from_attributes(&attributes) else {
@@ -160,6 +156,7 @@ impl SubscriptionHandler<'_> {
             let made = Subscription::new(definition, terms, row.id, Origin::Durable, row.created);
             if let Ok(mut subscription) = made {
                 subscription.managed = managed;
+                subscription.jms = jms;
                 self.topics.add(row.number, subscription, step.now);
                 self.topics
                     .adopt_subscription_policy(self.catalog, self.queues, row.number);

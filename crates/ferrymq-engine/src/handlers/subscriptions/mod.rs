@@ -1,11 +1,12 @@
 //! Subscriptions of applications: made, taken up again, ended.
 
 mod definitions;
+mod jms;
 mod retained;
 
 use ferrymq_objects::{
-    Attributes, DefinitionType, Enabled, KeptObject, ModelQueue, Queue, SubscriptionTerms,
-    TopicAttributes,
+    Attributes, DefaultInputUse, DefinitionType, Enabled, KeptObject, ModelQueue, Queue,
+    SubscriptionTerms,
 };
 use ferrymq_types::{
     AttributeValue, Change, CorrelationId, ObjectId, Position, QueueName, ReasonCode,
@@ -30,8 +31,8 @@ use crate::queues::Queues;
 use crate::requests::Requests;
 use crate::routes::Routes;
 use crate::topics::{
-    DURABLE_QUEUES, NON_DURABLE_QUEUES, Origin, SUBSCRIPTIONS_MAX, Subscription, TopicHandle,
-    Topics, resolve_topic,
+    DURABLE_QUEUES, JmsTerms, NON_DURABLE_QUEUES, Origin, SUBSCRIPTIONS_MAX, Subscription,
+    TopicHandle, Topics, resolve_topic,
 };
 use crate::transactions::Transactions;
 
@@ -56,6 +57,9 @@ handler! {
 
 /// What a subscription is called that was given no name.
 const UNNAMED: &str = "SYSTEM.SUBSCRIPTION.";
+
+/// Its `BOTHRESH` and `BOQNAME`, where set, apply to the queues of JMS subscriptions.
+const JMS_MODEL_QUEUE: &str = "SYSTEM.JMS.MODEL.QUEUE";
 
 /// Where a stored subscription differs from the one that an application asks to resume.
 fn differences(stored: &SubscriptionTerms, asked: &SubscriptionTerms) -> Option<String> {
@@ -117,30 +121,42 @@ impl SubscriptionHandler<'_> {
             return Err(ReasonCode::SUB_NAME_ERROR.into());
         }
         let found = self.topics.number_of(&wanted.name);
-        let (number, mut after) = match found {
+        let (number, after) = match found {
             Some(number) => {
                 self.check_resumed(connection, number, &wanted)?;
                 (number, Position::ZERO)
             }
-            None if wanted.create => self.create_subscription(step, connection, &mut wanted)?,
+            None if wanted.create => {
+                let (number, new) = self.new_subscription(step, connection, &mut wanted, None)?;
+                (number, self.add_subscription(step, number, new)?)
+            }
             None => return Err(Failure::of(ReasonCode::NO_SUBSCRIPTION, &wanted.name)),
         };
-        let opened = self.take_up(step, connection, number);
-        let (handle, queue, position) = match opened {
+        let (position, subscribed) = self.attach(step, connection, number, found.is_some())?;
+        Ok((after.max(position), number, subscribed))
+    }
+
+    /// Makes a connection a user of a subscription. A new one ends again if that fails.
+    fn attach(
+        &mut self,
+        step: &mut Step<'_>,
+        connection: ConnectionId,
+        number: u64,
+        resumed: bool,
+    ) -> Result<(Position, Subscribed), Failure> {
+        let (handle, queue, position) = match self.take_up(step, connection, number) {
             Ok(opened) => opened,
             Err(failure) => {
-                if found.is_none() {
+                if !resumed {
                     self.end_subscription(step, number);
                 }
                 return Err(failure);
             }
         };
-        after = after.max(position);
         let subscription = self
             .topics
             .attach(number, (connection, handle), step.now)
             .ok_or(ReasonCode::NO_SUBSCRIPTION)?;
-        after = after.max(subscription.position);
         let subscribed = Subscribed {
             handle,
             name: subscription.name().to_owned(),
@@ -148,9 +164,27 @@ impl SubscriptionHandler<'_> {
             topic: subscription.terms.topic.to_string(),
             queue,
             destination: subscription.destination().queue.to_string(),
-            resumed: found.is_some(),
+            resumed,
         };
-        Ok((after, number, subscribed))
+        Ok((position.max(subscription.position), subscribed))
+    }
+
+    /// 2035 if the subscription is reserved for another user.
+    fn check_owner(
+        &self,
+        connection: ConnectionId,
+        subscription: &Subscription,
+    ) -> Result<(), Failure> {
+        let owner = &subscription.terms.user;
+        if subscription.definition.has_fixed_user()
+            && !self.connections.may_act_for(connection, owner)
+        {
+            return Err(Failure::of(
+                ReasonCode::NOT_AUTHORIZED,
+                &subscription.name(),
+            ));
+        }
+        Ok(())
     }
 
     /// Whether a subscription that is there is the one that is wanted, and free.
@@ -170,14 +204,8 @@ impl SubscriptionHandler<'_> {
         if !wanted.resume {
             return exists("a subscription has this name; resume it, or choose another name");
         }
-        if subscription.definition.has_fixed_user()
-            && !self
-                .connections
-                .may_act_for(connection, &subscription.terms.user)
-        {
-            return refused(ReasonCode::NOT_AUTHORIZED);
-        }
-        if subscription.user.is_some() {
+        self.check_owner(connection, subscription)?;
+        if !subscription.users.is_empty() {
             return refused(ReasonCode::SUBSCRIPTION_IN_USE);
         }
         if !wanted.attributes.is_empty() {
@@ -230,13 +258,16 @@ impl SubscriptionHandler<'_> {
         Ok((terms.map_err(|e| failed(e.reason()))?, definition))
     }
 
-    fn create_subscription(
+    /// Checks a request, and returns the number and the subscription for it. Nothing is added yet.
+    fn new_subscription(
         &mut self,
-        step: &mut Step<'_>,
+        step: &Step<'_>,
         connection: ConnectionId,
         wanted: &mut Subscribe,
-    ) -> Result<(u64, Position), Failure> {
-        if let Some(user) = self.connections.user(connection).filter(|_| wanted.durable) {
+        jms: Option<JmsTerms>,
+    ) -> Result<(u64, Subscription), Failure> {
+        let is_owned = wanted.durable || jms.is_some();
+        if let Some(user) = self.connections.user(connection).filter(|_| is_owned) {
             let owner = [
                 ("SUBUSER", AttributeValue::text(user)),
                 ("VARUSER", AttributeValue::Word("FIXED".to_owned())),
@@ -257,7 +288,7 @@ impl SubscriptionHandler<'_> {
         };
         let (terms, mut definition) = self.wanted_terms(wanted, &name)?;
         definition.altered = step.now;
-        let attributes = std::sync::Arc::clone(self.topics.attributes(terms.topic.as_str()));
+        let attributes = self.topics.attributes(terms.topic.as_str());
         if attributes.subscribe == Enabled::No {
             return Err(Failure::of(ReasonCode::SUB_INHIBITED, &terms.topic));
         }
@@ -280,10 +311,10 @@ impl SubscriptionHandler<'_> {
             Origin::NonDurable
         };
         let id = CorrelationId::new(*self.journal.next_message_id(self.catalog).as_bytes());
-        let subscription = Subscription::new(definition, terms, id, origin, step.now)
+        let mut subscription = Subscription::new(definition, terms, id, origin, step.now)
             .map_err(|reason| Failure::of(reason, &name))?;
-        let position = self.add_subscription(step, number, subscription, &attributes)?;
-        Ok((number, position))
+        subscription.jms = jms;
+        Ok((number, subscription))
     }
 
     /// Files a new subscription, with its queue if it needs one; a durable one is written with that in one write set.
@@ -292,13 +323,10 @@ impl SubscriptionHandler<'_> {
         step: &mut Step<'_>,
         number: u64,
         mut subscription: Subscription,
-        attributes: &TopicAttributes,
     ) -> Result<Position, ReasonCode> {
         let mut changes = Vec::new();
         if subscription.terms.destination.is_none() && subscription.managed.is_none() {
-            let durable = subscription.is_durable();
-            let made = self.managed_queue(step, attributes, durable)?;
-            let (queue, name, change) = made;
+            let (queue, name, change) = self.managed_queue(step, &subscription)?;
             subscription.managed = Some((queue, name));
             changes.extend(change);
         }
@@ -326,9 +354,10 @@ impl SubscriptionHandler<'_> {
     fn managed_queue(
         &mut self,
         step: &Step<'_>,
-        attributes: &TopicAttributes,
-        durable: bool,
+        subscription: &Subscription,
     ) -> Result<(ObjectId, QueueName, Option<Change>), ReasonCode> {
+        let attributes = self.topics.attributes(subscription.terms.topic.as_str());
+        let durable = subscription.is_durable();
         let (model, names) = if durable {
             (&attributes.durable_model, DURABLE_QUEUES)
         } else {
@@ -346,6 +375,21 @@ impl SubscriptionHandler<'_> {
             .dynamic_name(names)
             .map_err(|failure| failure.reason)?;
         let mut definition = model.queue(ObjectId::ZERO, name.clone(), step.now);
+        if subscription.jms.is_some() {
+            definition.share = true;
+            definition.default_input_use = DefaultInputUse::Shared;
+            let name = QueueName::new(JMS_MODEL_QUEUE).expect("a constant that is a name");
+            if let Some(Queue::Model(ModelQueue { template, .. })) =
+                self.catalog.qmgr().queues.get(&name)
+            {
+                if template.backout_threshold > 0 {
+                    definition.backout_threshold = template.backout_threshold;
+                }
+                if let Some(queue) = &template.backout_requeue_name {
+                    definition.backout_requeue_name = Some(queue.clone());
+                }
+            }
+        }
         // It lasts as long as the subscription, whatever the model says.
         definition.definition_type = if durable {
             DefinitionType::PermanentDynamic
@@ -425,7 +469,7 @@ impl SubscriptionHandler<'_> {
             Origin::Command(_) => return Err(none()),
             Origin::Durable | Origin::NonDurable => {}
         }
-        if subscription.user.is_some() {
+        if !subscription.users.is_empty() {
             return Err(Failure::of(ReasonCode::SUBSCRIPTION_IN_USE, &name));
         }
         Ok((self.end_subscription(step, number), Reply::Done))
@@ -458,12 +502,17 @@ impl SubscriptionHandler<'_> {
             TopicHandle::Subscription(number) => Some(*number),
         };
         let not_valid = || Some(Err(ReasonCode::OPTION_NOT_VALID_FOR_TYPE.into()));
-        let origin = number.and_then(|number| Some(self.topics.subscription(number)?.origin));
+        let subscription = number.and_then(|number| self.topics.subscription(number));
+        let origin = subscription.map(|s| s.origin);
+        let is_last = subscription.is_none_or(|s| s.users.len() <= 1);
         let ends = match (option, origin) {
             (CloseOption::Delete | CloseOption::DeletePurge, _) => return not_valid(),
-            (CloseOption::None, Some(Origin::NonDurable)) => true,
+            (CloseOption::None, Some(Origin::NonDurable)) => is_last,
             (CloseOption::None, _) => false,
             (CloseOption::KeepSubscription, Some(Origin::Durable | Origin::Command(_))) => false,
+            (CloseOption::RemoveSubscription, _) if !is_last => {
+                return Some(Err(ReasonCode::SUBSCRIPTION_IN_USE.into()));
+            }
             (CloseOption::RemoveSubscription, Some(Origin::Durable | Origin::NonDurable)) => true,
             // A command made it, and a command removes it.
             (CloseOption::KeepSubscription | CloseOption::RemoveSubscription, _) => {
@@ -473,7 +522,7 @@ impl SubscriptionHandler<'_> {
         self.topics.remove_handle(key);
         let mut after = Position::ZERO;
         if let Some(number) = number {
-            self.topics.detach(number);
+            self.topics.detach(number, key);
             if ends {
                 after = self.end_subscription(step, number);
             }

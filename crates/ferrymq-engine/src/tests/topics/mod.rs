@@ -1,6 +1,7 @@
 //! Publish and subscribe.
 
 mod delivery;
+mod jms;
 mod matching;
 mod publishing;
 mod retained;
