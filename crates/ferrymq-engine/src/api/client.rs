@@ -101,6 +101,22 @@ pub enum ClientRequest {
         /// Why, if the application says so.
         cause: Option<Box<BackOutCause>>,
     },
+    /// As [`crate::Request::Begin`], for the deliveries of a client that prefetches and may not report what it showed to its
+    /// application. The backout of this unit of work, or a crash, never uses up a message's last attempt. It holds one message at a
+    /// time from a queue in strict order. With [`crate::Input::Shown`], only its oldest message can have been shown.
+    BeginPrefetch {
+        /// The unit of work.
+        id: UnitOfWorkId,
+    },
+    /// Return prefetched messages to their places. This is no release, so it never counts as one. Reply: [`crate::Reply::Done`].
+    ReturnDeliveries {
+        /// The unit of work that has the messages locked.
+        of: UnitOfWorkId,
+        /// The messages; `None` is all.
+        messages: Option<Vec<Sequence>>,
+        /// The application may have had them: the attempt counts, unless it is the last.
+        perhaps_shown: bool,
+    },
     /// Look up a unit of work. Reply: [`ClientReply::Open`] or [`crate::Reply::UnitOfWork`].
     Inquire {
         /// The unit of work.

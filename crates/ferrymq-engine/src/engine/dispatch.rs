@@ -426,6 +426,23 @@ impl Engine {
                 )?;
                 Ok((after, status_handler!(self).backout_reply(step, before)))
             }
+            ClientRequest::BeginPrefetch { id } => {
+                let begun =
+                    self.transactions
+                        .begin(&self.catalog, &self.journal, connection, id)?;
+                self.transactions.note_prefetch(id);
+                Ok(begun)
+            }
+            ClientRequest::ReturnDeliveries {
+                of,
+                messages,
+                perhaps_shown,
+            } => backout_handler!(self).return_deliveries(
+                step,
+                connection,
+                (of, messages),
+                perhaps_shown,
+            ),
             ClientRequest::Inquire { id } if self.transactions.is_open(id) => {
                 Ok((Position::ZERO, Reply::Client(ClientReply::Open)))
             }

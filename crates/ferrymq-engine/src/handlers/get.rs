@@ -500,7 +500,7 @@ impl GetHandler<'_> {
                     self.journal,
                     self.queues,
                     step,
-                    (queue, sequence),
+                    (unit, queue, sequence),
                     entry,
                 );
                 after = after.max(noted);

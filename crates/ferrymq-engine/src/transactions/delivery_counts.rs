@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use ferrymq_types::{Change, DeliveryCount, ObjectId, Position, Sequence};
+use ferrymq_types::{Change, DeliveryCount, ObjectId, Position, Sequence, UnitOfWorkId};
 
 use super::Transactions;
 use super::isolation::DELIVERED_MARK;
@@ -22,7 +22,7 @@ impl Transactions {
         journal: &mut Journal,
         queues: &mut Queues,
         step: &mut Step<'_>,
-        (queue, sequence): (ObjectId, Sequence),
+        (unit, queue, sequence): (UnitOfWorkId, ObjectId, Sequence),
         entry: &Entry,
     ) -> Position {
         let count = entry.backout_count.saturating_add(1);
@@ -36,7 +36,7 @@ impl Transactions {
         }
         let mut delivery = DeliveryCount::of(count);
         if queues.is_last_attempt(catalog, queue, entry.backout_count)
-            && !queues.is_suspect(queue, sequence)
+            && (!queues.is_suspect(queue, sequence) || self.is_prefetch(unit))
         {
             // A crash now must not use up its last attempt, but make it a suspect.
             if entry.backout_count > 0 {

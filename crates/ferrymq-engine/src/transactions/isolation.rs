@@ -33,6 +33,8 @@ pub(crate) const DELIVERED_MARK: DeliveryCount = DeliveryCount {
 pub(crate) struct Deliveries {
     /// They were pushed to a consumer, which may not have looked at them.
     prefetched: bool,
+    /// No report will prove that the application had one of them, so none loses its last attempt here.
+    unproven: bool,
     /// The suspect that it got last from each queue.
     isolated: BTreeMap<ObjectId, Sequence>,
     /// The client closed in good order, so no report of a shown message was lost.
@@ -66,13 +68,15 @@ pub(crate) struct Evidence {
     single: bool,
     /// The unit of work never got another message.
     only_delivery: bool,
-    stopped: bool,
+    /// The queue manager stops, or nothing can prove that the application had a message.
+    spares_last_attempt: bool,
 }
 
 impl UnitOfWork {
     pub(crate) fn seen(&self, locked: &LockedMessage) -> Seen {
         let Deliveries {
             prefetched,
+            unproven,
             closed,
             end,
             ..
@@ -83,6 +87,7 @@ impl UnitOfWork {
             Some(shown) if report_may_be_lost && locked.number == shown.saturating_add(1) => {
                 Seen::Perhaps
             }
+            None if unproven => Seen::Perhaps,
             None if !prefetched => Seen::Yes,
             None if end != End::Stopped => Seen::Perhaps,
             Some(_) | None => Seen::No,
@@ -99,8 +104,8 @@ fn group_of(entry: &Entry) -> Option<CorrelationId> {
 }
 
 impl Transactions {
-    /// Whether `get` must leave this message, because a suspect would then share its unit of work. A group stays together, and a get of one
-    /// particular message is always served.
+    /// Whether `get` must leave this message, because a suspect would then share its unit of work, or a prefetch would defeat strict
+    /// order. A group stays together, and a get of one particular message is always served.
     pub(crate) fn breaks_isolation(
         &self,
         queues: &Queues,
@@ -115,6 +120,9 @@ impl Transactions {
         let (Some(q), Some((id, unit))) = (queues.get(queue), unit) else {
             return false;
         };
+        if unit.deliveries.unproven && q.is_strict() && !unit.gets.is_empty() {
+            return true;
+        }
         if q.suspects().is_empty() && unit.deliveries.isolated.is_empty() {
             return false;
         }
@@ -200,8 +208,24 @@ impl Transactions {
         for id in ids {
             if let Some(unit) = self.units.get_mut(id) {
                 unit.deliveries.end = end;
+                if unit.deliveries.unproven && unit.shown.is_some() {
+                    // What was shown has left this unit of work, except for the oldest message, whose report may be lost.
+                    let oldest = unit.gets.values().map(|locked| locked.number).min();
+                    unit.shown = Some(oldest.unwrap_or(0).saturating_sub(1));
+                }
             }
         }
+    }
+
+    /// Records that a unit of work holds the prefetch of a client that may not report what it showed.
+    pub(crate) fn note_prefetch(&mut self, id: UnitOfWorkId) {
+        if let Some(unit) = self.unit(id) {
+            unit.deliveries.unproven = true;
+        }
+    }
+
+    pub(super) fn is_prefetch(&self, id: UnitOfWorkId) -> bool {
+        self.get(id).is_some_and(|unit| unit.deliveries.unproven)
     }
 
     /// The client has reported every message that its application was shown.
@@ -227,7 +251,7 @@ pub(crate) fn evidence_of(queues: &Queues, unit: &UnitOfWork) -> Evidence {
         single: end != End::Disconnected { shared: true }
             && groups.all(|group| group.is_some() && group == first),
         only_delivery: unit.got == 1,
-        stopped: end == End::Stopped,
+        spares_last_attempt: end == End::Stopped || unit.deliveries.unproven,
     }
 }
 
@@ -240,7 +264,7 @@ pub(crate) fn blame(
     seen: Seen,
     evidence: Evidence,
 ) -> bool {
-    if evidence.single && seen == Seen::Yes && !evidence.stopped {
+    if evidence.single && seen == Seen::Yes && !evidence.spares_last_attempt {
         return true;
     }
     let failures = queues
@@ -250,7 +274,9 @@ pub(crate) fn blame(
         queues.suspect(catalog, queue, sequence, failures.saturating_add(1));
         return true;
     }
-    let q = queues.get_mut(queue).filter(|_| !evidence.stopped);
+    let q = queues
+        .get_mut(queue)
+        .filter(|_| !evidence.spares_last_attempt);
     let Some(pardons) = q.and_then(|q| q.suspects_mut().pardon(sequence)) else {
         queues.suspect(catalog, queue, sequence, failures);
         return false;

@@ -65,4 +65,26 @@ impl BackoutHandler<'_> {
         };
         Ok((position, Reply::Done))
     }
+
+    /// Backs out prefetched messages, or all of `of`, without blaming them.
+    pub(crate) fn return_deliveries(
+        &mut self,
+        step: &mut Step<'_>,
+        connection: ConnectionId,
+        (of, messages): (UnitOfWorkId, Option<Vec<Sequence>>),
+        perhaps_shown: bool,
+    ) -> Answer {
+        self.transactions.own_unit(connection, of)?;
+        let all = || Some(self.transactions.get(of)?.gets.keys().copied().collect());
+        let messages = messages.or_else(all).unwrap_or_default();
+        let locked = self.transactions.take_locked(of, &messages)?;
+        let unit = self.transactions.begin_own(connection);
+        self.transactions.give_locked(self.queues, unit, locked);
+        self.transactions.note_prefetch(unit);
+        if !perhaps_shown {
+            self.transactions.shown_in(connection, unit, 0);
+        }
+        let position = self.back_out_quietly(step, unit, &BackOutCause::backed_out());
+        Ok((position, Reply::Done))
+    }
 }
