@@ -138,6 +138,8 @@ struct Shared {
     refusals: Option<mpsc::Sender<Refusal>>,
     /// Cancelled when all connections must end.
     cut: CancellationToken,
+    /// Whether its peers must speak HTTP.
+    is_http: bool,
 }
 
 impl fmt::Debug for Listener {
@@ -198,6 +200,7 @@ impl Listener {
             stats: Arc::default(),
             refusals: None,
             cut: CancellationToken::new(),
+            is_http: true,
         };
         Self {
             socket,
@@ -318,11 +321,55 @@ impl Listener {
     /// As [`serve`](Self::serve), in a task of its own.
     #[must_use]
     pub fn start(self, router: Router) -> ListenerHandle {
+        self.spawn(|listener, shutdown| listener.serve(router, shutdown))
+    }
+
+    /// Serves a protocol other than HTTP, with a task for each connection. `serve` keeps its own deadlines, and should end when
+    /// its token is cancelled; after the grace period it is dropped.
+    #[must_use]
+    pub fn start_streams<F>(
+        mut self,
+        serve: impl Fn(PeerIo, CancellationToken) -> F + Send + 'static,
+    ) -> ListenerHandle
+    where
+        F: Future<Output = ()> + Send + 'static,
+    {
+        self.shared.is_http = false;
+        self.with_http1().spawn(|listener, shutdown| async move {
+            let Self { socket, shared, .. } = listener;
+            let grace = shared.limits.shutdown_grace;
+            let (ready, mut incoming) = mpsc::channel(READY_MAX);
+            let accept = accept_loop(socket, Arc::new(shared), ready, shutdown.clone());
+            let dispatch = async move {
+                let mut tasks = JoinSet::new();
+                loop {
+                    tokio::select! {
+                        Some(_) = tasks.join_next() => {}
+                        next = incoming.recv() => match next {
+                            Some(Ok(io)) => drop(tasks.spawn(serve(io, shutdown.child_token()))),
+                            Some(Err(_)) | None => break,
+                        },
+                    }
+                }
+                let all_ended = async { while tasks.join_next().await.is_some() {} };
+                if timeout(grace, all_ended).await.is_err() {
+                    tasks.shutdown().await;
+                }
+            };
+            tokio::join!(accept, dispatch);
+            Ok(())
+        })
+    }
+
+    fn spawn<F>(self, run: impl FnOnce(Self, CancellationToken) -> F) -> ListenerHandle
+    where
+        F: Future<Output = Result<(), tonic::transport::Error>> + Send + 'static,
+    {
         let shutdown = CancellationToken::new();
         let local_addr = self.local_addr;
         let stats = self.stats();
         let cut = self.shared.cut.clone();
-        let task = tokio::spawn(self.serve(router, shutdown.clone()));
+        let task = tokio::spawn(run(self, shutdown.clone()));
         ListenerHandle {
             local_addr,
             stats,
@@ -479,7 +526,7 @@ async fn establish(
     };
     let registration = shared.registry.register(PeerRole::Client, info.clone());
     let idle_timeout = shared.handshake.options.http1.then_some(HTTP1_IDLE_TIMEOUT);
-    let io = PeerIo::new(
+    let mut io = PeerIo::new(
         stream,
         info,
         &shared.limits,
@@ -487,6 +534,9 @@ async fn establish(
         slot,
         registration,
     );
+    if !shared.is_http {
+        io.remove_http_deadlines();
+    }
     // The receiver is gone only when the listener stops, and then this connection is too late.
     if ready.send(Ok(io)).await.is_ok() {
         shared.stats.established.fetch_add(1, Ordering::Relaxed);

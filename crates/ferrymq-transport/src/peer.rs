@@ -221,6 +221,17 @@ impl PeerIo {
         }
     }
 
+    pub(crate) fn remove_http_deadlines(&mut self) {
+        (self.preface, self.idle) = (None, None);
+        self.keepalive_timeout = Duration::MAX;
+    }
+
+    /// Who is at the other end.
+    #[must_use]
+    pub const fn peer(&self) -> &PeerInfo {
+        &self.info
+    }
+
     fn check_open(&mut self, cx: &mut Context<'_>) -> io::Result<()> {
         if let Some((_, timer)) = &mut self.idle
             && timer.as_mut().poll(cx).is_ready()
