@@ -201,6 +201,14 @@ pub struct Receipt {
     pub(crate) subject: Subject,
 }
 
+impl Receipt {
+    /// Whether the peer has settled the delivery, and so does not hear the answer.
+    #[must_use]
+    pub const fn is_presettled(&self) -> bool {
+        self.delivery_id.is_none()
+    }
+}
+
 /// What a receipt is for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Subject {

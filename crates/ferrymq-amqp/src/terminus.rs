@@ -92,6 +92,8 @@ pub struct AttachRequest {
     pub terminus: Terminus,
     /// A consumer takes messages at most once: no [`Event::Settled`](crate::Event::Settled) follows them.
     pub is_presettled: bool,
+    /// Its session has a coordinator link, as a transacted JMS session has.
+    pub is_transacted: bool,
 }
 
 /// Our end of a link: where a producer's messages go, or where a consumer's come from.
@@ -129,7 +131,7 @@ impl AttachRequest {
     }
 
     /// `None` for a selector that is not text: leaving it out would deliver messages that the consumer did not ask for.
-    pub(crate) fn from_wire(link: LinkId, attach: &Attach) -> Option<Self> {
+    pub(crate) fn from_wire(link: LinkId, attach: &Attach, is_transacted: bool) -> Option<Self> {
         let (role, terminus) = match (&attach.role, &attach.source, attach.target.as_deref()) {
             (definitions::Role::Sender, _, Some(TargetArchetype::Target(target))) => {
                 let terminus = Terminus {
@@ -154,6 +156,7 @@ impl AttachRequest {
             role,
             terminus,
             is_presettled: attach.snd_settle_mode == SenderSettleMode::Settled,
+            is_transacted,
         })
     }
 }

@@ -42,23 +42,31 @@ pub(crate) fn row_store_files(config: &NodeConfig) -> u16 {
 
 /// The descriptors that the stores leave for connections.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Budget(u64);
+pub(crate) struct Budget {
+    descriptors: u64,
+    has_amqp: bool,
+}
 
 impl Budget {
     pub(crate) fn of(config: &NodeConfig) -> Self {
         let segments = config.storage.journal.0 / config.storage.segment.0.max(1);
         let store = FOR_A_STORE + segments + u64::from(row_store_files(config));
-        Self(LIMIT.saturating_sub(FOR_THE_NODE + store * stores(config)))
+        Self {
+            descriptors: LIMIT.saturating_sub(FOR_THE_NODE + store * stores(config)),
+            has_amqp: config.additions().amqp.is_some(),
+        }
     }
 
     /// The share of the listener of a configuration key. One eighth is left for outgoing connections and spill files.
     pub(crate) fn connections_max(self, key: &str) -> usize {
         let sixteenths = match key {
+            "listen.mq" | "listen.amqp" if self.has_amqp => 5,
             "listen.mq" => 9,
+            "listen.bindings" if self.has_amqp => 1,
             "listen.bindings" => 2,
             _ => 1,
         };
-        let share = (self.0 / 16 * sixteenths).max(CONNECTIONS_MIN);
+        let share = (self.descriptors / 16 * sixteenths).max(CONNECTIONS_MIN);
         usize::try_from(share)
             .unwrap_or(usize::MAX)
             .min(CONNECTIONS_MAX)

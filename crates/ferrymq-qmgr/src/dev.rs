@@ -6,8 +6,9 @@ use std::path::PathBuf;
 use tokio_util::sync::CancellationToken;
 
 use crate::config::{
-    AuthConfig, AutoconfigSection, ByteSize, ClusterConfig, LimitsSection, ListenConfig, LogConfig,
-    MetricsSection, NodeConfig, NodeSection, ReplicationSection, SessionsSection, StorageConfig,
+    AmqpAddress, AuthConfig, AutoconfigSection, ByteSize, ClusterConfig, LimitsSection,
+    ListenConfig, LogConfig, MetricsSection, NodeConfig, NodeSection, ReplicationSection,
+    SessionsSection, StorageConfig,
 };
 use crate::error::RunError;
 use crate::run::{Ready, run_with};
@@ -24,6 +25,8 @@ pub struct DevOptions {
 
 /// The queue manager's name.
 pub const QUEUE_MANAGER: &str = "QM1";
+
+const AMQP_PORT: u16 = 5672;
 
 /// Objects of a try-out queue manager; defined once, so that what was changed stays.
 ///
@@ -82,7 +85,14 @@ pub async fn run(
     shutdown: CancellationToken,
     on_ready: impl FnOnce(Ready) + Send,
 ) -> Result<(), RunError> {
-    run_with(config(options), Some(OBJECTS), None, shutdown, on_ready).await
+    run_with(
+        config(options),
+        Some(OBJECTS),
+        None,
+        shutdown,
+        |ready, _| on_ready(ready),
+    )
+    .await
 }
 
 /// As [`run`], and serves `app` on its development port.
@@ -100,7 +110,26 @@ pub async fn run_with_web(
         Some(OBJECTS),
         Some(app),
         shutdown,
-        on_ready,
+        |ready, _| on_ready(ready),
     )
     .await
+}
+
+/// As [`run_with_web`], and serves AMQP at `amqp`. By default that is port 5672 of 127.0.0.1, or a free one if it is in use or
+/// `options.port` is 0. `on_ready` also gets that address.
+///
+/// # Errors
+/// As [`crate::run`].
+pub async fn run_with_amqp(
+    options: &DevOptions,
+    amqp: Option<SocketAddr>,
+    app: &dyn WebApp,
+    shutdown: CancellationToken,
+    on_ready: impl FnOnce(Ready, Option<SocketAddr>) + Send,
+) -> Result<(), RunError> {
+    let mut config = config(options);
+    let port = if options.port == 0 { 0 } else { AMQP_PORT };
+    let by_default = AmqpAddress::Preferably(([127, 0, 0, 1], port).into());
+    config.set_amqp_address(amqp.map_or(by_default, AmqpAddress::Exactly));
+    run_with(config, Some(OBJECTS), Some(app), shutdown, on_ready).await
 }

@@ -17,13 +17,14 @@ use tokio_util::sync::CancellationToken;
 use tonic::service::Routes;
 use tracing::{info, warn};
 
+use crate::amqp;
 use crate::autoconfig;
 use crate::channel_tls;
 use crate::channels::FRAME_BYTES_MAX;
 use crate::clock::Clock;
 use crate::commands;
 use crate::commands::CommandServer;
-use crate::config::NodeConfig;
+use crate::config::{AmqpAddress, NodeConfig};
 use crate::connections::{Connections, certificates};
 use crate::data_directory::{self, metadata_directory};
 use crate::data_permissions;
@@ -89,7 +90,11 @@ pub fn check_with_warnings(config: &NodeConfig) -> Result<Vec<String>, RunError>
     let mut warnings = certificates::check(config, joined.as_ref())?;
     warnings.extend(data_directory::check_without_writing(config)?);
     let peer = (!config.cluster.peers.is_empty()).then_some(("listen.peer", config.listen.peer));
-    for (key, address) in [("listen.mq", config.listen.mq)].into_iter().chain(peer) {
+    let amqp = config.additions().amqp.map(|it| ("listen.amqp", it.get()));
+    for (key, address) in [Some(("listen.mq", config.listen.mq)), peer, amqp]
+        .into_iter()
+        .flatten()
+    {
         // Bound and let go of again; plain or not was checked with the configuration.
         let security = ListenerSecurity::PlainLoopback;
         if address.ip().is_loopback() {
@@ -122,7 +127,7 @@ pub async fn run(
     shutdown: CancellationToken,
     on_ready: impl FnOnce(Ready) + Send,
 ) -> Result<(), RunError> {
-    run_with(config, None, None, shutdown, on_ready).await
+    run_with(config, None, None, shutdown, |ready, _| on_ready(ready)).await
 }
 
 /// As [`run`], and serves `app` on `listen.https`.
@@ -135,16 +140,19 @@ pub async fn run_with_web(
     shutdown: CancellationToken,
     on_ready: impl FnOnce(Ready) + Send,
 ) -> Result<(), RunError> {
-    run_with(config, None, Some(app), shutdown, on_ready).await
+    run_with(config, None, Some(app), shutdown, |ready, _| {
+        on_ready(ready)
+    })
+    .await
 }
 
-/// As [`run`], with MQSC that is run when its queue manager is new.
+/// As [`run`], with MQSC that is run when its queue manager is new. `on_ready` also gets the address of the AMQP listener.
 pub(crate) async fn run_with(
     mut config: NodeConfig,
     first_objects: Option<&'static str>,
     app: Option<&dyn WebApp>,
     shutdown: CancellationToken,
-    on_ready: impl FnOnce(Ready) + Send,
+    on_ready: impl FnOnce(Ready, Option<SocketAddr>) + Send,
 ) -> Result<(), RunError> {
     let _log = crate::logging::FlushOnDrop;
     data_directory::check(&config)?;
@@ -173,6 +181,20 @@ pub(crate) async fn run_with(
     let mq = listen("listen.mq", config.listen.mq, connections.security())?;
     // Where the configuration says port 0, it is one that was free.
     config.listen.mq = mq.local_addr();
+    let amqp = config.additions().amqp.map(|wanted| {
+        let at = |address| listen("listen.amqp", address, connections.security());
+        match wanted {
+            AmqpAddress::Exactly(address) => at(address),
+            AmqpAddress::Preferably(address) => {
+                at(address).or_else(|_| at((address.ip(), 0).into()))
+            }
+        }
+    });
+    let amqp = amqp.transpose()?;
+    let amqp_address = amqp.as_ref().map(Listener::local_addr);
+    if let Some(address) = amqp_address {
+        config.set_amqp_address(AmqpAddress::Exactly(address));
+    }
     let peer = has_peers.then(|| listen("listen.peer", config.listen.peer, connections.security()));
     // A limit that suits applications must not partition the cluster.
     let peer = peer.transpose()?.map(|peer| {
@@ -195,6 +217,10 @@ pub(crate) async fn run_with(
     let (host, queue_managers) = (node.host().clone(), node.queue_managers().clone());
     host.listener_limits()
         .watch("listen.mq", mq.stats(), budget);
+    if let Some(amqp) = &amqp {
+        host.listener_limits()
+            .watch("listen.amqp", amqp.stats(), budget);
+    }
     let mq = mq.with_channel_lookup(move |hint, options| {
         channel_tls::adapt_handshake(&host, queue_managers.present(), hint, options)
     });
@@ -212,8 +238,14 @@ pub(crate) async fn run_with(
         peer: peer.as_ref().map(Listener::local_addr),
         metrics: metrics.as_ref().map(ListenerHandle::local_addr),
     };
-    let on_ready = || on_ready(addresses);
-    let result = serve(&node, &server, mq, peer, web, first_objects, on_ready).await;
+    let on_ready = || on_ready(addresses, amqp_address);
+    let listeners = Listeners {
+        mq,
+        amqp,
+        peer,
+        web,
+    };
+    let result = serve(&node, &server, listeners, first_objects, on_ready).await;
     node.stop().await;
     drop(metrics);
     match node.queue_managers().failure() {
@@ -413,12 +445,23 @@ pub(crate) fn metadata_config(config: &NodeConfig, joined: Option<Joined>) -> Me
     }
 }
 
+/// Listeners that are bound and do not accept yet.
+struct Listeners<'a> {
+    mq: Listener,
+    amqp: Option<Listener>,
+    peer: Option<Listener>,
+    web: Option<WebListener<'a>>,
+}
+
 async fn serve(
     node: &Node,
     server: &Arc<CommandServer>,
-    mq: Listener,
-    peer: Option<Listener>,
-    web: Option<WebListener<'_>>,
+    Listeners {
+        mq,
+        amqp,
+        peer,
+        web,
+    }: Listeners<'_>,
     first_objects: Option<&'static str>,
     on_ready: impl FnOnce() + Send,
 ) -> Result<(), RunError> {
@@ -458,6 +501,7 @@ async fn serve(
         load_balancer::apply(node.queue_managers(), routes),
     ));
     let bindings = bindings.map(|(listener, routes)| listener.start(router(host, &limits, routes)));
+    let amqp = amqp.map(|listener| amqp::start(listener, server.security(), node.replication()));
     info!(id = "FMQ9043I", mq = %mq.local_addr(), "the node is ready");
     host.set_serving(true);
     on_ready();
@@ -473,6 +517,7 @@ async fn serve(
     );
     tokio::join!(
         stop_listener(Some(mq)),
+        stop_listener(amqp),
         stop_listener(bindings),
         stop_listener(web)
     );

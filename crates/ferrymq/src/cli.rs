@@ -348,6 +348,9 @@ pub(crate) struct DevArgs {
     /// Port on 127.0.0.1; 0 picks a free port [default: 1414]
     #[arg(long, value_name = "PORT")]
     pub(crate) port: Option<u16>,
+    /// Loopback address for AMQP 1.0 and JMS [default: 127.0.0.1:5672, or a free port if that is in use]
+    #[arg(long, value_name = "ADDRESS", conflicts_with = "nodes")]
+    pub(crate) amqp: Option<std::net::SocketAddr>,
     /// Keep the data in a temporary directory and remove it at the end
     #[arg(long, conflicts_with = "dir")]
     pub(crate) ephemeral: bool,

@@ -77,6 +77,7 @@ const RUNTIME_ORDER: &[&str] = &[
     "application",
     // Listeners.
     "services",
+    "amqp",
     "metrics",
     "web",
     // Start-up.

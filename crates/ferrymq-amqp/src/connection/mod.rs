@@ -101,6 +101,18 @@ impl Connection {
         }
     }
 
+    /// Bytes of the messages of which only some frames have arrived.
+    #[must_use]
+    pub const fn incomplete_bytes(&self) -> usize {
+        self.shared.incomplete_bytes
+    }
+
+    /// Replaces [`Limits::idle_timeout`]. Call it before [`Command::Open`], which tells the peer.
+    pub fn set_idle_timeout(&mut self, timeout: Option<Duration>) {
+        self.shared.limits.idle_timeout = timeout;
+        self.timers.set_idle_timeout(timeout);
+    }
+
     /// The input has ended. Frames that were received before are still handled.
     pub const fn receive_end(&mut self) {
         self.has_input_ended = true;

@@ -31,6 +31,10 @@ impl Timers {
         self.heartbeat_interval = timeout.checked_div(2);
     }
 
+    pub(super) const fn set_idle_timeout(&mut self, timeout: Option<Duration>) {
+        self.idle_timeout = timeout;
+    }
+
     pub(super) const fn opened(&mut self) {
         self.handshake_ends = None;
     }

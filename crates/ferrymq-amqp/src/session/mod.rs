@@ -100,7 +100,8 @@ impl Session {
         if handle > self.peer_handle_max {
             return Err(Fault::Limit("the peer's own handle-max"));
         }
-        let request = AttachRequest::from_wire(id, &attach);
+        let is_transacted = self.links.values().any(|link| link.is_coordinator());
+        let request = AttachRequest::from_wire(id, &attach, is_transacted);
         let mut link = Box::new(Link::new(id, handle, attach));
         if link.is_coordinator() {
             link.accept(Terminus::default(), CONTROL_SIZE_MAX, &mut shared.writer);

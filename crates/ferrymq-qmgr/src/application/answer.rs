@@ -1,7 +1,7 @@
 //! What an application is told.
 
 use bytes::Bytes;
-use ferrymq_engine::{BackoutResult, Got, Opened, PutDone, Reply, Subscribed};
+use ferrymq_engine::{BackoutResult, Got, JmsSubscription, Opened, PutDone, Reply, Subscribed};
 use ferrymq_proto::status::CallError;
 use ferrymq_types::{MessageId, ReasonCode, UnitOfWorkId};
 
@@ -10,6 +10,7 @@ use ferrymq_types::{MessageId, ReasonCode, UnitOfWorkId};
 pub(crate) enum Answer {
     Opened(Opened),
     Subscribed(Box<Subscribed>),
+    Subscription(Box<JmsSubscription>),
     /// The number of retained publications that were sent.
     Publications(u32),
     /// The engine's reply, and the names that the call asked for.

@@ -5,11 +5,11 @@ use std::time::Duration;
 use bytes::Bytes;
 use ferrymq_conversion::Representation;
 use ferrymq_engine::{
-    BackOutCause, Browse, CloseOption, Failure, Get, HandleId, InputUse, ObjectName, OpenOptions,
-    Put, Settlement, Subscribe, TopicName,
+    BackOutCause, Browse, CloseOption, Failure, Get, HandleId, InputUse, JmsSubscription,
+    ObjectName, OpenOptions, Put, Settlement, Subscribe, TopicName,
 };
-use ferrymq_objects::Attributes;
-use ferrymq_types::{Sequence, UnitOfWorkId};
+use ferrymq_objects::{Attributes, Authority};
+use ferrymq_types::{QueueName, Sequence, UnitOfWorkId};
 
 use crate::answers::CallUnit;
 
@@ -20,6 +20,11 @@ pub(crate) enum Call {
     OpenTopic(TopicName, OpenOptions),
     Close(HandleId, CloseOption),
     Subscribe(Box<Subscribe>),
+    /// Creates, resumes or joins a subscription by the rules of JMS.
+    AttachSubscription(Box<JmsSubscription>),
+    /// Asks for the terms of a durable JMS subscription.
+    FindSubscription(String),
+    Unsubscribe(String),
     RequestPublications(HandleId),
     /// Named attributes of an open queue, or else of the queue manager.
     Inquire(Option<HandleId>, Vec<String>),
@@ -39,6 +44,34 @@ pub(crate) enum Call {
         credit: u32,
         /// How many of its messages the application has been given so far.
         shown: u64,
+    },
+    /// As [`Call::Consume`], for a client that prefetches and does not report what it showed: a message that it has not settled keeps
+    /// its last attempt. With `tells_shown`, it settles each message as it shows it. It gets messages by [`Call::Fetch`] alone.
+    Prefetch(ConsumeCall),
+    /// Asks once for so many messages at most. The consumer is answered with deliveries, which may be none.
+    Fetch {
+        consumer: u64,
+        messages: u32,
+        waits: bool,
+    },
+    /// Ends the wait of a consumer's fetch. Not answered.
+    Interrupt(u64),
+    /// Returns prefetched messages. If the application perhaps had them, the attempt counts.
+    Return {
+        consumer: u64,
+        deliveries: Vec<Sequence>,
+        perhaps_shown: bool,
+    },
+    /// Ends a consumer, and returns what it has not settled before any later call takes effect. Not answered.
+    Leave {
+        consumer: u64,
+        perhaps_shown: bool,
+    },
+    /// Creates a permanent queue from a model, unless its name is known. The caller needs the authority for both.
+    CreateQueue {
+        name: QueueName,
+        model: QueueName,
+        wanted: Authority,
     },
     Settle(SettleCall),
     /// Without an id the unit of work is given one.

@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ferrymq_engine::{
-    ClientReply, ClientRequest, Failure, ObjectName, OpenOptions, Reply, Request, Subscribe,
-    TopicName,
+    ClientReply, ClientRequest, CloseOption, Failure, ObjectName, OpenOptions, Reply, Request,
+    Subscribe, TopicName,
 };
 use ferrymq_objects::{AttributeValue, Authority, AuthorityObject, QUEUE_MANAGER_PROFILE, Queue};
 use ferrymq_proto::status::CallError;
@@ -20,6 +20,9 @@ use crate::engine_thread::handle::{Connection, QueueManagerHandle, unexpected};
 use crate::instances::Traffic;
 use crate::queue_managers::QueueManagers;
 use crate::security::Client;
+
+/// Messages that a consumer may hold without having settled them, whatever its credit.
+const UNSETTLED_MAX: u32 = 10_000;
 
 /// An application's connection to a queue manager. Listeners cannot reach the engine past its checks.
 #[derive(Debug)]
@@ -53,6 +56,17 @@ impl Caller {
     /// Where the listener counts what it moves, if the application uses a channel.
     pub(crate) fn traffic(&self) -> Option<&Traffic> {
         self.client.traffic()
+    }
+
+    /// The user that it runs as.
+    pub(crate) fn user(&self) -> &str {
+        &self.client.asker.user.name
+    }
+
+    /// Messages that one of its consumers may hold without having settled them.
+    pub(crate) fn unsettled_max(&self) -> u32 {
+        let objects = self.queue_manager().objects();
+        UNSETTLED_MAX.min(objects.attributes.max_uncommitted_messages)
     }
 
     pub(crate) fn error(&self, failure: Failure) -> CallError {
@@ -124,6 +138,51 @@ impl Caller {
             selector: selector(&call.selector)?,
         };
         Ok((request, makes_queue))
+    }
+
+    /// The creator gains no authority: otherwise it could take a name first, and read what others put there.
+    pub(super) async fn create_queue(
+        &self,
+        name: QueueName,
+        model: QueueName,
+        wanted: Authority,
+    ) -> Result<(), Failure> {
+        let objects = self.queue_manager().objects();
+        if objects.queues.contains_key(&name) || objects.resolve_for_output(&name, None).is_ok() {
+            return Ok(());
+        }
+        let (named, model) = (ObjectName::local(name), ObjectName::local(model));
+        let open = |name, dynamic_name| {
+            self.connection.ask(Request::Open {
+                name,
+                options: OpenOptions {
+                    inquire: true,
+                    ..OpenOptions::default()
+                },
+                dynamic_name,
+                selector: None,
+            })
+        };
+        // If this fails, so does the caller's open or put, which reports it.
+        if !(self.client.asker).could_open(self.queue_manager(), &named, &[wanted]) {
+            return Ok(());
+        }
+        let reply = match open(named.clone(), None).await {
+            Err(why) if why.reason == ReasonCode::UNKNOWN_OBJECT_NAME => {
+                self.may_open(&model, &[wanted])?;
+                open(model, Some(named.queue.to_string())).await
+            }
+            reply => reply,
+        };
+        match reply {
+            Ok(Reply::Opened(opened)) => {
+                let (handle, option) = (opened.handle, CloseOption::None);
+                let close = Request::Close { handle, option };
+                self.connection.ask(close).await.map(drop)
+            }
+            Err(why) if why.reason == ReasonCode::OBJECT_ALREADY_EXISTS => Ok(()),
+            other => Err(other.err().unwrap_or_else(unexpected)),
+        }
     }
 
     pub(super) fn open_topic(

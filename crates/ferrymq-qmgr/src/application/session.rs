@@ -209,11 +209,40 @@ impl Session {
                 }
                 Call::Consume(consume) => {
                     self.ask(&mut asked, &mut credits).await?;
-                    self.consume(call_id, consume).await.map(|()| None)
+                    self.consume(call_id, consume, false).await.map(|()| None)
                 }
-                Call::Set(handle, attributes) => {
+                Call::Prefetch(consume) => {
                     self.ask(&mut asked, &mut credits).await?;
-                    let answer = self.set(handle, attributes).await.map(|()| Reply::Done);
+                    self.consume(call_id, consume, true).await.map(|()| None)
+                }
+                Call::Fetch {
+                    consumer,
+                    messages,
+                    waits,
+                } => {
+                    self.ask(&mut asked, &mut credits).await?;
+                    self.fetch(consumer, messages, waits)?;
+                    continue;
+                }
+                Call::Interrupt(consumer) => {
+                    self.interrupt(consumer);
+                    continue;
+                }
+                Call::Leave {
+                    consumer,
+                    perhaps_shown,
+                } => {
+                    self.ask(&mut asked, &mut credits).await?;
+                    self.leave(consumer, perhaps_shown)?;
+                    continue;
+                }
+                call @ (Call::Set(..)
+                | Call::CreateQueue { .. }
+                | Call::AttachSubscription(_)
+                | Call::FindSubscription(_)
+                | Call::Unsubscribe(_)) => {
+                    self.ask(&mut asked, &mut credits).await?;
+                    let answer = Box::pin(self.perform(call)).await;
                     self.answer(call_id, None, answer).await;
                     continue;
                 }

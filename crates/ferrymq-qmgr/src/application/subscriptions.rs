@@ -1,11 +1,9 @@
 //! JMS subscriptions. They need the same authority as native ones: `SUB` to create one, and `RESUME` to use one by its name.
-#![expect(dead_code, reason = "for the AMQP listener")]
 
 use ferrymq_engine::{
     ClientReply, ClientRequest, Failure, JmsSubscription, Reply, Request, Subscribed,
 };
 use ferrymq_objects::Authority;
-use ferrymq_proto::status::CallError;
 
 use super::{Caller, selector};
 use crate::engine_thread::handle::unexpected;
@@ -22,22 +20,20 @@ impl Caller {
     ///
     /// # Errors
     /// 2035 without authority or for another user's subscription, 2429 if it is in use, 2432 if the name has another kind.
-    pub(crate) async fn attach_subscription(
+    pub(super) async fn attach_subscription(
         &self,
         wanted: JmsSubscription,
-    ) -> Result<Subscribed, CallError> {
-        let fail = |failure| self.error(failure);
+    ) -> Result<Subscribed, Failure> {
         let authorities: &[Authority] = match wanted.name {
             Some(_) => &[Authority::Subscribe, Authority::Resume],
             None => &[Authority::Subscribe],
         };
-        self.may_topic(&wanted.topic.object, &wanted.topic.string, authorities)
-            .map_err(fail)?;
-        selector(wanted.selector.trim()).map_err(fail)?;
+        self.may_topic(&wanted.topic.object, &wanted.topic.string, authorities)?;
+        selector(wanted.selector.trim())?;
         let request = ClientRequest::AttachSubscription(Box::new(wanted));
-        match self.ask_as_user(request).await.map_err(fail)? {
+        match self.ask_as_user(request).await? {
             Reply::Subscribed(subscribed) => Ok(*subscribed),
-            _ => Err(fail(unexpected())),
+            _ => Err(unexpected()),
         }
     }
 
@@ -45,15 +41,13 @@ impl Caller {
     ///
     /// # Errors
     /// 2428 if there is none, 2035 if the caller may not resume it.
-    pub(crate) async fn find_subscription(&self, name: &str) -> Result<JmsSubscription, CallError> {
-        let fail = |failure| self.error(failure);
+    pub(super) async fn find_subscription(&self, name: &str) -> Result<JmsSubscription, Failure> {
         let request = ClientRequest::FindSubscription(name.to_owned());
-        let reply = self.ask_as_user(request).await.map_err(fail)?;
+        let reply = self.ask_as_user(request).await?;
         let Reply::Client(ClientReply::Subscription(found)) = reply else {
-            return Err(fail(unexpected()));
+            return Err(unexpected());
         };
-        self.may_topic("", &found.topic.string, &[Authority::Resume])
-            .map_err(fail)?;
+        self.may_topic("", &found.topic.string, &[Authority::Resume])?;
         Ok(*found)
     }
 
@@ -61,10 +55,10 @@ impl Caller {
     ///
     /// # Errors
     /// Those of [`Caller::find_subscription`], and 2429 while it has users.
-    pub(crate) async fn unsubscribe(&self, name: &str) -> Result<(), CallError> {
+    pub(super) async fn unsubscribe(&self, name: &str) -> Result<(), Failure> {
         self.find_subscription(name).await?;
         let reply = self.ask_as_user(ClientRequest::Unsubscribe(name.to_owned()));
-        reply.await.map(drop).map_err(|failure| self.error(failure))
+        reply.await.map(drop)
     }
 
     /// Outside a session the engine does not know the user yet, and would allow the subscriptions of all users.

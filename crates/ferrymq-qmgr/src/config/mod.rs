@@ -8,6 +8,7 @@ mod auth;
 mod cluster;
 mod https;
 mod limits;
+mod listen;
 mod node;
 mod replication;
 mod tls;
@@ -21,8 +22,10 @@ use ferrymq_conversion::text_file::{self, Syntax};
 pub use auth::{AuthConfig, JwtConfig};
 pub use cluster::{ClusterConfig, PeerConfig};
 pub use limits::LimitsSection;
+pub(crate) use listen::AmqpAddress;
+pub use listen::ListenConfig;
 pub use node::{
-    AutoconfigSection, ListenConfig, LogConfig, LogFormat, MetricsSection, NodeConfig, NodeSection,
+    AutoconfigSection, LogConfig, LogFormat, MetricsSection, NodeConfig, NodeSection,
     SessionsSection, StorageConfig,
 };
 pub use replication::ReplicationSection;

@@ -1,7 +1,6 @@
 //! The part of the configuration that belongs to one machine.
 
 use std::collections::BTreeMap;
-use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -11,6 +10,7 @@ use serde::Deserialize;
 
 use super::additions::Additions;
 use super::advertise::AdvertiseSection;
+use super::listen::{AmqpAddress, ListenConfig, ListenSection};
 use super::{
     AuthConfig, ByteSize, ClusterConfig, ConfigError, Interval, LimitsSection, ReplicationSection,
     TlsConfig, TrustEntry, parse, read,
@@ -88,7 +88,7 @@ struct NodeFile {
     include: Option<PathBuf>,
     node: NodeSection,
     #[serde(default)]
-    listen: ListenConfig,
+    listen: ListenSection,
     /// For clients outside the cluster's network. The node's certificate must have these hosts.
     #[serde(default)]
     advertise: AdvertiseSection,
@@ -140,38 +140,6 @@ pub struct NodeSection {
 
 fn data_dir() -> PathBuf {
     "/var/lib/ferrymq".into()
-}
-
-/// `[listen]`.
-#[derive(Debug, Clone, Deserialize)]
-#[serde(deny_unknown_fields, default)]
-pub struct ListenConfig {
-    /// Clients and channels. Default `127.0.0.1:1414`.
-    pub mq: SocketAddr,
-    /// A Unix socket for applications on this machine, with mode 0660. Default: none.
-    pub bindings: Option<PathBuf>,
-    /// Other nodes, always over mutual TLS. Default `127.0.0.1:9414`. A standalone node does not open it.
-    pub peer: SocketAddr,
-    /// Monitoring: `/metrics`, `/livez`, `/startupz` and `/readyz` over HTTP. Off loopback, `/metrics` needs TLS and a client
-    /// certificate. Not opened unless it is given.
-    pub metrics: Option<SocketAddr>,
-    /// The console and the REST API, with the certificate of `[tls]`; without `[tls]`, plain HTTP on loopback. Not opened unless it is given.
-    pub https: Option<SocketAddr>,
-    /// Host names or IP addresses of the console besides those in the node's certificates, such as a proxy's.
-    pub https_hosts: Vec<String>,
-}
-
-impl Default for ListenConfig {
-    fn default() -> Self {
-        Self {
-            mq: SocketAddr::from(([127, 0, 0, 1], 1414)),
-            bindings: None,
-            peer: SocketAddr::from(([127, 0, 0, 1], 9414)),
-            metrics: None,
-            https: None,
-            https_hosts: Vec::new(),
-        }
-    }
 }
 
 /// `[storage]`.
@@ -271,9 +239,10 @@ impl NodeConfig {
                 parse::<ClusterFile>(&include, &read(&include)?)?.cluster
             }
         };
+        let (listen, amqp) = file.listen.split();
         let mut config = Self {
             node: file.node,
-            listen: file.listen,
+            listen,
             tls: file.tls,
             auth: file.auth,
             cluster,
@@ -288,6 +257,7 @@ impl NodeConfig {
         config.limits.additions = Additions {
             trust: file.trust,
             advertise: file.advertise,
+            amqp: amqp.map(AmqpAddress::Exactly),
         };
         config.limits.additions.resolve_paths(base);
         let scripts = config.autoconfig.mqsc.iter_mut();

@@ -27,7 +27,8 @@ fn refusal() -> CallError {
     )
 }
 
-fn admit(memory: &Memory, bytes: usize) -> Result<(), CallError> {
+/// Accounts for a further part of a long request.
+pub(crate) fn admit(memory: &Memory, bytes: usize) -> Result<(), CallError> {
     memory.note_arrival(bytes as u64);
     if memory.pressure() < Pressure::Critical {
         return Ok(());

@@ -3,6 +3,7 @@
 mod cluster;
 
 use std::fs::DirBuilder;
+use std::net::SocketAddr;
 use std::path::PathBuf;
 
 use ferrymq_qmgr::dev::{self, DevOptions};
@@ -29,6 +30,7 @@ struct ReadyDocument<'a> {
     data_dir: PathBuf,
     context: &'static str,
     console_url: &'a str,
+    amqp_url: &'a str,
 }
 
 pub(crate) async fn run(invocation: &mut Invocation, args: DevArgs) -> Result<(), Failure> {
@@ -55,7 +57,7 @@ pub(crate) async fn run(invocation: &mut Invocation, args: DevArgs) -> Result<()
             ))
             .await
         }
-        None => run_single(invocation, data_dir.clone(), args.port).await,
+        None => run_single(invocation, data_dir.clone(), args.port, args.amqp).await,
     };
     if !args.ephemeral {
         return result;
@@ -72,6 +74,7 @@ async fn run_single(
     invocation: &mut Invocation,
     data_dir: PathBuf,
     port: Option<u16>,
+    amqp: Option<SocketAddr>,
 ) -> Result<(), Failure> {
     let options = DevOptions {
         data_dir,
@@ -92,7 +95,7 @@ async fn run_single(
     let console = ConsoleApp::new(Some(development_port(port, 0)));
     let mut context = None;
     let mut not_told = None;
-    let on_ready = |ready: Ready| {
+    let on_ready = |ready: Ready, amqp: Option<SocketAddr>| {
         let url = format!("http://{}", ready.mq);
         let written = Context {
             url: Some(url.clone()),
@@ -109,6 +112,7 @@ async fn run_single(
                     &ready,
                     &url,
                     console.url().unwrap_or_default(),
+                    &amqp.map(|at| format!("amqp://{at}")).unwrap_or_default(),
                 )
             });
         context = Some(written);
@@ -117,7 +121,10 @@ async fn run_single(
             told.cancel();
         }
     };
-    let ended = Box::pin(dev::run_with_web(&options, &console, shutdown, on_ready)).await;
+    let ended = Box::pin(dev::run_with_amqp(
+        &options, amqp, &console, shutdown, on_ready,
+    ))
+    .await;
     let mut result = ended
         .map_err(Failure::from)
         .and(not_told.map_or(Ok(()), Err));
@@ -133,6 +140,7 @@ fn say(
     ready: &Ready,
     url: &str,
     console_url: &str,
+    amqp_url: &str,
 ) -> Result<(), Failure> {
     let output = &mut invocation.output;
     if output.is_text() {
@@ -140,6 +148,7 @@ fn say(
         output.line(&format!("data: {}", options.data_dir.display()))?;
         output.line(&format!("context: {DEV_CONTEXT}, used when none is chosen"))?;
         output.line(&format!("console: {console_url}"))?;
+        output.line(&format!("JMS and AMQP: {amqp_url}"))?;
     } else {
         output.document(&ReadyDocument {
             qmgr: dev::QUEUE_MANAGER,
@@ -148,6 +157,7 @@ fn say(
             data_dir: options.data_dir.clone(),
             context: DEV_CONTEXT,
             console_url,
+            amqp_url,
         })?;
     }
     output.flush()

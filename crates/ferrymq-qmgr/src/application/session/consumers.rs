@@ -19,9 +19,6 @@ use crate::ids;
 /// Consumers of one session. Beyond: 9004.
 const CONSUMERS_MAX: usize = 256;
 
-/// Messages that a consumer may hold without having settled them, whatever its credit.
-const CREDIT_MAX: u32 = 10_000;
-
 /// Messages that are asked for at once.
 const MESSAGES_AT_ONCE_MAX: u32 = 256;
 
@@ -44,6 +41,8 @@ pub(super) struct Consumer {
     shown: Option<u64>,
     credit: u32,
     credit_max: u32,
+    /// It has no credit, and fetches its messages.
+    fetches: bool,
     /// The request that waits for messages.
     asking: Option<RequestId>,
     state: State,
@@ -86,7 +85,12 @@ impl Session {
     }
 
     /// Starts a consumer.
-    pub(super) async fn consume(&self, call_id: u64, mut call: ConsumeCall) -> Result<(), Failure> {
+    pub(super) async fn consume(
+        &self,
+        call_id: u64,
+        mut call: ConsumeCall,
+        fetches: bool,
+    ) -> Result<(), Failure> {
         let unit = call.settles.then(ids::random_unit_of_work).transpose()?;
         call.get.wait = Wait::UntilCancelled;
         let (mut get, reading) = self.caller.get_request(call.get)?;
@@ -98,8 +102,7 @@ impl Session {
             }
             Source::UnderCursor(_) => return Err(ReasonCode::OPTIONS_ERROR.into()),
         };
-        let objects = self.caller.queue_manager().objects();
-        let credit_max = CREDIT_MAX.min(objects.attributes.max_uncommitted_messages);
+        let credit_max = self.caller.unsettled_max();
         let consumer = Consumer {
             handle,
             handle_stays,
@@ -114,6 +117,7 @@ impl Session {
             shown: call.tells_shown.then_some(0),
             credit: call.credit.min(credit_max),
             credit_max,
+            fetches,
             asking: None,
             state: State::Running,
         };
@@ -137,7 +141,11 @@ impl Session {
         }
         calls.under_way = calls.under_way.saturating_add(1);
         if let Some(id) = unit {
-            let begin = Request::Begin { id };
+            let begin = if fetches {
+                Request::Client(ClientRequest::BeginPrefetch { id })
+            } else {
+                Request::Begin { id }
+            };
             self.ask_silently(&mut calls, call_id, Kind::Silent, begin)?;
             if call.tells_shown {
                 self.caller.connection.shown(id, 0);
@@ -157,16 +165,76 @@ impl Session {
         if consumer.asking.is_some() || consumer.credit == 0 || consumer.state != State::Running {
             return Ok(consumer.asking);
         }
+        self.ask_for(call_id, consumer, consumer.credit, true)
+            .map(Some)
+    }
+
+    fn ask_for(
+        &self,
+        call_id: u64,
+        consumer: &Consumer,
+        messages: u32,
+        waits: bool,
+    ) -> Result<RequestId, Failure> {
         let many = Many {
-            messages_max: consumer.credit.min(MESSAGES_AT_ONCE_MAX),
+            messages_max: messages.min(MESSAGES_AT_ONCE_MAX),
             bytes_max: BYTES_AT_ONCE_MAX,
         };
         let get = Get {
             many: Some(many),
+            wait_until: consumer.get.wait_until.filter(|_| waits),
             ..consumer.get.clone()
         };
         self.send_one(call_id, Kind::Consume(consumer.reading), Request::Get(get))
-            .map(Some)
+    }
+
+    pub(super) fn fetch(&self, call_id: u64, messages: u32, waits: bool) -> Result<(), Failure> {
+        if let Some(consumer) = self.calls().consumers.get_mut(&call_id)
+            && consumer.state == State::Running
+            && consumer.asking.is_none()
+        {
+            consumer.asking = Some(self.ask_for(call_id, consumer, messages, waits)?);
+        }
+        Ok(())
+    }
+
+    pub(super) fn interrupt(&self, call_id: u64) {
+        if let Some(id) = self
+            .calls()
+            .consumers
+            .get(&call_id)
+            .and_then(|it| it.asking)
+        {
+            self.caller.connection.cancel(id);
+        }
+    }
+
+    /// A request of a consumer brought no message. Says whether that was a fetch, after which the consumer goes on.
+    pub(super) fn fetched_nothing(&self, call_id: u64) -> bool {
+        let mut calls = self.calls();
+        let consumer = calls.consumers.get_mut(&call_id);
+        let consumer = consumer.filter(|it| it.fetches && it.state == State::Running);
+        consumer.map(|it| it.asking = None).is_some()
+    }
+
+    pub(super) fn leave(&self, call_id: u64, perhaps_shown: bool) -> Result<(), Failure> {
+        let mut calls = self.calls();
+        let unit = calls
+            .consumers
+            .get_mut(&call_id)
+            .and_then(|it| it.unit.take());
+        self.end_consumer(&mut calls, call_id);
+        let Some(id) = unit else {
+            return Ok(());
+        };
+        let return_all = Request::Client(ClientRequest::ReturnDeliveries {
+            of: id,
+            messages: None,
+            perhaps_shown,
+        });
+        self.ask_silently(&mut calls, call_id, Kind::Silent, return_all)?;
+        let end = Request::BackOut { id, cause: None };
+        self.ask_silently(&mut calls, call_id, Kind::Silent, end)
     }
 
     pub(super) fn send_one(
@@ -320,6 +388,15 @@ impl Session {
         drop(self.ask_silently(calls, call_id, Kind::Silent, close));
     }
 
+    /// The unit of work that holds what a consumer has not settled.
+    pub(super) fn unit_of(&self, consumer: u64) -> Result<UnitOfWorkId, Failure> {
+        let unit = self.calls().consumers.get(&consumer).map(|it| it.unit);
+        unit.ok_or(ReasonCode::HOBJ_ERROR)?.ok_or_else(|| {
+            Failure::from(ReasonCode::OPTIONS_ERROR)
+                .explained("only a consumer with mode CONSUME_MODE_SETTLE has deliveries to settle")
+        })
+    }
+
     /// The request of a settlement.
     pub(super) fn settle(&self, call: SettleCall) -> Result<Request, Failure> {
         let scoped = |id| self.caller.unit_ids.engine_id(id);
@@ -328,16 +405,7 @@ impl Session {
             Settlement::BackOut(id) => Settlement::BackOut(id.map(scoped)),
             Settlement::Join(id) => Settlement::Join(scoped(id)),
         };
-        let calls = self.calls();
-        let consumer = calls.consumers.get(&call.consumer);
-        let of = consumer
-            .ok_or(ReasonCode::HOBJ_ERROR)?
-            .unit
-            .ok_or_else(|| {
-                Failure::from(ReasonCode::OPTIONS_ERROR).explained(
-                    "only a consumer with mode CONSUME_MODE_SETTLE has deliveries to settle",
-                )
-            })?;
+        let of = self.unit_of(call.consumer)?;
         let (messages, cause) = (call.deliveries, call.cause);
         if let Settlement::BackOut(id) = settlement {
             return Ok(Request::Client(ClientRequest::BackOutDeliveries {

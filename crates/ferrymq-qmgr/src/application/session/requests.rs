@@ -1,6 +1,6 @@
 //! Calls as requests to the engine.
 
-use ferrymq_engine::{ClientRequest, Failure, HandleId, Reply, Request};
+use ferrymq_engine::{ClientReply, ClientRequest, Failure, HandleId, Reply, Request};
 use ferrymq_objects::{Action, Attributes};
 
 use super::Session;
@@ -56,6 +56,18 @@ impl Session {
             }
             Call::Unlock(handle) => (Kind::Done, Request::Unlock { handle }),
             Call::Settle(call) => (Kind::Done, self.settle(call)?),
+            Call::Return {
+                consumer,
+                deliveries,
+                perhaps_shown,
+            } => {
+                let request = ClientRequest::ReturnDeliveries {
+                    of: self.unit_of(consumer)?,
+                    messages: Some(deliveries),
+                    perhaps_shown,
+                };
+                (Kind::Done, Request::Client(request))
+            }
             Call::Begin(id) => {
                 let id = id.map_or_else(ids::random_unit_of_work, Ok)?;
                 self.calls().units.begin(id, call_id);
@@ -81,6 +93,14 @@ impl Session {
             // These are no requests of their own.
             Call::Set(..)
             | Call::Consume(_)
+            | Call::Prefetch(_)
+            | Call::Fetch { .. }
+            | Call::Interrupt(_)
+            | Call::Leave { .. }
+            | Call::CreateQueue { .. }
+            | Call::AttachSubscription(_)
+            | Call::FindSubscription(_)
+            | Call::Unsubscribe(_)
             | Call::Credit { .. }
             | Call::Cancel(_)
             | Call::Upload(..)
@@ -97,12 +117,32 @@ impl Session {
         })
     }
 
+    /// Performs a call that takes several requests. Later calls wait for it.
+    pub(super) async fn perform(&self, call: Call) -> Result<Reply, Failure> {
+        let caller = &self.caller;
+        match call {
+            Call::Set(handle, attributes) => self.set(handle, attributes).await?,
+            Call::CreateQueue {
+                name,
+                model,
+                wanted,
+            } => caller.create_queue(name, model, wanted).await?,
+            Call::AttachSubscription(wanted) => {
+                let subscribed = caller.attach_subscription(*wanted).await?;
+                return Ok(Reply::Subscribed(Box::new(subscribed)));
+            }
+            Call::FindSubscription(name) => {
+                let found = Box::new(caller.find_subscription(&name).await?);
+                return Ok(Reply::Client(ClientReply::Subscription(found)));
+            }
+            Call::Unsubscribe(name) => caller.unsubscribe(&name).await?,
+            _ => return Err(unexpected()),
+        }
+        Ok(Reply::Done)
+    }
+
     /// `MQSET`: the engine checks it and changes a dynamic queue; a queue that a command defined is altered by one.
-    pub(super) async fn set(
-        &self,
-        handle: HandleId,
-        attributes: Attributes,
-    ) -> Result<(), Failure> {
+    async fn set(&self, handle: HandleId, attributes: Attributes) -> Result<(), Failure> {
         let (caller, request) = (&self.caller, Request::Set { handle, attributes });
         match caller.connection.ask(request).await? {
             Reply::Done => Ok(()),

@@ -131,6 +131,9 @@ impl Session {
                 }
                 return (Some(Answer::Deliveries(all)), false);
             }
+            (Kind::Consume(_), reply) if is_nothing(&reply) && self.fetched_nothing(call_id) => {
+                return (Some(Answer::Deliveries(Vec::new())), false);
+            }
             (Kind::Consume(_), _) if !self.consumer_ended(call_id) => return (None, false),
             (Kind::Consume(_), reply) => Answer::Failed(caller.no_message(reply)),
             (Kind::Get(reading) | Kind::Browse(reading), reply) => {
@@ -161,6 +164,7 @@ impl Session {
                 Answer::Opened(opened)
             }
             (_, Ok(Reply::Subscribed(subscribed))) => Answer::Subscribed(subscribed),
+            (_, Ok(Reply::Client(ClientReply::Subscription(found)))) => Answer::Subscription(found),
             (_, Ok(Reply::PublicationsGiven(count))) => Answer::Publications(count),
             (_, Ok(Reply::Client(ClientReply::BackedOut(results)))) => Answer::BackedOut(results),
             (_, Ok(Reply::Closed { warning })) => Answer::Done(warning),
@@ -178,5 +182,12 @@ impl Session {
             (_, None) => {}
         }
         with_client_id(why, tag.unit.map(|unit| unit.id))
+    }
+}
+
+fn is_nothing(reply: &Result<Reply, Failure>) -> bool {
+    match reply {
+        Ok(reply) => matches!(reply, Reply::NothingSelected { .. }),
+        Err(why) => why.reason == ReasonCode::NO_MSG_AVAILABLE,
     }
 }

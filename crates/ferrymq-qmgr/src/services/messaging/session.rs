@@ -211,6 +211,10 @@ impl Framer {
                 Wire::Subscribe(topics::subscribed(*subscribed)),
                 ANSWER_BYTES,
             ),
+            // No call of this listener asks for one.
+            Answer::Subscription(_) => {
+                return self.add(caller, call_id, Answer::Failed(caller.error(unexpected())));
+            }
             Answer::Publications(publications) => (
                 Wire::Publications(v1::PublicationsAnswer { publications }),
                 0,

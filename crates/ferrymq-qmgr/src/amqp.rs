@@ -1,0 +1,205 @@
+//! The AMQP 1.0 listener. `ferrymq-amqp` speaks the protocol; this module translates its events to the application API, and the
+//! answers back. One task serves each connection.
+//!
+//! | Module | Job |
+//! |---|---|
+//! | `wire` | Moves bytes and time between the socket and the protocol |
+//! | `admission`, `client_ids` | Who may connect, to which queue manager, and with which settings |
+//! | `driver` | Runs an open connection, and ends it |
+//! | `bridge` | What links, transfers and settlements mean |
+
+mod admission;
+mod bridge;
+mod client_ids;
+mod driver;
+mod names;
+mod wire;
+
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::{Duration, Instant};
+
+use ferrymq_amqp::{Command, Ending, Error, Event, Fault, Limits, OpenRequest, Verdict};
+use ferrymq_proto::status::CallError;
+use ferrymq_transport::{Listener, ListenerHandle, PeerInfo, PeerIo};
+use ferrymq_types::ReasonCode;
+use tokio_util::sync::CancellationToken;
+use tracing::{info, warn};
+
+use crate::application::SessionOptions;
+use crate::host::Host;
+use crate::replication::Replication;
+use crate::security::{Call, Security};
+use crate::text::shorten;
+use admission::{Admission, Gate};
+use bridge::Bridge;
+use client_ids::ClientIds;
+use driver::Driver;
+use wire::Wire;
+
+/// Bytes of a message beside its data: the other sections, and a margin, so that a message that is a little too long is rejected
+/// and its link goes on.
+const ENVELOPE_BYTES: u32 = 1024 * 1024;
+
+/// Faults are logged one by one up to so many in a [`LOG_PERIOD`], then counted.
+const LOG_LINES_MAX: u32 = 100;
+const LOG_PERIOD: Duration = Duration::from_secs(10);
+
+/// What the connections of the listener share.
+struct Server {
+    host: Arc<Host>,
+    gate: Gate,
+    client_ids: Arc<ClientIds>,
+    limits: Limits,
+    /// When the period began, and its faults so far.
+    faults: Mutex<(Instant, u32)>,
+}
+
+pub(crate) fn start(
+    listener: Listener,
+    security: &Arc<Security>,
+    replication: &Arc<Replication>,
+) -> ListenerHandle {
+    let host = replication.host().clone();
+    let configured = &host.config().limits;
+    let mut limits = Limits::default();
+    limits.handshake_timeout = configured.handshake_timeout.0;
+    limits.incomplete_bytes_max =
+        usize::try_from(configured.connection_memory.0).unwrap_or(usize::MAX);
+    info!(id = "FMQ9440I", address = %listener.local_addr(), "the AMQP listener is ready");
+    let server = Arc::new(Server {
+        host,
+        gate: Gate::new(security.clone(), replication.clone()),
+        client_ids: Arc::default(),
+        limits,
+        faults: Mutex::new((Instant::now(), 0)),
+    });
+    listener.start_streams(move |io, stop| server.clone().serve(io, stop))
+}
+
+impl Server {
+    async fn serve(self: Arc<Self>, io: PeerIo, stop: CancellationToken) {
+        let peer = io.peer().clone();
+        let mechanisms = self.gate.mechanisms(&peer);
+        let mut wire = Wire::new(io, self.limits, &mechanisms, self.host.memory().clone());
+        // Boxed, so that an open connection does not keep the memory of its handshake.
+        let handshake = Box::pin(self.handshake(&mut wire, &peer));
+        if let Some(Some(driver)) = stop.run_until_cancelled(handshake).await {
+            driver.run(&mut wire, &stop).await;
+        }
+        if let Some(Ending::Fault(fault)) = wire.close().await {
+            self.log_fault(&peer, &fault);
+        }
+    }
+
+    /// Handles events until the connection is open, or has ended.
+    async fn handshake(&self, wire: &mut Wire, peer: &PeerInfo) -> Option<Driver> {
+        let mut call = None;
+        loop {
+            let command = match (wire.next_event().await?, &call) {
+                (Event::AuthenticationRequested(credentials), _) => {
+                    match self.gate.authenticate(peer, &credentials).await {
+                        Ok(authenticated) => {
+                            call = Some(authenticated);
+                            Command::Authenticate(Verdict::Accepted)
+                        }
+                        Err(verdict) => Command::Authenticate(verdict),
+                    }
+                }
+                (Event::OpenRequested(request), Some(call)) => {
+                    match self.open(wire, peer, call, &request).await {
+                        Ok(driver) => return Some(driver),
+                        Err(error) => Command::Close(Some(error)),
+                    }
+                }
+                _ => Command::Close(None),
+            };
+            tell(wire.connection(), command);
+        }
+    }
+
+    async fn open(
+        &self,
+        wire: &mut Wire,
+        peer: &PeerInfo,
+        call: &Arc<Call>,
+        request: &OpenRequest,
+    ) -> Result<Driver, Error> {
+        let Admission {
+            caller,
+            settings,
+            failover,
+        } = self.gate.admit(peer, call, request).await?;
+        let client_id = self
+            .client_ids
+            .claim(caller.queue_manager_name(), request)?;
+        caller.set_client_id(&request.container_id).await;
+        let container_id = caller.queue_manager_name().to_string();
+        wire.connection().set_idle_timeout(settings.idle_timeout);
+        let longest = u32::try_from(self.host.config().storage.max_message.0).unwrap_or(u32::MAX);
+        let bridge = Bridge::new(settings, request, longest.saturating_add(ENVELOPE_BYTES));
+        let options = SessionOptions {
+            strict_commit: true,
+            peer: Some(peer.clone()),
+        };
+        let session = caller.into_session(options).await;
+        let open = Command::Open {
+            container_id,
+            failover,
+        };
+        tell(wire.connection(), open);
+        Ok(Driver::new(bridge, session, client_id))
+    }
+
+    fn log_fault(&self, peer: &PeerInfo, fault: &Fault) {
+        let mut faults = self.faults.lock().unwrap_or_else(PoisonError::into_inner);
+        if faults.0.elapsed() >= LOG_PERIOD {
+            if let hidden @ 1.. = faults.1.saturating_sub(LOG_LINES_MAX) {
+                warn!(
+                    id = "FMQ9441W",
+                    hidden, "more AMQP connections were closed than were logged"
+                );
+            }
+            *faults = (Instant::now(), 0);
+        }
+        faults.1 = faults.1.saturating_add(1);
+        if faults.1 <= LOG_LINES_MAX {
+            let cause = shorten(&fault.to_string(), 400);
+            warn!(id = "FMQ9441W", address = %peer.address, cause, "AMQP connection closed; its open transactions are backed out");
+        }
+    }
+}
+
+/// Carries out a command that has no effect if its link or connection has ended meanwhile. That end is an event of its own.
+fn tell(connection: &mut ferrymq_amqp::Connection, command: Command) {
+    connection.command(command).unwrap_or_default();
+}
+
+/// An error of the application API, as a peer sees it.
+fn error_of(error: &CallError) -> Error {
+    match &error.object {
+        Some(object) if !error.text.contains(object) => {
+            Error::from_reason(error.reason, &format!("{object}: {}", error.text))
+        }
+        _ => Error::from_reason(error.reason, &error.text),
+    }
+}
+
+/// Ends a connection in the way after which a client connects again.
+fn try_again(why: &str) -> Error {
+    Error::new("amqp:connection:forced", why)
+}
+
+/// Whether a call failed because the queue manager no longer runs here. It may have taken effect all the same.
+fn is_outage(reason: ReasonCode) -> bool {
+    [
+        ReasonCode::IN_DOUBT,
+        ReasonCode::NO_QUORUM,
+        ReasonCode::STOPPING,
+        ReasonCode::Q_MGR_STOPPING,
+        ReasonCode::Q_MGR_QUIESCING,
+        ReasonCode::Q_MGR_NOT_AVAILABLE,
+        ReasonCode::STANDBY_Q_MGR,
+        ReasonCode::CONNECTION_BROKEN,
+    ]
+    .contains(&reason)
+}

@@ -1,0 +1,236 @@
+//! What the events of an open connection mean as calls, and what the answers mean as commands. It waits for nothing.
+//!
+//! Calls take effect in the order in which they are made here. So whatever a peer does after a detach or a rollback finds its
+//! messages back in their places.
+
+mod calls;
+mod consumer;
+mod links;
+mod puts;
+mod settlement;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use ferrymq_amqp::{
+    Command, Connection, Error, Event, LinkId, OpenRequest, Outcome, Receipt, TransactionId,
+};
+use ferrymq_types::{QueueName, UnitOfWorkId};
+
+use super::admission::Settings;
+use super::{error_of, is_outage, tell, try_again};
+use crate::application::{Answer, Call, Caller, Found, call_error};
+use crate::ids;
+use calls::{Calls, Pending};
+use links::Link;
+
+/// The two sides that the bridge acts on.
+pub(super) struct Peer<'a> {
+    connection: &'a mut Connection,
+    caller: &'a Caller,
+}
+
+impl<'a> Peer<'a> {
+    pub(super) const fn new(connection: &'a mut Connection, caller: &'a Caller) -> Self {
+        Self { connection, caller }
+    }
+
+    fn settle(&mut self, receipt: Receipt, outcome: Outcome) {
+        tell(self.connection, Command::Settle { receipt, outcome });
+    }
+
+    fn detach(&mut self, link: LinkId, error: Option<Error>) {
+        tell(self.connection, Command::Detach { link, error });
+    }
+}
+
+#[derive(Debug)]
+pub(super) struct Bridge {
+    settings: Settings,
+    client_id: String,
+    is_qpid_jms: bool,
+    message_size_max: u32,
+    calls: Calls,
+    links: BTreeMap<LinkId, Box<Link>>,
+    /// Consumers that may have something to send or to fetch.
+    due: BTreeSet<LinkId>,
+    /// A transaction gets its unit of work with its first put or settlement.
+    units: BTreeMap<TransactionId, UnitOfWorkId>,
+    /// Queues that the anonymous producers have asked to be created.
+    created: BTreeSet<QueueName>,
+}
+
+impl Bridge {
+    pub(super) fn new(settings: Settings, request: &OpenRequest, message_size_max: u32) -> Self {
+        Self {
+            settings,
+            client_id: request.container_id.clone(),
+            is_qpid_jms: request.is_qpid_jms(),
+            message_size_max,
+            calls: Calls::default(),
+            links: BTreeMap::new(),
+            due: BTreeSet::new(),
+            units: BTreeMap::new(),
+            created: BTreeSet::new(),
+        }
+    }
+
+    /// Whether it takes another event before [`Bridge::take_calls`].
+    pub(super) fn has_room(&self) -> bool {
+        self.calls.has_room()
+    }
+
+    pub(super) fn take_calls(&mut self) -> Vec<(u64, Call)> {
+        self.calls.take()
+    }
+
+    pub(super) fn on_event(&mut self, peer: &mut Peer<'_>, event: Event) {
+        match event {
+            Event::AttachRequested(request) => self.attach(peer, *request),
+            Event::Detached { link, ending } => self.detached(peer, link, &ending),
+            Event::Received {
+                link,
+                payload,
+                transaction,
+                receipt,
+            } => match self.put(peer, link, &payload, transaction, &receipt) {
+                Ok(call) => self.calls.ask(Call::Put(call), Pending::Put(link, receipt)),
+                Err(error) => self.reject(peer, link, receipt, error),
+            },
+            Event::CreditChanged {
+                link,
+                credit,
+                drain,
+            } => {
+                if let Some(consumer) = self.consumer(link) {
+                    consumer.set_credit(credit, drain);
+                } else if drain {
+                    // A lookup has no messages.
+                    tell(peer.connection, Command::Drained(link));
+                }
+            }
+            Event::Settled {
+                link,
+                tag,
+                outcome,
+                transaction,
+                receipt,
+            } => self.settled(peer, (link, tag), outcome, transaction, receipt),
+            Event::Declared { receipt, .. } => peer.settle(receipt, Outcome::Accepted),
+            Event::Discharged {
+                transaction,
+                commit,
+                receipt,
+            } => match self.units.remove(&transaction) {
+                None => peer.settle(receipt, Outcome::Accepted),
+                Some(id) if commit => self
+                    .calls
+                    .ask(Call::Commit(id), Pending::Commit(id, receipt)),
+                Some(id) => self
+                    .calls
+                    .ask(Call::BackOut(id, None), Pending::Rollback(receipt)),
+            },
+            Event::Abandoned(transaction) => {
+                if let Some(id) = self.units.remove(&transaction) {
+                    self.calls.tell(Call::BackOut(id, None));
+                }
+            }
+            Event::CloseRequested(error) => {
+                for id in std::mem::take(&mut self.units).into_values() {
+                    self.calls.tell(Call::BackOut(id, None));
+                }
+                for link in std::mem::take(&mut self.links).into_values() {
+                    link.leave(&mut self.calls, error.is_some());
+                }
+            }
+            _ => {}
+        }
+    }
+
+    /// # Errors
+    /// The connection must be closed, because the peer could not be told what became of its call.
+    pub(super) fn on_answer(
+        &mut self,
+        peer: &mut Peer<'_>,
+        call: u64,
+        answer: Answer,
+    ) -> Result<(), Error> {
+        let failure = match &answer {
+            Answer::Failed(error) if is_outage(error.reason) => {
+                return Err(try_again(error_of(error).description()));
+            }
+            Answer::Failed(error) => Some(error_of(error)),
+            _ => None,
+        };
+        let Some(pending) = self.calls.answered(call, &answer) else {
+            return Ok(());
+        };
+        match (pending, failure) {
+            (Pending::Put(_, receipt) | Pending::Commit(_, receipt), None)
+            | (Pending::Rollback(receipt), _) => peer.settle(receipt, Outcome::Accepted),
+            (Pending::Put(link, receipt), Some(error)) => self.reject(peer, link, receipt, error),
+            (Pending::Commit(id, receipt), Some(error)) => {
+                self.calls.tell(Call::BackOut(id, None));
+                peer.settle(receipt, Outcome::Rejected(Some(error)));
+            }
+            (Pending::Attach(link), None) => self.attached(peer, link, answer),
+            (Pending::Create(_), None) => {}
+            (Pending::Detach(link), error) => peer.detach(link, error),
+            (Pending::Settle(_, receipts), None) => {
+                for (receipt, outcome) in receipts {
+                    peer.settle(receipt, outcome);
+                }
+            }
+            (Pending::Fetch(link), None) => {
+                let messages = match answer {
+                    Answer::Deliveries(messages) => messages,
+                    Answer::Found(Found::Message(shown)) => vec![shown.got],
+                    _ => Vec::new(),
+                };
+                if let Some(consumer) = self.consumer(link) {
+                    consumer.fetched(messages);
+                }
+            }
+            // A settlement that failed is not confirmed: its messages return with the link.
+            (
+                Pending::Attach(link)
+                | Pending::Create(link)
+                | Pending::Fetch(link)
+                | Pending::Settle(link, _),
+                Some(error),
+            ) => self.fail(peer, link, error),
+        }
+        Ok(())
+    }
+
+    /// Sends what consumers have credit for, and fetches more.
+    pub(super) fn serve_consumers(&mut self, peer: &mut Peer<'_>) {
+        while let Some(link) = self.due.pop_first() {
+            let consumer = self.links.get_mut(&link).and_then(|it| it.consumer());
+            if let Some(Err(error)) = consumer.map(|it| it.serve(peer, &mut self.calls)) {
+                self.fail(peer, link, error);
+            }
+        }
+    }
+
+    /// The consumer of a link, which is served next.
+    fn consumer(&mut self, link: LinkId) -> Option<&mut consumer::Consumer> {
+        let consumer = self.links.get_mut(&link)?.consumer()?;
+        self.due.insert(link);
+        Some(consumer)
+    }
+
+    fn unit(&mut self, caller: &Caller, transaction: TransactionId) -> Result<UnitOfWorkId, Error> {
+        if let Some(id) = self.units.get(&transaction) {
+            return Ok(*id);
+        }
+        let id = ids::random_unit_of_work().map_err(|why| refused(caller, why))?;
+        // If this fails, so do the calls in it, and then its commit.
+        self.calls.tell(Call::Begin(Some(id)));
+        self.units.insert(transaction, id);
+        Ok(id)
+    }
+}
+
+fn refused(caller: &Caller, why: ferrymq_engine::Failure) -> Error {
+    error_of(&call_error(why, caller.queue_manager_name()))
+}

@@ -1,0 +1,324 @@
+//! Attaches and detaches links: what their addresses open, create or subscribe to.
+
+use ferrymq_amqp::{
+    Address, AttachRequest, Command, Error, LinkEnding, LinkId, NodeKind, Role, Terminus,
+};
+use ferrymq_engine::{
+    CloseOption, HandleId, InputUse, JmsSubscription, Object, ObjectName, OpenOptions, TopicName,
+};
+use ferrymq_objects::Authority;
+use ferrymq_types::{QueueName, ReasonCode};
+
+use super::calls::{Calls, Pending};
+use super::consumer::Consumer;
+use super::{Bridge, Peer, refused};
+use crate::amqp::{names, tell};
+use crate::application::{Answer, Call, Caller, OpenCall, object_name};
+use crate::ids;
+
+/// Links of a connection. The protocol's own limit is higher, and ends the connection.
+const LINKS_MAX: usize = 1000;
+
+#[derive(Debug)]
+pub(super) struct Link {
+    part: Part,
+    /// What it has open, in the order of closing.
+    handles: Vec<HandleId>,
+    /// The durable subscription that is deleted if the peer closes the link.
+    durable: Option<String>,
+    /// The address of the temporary destination that it created.
+    temporary: Option<String>,
+}
+
+#[derive(Debug)]
+enum Part {
+    Attaching(AttachRequest),
+    /// Without a handle, each message names its destination.
+    Producer(Option<HandleId>),
+    Consumer(Consumer),
+    Lookup,
+}
+
+impl Link {
+    pub(super) const fn consumer(&mut self) -> Option<&mut Consumer> {
+        match &mut self.part {
+            Part::Consumer(consumer) => Some(consumer),
+            _ => None,
+        }
+    }
+
+    /// The handle of a producer, which an anonymous one lacks; `None` if it is no attached producer.
+    pub(super) const fn producer(&self) -> Option<Option<HandleId>> {
+        match self.part {
+            Part::Producer(handle) => Some(handle),
+            _ => None,
+        }
+    }
+
+    /// Returns its unsettled messages. After a failure the application perhaps had them.
+    pub(super) fn leave(&self, calls: &mut Calls, has_failed: bool) {
+        if let Part::Consumer(consumer) = &self.part {
+            consumer.leave(calls, has_failed);
+        }
+    }
+
+    fn closes(&self) -> impl Iterator<Item = Call> {
+        self.handles.iter().copied().map(close)
+    }
+}
+
+const fn close(handle: HandleId) -> Call {
+    Call::Close(handle, CloseOption::None)
+}
+
+impl Bridge {
+    pub(super) fn attach(&mut self, peer: &mut Peer<'_>, mut request: AttachRequest) {
+        let id = request.link;
+        let call = match self.opening(peer.caller, &mut request) {
+            Ok(call) => call,
+            Err(error) => return peer.detach(id, Some(error)),
+        };
+        let link = Link {
+            part: Part::Attaching(request),
+            handles: Vec::new(),
+            durable: None,
+            temporary: None,
+        };
+        self.links.insert(id, Box::new(link));
+        match call {
+            Some(call) => self.calls.ask(call, Pending::Attach(id)),
+            None => self.attached(peer, id, Answer::Done(ReasonCode::NONE)),
+        }
+    }
+
+    /// The call that opens what a link names. An anonymous producer needs none.
+    fn opening(
+        &mut self,
+        caller: &Caller,
+        request: &mut AttachRequest,
+    ) -> Result<Option<Call>, Error> {
+        if self.links.len() >= LINKS_MAX {
+            let text = format!(
+                "the connection has {LINKS_MAX} links; close some, or open another connection"
+            );
+            return Err(Error::from_reason(ReasonCode::HANDLE_NOT_AVAILABLE, &text));
+        }
+        if request.role == Role::Lookup {
+            let name = names::subscription(&self.client_id, request);
+            return Ok(Some(Call::FindSubscription(name)));
+        }
+        let terminus = &mut request.terminus;
+        if terminus.is_dynamic && terminus.kind.is_some_and(NodeKind::is_topic) {
+            let unique = ids::random::<16>().map_err(|why| refused(caller, why))?;
+            terminus.address = Some(format!("TEMP/{}", hex::encode(unique)));
+        } else if terminus.is_dynamic {
+            let model = object_name(&self.settings.temporary_model, "");
+            let model = model.map_err(|why| refused(caller, why))?;
+            return Ok(Some(open(model, &self.settings.temporary_name, request)));
+        }
+        let is_producer = request.role == Role::Producer;
+        let Some(address) = request.terminus.destination() else {
+            let error = || Error::new("amqp:invalid-field", "the source has no address");
+            return is_producer.then_some(None).ok_or_else(error);
+        };
+        if !is_producer {
+            self.check_owner(&request.terminus, &address)?;
+        }
+        Ok(Some(match self.object(caller, &address)? {
+            Object::Topic(topic) if is_producer => Call::OpenTopic(topic, options(request)),
+            Object::Topic(topic) => Call::AttachSubscription(self.subscription(topic, request)),
+            Object::Named(name) => {
+                let wanted = match (is_producer, request.terminus.is_browser) {
+                    (true, _) => Authority::Put,
+                    (false, true) => Authority::Browse,
+                    (false, false) => Authority::Get,
+                };
+                if let Some(create) = self.creation(&address, &name, wanted) {
+                    self.calls.ask(create, Pending::Create(request.link));
+                }
+                open(name, "", request)
+            }
+            Object::Handle(_) => return Ok(None),
+        }))
+    }
+
+    /// Only the connection that created a temporary destination may read from it.
+    fn check_owner(&self, terminus: &Terminus, address: &Address) -> Result<(), Error> {
+        let is_temporary = matches!(
+            address.kind,
+            NodeKind::TemporaryQueue | NodeKind::TemporaryTopic
+        );
+        let created = |link: &Link| link.temporary.as_ref() == Some(&address.name);
+        if !is_temporary || terminus.is_dynamic || self.links.values().any(|link| created(link)) {
+            return Ok(());
+        }
+        let text = format!(
+            "{}: this connection has no such temporary destination",
+            address.name
+        );
+        Err(Error::from_reason(ReasonCode::UNKNOWN_OBJECT_NAME, &text))
+    }
+
+    /// The queue or topic at an address.
+    pub(super) fn object(&self, caller: &Caller, address: &Address) -> Result<Object, Error> {
+        if address.kind.is_topic() {
+            return Ok(Object::Topic(TopicName {
+                object: self.settings.topic_root.clone(),
+                string: address.name.clone(),
+            }));
+        }
+        let queue_manager = address.queue_manager.as_deref().unwrap_or_default();
+        let name = object_name(names::queue(&address.name).as_str(), queue_manager);
+        name.map(Object::Named).map_err(|why| refused(caller, why))
+    }
+
+    /// The call that creates a queue on its first use, if the channel allows that.
+    pub(super) fn creation(
+        &self,
+        address: &Address,
+        name: &ObjectName,
+        wanted: Authority,
+    ) -> Option<Call> {
+        let model: &QueueName = self.settings.automatic_model.as_ref()?;
+        // A late reply must not bring a temporary queue back.
+        let temporary = self.settings.temporary_name.trim_end_matches('*');
+        let is_reserved = |prefix: &str| !prefix.is_empty() && address.name.starts_with(prefix);
+        let may_create = address.kind == NodeKind::Queue
+            && name.queue_manager.is_none()
+            && !name.queue.is_poison_queue()
+            && !["SYSTEM.", "AMQ.", temporary].into_iter().any(is_reserved);
+        may_create.then(|| Call::CreateQueue {
+            name: name.queue.clone(),
+            model: model.clone(),
+            wanted,
+        })
+    }
+
+    fn subscription(&self, topic: TopicName, request: &AttachRequest) -> Box<JmsSubscription> {
+        let terminus = &request.terminus;
+        let mut wanted = JmsSubscription::default();
+        wanted.name = (terminus.is_durable || terminus.is_shared)
+            .then(|| names::subscription(&self.client_id, request));
+        wanted.topic = topic;
+        wanted.selector = terminus.selector.clone().unwrap_or_default();
+        wanted.durable = terminus.is_durable;
+        wanted.shared = terminus.is_shared;
+        wanted.no_local = terminus.no_local;
+        Box::new(wanted)
+    }
+
+    /// What a link asked for is open.
+    pub(super) fn attached(&mut self, peer: &mut Peer<'_>, id: LinkId, answer: Answer) {
+        let handles = match &answer {
+            Answer::Opened(opened) => vec![opened.handle],
+            Answer::Subscribed(it) => {
+                let queue = it.queue.iter().map(|queue| queue.handle);
+                queue.chain([it.handle]).collect()
+            }
+            _ => Vec::new(),
+        };
+        let Some(link) = self.links.get_mut(&id) else {
+            return handles
+                .into_iter()
+                .for_each(|it| self.calls.tell(close(it)));
+        };
+        let Part::Attaching(request) = std::mem::replace(&mut link.part, Part::Lookup) else {
+            return;
+        };
+        let mut terminus = request.terminus.clone();
+        match answer {
+            Answer::Opened(opened) => {
+                terminus.no_local = false;
+                if terminus.is_dynamic && !terminus.kind.is_some_and(NodeKind::is_topic) {
+                    terminus.address = Some(opened.resolved_queue);
+                }
+            }
+            Answer::Subscribed(_) if terminus.is_durable => {
+                link.durable = Some(names::subscription(&self.client_id, &request));
+            }
+            Answer::Subscription(found) => {
+                link.durable = Some(names::subscription(&self.client_id, &request));
+                terminus.address = Some(found.topic.string);
+                terminus.kind = Some(NodeKind::Topic);
+                terminus.selector = Some(found.selector).filter(|it| !it.is_empty());
+                (terminus.is_durable, terminus.is_shared) = (true, found.shared);
+                terminus.no_local = found.no_local;
+            }
+            _ => {}
+        }
+        link.temporary = terminus.address.clone().filter(|_| terminus.is_dynamic);
+        link.part = match (request.role, handles.first().copied()) {
+            (Role::Producer, handle) => Part::Producer(handle),
+            (_, Some(handle)) => Part::Consumer(Consumer::start(
+                &request,
+                handle,
+                self.is_qpid_jms,
+                peer.caller,
+                &mut self.calls,
+            )),
+            (_, None) => Part::Lookup,
+        };
+        link.handles = handles;
+        let attach = Command::Attach {
+            link: id,
+            terminus,
+            message_size_max: self.message_size_max,
+        };
+        tell(peer.connection, attach);
+    }
+
+    /// The peer ended a link. If it waits for an answer, that follows when all is closed.
+    pub(super) fn detached(&mut self, peer: &mut Peer<'_>, id: LinkId, ending: &LinkEnding) {
+        let Some(link) = self.links.remove(&id) else {
+            return;
+        };
+        let is_orderly = matches!(
+            ending,
+            LinkEnding::Detached(None) | LinkEnding::Closed(None) | LinkEnding::SessionEnded
+        );
+        link.leave(&mut self.calls, !is_orderly);
+        let mut closes: Vec<Call> = link.closes().collect();
+        if *ending == LinkEnding::Closed(None) {
+            closes.extend(link.durable.map(Call::Unsubscribe));
+        }
+        let Some(last) = closes.pop() else {
+            return peer.detach(id, None);
+        };
+        closes.into_iter().for_each(|call| self.calls.tell(call));
+        self.calls.ask(last, Pending::Detach(id));
+    }
+
+    /// Refuses a link, or ends it with an error.
+    pub(super) fn fail(&mut self, peer: &mut Peer<'_>, id: LinkId, error: Error) {
+        if let Some(link) = self.links.remove(&id) {
+            link.leave(&mut self.calls, true);
+            link.closes().for_each(|call| self.calls.tell(call));
+            peer.detach(id, Some(error));
+        }
+    }
+}
+
+fn options(request: &AttachRequest) -> OpenOptions {
+    let (is_producer, terminus) = (request.role == Role::Producer, &request.terminus);
+    let is_temporary = terminus.is_dynamic || terminus.kind == Some(NodeKind::TemporaryQueue);
+    let input = if is_temporary {
+        InputUse::Shared
+    } else {
+        InputUse::AsQueueDefined
+    };
+    OpenOptions {
+        output: is_producer,
+        browse: terminus.is_browser,
+        input: (!is_producer && !terminus.is_browser).then_some(input),
+        ..OpenOptions::default()
+    }
+}
+
+fn open(name: ObjectName, dynamic_name: &str, request: &AttachRequest) -> Call {
+    Call::Open(OpenCall {
+        name,
+        options: options(request),
+        dynamic_name: dynamic_name.to_owned(),
+        selector: request.terminus.selector.clone().unwrap_or_default(),
+    })
+}

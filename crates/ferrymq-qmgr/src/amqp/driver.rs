@@ -1,0 +1,180 @@
+//! Runs an open connection: passes events to the bridge, its calls to the session, and the answers back, until one side ends.
+
+use std::future::poll_fn;
+use std::pin::pin;
+use std::task::{Context, Poll};
+
+use ferrymq_amqp::{Command, Error, Event};
+use ferrymq_engine::Failure;
+use futures::future::BoxFuture;
+use tokio_util::sync::CancellationToken;
+
+use super::bridge::{Bridge, Peer};
+use super::client_ids::ClientId;
+use super::wire::Wire;
+use super::{error_of, tell, try_again};
+use crate::application::{AnswerSource, CallSink, End};
+
+const STOPPED: &str = "the queue manager has stopped on this node";
+
+/// Rounds after which other tasks get a turn.
+const ROUNDS_MAX: usize = 32;
+
+/// The way of calls to the session. Answers must be taken while it is busy, because they make room for calls.
+enum Sink {
+    Idle(CallSink),
+    Busy(BoxFuture<'static, Result<CallSink, Failure>>),
+    Closed,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Phase {
+    Open,
+    /// The peer has asked to close. It is answered when its earlier work is durable.
+    Closing,
+    /// The node stops. Calls that are under way are still answered, so that few commits are left in doubt.
+    Stopping,
+}
+
+pub(super) struct Driver {
+    bridge: Bridge,
+    sink: Sink,
+    answers: AnswerSource,
+    phase: Phase,
+    _client_id: ClientId,
+}
+
+impl Driver {
+    pub(super) fn new(
+        bridge: Bridge,
+        (sink, answers): (CallSink, AnswerSource),
+        client_id: ClientId,
+    ) -> Self {
+        Self {
+            bridge,
+            sink: Sink::Idle(sink),
+            answers,
+            phase: Phase::Open,
+            _client_id: client_id,
+        }
+    }
+
+    pub(super) async fn run(mut self, wire: &mut Wire, stop: &CancellationToken) {
+        let mut stop = pin!(stop.cancelled());
+        let ended = poll_fn(|cx| {
+            if self.phase == Phase::Open && stop.as_mut().poll(cx).is_ready() {
+                self.phase = Phase::Stopping;
+            }
+            for _ in 0..ROUNDS_MAX {
+                match self.round(wire, cx) {
+                    Ok(true) => {}
+                    Ok(false) => return Poll::Pending,
+                    Err(error) => return Poll::Ready(error),
+                }
+            }
+            cx.waker().wake_by_ref();
+            Poll::Pending
+        });
+        let error = ended.await;
+        // First, so that a peer that connects again at once finds its client id and its subscriptions free.
+        drop(self);
+        tell(wire.connection(), Command::Close(error));
+    }
+
+    /// Does what can be done now, and returns whether that was anything. The error is the one to close the connection with.
+    fn round(&mut self, wire: &mut Wire, cx: &mut Context<'_>) -> Result<bool, Option<Error>> {
+        let mut progress = self.take_answers(wire, cx)?;
+        progress |= self.phase == Phase::Open && wire.read(cx);
+        let events = self.take_events(wire);
+        let mut peer = Peer::new(wire.connection(), self.answers.caller());
+        if self.phase == Phase::Open {
+            self.bridge.serve_consumers(&mut peer);
+        }
+        progress |= self.submit(wire.has_ended(), cx)?;
+        progress |= wire.write(cx);
+        self.count(wire, events);
+        Ok(progress || events > 0)
+    }
+
+    fn take_answers(
+        &mut self,
+        wire: &mut Wire,
+        cx: &mut Context<'_>,
+    ) -> Result<bool, Option<Error>> {
+        match self.answers.poll_ready(cx) {
+            Poll::Pending => return Ok(false),
+            Poll::Ready(Ok(())) => {}
+            Poll::Ready(Err(End::Answered)) if self.phase == Phase::Closing => return Err(None),
+            Poll::Ready(Err(End::Stopped(error))) => return Err(Some(error_of(&error))),
+            Poll::Ready(Err(End::Answered | End::QueueManagerStopped)) => {
+                return Err(Some(try_again(STOPPED)));
+            }
+        }
+        let mut result = Ok(true);
+        self.answers.take(|caller, call, answer| {
+            let mut peer = Peer::new(wire.connection(), caller);
+            if let Err(error) = self.bridge.on_answer(&mut peer, call, answer) {
+                result = Err(Some(error));
+            }
+            true
+        });
+        result
+    }
+
+    fn take_events(&mut self, wire: &mut Wire) -> usize {
+        let mut count = 0;
+        while self.phase == Phase::Open
+            && self.bridge.has_room()
+            && let Some(event) = wire.event()
+        {
+            count += 1;
+            if matches!(event, Event::CloseRequested(_)) {
+                self.phase = Phase::Closing;
+            }
+            let mut peer = Peer::new(wire.connection(), self.answers.caller());
+            self.bridge.on_event(&mut peer, event);
+        }
+        count
+    }
+
+    /// Hands the bridge's calls to the session. After the last ones it closes the way.
+    fn submit(&mut self, has_ended: bool, cx: &mut Context<'_>) -> Result<bool, Option<Error>> {
+        let mut busy = match std::mem::replace(&mut self.sink, Sink::Closed) {
+            Sink::Closed => return Ok(false),
+            Sink::Busy(busy) => busy,
+            Sink::Idle(mut sink) => match self.bridge.take_calls() {
+                calls if !calls.is_empty() => {
+                    Box::pin(async move { sink.submit(calls.into_iter()).await.map(|()| sink) })
+                }
+                _ if self.phase == Phase::Closing => {
+                    sink.close();
+                    return Ok(true);
+                }
+                // Its units of work are backed out when the driver ends.
+                _ if has_ended => return Err(None),
+                _ if self.phase == Phase::Stopping => return Ok(true),
+                _ => {
+                    self.sink = Sink::Idle(sink);
+                    return Ok(false);
+                }
+            },
+        };
+        self.sink = match busy.as_mut().poll(cx) {
+            Poll::Pending => Sink::Busy(busy),
+            Poll::Ready(sink) => Sink::Idle(sink.map_err(|_| try_again(STOPPED))?),
+        };
+        Ok(matches!(self.sink, Sink::Idle(_)))
+    }
+
+    fn count(&self, wire: &mut Wire, events: usize) {
+        let (caller, (received, sent)) = (self.answers.caller(), wire.take_traffic());
+        if let Some(traffic) = caller.traffic() {
+            if received > 0 || events > 0 {
+                traffic.received(events, received, caller.now());
+            }
+            if sent > 0 {
+                traffic.sent(sent);
+            }
+        }
+    }
+}
