@@ -31,6 +31,7 @@ mod idle_units;
 mod inquire;
 mod isolation;
 mod marks;
+mod prefetch;
 mod presentation;
 mod put;
 mod queue;

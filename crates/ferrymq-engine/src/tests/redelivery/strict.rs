@@ -6,6 +6,7 @@ use ferrymq_selector::Selector;
 
 use super::*;
 use crate::tests::harness::correlation;
+use crate::tests::prefetch;
 
 fn strict() -> World {
     world("A", |p| {
@@ -69,4 +70,20 @@ fn a_selector_passes_nothing_that_waits_and_misses_nothing_behind_it() {
             .map(|id| w.got(*id).unwrap().1.message.body.clone());
         assert!(texts.eq(["1", "2", "3"]), "cache {cache}");
     }
+}
+
+#[test]
+fn a_prefetch_holds_one_message_at_a_time() {
+    let mut w = strict();
+    for text in ["1", "2", "3"] {
+        w.put(put("A", text));
+    }
+    let first = prefetch::prefetch(&mut w, "A", 1);
+    let held = prefetch::fetched(&w, first);
+    assert_eq!(held.len(), 1);
+    let second = prefetch::fetch(&mut w, "A", 1);
+    assert_eq!(prefetch::fetched(&w, second), []);
+    prefetch::settle(&mut w, 1, held[0], crate::Settlement::Commit(None));
+    assert_eq!(prefetch::fetched(&w, second).len(), 1);
+    assert_eq!(w.browse_texts("A"), ["3"]);
 }
