@@ -106,7 +106,7 @@ pub(crate) fn call_error(failure: Failure, queue_manager: &QueueManagerName) -> 
     } else if let Some(text) = text {
         error.text = text;
     } else if error.reason == ReasonCode::DATA_LENGTH_ERROR {
-        "the message is longer than MAXMSGL of the server-connection channel, or its chunks exceed data_length".clone_into(&mut error.text);
+        "the message is longer than MAXMSGL of the client's channel, or its chunks exceed the length that was announced".clone_into(&mut error.text);
     }
     error
 }

@@ -25,7 +25,7 @@ impl PutCall {
             _ => return Ok(()),
         };
         let failure = failed(ReasonCode::DELIVERY_DELAY_ERROR, queue_of(&self.put.object));
-        Err(failure.explained(&format!("delivery_delay_ms {problem}")))
+        Err(failure.explained(&format!("the delivery delay (delivery_delay_ms) {problem}")))
     }
 }
 
