@@ -67,7 +67,7 @@ pub(crate) enum Call {
         consumer: u64,
         perhaps_shown: bool,
     },
-    /// Creates a permanent queue from a model, unless its name is known. The caller needs the authority for both.
+    /// Creates a permanent queue from a model, unless it exists. The caller needs the authority for both.
     CreateQueue {
         name: QueueName,
         model: QueueName,

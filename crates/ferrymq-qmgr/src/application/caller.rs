@@ -63,6 +63,12 @@ impl Caller {
         &self.client.asker.user.name
     }
 
+    /// Whether a command has defined this name, here or in a cluster.
+    pub(crate) fn is_defined(&self, queue: &QueueName) -> bool {
+        let objects = self.queue_manager().objects();
+        objects.queues.contains_key(queue) || objects.resolve_for_output(queue, None).is_ok()
+    }
+
     /// Messages that one of its consumers may hold without having settled them.
     pub(crate) fn unsettled_max(&self) -> u32 {
         let objects = self.queue_manager().objects();
@@ -147,10 +153,6 @@ impl Caller {
         model: QueueName,
         wanted: Authority,
     ) -> Result<(), Failure> {
-        let objects = self.queue_manager().objects();
-        if objects.queues.contains_key(&name) || objects.resolve_for_output(&name, None).is_ok() {
-            return Ok(());
-        }
         let (named, model) = (ObjectName::local(name), ObjectName::local(model));
         let open = |name, dynamic_name| {
             self.connection.ask(Request::Open {

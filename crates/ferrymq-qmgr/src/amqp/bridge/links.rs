@@ -1,13 +1,11 @@
 //! Attaches and detaches links: what their addresses open, create or subscribe to.
 
-use ferrymq_amqp::{
-    Address, AttachRequest, Command, Error, LinkEnding, LinkId, NodeKind, Role, Terminus,
-};
+use ferrymq_amqp::{Address, AttachRequest, Command, Error, LinkEnding, LinkId, NodeKind, Role};
 use ferrymq_engine::{
     CloseOption, HandleId, InputUse, JmsSubscription, Object, ObjectName, OpenOptions, TopicName,
 };
 use ferrymq_objects::Authority;
-use ferrymq_types::{QueueName, ReasonCode};
+use ferrymq_types::ReasonCode;
 
 use super::calls::{Calls, Pending};
 use super::consumer::Consumer;
@@ -121,8 +119,8 @@ impl Bridge {
             let error = || Error::new("amqp:invalid-field", "the source has no address");
             return is_producer.then_some(None).ok_or_else(error);
         };
-        if !is_producer {
-            self.check_owner(&request.terminus, &address)?;
+        if !is_producer && !request.terminus.is_dynamic {
+            self.check_owner(caller, &address)?;
         }
         Ok(Some(match self.object(caller, &address)? {
             Object::Topic(topic) if is_producer => Call::OpenTopic(topic, options(request)),
@@ -133,7 +131,7 @@ impl Bridge {
                     (false, true) => Authority::Browse,
                     (false, false) => Authority::Get,
                 };
-                if let Some(create) = self.creation(&address, &name, wanted) {
+                if let Some(create) = self.creation(caller, &address, &name, wanted) {
                     self.calls.ask(create, Pending::Create(request.link));
                 }
                 open(name, "", request)
@@ -143,13 +141,9 @@ impl Bridge {
     }
 
     /// Only the connection that created a temporary destination may read from it.
-    fn check_owner(&self, terminus: &Terminus, address: &Address) -> Result<(), Error> {
-        let is_temporary = matches!(
-            address.kind,
-            NodeKind::TemporaryQueue | NodeKind::TemporaryTopic
-        );
+    fn check_owner(&self, caller: &Caller, address: &Address) -> Result<(), Error> {
         let created = |link: &Link| link.temporary.as_ref() == Some(&address.name);
-        if !is_temporary || terminus.is_dynamic || self.links.values().any(|link| created(link)) {
+        if !self.is_temporary(caller, address) || self.links.values().any(|link| created(link)) {
             return Ok(());
         }
         let text = format!(
@@ -157,6 +151,19 @@ impl Bridge {
             address.name
         );
         Err(Error::from_reason(ReasonCode::UNKNOWN_OBJECT_NAME, &text))
+    }
+
+    /// Clients other than JMS do not say so, and then the name tells.
+    fn is_temporary(&self, caller: &Caller, address: &Address) -> bool {
+        let prefix = self.settings.temporary_name.trim_end_matches('*');
+        match address.kind {
+            NodeKind::Queue => {
+                !prefix.is_empty()
+                    && address.name.starts_with(prefix)
+                    && !caller.is_defined(&names::queue(&address.name))
+            }
+            kind => kind != NodeKind::Topic,
+        }
     }
 
     /// The queue or topic at an address.
@@ -175,18 +182,19 @@ impl Bridge {
     /// The call that creates a queue on its first use, if the channel allows that.
     pub(super) fn creation(
         &self,
+        caller: &Caller,
         address: &Address,
         name: &ObjectName,
         wanted: Authority,
     ) -> Option<Call> {
-        let model: &QueueName = self.settings.automatic_model.as_ref()?;
+        let model = self.settings.automatic_model.as_ref()?;
+        let is_reserved = |prefix| address.name.starts_with(prefix);
         // A late reply must not bring a temporary queue back.
-        let temporary = self.settings.temporary_name.trim_end_matches('*');
-        let is_reserved = |prefix: &str| !prefix.is_empty() && address.name.starts_with(prefix);
-        let may_create = address.kind == NodeKind::Queue
+        let may_create = !self.is_temporary(caller, address)
             && name.queue_manager.is_none()
             && !name.queue.is_poison_queue()
-            && !["SYSTEM.", "AMQ.", temporary].into_iter().any(is_reserved);
+            && !["SYSTEM.", "AMQ."].into_iter().any(is_reserved)
+            && !caller.is_defined(&name.queue);
         may_create.then(|| Call::CreateQueue {
             name: name.queue.clone(),
             model: model.clone(),

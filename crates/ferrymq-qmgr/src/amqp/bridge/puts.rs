@@ -114,7 +114,7 @@ impl Bridge {
         let object = self.object(caller, address)?;
         if let Object::Named(name) = &object
             && !self.created.contains(&name.queue)
-            && let Some(create) = self.creation(address, name, Authority::Put)
+            && let Some(create) = self.creation(caller, address, name, Authority::Put)
         {
             if self.created.len() >= CREATED_MAX {
                 self.created.clear();
