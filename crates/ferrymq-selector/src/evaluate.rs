@@ -3,6 +3,7 @@
 use core::cmp::Ordering;
 
 use crate::condition::{Arithmetic, Comparison, Condition, Operand, Sign};
+use crate::ids::{is_id, same_id};
 use crate::value::{Fields, Value};
 
 /// What a condition comes to.
@@ -53,7 +54,17 @@ impl Condition {
                 left,
                 operator,
                 right,
-            } => compare(left.evaluate(fields), *operator, right.evaluate(fields)),
+            } => {
+                let names_id = |it: &Operand| matches!(it, Operand::Property(name) if is_id(name));
+                match (left.evaluate(fields), right.evaluate(fields)) {
+                    (Some(Value::String(a)), Some(Value::String(b)))
+                        if !operator.is_ordering() && (names_id(left) || names_id(right)) =>
+                    {
+                        Truth::from(same_id(&a, &b) == (*operator == Comparison::Equal))
+                    }
+                    (a, b) => compare(a, *operator, b),
+                }
+            }
             Self::Between {
                 value,
                 low,
@@ -70,6 +81,7 @@ impl Condition {
                 negated,
             } => of_string(fields.get(name), *negated, |string| {
                 strings.contains(string)
+                    || (is_id(name) && strings.iter().any(|it| same_id(it, string)))
             }),
             Self::Like {
                 name,

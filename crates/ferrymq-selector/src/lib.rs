@@ -16,6 +16,7 @@
 mod condition;
 mod error;
 mod evaluate;
+mod ids;
 mod like;
 mod message;
 mod parse;

@@ -2,12 +2,12 @@
 
 use std::borrow::Cow;
 
-use ferrymq_types::{MessageDescriptor, Persistence, PropertyValue, Timestamp};
+use ferrymq_types::{AMQP_PROPERTY, MessageDescriptor, Persistence, PropertyValue, Timestamp};
 
 use crate::value::{Fields, Value};
 
 /// A message without its data. `Root.MQMD.` before a field of the descriptor, by IBM's name; JMS header names as IBM MQ maps
-/// them; any other name is a property.
+/// them, or for an AMQP message as Qpid JMS shows them; any other name is a property.
 ///
 /// Source: IBM MQ, "Message selector syntax", "Mapping JMS fields onto IBM MQ fields".
 #[derive(Debug, Clone, Copy)]
@@ -91,7 +91,20 @@ impl MessageFields<'_> {
             let text = format!("ID:{}", hex::encode(bytes));
             (bytes != &[0; 24]).then_some(Value::String(Cow::Owned(text)))
         };
+        let is_amqp = || d.properties.get(AMQP_PROPERTY).is_some();
         match name {
+            "JMSMessageID" if is_amqp() => match self.get("jms.Mid") {
+                Some(Value::String(id)) if !id.starts_with("ID:") => {
+                    Some(Value::String(format!("ID:AMQP_NO_PREFIX:{id}").into()))
+                }
+                id => id,
+            },
+            "JMSCorrelationID" if is_amqp() => None,
+            "JMSTimestamp" if is_amqp() => self.get("jms.Tms").or(Some(Value::Integer(0))),
+            "JMSXDeliveryCount" => Some(Value::Integer(i64::from(
+                self.backout_count.saturating_add(1),
+            ))),
+            "JMSXUserID" if !d.user_identifier.is_empty() => self.field("UserIdentifier"),
             "JMSPriority" => Some(Value::Integer(i64::from(d.priority.get()))),
             "JMSMessageID" => id(d.message_id.as_bytes()),
             "JMSCorrelationID" => id(d.correlation_id.as_bytes()),

@@ -5,6 +5,7 @@
 )]
 
 mod evaluating;
+mod jms;
 mod random;
 mod syntax;
 

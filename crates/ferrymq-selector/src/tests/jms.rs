@@ -1,0 +1,75 @@
+//! JMS header fields of native and AMQP messages.
+
+use ferrymq_types::{
+    AMQP_PROPERTY, CorrelationId, MessageDescriptor, MessageId, Properties, Property,
+    PropertyValue, Timestamp,
+};
+
+use crate::{MessageFields, Selector};
+
+fn check(properties: &[(&str, PropertyValue)], selectors: &[&str]) {
+    let properties = properties.iter().map(|(name, value)| Property {
+        name: (*name).to_owned(),
+        value: value.clone(),
+    });
+    let descriptor = MessageDescriptor {
+        message_id: MessageId::new([0xab; 24]),
+        correlation_id: CorrelationId::new([0xcd; 24]),
+        put_time: Timestamp::from_millis(9),
+        user_identifier: "ann".into(),
+        properties: Properties::new(properties.collect()).unwrap(),
+        ..MessageDescriptor::default()
+    };
+    let fields = MessageFields {
+        descriptor: &descriptor,
+        backout_count: 2,
+        now: Timestamp::ZERO,
+    };
+    for text in selectors {
+        assert!(Selector::parse(text).unwrap().matches(&fields), "{text}");
+    }
+}
+
+#[test]
+fn an_amqp_message_has_the_fields_that_qpid_jms_shows() {
+    let text = |text: &str| PropertyValue::String(text.into());
+    let amqp = || (AMQP_PROPERTY, PropertyValue::Bytes(Vec::new().into()));
+    check(
+        &[
+            amqp(),
+            ("jms.Mid", text("ID:a:1")),
+            ("jms.Cid", text("order")),
+            ("jms.Tms", PropertyValue::Int64(5)),
+        ],
+        &[
+            "JMSMessageID = 'ID:a:1' AND JMSMessageID <> 'ID:A:1'",
+            "JMSCorrelationID = 'order' AND JMSTimestamp = 5",
+            "JMSXDeliveryCount = 3 AND JMSXUserID = 'ann'",
+        ],
+    );
+    check(
+        &[amqp(), ("jms.Mid", text("7"))],
+        &["JMSMessageID = 'ID:AMQP_NO_PREFIX:7'"],
+    );
+    check(
+        &[amqp()],
+        &["JMSMessageID IS NULL AND JMSCorrelationID IS NULL AND JMSTimestamp = 0"],
+    );
+}
+
+#[test]
+fn the_ids_of_a_native_message_match_in_both_notations() {
+    let (ibm, qpid) = ("ab".repeat(24), "AB".repeat(24));
+    let correlation = "CD".repeat(24);
+    check(
+        &[("jms.Tms", PropertyValue::Int64(5))],
+        &[
+            &format!("JMSMessageID = 'ID:{ibm}' AND JMSMessageID <> 'ID:{qpid}'"),
+            &format!("'ID:AMQP_BINARY:{qpid}' = JMSMessageID"),
+            &format!("NOT JMSMessageID <> 'ID:AMQP_BINARY:{qpid}'"),
+            &format!("JMSCorrelationID IN ('x', 'ID:AMQP_BINARY:{correlation}')"),
+            &format!("JMSCorrelationID NOT IN ('ID:AMQP_BINARY:{qpid}')"),
+            "JMSTimestamp = 9",
+        ],
+    );
+}
