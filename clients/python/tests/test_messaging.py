@@ -232,6 +232,20 @@ def test_concurrent_requests_across_a_channel_get_their_own_replies(
             requester.request(queue, "anyone?", timeout=0.1)
 
 
+@pytest.mark.parametrize(
+    ("asked", "given", "expected"),
+    [
+        ({"mqext.amqp": b"", "jms.Mid": "m", "jms.Cid": "c"}, {}, {"jms.Cid": "m"}),
+        ({"mqext.amqp": b"", "jms.Cid": "c"}, {}, {"jms.Cid": "c"}),
+        ({"mqext.amqp": b"", "jms.Mid": "m"}, {"JMSCorrelationID": "own"}, {"jms.Cid": "own"}),
+        ({"jms.Mid": "m"}, {}, {}),
+    ],
+)
+def test_the_reply_to_an_amqp_request_has_its_id(connection, queue, asked, given, expected):
+    connection.reply(Message(reply_to_queue=queue, properties=asked), Message(properties=given))
+    assert connection.get(queue).properties == expected
+
+
 EBCDIC = [37, 273, 277, 280, 284, 297, 500, 1047, 1140, 1141, 1142, 1144, 1145, 1147, 1148]
 SAMPLES = {ccsid: bytes(range(0x40, 0xBC)) + bytes(range(0xBD, 0xFF)) for ccsid in EBCDIC}
 SAMPLES |= dict.fromkeys([813, 878, 912, 913, 914, 915, 916, 921, 1089, 1168], b"a\xe4\xe7")

@@ -135,6 +135,11 @@ def reply_for(request: Message, reply: Message) -> Message:
     if options & MQRO_PASS_DISCARD_AND_EXPIRY and reply.expiry is None:
         report = reply.report | options & MQRO_DISCARD_MSG
         reply = replace(reply, expiry=request.expiry, report=report)
+    # An AMQP requester expects its message id, or else its correlation id.
+    jms_id = request.properties.get("jms.Mid", request.properties.get("jms.Cid"))
+    is_set = "jms.Cid" in reply.properties or "JMSCorrelationID" in reply.properties
+    if "mqext.amqp" in request.properties and jms_id is not None and not is_set:
+        reply = replace(reply, properties={**reply.properties, "jms.Cid": jms_id})
     correlation_id = request.correlation_id if options & MQRO_PASS_CORREL_ID else request.message_id
     return replace(
         reply,

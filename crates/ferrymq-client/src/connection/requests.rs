@@ -82,10 +82,12 @@ impl Put {
     /// Adds a string property.
     pub fn property(mut self, name: impl Into<String>, value: impl Into<String>) -> Self {
         let value = Some(property::Value::String(value.into()));
-        descriptor_of(&mut self.0).properties.push(Property {
-            name: name.into(),
-            value,
-        });
+        let (name, properties) = (name.into(), &mut descriptor_of(&mut self.0).properties);
+        if name == "jms.Cid" || name == "JMSCorrelationID" {
+            // `reply_to` may have set it.
+            properties.retain(|it| it.name != "jms.Cid");
+        }
+        properties.push(Property { name, value });
         self
     }
 }

@@ -9,9 +9,9 @@ use bytes::Bytes;
 use ferrymq_proto::v1::attribute::Value;
 use ferrymq_proto::v1::{
     CloseOption, Conversion, GetCall, GetRequest, InputUse, InquireAnswer, Message,
-    MessageDescriptor, OpenCall, Persistence, PutRequest, PutResponse,
+    MessageDescriptor, OpenCall, Persistence, Property, PutRequest, PutResponse,
 };
-use ferrymq_types::{MessageType, ReasonCode, ReportOptions};
+use ferrymq_types::{AMQP_PROPERTY, MessageType, ReasonCode, ReportOptions};
 
 use super::{Queue, Session};
 use crate::ClientError;
@@ -231,6 +231,8 @@ pub(crate) fn expiry_of(wait: Duration) -> Option<u32> {
 /// the request's `MsgId`, or its `CorrelId` with `MQRO_PASS_CORREL_ID`; `MsgId` is new, or the request's with
 /// `MQRO_PASS_MSG_ID`; with `MQRO_PASS_DISCARD_AND_EXPIRY` it expires when the request would, and is discarded as that.
 ///
+/// The reply to an AMQP request also gets the request's own id as the property `jms.Cid`, unless `data` sets that.
+///
 /// How the data is written (format, encoding, character set) is `data`'s descriptor's to say, of which only that counts and the
 /// properties. `None` if the request names no queue for replies.
 #[must_use]
@@ -239,7 +241,11 @@ pub fn reply_to(request: &MessageDescriptor, data: Message) -> Option<PutRequest
         return None;
     }
     let report = ReportOptions::from_bits(request.report);
-    let written = data.descriptor.unwrap_or_default();
+    let mut written = data.descriptor.unwrap_or_default();
+    let is_correlation = |it: &Property| it.name == "jms.Cid" || it.name == "JMSCorrelationID";
+    if !written.properties.iter().any(is_correlation) {
+        written.properties.extend(jms_correlation(request));
+    }
     let passes_expiry = report.pass_discard_and_expiry();
     let descriptor = MessageDescriptor {
         message_type: MessageType::REPLY.get(),
@@ -275,6 +281,16 @@ pub fn reply_to(request: &MessageDescriptor, data: Message) -> Option<PutRequest
             data: data.data,
         }),
         ..PutRequest::default()
+    })
+}
+
+/// The correlation id that an AMQP requester expects: its message id, or else its correlation id.
+fn jms_correlation(request: &MessageDescriptor) -> Option<Property> {
+    let find = |name: &str| request.properties.iter().find(|it| it.name == name);
+    find(AMQP_PROPERTY)?;
+    Some(Property {
+        name: "jms.Cid".to_owned(),
+        value: find("jms.Mid").or_else(|| find("jms.Cid"))?.value.clone(),
     })
 }
 
@@ -342,6 +358,35 @@ mod tests {
                 "{report:#x}"
             );
         }
+    }
+
+    #[test]
+    fn the_reply_to_an_amqp_request_has_its_id_as_a_property() {
+        let property = |name: &str, text: &str| Property {
+            name: name.into(),
+            value: Some(ferrymq_proto::v1::property::Value::String(text.into())),
+        };
+        let with = |names: &[&str]| MessageDescriptor {
+            properties: names.iter().map(|name| property(name, name)).collect(),
+            ..request(0)
+        };
+        let properties = |request: &[&str], reply: &[&str]| {
+            let data = Message {
+                descriptor: Some(with(reply)),
+                ..Message::default()
+            };
+            let put = reply_to(&with(request), data).unwrap();
+            put.message.unwrap().descriptor.unwrap().properties
+        };
+        let both = [AMQP_PROPERTY, "jms.Cid", "jms.Mid"];
+        assert_eq!(properties(&both, &[]), [property("jms.Cid", "jms.Mid")]);
+        assert_eq!(
+            properties(&both[..2], &[]),
+            [property("jms.Cid", "jms.Cid")]
+        );
+        assert_eq!(properties(&both[1..], &[]), []);
+        let own = ["JMSCorrelationID"];
+        assert_eq!(properties(&both, &own), with(&own).properties);
     }
 
     #[test]

@@ -6,7 +6,10 @@ use std::time::Duration;
 use ferrymq_objects::{
     Attributes, DefinitionType, DeliverySequence, ModelQueue, Queue, QueueManager,
 };
-use ferrymq_types::{AccountReason, AttributeValue, ObjectId, Position, ReasonCode};
+use ferrymq_types::{
+    AMQP_PROPERTY, AccountReason, AttributeValue, MessageType, ObjectId, Persistence, Position,
+    Properties, Property, PropertyValue, ReasonCode,
+};
 
 use super::harness::{C1, C2, World, definitions, get, local, put, put_np, queue_name, unit};
 use crate::{
@@ -314,6 +317,31 @@ fn a_temporary_queue_takes_no_persistent_message() {
     assert_eq!(w.refusal(C1, put_through(handle, put(&name, "x"))), refused);
     let (_, perm) = made(&mut w, C1, "PERM", "");
     w.put(put(&perm, "x"));
+}
+
+#[test]
+fn a_temporary_queue_stores_amqp_messages_and_jms_replies_as_non_persistent() {
+    let mut w = world();
+    let (_, queue) = made(&mut w, C1, "TEMP", "");
+    let with = |name: &str, message_type| {
+        let (mut put, name, value) = (put(&queue, "x"), name.to_owned(), PropertyValue::Null);
+        put.descriptor.properties = Properties::new(vec![Property { name, value }]).unwrap();
+        put.descriptor.message_type = message_type;
+        put
+    };
+    w.put(with(AMQP_PROPERTY, MessageType::DATAGRAM));
+    w.put(with("jms.Cid", MessageType::REPLY));
+    let stored = w
+        .browse(&queue)
+        .into_iter()
+        .map(|it| it.message.descriptor.persistence);
+    assert_eq!(Vec::from_iter(stored), [Persistence::NonPersistent; 2]);
+    for native in [
+        with("jms.Cid", MessageType::DATAGRAM),
+        with("other", MessageType::REPLY),
+    ] {
+        assert_eq!(w.put_refused(native), ReasonCode::PERSISTENT_NOT_ALLOWED);
+    }
 }
 
 #[test]

@@ -133,7 +133,7 @@ pub(crate) async fn run(invocation: &mut Invocation, args: ReplyArgs) -> Result<
 /// Makes the reply to a request and puts it in the unit of work.
 async fn answer(
     transaction: &mut Transaction,
-    request: wire::Message,
+    mut request: wire::Message,
     with: &ReplyWith,
 ) -> Result<(), Failure> {
     let descriptor = request.descriptor.clone().unwrap_or_default();
@@ -147,7 +147,17 @@ async fn answer(
                 .map_err(|error| Failure::System(format!("cannot run the command: {error}")))??;
             text_message(output.into())
         }
-        (None, None) => request,
+        (None, None) => {
+            let echoed = &mut request.descriptor.get_or_insert_default().properties;
+            // The ids and the reply address of an AMQP request are not those of its reply.
+            if echoed
+                .iter()
+                .any(|it| it.name == ferrymq_types::AMQP_PROPERTY)
+            {
+                echoed.retain(|it| !matches!(&*it.name, "jms.Mid" | "jms.Cid" | "jms.Rto"));
+            }
+            request
+        }
     };
     let Some(put) = reply_to(&descriptor, data) else {
         let reason = ReasonCode::MISSING_REPLY_TO_Q;

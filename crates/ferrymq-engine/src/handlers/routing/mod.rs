@@ -125,7 +125,7 @@ impl RoutingHandler<'_> {
             Persistence::Persistent
                 if queue.definition_type == DefinitionType::TemporaryDynamic =>
             {
-                if descriptor.properties.get(AMQP_PROPERTY).is_none() {
+                if !is_of_jms(&descriptor) {
                     let reason = ReasonCode::PERSISTENT_NOT_ALLOWED;
                     return Err(Failure::of(reason, &queue.base.name));
                 }
@@ -228,6 +228,12 @@ impl RoutingHandler<'_> {
             }
         }
     }
+}
+
+/// Whether it was put over AMQP, or is a native reply to a JMS request, whose persistence it copies.
+fn is_of_jms(descriptor: &MessageDescriptor) -> bool {
+    let has = |name| descriptor.properties.get(name).is_some();
+    has(AMQP_PROPERTY) || (descriptor.message_type == MessageType::REPLY && has("jms.Cid"))
 }
 
 /// A message as it is on a transmission queue. Without a queue manager it is for whoever takes it of those that have the queue.
