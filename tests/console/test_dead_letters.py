@@ -4,7 +4,7 @@ from pathlib import Path
 
 from playwright.sync_api import Page, expect
 
-from nodes import Cluster, Queue, eventually
+from nodes import Cluster, Http, Queue, eventually
 from ui import button, check_accessibility, follow, press, reaches, row, shows
 
 MARKUP = "<img src=x onerror=\"document.title='run'\"></textarea></code>"
@@ -150,6 +150,31 @@ def test_a_dead_letter_is_inspected_edited_and_retried(page: Page, cluster: Clus
     assert queue.dlq.bodies() == []
     assert queue.messages()[0]["properties"] == {"region": "CH"}
     assert queue.cli("get").rstrip("\n") == '\n{"amount":10.10,\n"iban":"DE89"}'
+
+
+def test_an_amqp_map_is_shown_as_json_and_an_edit_keeps_its_sections(
+    page: Page, cluster: Cluster, rest: Http, tmp_path: Path
+) -> None:
+    (tmp_path / "map").write_bytes(b"\x00\x53\x77\xc1\x06\x02\xa1\x01n\x54\x01")
+    queue = cluster.queue("QM1")
+    properties = ["--property=mqext.amqp=00537045:bytes", "--property=region=EU"]
+    queue.cli("put", f"@{tmp_path / 'map'}", "--format=MQAMQP", *properties)
+    queue.fail("unknown region")
+    open_groups(page, queue)
+    follow(page, "unknown region")
+    shows(page, '{"n":1}')
+    follow(page, "…")
+    shows(page, '"n": 1')
+    expect(page.locator("main")).not_to_contain_text("mqext")
+
+    follow(page, "Edit and retry")
+    expect(page.locator("main")).not_to_contain_text("mqext")
+    page.get_by_label("region (string)").fill("CH")
+    press(page, "Review changes")
+    press(page, f"Send edited message to {queue.name}")
+    assert 'mqext.amqp : "00537045"' in queue.cli("browse", "--hex")
+    [message] = rest.get(f"/api/v1/queues/{queue.name}/messages").json()["items"]
+    assert (message["amqp_value"], message["properties"]) == ({"n": 1}, {"region": "CH"})
 
 
 def test_markup_stays_text(page: Page, cluster: Cluster) -> None:

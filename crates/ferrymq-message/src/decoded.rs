@@ -3,11 +3,12 @@
 use std::borrow::Cow;
 
 use bytes::Bytes;
+use ferrymq_amqp::message::{FORMAT_AMQP, body_as_json};
 use ferrymq_conversion::Representation;
 use ferrymq_proto::{admin_v1 as pb, v1};
 use ferrymq_types::{DeadLetterHeader, MessageDescriptor, Timestamp};
 
-use crate::id_text;
+use crate::{InvalidValue, id_text, is_shown};
 
 /// UTF-8, with little-endian numbers.
 const UTF8: Representation = Representation {
@@ -161,6 +162,39 @@ impl Message {
         String::from_utf8(converted.unwrap_or_default())
             .ok()
             .map(Cow::Owned)
+    }
+
+    /// The properties for people to read.
+    pub fn shown_properties(&self) -> impl Iterator<Item = &v1::Property> {
+        self.descriptor.properties.iter().filter(|it| is_shown(it))
+    }
+
+    /// An AMQP map, stream or other typed value as JSON; `None` for any other body, and for one that is cut.
+    #[must_use]
+    pub fn amqp_value(&self) -> Option<serde_json::Value> {
+        let is_whole = self.format() == FORMAT_AMQP && !self.is_truncated();
+        is_whole.then(|| body_as_json(&self.body)).flatten()
+    }
+
+    /// Checks a body that is to replace this one.
+    ///
+    /// # Errors
+    /// It would replace an AMQP value with bytes that AMQP clients cannot decode.
+    pub fn check_edited(&self, body: &[u8]) -> Result<(), InvalidValue> {
+        if self.amqp_value().is_some() && body_as_json(body).is_none() {
+            return Err(InvalidValue(format!(
+                "message {} has the format {FORMAT_AMQP}, and the new body is not valid AMQP; keep the encoding, or change only properties",
+                self.id()
+            )));
+        }
+        Ok(())
+    }
+
+    /// The body as printable text, or its [AMQP value](Self::amqp_value) as JSON text; `None` if it is binary.
+    #[must_use]
+    pub fn readable(&self) -> Option<Cow<'_, str>> {
+        let value = self.amqp_value().map(|value| value.to_string().into());
+        value.or_else(|| self.text())
     }
 
     /// The body as printable text; `None` if it is binary.

@@ -10,7 +10,7 @@ mod properties;
 pub use decoded::Message;
 pub use hex_dump::hex_dump;
 pub use ids::{id_text, parse_full_id, parse_id, parse_wanted_id};
-pub use properties::{parse_assignment, parse_property, property_text};
+pub use properties::{is_shown, parse_assignment, parse_property, property_text};
 
 /// Why a text is not an id or a property.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

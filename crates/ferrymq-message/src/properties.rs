@@ -1,7 +1,7 @@
 //! Message properties as text.
 
 use ferrymq_proto::v1::{self, property::Value};
-use ferrymq_types::{Property, PropertyValue};
+use ferrymq_types::{AMQP_PROPERTY, Property, PropertyValue};
 
 use crate::InvalidValue;
 
@@ -18,6 +18,12 @@ const TYPES: [(&str, &str); 10] = [
     ("float64", "double"),
     ("string", "string"),
 ];
+
+/// Whether people are shown a property. The encoded sections of an AMQP message mean nothing to them, and are kept unseen.
+#[must_use]
+pub fn is_shown(property: &v1::Property) -> bool {
+    property.name != AMQP_PROPERTY
+}
 
 /// A property's type, as JMS names it, and its value as text.
 #[must_use]

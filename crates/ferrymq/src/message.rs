@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use ferrymq_client::wire;
-use ferrymq_message::{Message, hex_dump, id_text};
+use ferrymq_message::{Message, hex_dump, id_text, is_shown};
 use ferrymq_types::{AccountingToken, ReasonCode, Timestamp};
 use serde::Serialize;
 use serde_json::value::RawValue;
@@ -90,9 +90,10 @@ struct ReplyTo<'a> {
 /// Message properties by name: numbers, booleans, strings, null; byte strings in hex digits.
 type Properties<'a> = BTreeMap<&'a str, serde_json::Value>;
 
-fn properties(descriptor: &wire::MessageDescriptor) -> Properties<'_> {
+fn properties(descriptor: &wire::MessageDescriptor, decoding: Decoding) -> Properties<'_> {
     use wire::property::Value as V;
-    let named = descriptor.properties.iter().map(|property| {
+    let wanted = |property: &&wire::Property| decoding == Decoding::Exact || is_shown(property);
+    let named = descriptor.properties.iter().filter(wanted).map(|property| {
         let value = match &property.value {
             None => serde_json::Value::Null,
             Some(V::Boolean(value)) => (*value).into(),
@@ -192,10 +193,12 @@ impl<'a> MessageDocument<'a> {
         let (descriptor, data) = (&message.descriptor, &message.data);
         let (encoding, body) = match decoding {
             Decoding::Exact => body(data, decoding),
-            Decoding::Readable => match structure::json(descriptor, data) {
-                Some(said) => ("json", Body::Structure(said)),
-                None => body(&message.body, decoding),
-            },
+            Decoding::Readable => {
+                match structure::json(descriptor, data).or_else(|| message.amqp_value()) {
+                    Some(said) => ("json", Body::Structure(said)),
+                    None => body(&message.body, decoding),
+                }
+            }
         };
         let reply_to = (!descriptor.reply_to_queue.is_empty()).then(|| ReplyTo {
             queue: &descriptor.reply_to_queue,
@@ -228,7 +231,7 @@ impl<'a> MessageDocument<'a> {
             encoding,
             body,
             truncated: false,
-            properties: properties(descriptor),
+            properties: properties(descriptor, decoding),
             dead_letter: DeadLetter::of(message),
             trace: None,
             position: place.position,
@@ -278,6 +281,12 @@ fn message_type(number: u32) -> String {
     }
 }
 
+/// The data as text output has it: unchanged, except that an AMQP value is JSON.
+pub(crate) fn printed_data(message: &Message) -> bytes::Bytes {
+    let value = message.amqp_value().map(|value| value.to_string().into());
+    value.unwrap_or_else(|| message.data.clone())
+}
+
 /// With a dot for each control character.
 fn clean(text: &str) -> String {
     text.replace(char::is_control, ".")
@@ -297,7 +306,8 @@ pub(crate) const ROW_HEADING: &[&str] = &[
 /// A message as a row of a list.
 pub(crate) fn row(position: u64, message: &Message) -> Vec<String> {
     let (d, data) = (&message.descriptor, &message.data);
-    let start = &data[..data.len().min(PREVIEW_CHARACTERS * 4)];
+    let shown = printed_data(message);
+    let start = &shown[..shown.len().min(PREVIEW_CHARACTERS * 4)];
     let text = structure::line(d, data).unwrap_or_else(|| {
         let start = String::from_utf8_lossy(start);
         start.chars().take(PREVIEW_CHARACTERS).collect()
@@ -388,7 +398,7 @@ pub(crate) fn hexadecimal(number: u64, message: &Message) -> Vec<String> {
         lines.push(" ****Message properties****".to_owned());
         lines.push(String::new());
         // As JSON: what no terminal should see is escaped.
-        let named = properties(d);
+        let named = properties(d, Decoding::Exact);
         lines.extend(
             named
                 .iter()

@@ -12,9 +12,24 @@ const MAP: &[u8] = b"\x00\x53\x77\xc1\x06\x02\xa1\x01n\x54\x01";
 #[tokio::test]
 async fn an_amqp_message_survives_a_channel_a_backout_queue_an_import_and_an_edit() {
     let nodes = Nodes::pair().await;
-    nodes.expect_logged(&["FMQ9004W"]);
+    let files = nodes
+        .application(1)
+        .tls
+        .and_then(|tls| tls.certificate_and_key);
+    let [certificate, key] =
+        <[_; 2]>::from(files.expect("a certificate")).map(|path| path.display().to_string());
     let run = |on, command: &str, code| {
-        let arguments: Vec<_> = command.split(' ').collect();
+        let mut arguments: Vec<_> = command.split(' ').collect();
+        if arguments[0] != "dlq" {
+            arguments.extend([
+                "--channel",
+                "APP.SVRCONN",
+                "--cert",
+                &certificate,
+                "--key",
+                &key,
+            ]);
+        }
         check(&nodes.run(on, &arguments), code)
     };
     let file = |name: &str, data: &[u8]| {
@@ -44,7 +59,7 @@ async fn an_amqp_message_survives_a_channel_a_backout_queue_an_import_and_an_edi
     file("export", run(2, "dlq export FAILED", 0).0.as_bytes());
     nodes.define(2, "CLEAR QLOCAL(FAILED)").await;
     run(2, "dlq import export", 0);
-    run(2, "dlq retry FAILED --yes", 0);
+    run(2, "dlq retry FAILED --all --yes", 0);
     run(2, "get IN --rollback", 0);
     let edit = format!("dlq edit {}", id.trim());
     assert_has(

@@ -1,5 +1,6 @@
 //! What operators do with dead letters, through the command line of a real node.
 
+mod amqp;
 mod channels;
 mod definitions;
 mod export;

@@ -96,7 +96,12 @@ const CRATES: &[(&str, Layer, May)] = &[
     (
         "ferrymq-message",
         Layer::Edges,
-        May::Use(&["ferrymq-types", "ferrymq-conversion", "ferrymq-proto"]),
+        May::Use(&[
+            "ferrymq-types",
+            "ferrymq-amqp",
+            "ferrymq-conversion",
+            "ferrymq-proto",
+        ]),
     ),
     (
         "ferrymq-store",

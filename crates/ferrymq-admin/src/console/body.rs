@@ -10,7 +10,7 @@ const HEX_BYTES_MAX: usize = 4096;
 const INDENT_MAX: usize = 16;
 
 pub(super) fn card(visit: &Visit, message: &Message, download: &str) -> Html {
-    let text = message.text().unwrap_or_default();
+    let text = message.readable().unwrap_or_default();
     let views = [
         (
             "JSON",

@@ -2,7 +2,7 @@
 
 use axum::response::Redirect;
 use bytes::Bytes;
-use ferrymq_message::{Message, parse_property, property_text};
+use ferrymq_message::{Message, is_shown, parse_property, property_text};
 use ferrymq_proto::admin_v1 as pb;
 use ferrymq_types::DeadLetterHeader;
 use similar::{ChangeTag, TextDiff};
@@ -88,7 +88,7 @@ fn single_line(value: &str) -> String {
 pub(super) async fn show(visit: Visit) -> Result<Page> {
     let message = original(&visit).await?;
     let mut values = Params::default().with("body", Notation::of(&message).write(&message.body));
-    for (index, property) in message.descriptor.properties.iter().enumerate() {
+    for (index, property) in message.shown_properties().enumerate() {
         values = values.with(
             &format!("value{index}"),
             single_line(&property_text(property).1),
@@ -135,9 +135,10 @@ fn editor(visit: &Visit, message: &Message, values: &Params) -> Html {
         .navigating()
         .hidden(visit.params.only(&["queue", "position"]).pairs())
         .field(field("body", label).area(10));
-    form = form
-        .field(ui::tag("h3", "", "Properties").only_if(!message.descriptor.properties.is_empty()));
-    for (index, property) in message.descriptor.properties.iter().enumerate() {
+    form = form.field(
+        ui::tag("h3", "", "Properties").only_if(message.shown_properties().next().is_some()),
+    );
+    for (index, property) in message.shown_properties().enumerate() {
         let (value, remove) = (format!("value{index}"), format!("remove{index}"));
         let label = format!("{} ({})", property.name, property_text(property).0);
         form = form.field(ui::tag(
@@ -161,7 +162,12 @@ fn editor(visit: &Visit, message: &Message, values: &Params) -> Html {
 fn request(visit: &Visit, message: &Message) -> Result<pb::EditMessageRequest> {
     let params = &visit.params;
     let mut properties = Vec::new();
-    for (index, property) in message.descriptor.properties.iter().enumerate() {
+    let mut fields = 0_usize..;
+    for property in &message.descriptor.properties {
+        let Some(index) = is_shown(property).then(|| fields.next()).flatten() else {
+            properties.push(property.clone());
+            continue;
+        };
         if params.has(&format!("remove{index}")) {
             continue;
         }
@@ -181,6 +187,7 @@ fn request(visit: &Visit, message: &Message) -> Result<pb::EditMessageRequest> {
         )?);
     }
     let data = Notation::of(message).read(params.raw("body"))?;
+    message.check_edited(&data)?;
     if data == message.body && properties == message.descriptor.properties {
         return Err(Error::invalid(
             "nothing was changed. To send the message as it is, use Retry.",
@@ -204,6 +211,7 @@ async fn changes(visit: &Visit, message: &Message) -> Result<Html> {
     let [old, new] = [&message.descriptor.properties, &edit.properties].map(|properties| {
         properties
             .iter()
+            .filter(|property| is_shown(property))
             .map(|property| format!("{} = {}", property.name, property_text(property).1))
             .collect::<Vec<_>>()
             .join("\n")

@@ -64,7 +64,7 @@ pub(super) async fn show(visit: Visit) -> Result<Page> {
                 ),
         )
     });
-    let properties = message.descriptor.properties.iter().map(|property| {
+    let properties = message.shown_properties().map(|property| {
         let (kind, value) = property_text(property);
         cells![&property.name, kind, ui::mono(&value)]
     });

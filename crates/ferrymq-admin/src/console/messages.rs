@@ -210,7 +210,7 @@ fn row(place: &Params, message: &Message) -> [Html; 6] {
                 .as_ref()
                 .map_or(message.descriptor.put_time_ms, |death| death.time_ms)
         ),
-        message.text().map_or_else(
+        message.readable().map_or_else(
             || ui::detail("binary data"),
             |text| ui::mono(&format::shorten(&text, 64))
         ),

@@ -228,7 +228,7 @@ pub(super) fn write_message(
         };
         return output.record(&MessageDocument::new(place, message, Decoding::Readable));
     }
-    output.bytes(&message.data)?;
+    output.bytes(&crate::message::printed_data(message))?;
     if output.is_terminal() {
         output.bytes(b"\n")?;
     }

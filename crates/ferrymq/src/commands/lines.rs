@@ -17,7 +17,8 @@ pub(super) fn check(lines: bool, output: &Output) -> Result<(), Failure> {
 
 /// Writes a body as one line. Only inner newlines are escaped, so whatever `put --lines` read comes back unchanged.
 pub(super) fn write(output: &mut Output, message: &Message) -> Result<(), Failure> {
-    let body = message.data.strip_suffix(b"\n").unwrap_or(&message.data);
+    let data = crate::message::printed_data(message);
+    let body = data.strip_suffix(b"\n").unwrap_or(&data);
     let parts: Vec<&[u8]> = body.split(|byte| *byte == b'\n').collect();
     if parts.len() > 1 {
         output.remark(&format!(

@@ -190,7 +190,7 @@ pub(super) fn write(message: &Message, version: Version, with_extensions: bool) 
     }
     if version.0 >= 3 {
         values.push((PRIORITY, descriptor.priority().to_string()));
-        let properties: Vec<_> = descriptor.properties.iter().map(format_property).collect();
+        let properties: Vec<_> = message.shown_properties().map(format_property).collect();
         values.extend((!properties.is_empty()).then(|| (PROPERTIES, properties.join(","))));
     }
     if with_extensions {

@@ -88,6 +88,9 @@ pub(crate) struct MessageDocument {
     encoding: Encoding,
     /// Without the dead-letter header. Text if it is printable UTF-8, otherwise base64.
     body: String,
+    /// The body as JSON, if it is an AMQP map, stream or other typed value and is not truncated.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    amqp_value: Option<Value>,
     truncated: bool,
     properties: BTreeMap<String, Value>,
     dead_letter: Option<DeadLetter>,
@@ -125,10 +128,10 @@ impl MessageDocument {
             size: message.size,
             encoding,
             body,
+            amqp_value: message.amqp_value(),
             truncated: message.is_truncated(),
-            properties: descriptor
-                .properties
-                .iter()
+            properties: message
+                .shown_properties()
                 .map(|property| (property.name.clone(), property_to_json(property)))
                 .collect(),
             dead_letter: message.death.clone().map(|death| DeadLetter {

@@ -30,7 +30,7 @@ pub(super) async fn run(invocation: &mut Invocation, args: &EditArgs) -> Result<
         )));
     }
     let message = Message::new(found.message.unwrap_or_default());
-    let old = message.body;
+    let old = message.body.clone();
     let data = match given {
         Some(data) => data,
         // Whoever only sets properties needs no editor.
@@ -42,6 +42,8 @@ pub(super) async fn run(invocation: &mut Invocation, args: &EditArgs) -> Result<
             "nothing was changed, so the message was not retried".to_owned(),
         ));
     }
+    let checked = message.check_edited(&data);
+    checked.map_err(|error| Failure::Usage(error.to_string()))?;
     let request = EditMessageRequest {
         queue_manager,
         queue: found.queue,
