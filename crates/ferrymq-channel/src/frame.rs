@@ -223,6 +223,9 @@ pub struct Close {
     pub text: String,
 }
 
+/// The text of a [`CloseReason::BatchRefused`] after which the sender makes smaller batches. It is part of the protocol.
+pub(crate) const BATCH_TOO_LARGE: &str = "the batch is too large for a unit of work here (2024)";
+
 /// Why a conversation ends.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum CloseReason {

@@ -11,6 +11,7 @@ use ferrymq_types::{
 
 use super::batches::Together;
 use super::{Effects, Phase, ReceiverEffect, ReceiverMca, ReceiverTimer, Work};
+use crate::frame::BATCH_TOO_LARGE;
 use crate::undelivered::{
     DeadLetterQueue, MessageKind, ReceiverDecision, ReceiverFailure, ReceiverPlace,
     is_queue_managers, receiving,
@@ -588,10 +589,7 @@ impl ReceiverMca {
                 "the queue manager is not accepting messages",
             )
         } else if reason == ReasonCode::SYNCPOINT_LIMIT_REACHED {
-            (
-                CloseReason::BatchRefused,
-                "the batch is too large for a unit of work here (2024); if this persists, lower BATCHLIM or BATCHSZ of the sender",
-            )
+            (CloseReason::BatchRefused, BATCH_TOO_LARGE)
         } else {
             (
                 CloseReason::BatchRefused,

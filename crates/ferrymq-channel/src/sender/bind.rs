@@ -8,6 +8,7 @@ use super::{
     Agreed, ESTABLISH_MAX, Effects, FastProof, Phase, Purpose, Route, SenderEffect, SenderMca,
     SenderTimer,
 };
+use crate::frame::BATCH_TOO_LARGE;
 use crate::mca::offered;
 use crate::{
     Answer, Bind, BindAccepted, ChannelState, Close, CloseReason, Event, PRODUCT_VERSION,
@@ -49,6 +50,7 @@ impl SenderMca {
     pub(super) fn begin(&mut self, effects: &mut Effects) {
         self.stop = None;
         self.last_error.clear();
+        self.batch_size_max = u32::MAX;
         self.begin_try(effects);
         self.reset_retries();
     }
@@ -151,7 +153,7 @@ impl SenderMca {
             last_sent: record.last_sent,
             start: record.row.start,
             last_batch: record.row.last_batch,
-            batch_size: channel.batch_size,
+            batch_size: channel.batch_size.min(self.batch_size_max),
             batch_window: channel.batch_window,
             message_length_max: self.config.message_length_max(),
             sequence_wrap: channel.sequence_wrap,
@@ -344,6 +346,13 @@ impl SenderMca {
         let text = close.explained();
         if close.reason == CloseReason::SequenceError {
             self.sequence_error(&text, effects);
+        }
+        if let Some(agreed) = self
+            .agreed
+            .as_ref()
+            .filter(|_| close.text == BATCH_TOO_LARGE)
+        {
+            self.batch_size_max = (agreed.batch_size / 4).max(1);
         }
         self.report(Event::closed(close), effects);
         match (self.phase, close.reason) {

@@ -132,6 +132,8 @@ pub struct SenderMca {
     /// What the queue manager remembers of the channel.
     record: Option<SenderState>,
     agreed: Option<Agreed>,
+    /// Lowers `BATCHSZ` until the next start, after the receiver could not hold a batch.
+    batch_size_max: u32,
     peer: String,
     /// A requester whose connection waits to be taken.
     caller: Option<Caller>,
@@ -179,6 +181,7 @@ impl SenderMca {
             getting: None,
             record: None,
             agreed: None,
+            batch_size_max: u32::MAX,
             peer: String::new(),
             caller: None,
             routes: Vec::new(),

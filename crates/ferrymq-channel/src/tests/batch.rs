@@ -11,7 +11,7 @@ use super::{
 };
 use crate::{
     BatchEnd, BatchMessage, ChannelState, CloseReason, ReceiverFrame, ReceiverInput, ReceiverMca,
-    SenderFrame, SenderInput,
+    SenderFrame, SenderInput, StopMode, StopStatus,
 };
 
 fn put(pair: &mut Pair, bodies: &[&str]) {
@@ -351,21 +351,22 @@ fn what_does_not_fit_the_protocol_ends_the_conversation_and_backs_the_batch_out(
 }
 
 #[test]
-fn a_batch_that_is_too_large_is_refused_with_the_remedy() {
-    let mut pair = bound();
-    pair.hold_down = true;
+fn a_batch_that_the_receiver_cannot_hold_is_sent_again_in_smaller_ones() {
+    let mut pair = Pair::running();
     pair.to.failures.insert("Commit", [reason(2024)].into());
-    feed(&mut pair, &[batch_message(1, "a"), end(1, 1)]);
+    put(&mut pair, &["a", "b", "c"]);
     pair.settle();
-    let Some(ReceiverFrame::Close(close)) = pair.down.back() else {
-        panic!("{:#?}", pair.log);
-    };
-    assert_eq!(close.reason, CloseReason::BatchRefused);
-    assert!(
-        close
-            .text
-            .ends_with("lower BATCHLIM or BATCHSZ of the sender")
-    );
+    assert_eq!(pair.sender.state(), ChannelState::Retrying);
+    pair.pass(Duration::from_secs(60));
+    pair.settle();
+    let ends = ["1..3", "1..1", "2..2", "3..3"].map(|it| format!("S send BatchEnd {it}"));
+    assert_eq!(pair.lines(&["S send BatchEnd"]), ends);
+    assert_eq!(pair.to.delivered.len(), 3);
+
+    pair.stop(StopMode::Quiesce, StopStatus::Stopped);
+    pair.settle();
+    pair.start();
+    assert_eq!(pair.sender.status().batch_size, 3);
 }
 
 #[test]
