@@ -32,6 +32,9 @@ pub struct Limits {
     pub output_bytes_max: usize,
     /// Time from the start until the connection is open. Default 10 s.
     pub handshake_timeout: Duration,
+    /// Replaces that once SASL has succeeded. Qpid JMS sends `open` only when the application first uses its connection.
+    /// Default 10 minutes.
+    pub first_use_timeout: Duration,
     /// Silence after which the peer is given up; it is asked for a frame in half that time. Default 60 s.
     pub idle_timeout: Option<Duration>,
     /// The shortest idle timeout that a peer may ask us to serve. Default 100 ms.
@@ -52,6 +55,7 @@ impl Default for Limits {
             incomplete_bytes_max: (MESSAGE_LENGTH_MAX as usize).saturating_add(1024 * 1024),
             output_bytes_max: 256 * 1024,
             handshake_timeout: Duration::from_secs(10),
+            first_use_timeout: Duration::from_secs(600),
             idle_timeout: Some(Duration::from_secs(60)),
             peer_idle_timeout_min: Duration::from_millis(100),
         }

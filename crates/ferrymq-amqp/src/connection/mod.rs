@@ -373,7 +373,11 @@ impl Connection {
             verdict.write(&mut self.shared.writer);
         }
         match (verdict, layer) {
-            (Verdict::Accepted, Layer::Sasl) => self.phase = Phase::SecondHeader,
+            (Verdict::Accepted, Layer::Sasl) => {
+                self.timers
+                    .authenticated(self.shared.limits.first_use_timeout);
+                self.phase = Phase::SecondHeader;
+            }
             (Verdict::Accepted, Layer::Amqp) => self.phase = Phase::PeerOpen,
             (Verdict::Refused | Verdict::Unavailable, Layer::Sasl) => {
                 self.finish(Ending::NotAuthenticated);

@@ -35,6 +35,10 @@ impl Timers {
         self.idle_timeout = timeout;
     }
 
+    pub(super) fn authenticated(&mut self, first_use_timeout: Duration) {
+        self.handshake_ends = Some(self.last_heard.saturating_add(first_use_timeout));
+    }
+
     pub(super) const fn opened(&mut self) {
         self.handshake_ends = None;
     }

@@ -206,6 +206,14 @@ fn a_slow_handshake_is_not_prolonged_by_input() {
 }
 
 #[test]
+fn after_sasl_the_peer_has_ten_minutes_to_open() {
+    let (mut peer, _) = after_sasl_init("ANONYMOUS", b"");
+    let accept = Command::Authenticate(Verdict::Accepted);
+    assert_eq!(peer.connection.command(accept), Ok(()));
+    assert_eq!(peer.connection.deadline(), Some(at(600)));
+}
+
+#[test]
 fn heartbeats_are_sent_and_a_silent_peer_is_given_up() {
     let open = list(0x10, ["client".into(), NULL, NULL, NULL, uint(80_000)]);
     let mut peer = Peer::with(Limits::default(), &open);
