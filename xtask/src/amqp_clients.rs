@@ -10,6 +10,11 @@ use crate::run::{Outcome, Workspace};
 const JMS: &str = "tests/amqp-clients/jms/pom.xml";
 const PROTON: &str = "tests/amqp-clients/proton/requirements.txt";
 const RHEA: &str = "tests/amqp-clients/rhea/package.json";
+const SPRING_BOOT: &str = "clients/spring-boot/pom.xml";
+const PMD: [&str; 2] = [
+    "org.apache.maven.plugins:maven-pmd-plugin:3.28.0:check",
+    "-Dpmd.printFailingErrors",
+];
 
 /// Returns the value of `FERRYMQ_AMQP_CLIENTS`. If a client cannot be installed, its tests are listed as skipped.
 pub(crate) fn install(workspace: &Workspace, python: &Python) -> PathBuf {
@@ -36,10 +41,10 @@ pub(crate) fn install(workspace: &Workspace, python: &Python) -> PathBuf {
     workspace.target.join("amqp-clients")
 }
 
-/// PMD on Java, ESLint on JavaScript.
+/// PMD on Java, the compiler on the Spring Boot example, ESLint on JavaScript.
 pub(crate) fn lint(workspace: &Workspace) -> Result<(), Outcome> {
-    let pmd = ["pmd:check", "-Dpmd.printFailingErrors"];
-    workspace.step(maven(workspace, JMS).args(pmd))?;
+    workspace.step(maven(workspace, JMS).args(PMD))?;
+    workspace.step(maven(workspace, SPRING_BOOT).arg("compile").args(PMD))?;
     let modules = install_rhea(workspace)?.join("node_modules");
     let mut eslint = workspace.command(modules.join(".bin/eslint"));
     eslint.current_dir(workspace.root.join(RHEA).with_file_name(""));

@@ -1,5 +1,5 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- Names the libraries and the linter. The harness compiles the sources, once for each JMS API. -->
+<!-- Names the libraries. The harness compiles the sources, once for each JMS API. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>ferrymq</groupId>
@@ -44,10 +44,6 @@
       <plugin>
         <artifactId>maven-dependency-plugin</artifactId>
         <version>3.11.0</version>
-      </plugin>
-      <plugin>
-        <artifactId>maven-pmd-plugin</artifactId>
-        <version>3.28.0</version>
       </plugin>
     </plugins>
   </build>

@@ -206,6 +206,7 @@ fn every_link_leads_to_a_file_and_a_heading() {
         "CHANGELOG.md",
         "CONTRIBUTING.md",
         "clients/python/README.md",
+        "clients/spring-boot/README.md",
     ];
     let mut broken = Vec::new();
     for page in pages().into_iter().chain(others.map(repository)) {

@@ -1,0 +1,76 @@
+"""The Spring Boot example, run with the commands of its README."""
+
+import json
+import re
+import shlex
+import shutil
+import subprocess
+from collections.abc import Iterator
+from contextlib import contextmanager
+from os import environ, pathsep
+from pathlib import Path
+from typing import Any
+
+from playwright.sync_api import Browser
+
+from conftest import unavailable
+from nodes import environment, eventually
+from ui import follow, press, reaches, row
+
+EXAMPLE = Path(__file__).parents[2] / "clients/spring-boot"
+
+
+@contextmanager
+def running(command: list[str], **options: Any) -> Iterator[subprocess.Popen[bytes]]:
+    with subprocess.Popen(command, **options) as process:
+        try:
+            yield process
+        finally:
+            process.kill()
+
+
+def test_a_poison_order_is_retried_from_the_console(browser: Browser, tmp_path: Path) -> None:
+    if not shutil.which("mvn"):
+        unavailable("Spring Boot example", "mvn is not on PATH")
+    folder = tmp_path / "example"
+    shutil.copytree(EXAMPLE, folder, ignore=shutil.ignore_patterns("target"))
+    readme = (folder / "README.md").read_text()
+    build, start, order, fix, collect = re.findall(r"```sh\n(.*?)```", readme, re.DOTALL)
+    (tmp_path / "ferrymq").symlink_to(environ["FERRYMQ_BIN"])
+    env = environment(tmp_path) | {"PATH": f"{tmp_path}{pathsep}{environ['PATH']}"}
+    # A short-lived JVM spends less CPU time with these.
+    env["JAVA_TOOL_OPTIONS"] = "-XX:TieredStopAtLevel=1 -XX:+UseSerialGC"
+    node_log, log = tmp_path / "node.log", tmp_path / "application.log"
+
+    def shell(script: str) -> str:
+        done = subprocess.run(
+            ["sh", "-ec", script], cwd=folder, env=env, capture_output=True, text=True, timeout=900
+        )
+        assert done.returncode == 0, done.stdout + done.stderr + log.read_text()[-5000:]
+        return done.stdout
+
+    dev = ["ferrymq", "dev", "--port", "0", "--amqp", "127.0.0.1:0", "-o", "ndjson"]
+    with (
+        node_log.open("w") as node_output,
+        log.open("w") as output,
+        running(dev, env=env, stdout=subprocess.PIPE, stderr=node_output) as node,
+    ):
+        ready = json.loads(node.stdout.readline())
+        shell(build)
+        env["BROKER_URL"] = ready["amqp_url"]
+        with running(shlex.split(start), cwd=folder, env=env, stdout=output, stderr=output):
+            eventually(lambda: "Started OrdersApplication" in log.read_text(), True)
+            assert shell(order).endswith("shipped kettle")
+            assert shell("ferrymq browse SHOP.ORDERS.BACKOUT --lines") == "teapot\n"
+            shell(fix)
+            with browser.new_context() as context:
+                page = context.new_page()
+                page.goto(ready["console_url"])
+                follow(page, "Dead letters")
+                press(row(page, "SHOP.ORDERS"), "Retry")
+                press(page, "Retry 1 message from SHOP.ORDERS.BACKOUT")
+                reaches(page, "done")
+            assert shell(collect) == "shipped teapot"
+    attempts = re.findall(r"Order for (\w+), attempt (\d+)", log.read_text())
+    assert attempts == [*(("teapot", n) for n in "123"), ("kettle", "1"), ("teapot", "1")]
+    assert "panicked" not in node_log.read_text()
