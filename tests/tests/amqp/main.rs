@@ -2,3 +2,4 @@
 #![cfg(test)]
 
 mod bad_input;
+mod stock_clients;

@@ -1,0 +1,58 @@
+import static org.junit.jupiter.api.Assertions.*;
+
+import jakarta.jms.*;
+import org.junit.jupiter.api.Test;
+
+/** Client ids, and the temporary destinations that belong to a connection. */
+class Connections extends Cases {
+    @Test
+    void aClientIdHasOneConnectionAtATime() throws Exception {
+        Connection first = connect("jms.clientID=" + name);
+        assertThrows(InvalidClientIDException.class, () -> connect("jms.clientID=" + name));
+        send(first.createSession(), queue, "first");
+        first.close();
+        send(connect("jms.clientID=" + name).createSession(), queue, "second");
+        expectOnly(queue, "first", "second");
+    }
+
+    @Test
+    void aReplyReachesATemporaryQueueOrTopic() throws Exception {
+        Session server = connect().createSession();
+        MessageConsumer requests = server.createConsumer(queue);
+        for (Destination replies : new Destination[] {session.createTemporaryQueue(), session.createTemporaryTopic()}) {
+            MessageConsumer consumer = session.createConsumer(replies);
+            Message request = session.createMessage();
+            request.setJMSReplyTo(replies);
+            session.createProducer(queue).send(request);
+            Destination replyTo = receive(requests).getJMSReplyTo();
+            assertEquals(replies, replyTo);
+            send(server, replyTo, "named");
+            server.createProducer(null).send(replyTo, server.createTextMessage("anonymous"));
+            assertEquals(DeliveryMode.PERSISTENT, expect(consumer, "named", 1).getJMSDeliveryMode());
+            expectOnly(consumer, "anonymous");
+        }
+    }
+
+    @Test
+    void aTemporaryQueueEndsWhenItIsDeletedOrItsConnectionCloses() throws Exception {
+        Connection owner = connect();
+        Session creator = owner.createSession();
+        TemporaryQueue deleted = creator.createTemporaryQueue();
+        TemporaryQueue left = creator.createTemporaryQueue();
+        creator.close();
+        send(session, deleted, "unread");
+        send(session, left, "unread");
+        deleted.delete();
+        assertThrows(InvalidDestinationException.class, () -> send(session, session.createQueue(deleted.getQueueName()), "late"));
+        owner.close();
+        assertThrows(InvalidDestinationException.class, () -> send(session, session.createQueue(left.getQueueName()), "late"));
+    }
+
+    @Test
+    void theSimplifiedApiSendsAndReceives() {
+        try (JMSContext context = Node.factory().createContext()) {
+            context.createProducer().send(queue, "a");
+            assertEquals("a", context.createConsumer(queue).receiveBody(String.class, Node.PATIENCE));
+        }
+    }
+}

@@ -1,0 +1,77 @@
+import static org.junit.jupiter.api.Assertions.*;
+
+import jakarta.jms.*;
+import java.util.HexFormat;
+import java.util.concurrent.Future;
+import java.util.concurrent.FutureTask;
+import org.junit.jupiter.api.Test;
+
+/** Messages between JMS and the command line, which uses gRPC. */
+class NativeInterfaces extends Cases {
+    private static Future<String> start(String... arguments) {
+        FutureTask<String> command = new FutureTask<>(() -> Node.ferrymq(arguments));
+        new Thread(command).start();
+        return command;
+    }
+
+    private static void assertContains(String output, String... parts) {
+        for (String part : parts) {
+            assertTrue(output.contains(part), part + " is not in " + output);
+        }
+    }
+
+    @Test
+    void aTextMessageIsMqstrWithItsHeadersAsProperties() throws Exception {
+        Message message = session.createTextMessage("hello");
+        message.setJMSCorrelationID("abc");
+        message.setJMSType("order");
+        message.setJMSReplyTo(session.createQueue("REPLIES"));
+        message.setIntProperty("amount", 42);
+        message.setStringProperty("JMSXGroupID", "g");
+        session.createProducer(queue).send(message, DeliveryMode.PERSISTENT, 7, 0);
+        String selector = "amount = 42 AND mcd.Msd = 'jms_text' AND mcd.Type = 'order' AND jms.Gid = 'g' AND jms.Cid = 'abc'"
+                + " AND jms.Mid = '" + message.getJMSMessageID() + "' AND jms.Tms = " + message.getJMSTimestamp()
+                + " AND Root.MQMD.Priority = 7 AND Root.MQMD.Persistence = 1";
+        assertContains(Node.ferrymq("browse", name, "-o", "ndjson", "--where", selector), "\"MQSTR\"", "\"REPLIES\"");
+        assertEquals("hello", Node.ferrymq("get", name, "--correl", "616263").strip());
+    }
+
+    @Test
+    void mqstrIsATextMessageAndAnyOtherFormatABytesMessage() throws Exception {
+        String id = "07".repeat(24);
+        Node.ferrymq("put", name, "hello", "--msgid", id, "--correl", "08".repeat(24), "--reply-to", "REPLIES",
+                "--persistent", "--priority", "7", "--property", "amount=42:int16");
+        Node.ferrymq("put", name, "raw", "--format", "OTHER");
+        MessageConsumer consumer = session.createConsumer(queue);
+        TextMessage text = (TextMessage) receive(consumer);
+        assertEquals("hello", text.getText());
+        assertEquals("ID:AMQP_BINARY:" + id, text.getJMSMessageID());
+        assertEquals("08".repeat(24), HexFormat.of().formatHex(text.getJMSCorrelationIDAsBytes()));
+        assertEquals(session.createQueue("REPLIES"), text.getJMSReplyTo());
+        assertEquals(DeliveryMode.PERSISTENT, text.getJMSDeliveryMode());
+        assertEquals(7, text.getJMSPriority());
+        assertEquals((short) 42, text.getObjectProperty("amount"));
+        assertArrayEquals(new byte[] {'r', 'a', 'w'}, ((BytesMessage) receive(consumer)).getBody(byte[].class));
+    }
+
+    @Test
+    void aJmsServerAnswersANativeRequest() throws Exception {
+        Future<String> requester = start("request", name, "ping", "--wait", "60s", "--timeout", "0");
+        Message request = expect(session.createConsumer(queue), "ping", 1);
+        Message reply = session.createTextMessage("pong");
+        reply.setJMSCorrelationID(request.getJMSMessageID());
+        session.createProducer(request.getJMSReplyTo()).send(reply);
+        assertEquals("pong", requester.get().strip());
+    }
+
+    @Test
+    void publicationsCrossInBothDirections() throws Exception {
+        Queue subscribed = define(name + ".SUB", "");
+        Node.mqsc("DEFINE SUB(" + name + ") TOPICSTR('" + name + "') DEST(" + subscribed.getQueueName() + ")");
+        MessageConsumer consumer = session.createConsumer(topic);
+        send(session, topic, "from JMS");
+        assertEquals("from JMS", Node.ferrymq("get", subscribed.getQueueName()).strip());
+        Node.ferrymq("pub", name, "native");
+        expectOnly(consumer, "from JMS", "native");
+    }
+}

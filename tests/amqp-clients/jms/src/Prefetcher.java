@@ -1,0 +1,40 @@
+import jakarta.jms.Connection;
+import jakarta.jms.Session;
+import java.lang.reflect.InvocationHandler;
+import java.lang.reflect.Proxy;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
+import org.apache.qpid.jms.JmsConnection;
+import org.apache.qpid.jms.JmsConnectionListener;
+import org.apache.qpid.jms.message.JmsInboundMessageDispatch;
+
+/** An application that prefetches messages and never receives them. As a program it prints a line, then waits to be killed. */
+final class Prefetcher {
+    private Prefetcher() {}
+
+    /** Creates a consumer for each queue, and returns when each has prefetched a message. */
+    static void prefetch(Connection connection, Session session, String... queues) throws Exception {
+        Set<Object> consumers = ConcurrentHashMap.newKeySet();
+        InvocationHandler handler = (proxy, method, arguments) -> {
+            if (arguments != null && arguments[0] instanceof JmsInboundMessageDispatch message) {
+                consumers.add(message.getConsumerId());
+            }
+            return null;
+        };
+        Class<?>[] listener = {JmsConnectionListener.class};
+        ((JmsConnection) connection).addConnectionListener(
+                (JmsConnectionListener) Proxy.newProxyInstance(listener[0].getClassLoader(), listener, handler));
+        for (String queue : queues) {
+            session.createConsumer(session.createQueue(queue));
+        }
+        Node.eventually(queues.length, consumers::size);
+    }
+
+    public static void main(String[] queues) throws Exception {
+        try (Connection connection = Node.connect()) {
+            prefetch(connection, connection.createSession(), queues);
+            System.out.println("prefetched");
+            System.in.read();
+        }
+    }
+}

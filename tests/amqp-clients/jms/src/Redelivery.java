@@ -1,0 +1,162 @@
+import static org.junit.jupiter.api.Assertions.*;
+
+import jakarta.jms.*;
+import java.lang.ProcessBuilder.Redirect;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.concurrent.CopyOnWriteArrayList;
+import org.apache.qpid.jms.message.JmsMessageSupport;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
+
+/** The queue manager decides when a message is delivered again, and when it is dead-lettered. */
+class Redelivery extends Cases {
+    private static final String DEAD_LETTER = "JMS_FerryMQ_DeadLetter";
+
+    @Test
+    void aMessageMovesToTheBackoutQueueAfterBothreshRollbacks() throws Exception {
+        Queue backout = backoutAfter(3);
+        send(session, queue, "poison", "good");
+        Session worker = transacted();
+        MessageConsumer consumer = worker.createConsumer(queue);
+        for (int attempt = 1; attempt <= 3; attempt++) {
+            expect(consumer, "poison", attempt);
+            worker.rollback();
+        }
+        expect(consumer, "good", 1);
+        Message deadLetter = receive(session.createConsumer(backout));
+        assertEquals("poison", deadLetter.getBody(String.class));
+        assertEquals(2362, deadLetter.getIntProperty(DEAD_LETTER + "Reason"));
+        assertEquals(name, deadLetter.getStringProperty(DEAD_LETTER + "Queue"));
+    }
+
+    @Test
+    void aPolicyDelaysTheRedeliveryWhileOtherMessagesPass() throws Exception {
+        Node.mqsc("DEFINE REDELIVERY('" + name + "') MAXFAIL(2) INITDELAY(3600000) MAXDELAY(3600000) DLQMODE(INDIVIDUAL)");
+        send(session, queue, "poison", "good");
+        Session worker = transacted();
+        MessageConsumer consumer = worker.createConsumer(queue);
+        expect(consumer, "poison", 1);
+        worker.rollback();
+        expectOnly(consumer, "good");
+        worker.commit();
+        Node.ferrymq("dlq", "retry", name, "--all", "--yes");
+        expect(consumer, "poison", 2);
+        worker.rollback();
+        expectOnly(session.createQueue("DLQ." + name), "poison");
+    }
+
+    @Test
+    void nothingOvertakesAFailedMessageUnderStrictOrder() throws Exception {
+        Node.mqsc("DEFINE REDELIVERY('" + name + "') MAXFAIL(5) INITDELAY(200) ORDER(STRICT)");
+        send(session, queue, "a", "b");
+        Session worker = transacted();
+        MessageConsumer consumer = worker.createConsumer(queue);
+        expect(consumer, "a", 1);
+        worker.rollback();
+        expect(consumer, "a", 2);
+        worker.commit();
+        expect(consumer, "b", 1);
+    }
+
+    @Test
+    void onlyThePoisonMessageOfABatchIsDeadLettered() throws Exception {
+        Queue backout = backoutAfter(2);
+        send(session, queue, "a", "poison", "b");
+        Session worker = transacted();
+        MessageConsumer consumer = worker.createConsumer(queue);
+        expectOnly(consumer, "a", "poison", "b");
+        worker.rollback();
+        expectOnly(consumer, "a");
+        worker.commit();
+        expectOnly(consumer, "poison");
+        worker.rollback();
+        expectOnly(consumer, "b");
+        worker.commit();
+        expectOnly(backout, "poison");
+    }
+
+    @Test
+    void aListenerThatThrowsReachesBothreshWithAutoAcknowledge() throws Exception {
+        Queue backout = backoutAfter(3);
+        send(session, queue, "poison", "good");
+        List<String> calls = new CopyOnWriteArrayList<>();
+        connection.createSession().createConsumer(queue).setMessageListener(message -> {
+            String text = assertDoesNotThrow(() -> message.getBody(String.class));
+            calls.add(text);
+            if ("poison".equals(text)) {
+                throw new IllegalArgumentException(text);
+            }
+        });
+        expectOnly(backout, "poison");
+        Node.eventually(List.of("good", "poison", "poison", "poison"), () -> calls.stream().sorted().toList());
+    }
+
+    @Test
+    void theClientsOwnRedeliveryLimitDeadLettersTheMessage() throws Exception {
+        Queue backout = backoutAfter(10);
+        send(session, queue, "poison");
+        Session worker = connect("jms.redeliveryPolicy.maxRedeliveries=1").createSession(Session.SESSION_TRANSACTED);
+        MessageConsumer consumer = worker.createConsumer(queue);
+        for (int attempt = 1; attempt <= 2; attempt++) {
+            expect(consumer, "poison", attempt);
+            worker.rollback();
+        }
+        send(session, queue, "good");
+        expect(consumer, "good", 1);
+        expectOnly(backout, "poison");
+    }
+
+    @Test
+    void anApplicationRejectsAMessageAtOnce() throws Exception {
+        Queue backout = backoutAfter(10);
+        send(session, queue, "invalid");
+        Message message = receive(connection.createSession(Session.CLIENT_ACKNOWLEDGE).createConsumer(queue));
+        message.setIntProperty(JmsMessageSupport.JMS_AMQP_ACK_TYPE, JmsMessageSupport.REJECTED);
+        message.acknowledge();
+        expectOnly(backout, "invalid");
+    }
+
+    @ParameterizedTest(name = "mode {0}")
+    @ValueSource(ints = {Session.SESSION_TRANSACTED, Session.AUTO_ACKNOWLEDGE, Session.CLIENT_ACKNOWLEDGE})
+    void closingAgainAndAgainDoesNotCountForPrefetchedMessages(int mode) throws Exception {
+        backoutAfter(1);
+        send(session, queue, "a", "b");
+        for (int round = 0; round < 4; round++) {
+            try (Connection other = connect()) {
+                Session worker = other.createSession(mode);
+                Prefetcher.prefetch(other, worker, name);
+                if (round % 2 == 0) {
+                    worker.close();
+                }
+            }
+        }
+        MessageConsumer consumer = session.createConsumer(queue);
+        expect(consumer, "a", 1);
+        expect(consumer, "b", 1);
+    }
+
+    @Test
+    void killingTheClientAgainAndAgainNeverDeadLettersPrefetchedMessages() throws Exception {
+        Queue backout = backoutAfter(2);
+        Queue single = define(name + ".SINGLE", "BOTHRESH(1) BOQNAME(" + backout.getQueueName() + ")");
+        send(session, queue, "a", "b", "c");
+        send(session, single, "alone");
+        List<String> command = new ArrayList<>(List.of("java", "-XX:TieredStopAtLevel=1", "-cp", System.getProperty("java.class.path")));
+        command.addAll(List.of("Prefetcher", name, single.getQueueName()));
+        for (int round = 0; round < 5; round++) {
+            Process client = new ProcessBuilder(command).redirectError(Redirect.INHERIT).start();
+            try {
+                assertEquals("prefetched", client.inputReader().readLine(), "round " + round);
+            } finally {
+                client.toHandle().destroyForcibly();
+                client.waitFor();
+            }
+        }
+        Node.eventually("0", () -> Node.attribute("DISPLAY QSTATUS(" + name + ") IPPROCS", "IPPROCS"));
+        expectOnly(backout);
+        expectOnly(queue, "a", "b", "c");
+        expectOnly(single, "alone");
+    }
+}

@@ -1,0 +1,107 @@
+"""Link features as Proton asks for them, without the capabilities that JMS adds."""
+
+import pytest
+from proton import Delivery, Event, Message
+from proton.handlers import MessagingHandler, TransactionHandler
+from proton.reactor import AtMostOnce, Container, Copy, Selector
+from proton.utils import BlockingConnection, LinkDetached
+
+from inbox import Inbox
+from node import URL, mqsc
+
+
+def test_the_server_offers_what_jms_needs(connection: BlockingConnection) -> None:
+    wanted = {"sole-connection-for-container", "ANONYMOUS-RELAY", "DELAYED_DELIVERY", "SHARED-SUBS"}
+    assert wanted <= set(connection.conn.remote_offered_capabilities)
+
+
+def test_presettled_messages_are_browsed_and_selected(
+    connection: BlockingConnection, queue: str
+) -> None:
+    sender = connection.create_sender(queue, options=AtMostOnce())
+    for number in range(2):
+        sender.send(Message(number, properties={"n": number}))
+    browser = Inbox(connection, queue, name="browser", options=Copy())
+    assert [browser.next()[1].body for _ in range(2)] == [0, 1]
+    assert Inbox(connection, queue, name="selector", options=Selector("n = 1")).drain() == [1]
+    assert Inbox(connection, queue).drain() == [0]
+
+
+def test_an_anonymous_sender_reaches_a_dynamic_receiver(connection: BlockingConnection) -> None:
+    receiver = connection.create_receiver(None, dynamic=True)
+    address = receiver.link.remote_source.address
+    connection.create_sender(None).send(Message("a", address=address))
+    assert receiver.receive().body == "a"
+
+
+def test_a_topic_is_named_by_its_prefix(connection: BlockingConnection, queue: str) -> None:
+    subscriber = Inbox(connection, f"topic://{queue}")
+    connection.create_sender(f"topic://{queue}").send(Message("a"))
+    assert subscriber.drain() == ["a"]
+    assert Inbox(connection, queue).drain() == []
+
+
+def test_refusals_have_a_condition_and_a_reason_code(
+    connection: BlockingConnection, queue: str
+) -> None:
+    with pytest.raises(LinkDetached, match=r"amqp:not-found.*2085"):
+        connection.create_sender("MISSING")
+    with pytest.raises(LinkDetached, match=r"amqp:invalid-field.*2459"):
+        connection.create_receiver(queue, options=Selector("n = = 1"))
+    mqsc(f"ALTER QLOCAL({queue}) MAXDEPTH(0)")
+    delivery = connection.create_sender(queue).send(Message("a"), error_states=[])
+    assert delivery.remote_state == Delivery.REJECTED
+    assert delivery.remote.condition.name == "amqp:resource-limit-exceeded"
+
+
+def test_an_aborted_transfer_is_discarded(connection: BlockingConnection, queue: str) -> None:
+    sender = connection.create_sender(queue)
+    connection.wait(lambda: sender.link.credit > 0)
+    delivery = sender.link.delivery("partial")
+    sender.link.stream(Message("x" * 1000).encode()[:500])
+    connection.wait(lambda: delivery.pending == 0)
+    delivery.abort()
+    sender.send(Message("whole"))
+    assert Inbox(connection, queue).drain() == ["whole"]
+
+
+class Mover(MessagingHandler, TransactionHandler):
+    """Receives a message and sends the number of the attempt. It aborts the first transaction."""
+
+    def __init__(self, source: str, target: str) -> None:
+        super().__init__(prefetch=0, auto_accept=False)
+        self.source, self.target, self.attempts = source, target, 0
+
+    def on_start(self, event: Event) -> None:
+        self.container = event.container
+        self.connection = self.container.connect(URL, reconnect=False)
+        self.receiver = self.container.create_receiver(self.connection, self.source)
+        self.sender = self.container.create_sender(self.connection, self.target)
+        self.on_transaction_aborted(event)
+
+    def on_transaction_aborted(self, event: Event) -> None:
+        self.container.declare_transaction(self.connection, handler=self)
+
+    def on_transaction_declared(self, event: Event) -> None:
+        self.transaction = event.transaction
+        self.receiver.flow(1)
+
+    def on_message(self, event: Event) -> None:
+        self.attempts += 1
+        self.transaction.accept(event.delivery)
+        self.transaction.send(self.sender, Message(self.attempts))
+        if self.attempts == 1:
+            self.transaction.abort()
+        else:
+            self.transaction.commit()
+
+    def on_transaction_committed(self, event: Event) -> None:
+        self.connection.close()
+
+
+def test_a_transaction_moves_a_message_once(connection: BlockingConnection, queue: str) -> None:
+    mqsc(f"DEFINE QLOCAL({queue}.OUT)")
+    connection.create_sender(queue).send(Message("a"))
+    Container(Mover(queue, f"{queue}.OUT")).run()
+    assert Inbox(connection, f"{queue}.OUT").drain() == [2]
+    assert Inbox(connection, queue).drain() == []
