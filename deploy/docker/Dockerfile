@@ -6,6 +6,6 @@ COPY --chown=10001:0 state /var/lib
 USER 10001:0
 ENV PATH=/usr/bin
 VOLUME /var/lib/ferrymq
-EXPOSE 1414 9157 9414 9443
+EXPOSE 1414 5671 9157 9414 9443
 ENTRYPOINT ["ferrymq"]
 CMD ["serve", "--config", "/etc/ferrymq/ferrymq.toml"]

@@ -32,6 +32,10 @@ mqsc:
 # TOML tables for every node's configuration. They are merged with the generated tables, and their keys take precedence.
 extraConfig: ""
 
+amqp:
+  # Serve JMS and other AMQP 1.0 applications on port 5671, over TLS. They also need a channel of CHLTYPE(AMQP), as `ferrymq init` defines.
+  enabled: true
+
 console:
   # Further host names of the console that are not in the nodes' certificates.
   hosts: []
@@ -49,6 +53,7 @@ external:
   # Instead or in addition, the name of one load balancer for each pod, RELEASE-N-external.
   podHosts: []
   port: 1414
+  amqpPort: 5671
   # ClusterIP is for a TCP proxy of your own.
   type: LoadBalancer
   annotations: {}

@@ -83,6 +83,10 @@ fn the_chart_renders_its_values_as_a_configuration_that_a_node_accepts() {
         "OU=Monitoring",
         r#"https_hosts = ["console.example.com"]"#,
         r#"address = "c.example.com:1414""#,
+        r#"amqp = "0.0.0.0:5671""#,
+        r#"amqp = "c.example.com:5671""#,
+        "{name: amqp, containerPort: 5671}",
+        "{name: amqp, port: 5671, targetPort: amqp}",
         "{key: tls.key, path: node3.key}",
         "kind: Ingress",
         "name: mq-external",
@@ -121,6 +125,7 @@ END
     if let Some(out) = run_with("helm", &Home::new(), script) {
         assert!(out.contains(r#"resources: {"requests":{"memory":"1Gi"}}"#));
         assert_eq!(out.matches("\nkind: ").count(), 4, "{out}");
+        assert!(!out.contains("amqp"), "{out}");
     }
 }
 

@@ -54,6 +54,9 @@ qmgrs = ["QM{{ $n }}"]
 
 [listen]
 mq = "0.0.0.0:1414"
+{{- if (.Values.amqp).enabled }}
+amqp = "0.0.0.0:5671"
+{{- end }}
 peer = "0.0.0.0:9414"
 metrics = "0.0.0.0:9157"
 https = "0.0.0.0:9443"
@@ -65,6 +68,9 @@ https_hosts = {{ toJson . }}
 [advertise]
 {{- with $external.podHosts }}
 address = "{{ index . $.pod }}:{{ $external.port | default 1414 }}"
+{{- if ($.Values.amqp).enabled }}
+amqp = "{{ index . $.pod }}:{{ $external.amqpPort | default 5671 }}"
+{{- end }}
 {{- end }}
 {{- with $external.host }}
 load_balancers = ["{{ . }}:{{ $external.port | default 1414 }}"]

@@ -32,4 +32,7 @@ spec:
   {{- end }}
   ports:
     - {name: mq, port: {{ $external.port | default 1414 }}, targetPort: mq}
+    {{- if ($.Values.amqp).enabled }}
+    - {name: amqp, port: {{ $external.amqpPort | default 5671 }}, targetPort: amqp}
+    {{- end }}
 {{- end }}

@@ -11,6 +11,9 @@ spec:
   selector: {{ include "ferrymq.labels" . }}
   ports:
     - {name: mq, port: 1414}
+    {{- if (.Values.amqp).enabled }}
+    - {name: amqp, port: 5671}
+    {{- end }}
     - {name: peer, port: 9414}
     - {name: metrics, port: 9157}
     - {name: https, port: 9443}

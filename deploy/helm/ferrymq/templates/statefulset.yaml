@@ -63,6 +63,9 @@ spec:
                 fieldRef: {fieldPath: metadata.name}
           ports:
             - {name: mq, containerPort: 1414}
+            {{- if (.Values.amqp).enabled }}
+            - {name: amqp, containerPort: 5671}
+            {{- end }}
             - {name: peer, containerPort: 9414}
             - {name: metrics, containerPort: 9157}
             - {name: https, containerPort: 9443}

@@ -12,6 +12,7 @@ use crate::failure::Failure;
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Listener {
     Clients = 1414,
+    Amqp = 5671,
     Metrics = 9157,
     Peers = 9414,
     Console = 9443,
@@ -100,6 +101,7 @@ impl Node {
     fn has_free_ports(&self) -> bool {
         [
             Listener::Clients,
+            Listener::Amqp,
             Listener::Metrics,
             Listener::Peers,
             Listener::Console,
