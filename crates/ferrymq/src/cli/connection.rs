@@ -21,6 +21,12 @@ pub(crate) enum CcdtCommand {
         /// Replace this file atomically [default: stdout]
         #[arg(long, value_name = "FILE")]
         out: Option<PathBuf>,
+        /// Print a Qpid JMS failover URL for the queue manager's entries instead of the table
+        #[arg(long, conflicts_with = "out")]
+        jms: bool,
+        /// The AMQP port of every host [default: 5671 for an entry with port 1414, 5672 for 1415 and so on, as `init` assigns them]
+        #[arg(long, value_name = "PORT", requires = "jms", value_parser = clap::value_parser!(u16).range(1..))]
+        amqp_port: Option<u16>,
     },
     /// Check a table; exits with status 2 if it is invalid or an entry cannot be used
     Validate {

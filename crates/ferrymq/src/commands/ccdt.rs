@@ -12,6 +12,7 @@ use futures::StreamExt as _;
 use serde::Serialize;
 use serde_json::json;
 
+use super::jms_url::failover_url;
 use crate::cli::CcdtCommand;
 use crate::context::effective;
 use crate::failure::Failure;
@@ -35,7 +36,12 @@ const HEADING: [&str; 9] = [
 
 pub(crate) async fn run(invocation: &mut Invocation, command: CcdtCommand) -> Result<(), Failure> {
     match command {
-        CcdtCommand::Export { out } => export(invocation, out.as_deref()).await,
+        CcdtCommand::Export {
+            jms: true,
+            amqp_port,
+            ..
+        } => export_jms_url(invocation, amqp_port).await,
+        CcdtCommand::Export { out, .. } => export(invocation, out.as_deref()).await,
         CcdtCommand::Validate { table } => {
             validate(&source(invocation, table)?, &mut invocation.output).await
         }
@@ -67,7 +73,8 @@ fn source(invocation: &mut Invocation, argument: Option<String>) -> Result<CcdtS
     }
 }
 
-async fn export(invocation: &mut Invocation, out: Option<&Path>) -> Result<(), Failure> {
+/// The cluster's table, and its text.
+async fn fetch(invocation: &mut Invocation) -> Result<(Ccdt, String), Failure> {
     let client = invocation.connect(Retry::No).await?.client;
     // Any node serves the table, whichever queue manager was named.
     let text = match client.channel_table().await {
@@ -87,6 +94,18 @@ async fn export(invocation: &mut Invocation, out: Option<&Path>) -> Result<(), F
         let hint = "the cluster has no client-connection channels; add them with DEFINE CHANNEL(NAME) CHLTYPE(CLNTCONN) CONNAME('host(port)') QMNAME(QMGR)";
         return Err(Failure::NothingThere(hint.to_owned()));
     }
+    Ok((table, text))
+}
+
+async fn export_jms_url(invocation: &mut Invocation, port: Option<u16>) -> Result<(), Failure> {
+    let (table, _) = fetch(invocation).await?;
+    let wanted = invocation.destination()?.options.queue_manager;
+    let url = failover_url(table.entries(), &wanted, port)?;
+    invocation.output.answer(&url, &json!({"url": url}))
+}
+
+async fn export(invocation: &mut Invocation, out: Option<&Path>) -> Result<(), Failure> {
+    let (table, text) = fetch(invocation).await?;
     let output = &mut invocation.output;
     warn(&table, output);
     let Some(path) = out else {

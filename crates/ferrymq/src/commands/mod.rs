@@ -17,6 +17,7 @@ mod dlq;
 mod dump;
 mod get;
 mod init;
+mod jms_url;
 mod lines;
 mod man;
 mod mqsc;
