@@ -135,6 +135,33 @@ impl StockClient {
         command
     }
 
+    /// Runs an operation of rhea's `attempt.js`, with further connection options.
+    ///
+    /// # Errors
+    /// The node's refusal.
+    ///
+    /// # Panics
+    /// If Node.js cannot be started.
+    pub fn attempt(
+        &self,
+        endpoint: &Endpoint,
+        options: &serde_json::Value,
+        operation: &str,
+    ) -> Result<String, String> {
+        let mut command = self.program(endpoint, "attempt.js");
+        command.env("AMQP_OPTIONS", options.to_string());
+        let output = command
+            .args(operation.split(' '))
+            .output()
+            .expect("run node");
+        let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+        if output.status.success() {
+            Ok(text)
+        } else {
+            Err(text)
+        }
+    }
+
     fn interpreter(&self, endpoint: &Endpoint) -> Command {
         let (mut command, folder) = match self.library {
             Library::Jms | Library::JavaxJms => (self.java(endpoint), "jms"),

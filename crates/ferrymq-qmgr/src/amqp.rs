@@ -5,6 +5,7 @@
 //! |---|---|
 //! | `wire` | Moves bytes and time between the socket and the protocol |
 //! | `admission`, `client_ids` | Who may connect, to which queue manager, and with which settings |
+//! | `failover` | Where the other replicas are |
 //! | `driver` | Runs an open connection, and ends it |
 //! | `bridge` | What links, transfers and settlements mean |
 
@@ -12,6 +13,7 @@ mod admission;
 mod bridge;
 mod client_ids;
 mod driver;
+mod failover;
 mod names;
 mod wire;
 
@@ -73,6 +75,9 @@ pub(crate) fn start(
         limits,
         faults: Mutex::new((Instant::now(), 0)),
     });
+    let (port, shared) = (listener.local_addr().port(), server.clone());
+    let listener =
+        listener.with_channel_lookup(move |_, options| shared.gate.adapt_handshake(port, options));
     listener.start_streams(move |io, stop| server.clone().serve(io, stop))
 }
 

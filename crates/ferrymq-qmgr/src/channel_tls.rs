@@ -11,7 +11,10 @@ use ferrymq_transport::PeerInfo;
 use crate::host::Host;
 
 /// `CERTLABL` of the channel, or else of its queue manager.
-fn label<'a>(objects: &'a QueueManager, channel: Option<&'a ChannelBase>) -> Option<&'a str> {
+pub(crate) fn label<'a>(
+    objects: &'a QueueManager,
+    channel: Option<&'a ChannelBase>,
+) -> Option<&'a str> {
     channel
         .and_then(ChannelBase::certificate_label)
         .or_else(|| objects.attributes.certificate_label())

@@ -1,6 +1,7 @@
 //! What the queue managers of a node share: its configuration, clock, definitions, connections, memory and tasks.
 
 use std::fmt;
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -208,13 +209,27 @@ impl Host {
         !self.replica_nodes(name).is_empty()
     }
 
-    /// As a `CONNAME`: `advertise.address`, or the address of `listen.mq`; if that is a wildcard, the host by which the cluster knows
-    /// the node, or its host name.
+    /// As a `CONNAME`: `advertise.address`, or the address of `listen.mq`.
     pub(crate) fn client_address(&self) -> String {
-        if let Some(Target { host, port }) = self.config().additions().advertise.address() {
-            return format!("{host}({port})");
-        }
-        let listener = self.config().listen.mq;
+        let advertised = self.config().additions().advertise.address();
+        let Target { host, port } =
+            advertised.unwrap_or_else(|| self.address_of(self.config().listen.mq));
+        format!("{host}({port})")
+    }
+
+    /// `advertise.amqp`, or the address of `listen.amqp`. `None` without that listener, or if other keys of `[advertise]` say that
+    /// clients cannot reach the node's own addresses.
+    pub(crate) fn amqp_address(&self) -> Option<Target> {
+        let additions = self.config().additions();
+        let (listener, advertise) = (additions.amqp?.get(), &additions.advertise);
+        let is_direct = advertise.targets().next().is_none();
+        advertise
+            .amqp()
+            .or_else(|| is_direct.then(|| self.address_of(listener)))
+    }
+
+    /// A wildcard becomes the host by which the cluster knows the node, or its host name.
+    fn address_of(&self, listener: SocketAddr) -> Target {
         let known_host = || {
             let members = self.metadata().nodes();
             let own = members
@@ -233,10 +248,9 @@ impl Host {
         } else {
             None
         };
-        format!(
-            "{}({})",
-            host.unwrap_or_else(|| listener.ip().to_string()),
-            listener.port()
-        )
+        Target {
+            host: host.unwrap_or_else(|| listener.ip().to_string()),
+            port: listener.port(),
+        }
     }
 }

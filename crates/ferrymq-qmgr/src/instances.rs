@@ -122,6 +122,10 @@ impl Instances {
         }
     }
 
+    pub(crate) fn is_stopped(&self, channel: &ChannelName) -> bool {
+        self.state().stopped.contains(channel)
+    }
+
     /// The connections that use channels, by channel.
     pub(crate) fn connections(&self) -> Vec<(ChannelName, Connection)> {
         let state = self.state();

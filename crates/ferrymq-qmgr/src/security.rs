@@ -5,6 +5,7 @@
 //! nothing about users or records; the node's log and the audit log give the cause.
 
 mod admission;
+mod amqp_channel;
 mod authenticator;
 mod call;
 mod client;
@@ -34,6 +35,7 @@ use crate::config::NodeConfig;
 use crate::error::call_error_with as error;
 use crate::host::Host;
 use crate::text::shorten;
+pub(crate) use amqp_channel::select_amqp_channel;
 use authenticator::Authenticator;
 pub(crate) use call::{Call, guard};
 pub(crate) use client::{Arrival, Client, authorize_client};

@@ -5,7 +5,7 @@ const rhea = require('rhea');
 
 const { env } = process;
 
-function connect() {
+function connect(further = {}) {
   const { hostname, port } = new URL(env.AMQP_URL);
   const options = { host: hostname, port, reconnect: false, username: env.AMQP_USER, password: env.AMQP_PASSWORD };
   if (env.AMQP_CA) {
@@ -15,7 +15,7 @@ function connect() {
   if (env.AMQP_CERT) {
     Object.assign(options, { cert: readFileSync(env.AMQP_CERT), key: readFileSync(env.AMQP_KEY) });
   }
-  return rhea.create_container().connect(options);
+  return rhea.create_container().connect({ ...options, ...further });
 }
 
 /** Runs the command line as an administrator, and returns its output. It must succeed. */

@@ -5,7 +5,10 @@
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
-use ferrymq_objects::{KeptKind, ObjectKind, channel_rule_attributes, queue_manager_attributes};
+use ferrymq_objects::{
+    AmqpChannel, KeptKind, ObjectKind, channel_rule_attributes, queue_manager_attributes,
+};
+use ferrymq_tests::amqp::{Library, StockClient};
 use ferrymq_tests::cluster::Nodes;
 use ferrymq_tests::traffic::put_to;
 
@@ -28,6 +31,11 @@ fn every_attribute_has_a_row() {
         .map(|spec| ("QMGR", spec))
         .collect();
     specs.extend(channel_rule_attributes(None).map(|spec| ("CHLAUTH", spec)));
+    specs.extend(
+        AmqpChannel::attributes()
+            .into_iter()
+            .map(|spec| ("CHANNEL", spec)),
+    );
     for kind in ObjectKind::ALL {
         if kind.is_channel()
             || matches!(
@@ -64,6 +72,13 @@ fn every_attribute_has_a_row() {
 
 /// Connects as the table's caller `who`; the error is the text that the caller sees.
 async fn attempt(nodes: &Nodes, who: &str) -> Result<(), String> {
+    if let Some(who) = who.strip_prefix("amqp-") {
+        let rhea = StockClient::find(Library::Rhea).expect("such lines are skipped without it");
+        let endpoint = crate::amqp::endpoint(nodes, who);
+        return rhea
+            .attempt(&endpoint, &serde_json::json!({}), "send Q")
+            .map(drop);
+    }
     let certificate = ["app", "other", "admin"].contains(&who).then_some(who);
     let caller = Caller::connect(nodes, 1, certificate).await;
     let caller = match who {
@@ -80,7 +95,12 @@ async fn attempt(nodes: &Nodes, who: &str) -> Result<(), String> {
 
 #[tokio::test]
 async fn every_restriction_is_enforced_or_fails_closed() {
-    let nodes = start(Nodes::prepare(2, false).await, 2).await;
+    let nodes = Nodes::prepare(2, false).await;
+    nodes.listen_amqp(1);
+    let nodes = start(nodes, 2).await;
+    run(&nodes, 1, crate::amqp::CHANNEL).await;
+    crate::amqp::add_bob(&nodes);
+    let has_rhea = StockClient::find(Library::Rhea).is_some();
     nodes.link(2, 1).await;
     add_user(&nodes, "alice");
     let log = || std::fs::read_to_string(nodes.log(1)).unwrap();
@@ -88,8 +108,18 @@ async fn every_restriction_is_enforced_or_fails_closed() {
     for (word, rest) in lines() {
         match word {
             "enforced" | "fails-closed" | "unrelated" => row = rest,
+            _ if rest.starts_with("amqp-") && !has_rhea => {}
             "QM1" => run(&nodes, 1, rest).await,
             "QM2" => run(&nodes, 2, rest).await,
+            "selects-by-port" => {
+                let port = nodes.amqp_address(1).port();
+                run(
+                    &nodes,
+                    1,
+                    &format!("ALTER CHANNEL({rest}) CHLTYPE(AMQP) PORT({port})"),
+                )
+                .await;
+            }
             "admits" => assert_eq!(attempt(&nodes, rest).await, Ok(()), "{row}: {rest}"),
             "refuses" => {
                 let (who, cause) = rest.split_once(": ").unwrap();

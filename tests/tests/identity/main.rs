@@ -1,5 +1,6 @@
 //! Users, tokens, roles, security attributes and the audit log, on real nodes.
 
+mod amqp;
 mod attributes;
 mod audit;
 mod defaults;

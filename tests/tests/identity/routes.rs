@@ -6,6 +6,7 @@ use std::process::Command;
 use bytes::Bytes;
 use ferrymq_client::{Client, ClientError, wire};
 use ferrymq_proto::DESCRIPTOR_SET;
+use ferrymq_tests::amqp::{Endpoint, Library, StockClient};
 use ferrymq_tests::cluster::{Nodes, private_address};
 use ferrymq_tests::command_line::{check, text};
 use ferrymq_tests::traffic::put_to;
@@ -63,6 +64,7 @@ enum Route {
     Log,
     Poison,
     Rest,
+    Amqp,
 }
 
 /// The routes, with the calls that take them: RPCs, calls of a session, and targets of a move.
@@ -107,6 +109,7 @@ const ROUTES: &[(Route, &str)] = &[
     (Route::Log, "Admin/ListAccount Dlq/ListGroups"),
     (Route::Poison, ""),
     (Route::Rest, ""),
+    (Route::Amqp, ""),
 ];
 
 /// Calls that neither name a queue for a message nor return one.
@@ -192,6 +195,7 @@ impl Site {
         nodes.expect_logged(REFUSALS);
         let https = private_address();
         nodes.configure(2, "listen", &format!("https = \"{https}\""));
+        nodes.listen_amqp(2);
         for number in [1, 2] {
             nodes.start(number);
             nodes.wait_up(number).await;
@@ -347,6 +351,36 @@ impl Site {
         }
         self.wait_depth("PAYROLL", "3").await;
         self.admin("mqsc -e DELETE~SUB('wages')");
+    }
+
+    /// Links of every kind, and the queues that AMQP clients can create.
+    async fn try_amqp(&self) {
+        let Some(rhea) = StockClient::find(Library::Rhea) else {
+            return;
+        };
+        let channel = "DEFINE CHANNEL(AMQP) CHLTYPE(AMQP) AUTOQ(MODEL) TMPQPRFX('PAYROLL.*')";
+        run(&self.nodes, 2, channel).await;
+        let endpoint = Endpoint::of(&self.nodes, 2);
+        let attempt = |operation| rhea.attempt(&endpoint, &serde_json::json!({}), operation);
+        attempt("send CREATED").expect("an open queue");
+        for operation in [
+            "send PAYROLL",
+            "send PAYROLL.ALIAS",
+            "send queue://QM2/PAYROLL",
+            "send PAYROLL.NEW",
+            "relay PAYROLL",
+            "relay PAYROLL.NEW",
+            "receive PAYROLL",
+            "receive PAYROLL.ALIAS",
+            "browse PAYROLL",
+            "temporary",
+        ] {
+            let refusal = attempt(operation).expect_err(operation);
+            assert!(
+                refusal.starts_with("amqp:unauthorized-access: 2035"),
+                "{operation}: {refusal}"
+            );
+        }
     }
 
     /// Tries a route, and returns how many messages belong on `PAYROLL` afterwards.
@@ -609,6 +643,7 @@ impl Site {
                 self.refused(ONCALL, "poison retry PAYROLL --all --yes");
                 self.allowed(ONCALL, "dlq browse PAYROLL;POISON");
             }
+            Route::Amqp => self.try_amqp().await,
             Route::Rest => {
                 for (user, path, body) in [
                     ("web", "messages", Some(r#"{"body":"x"}"#)),

@@ -2,6 +2,7 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use ferrymq_tests::amqp::{Library, StockClient};
 use ferrymq_tests::cluster::Nodes;
 use ferrymq_tests::command_line::check;
 use jsonwebtoken::{Algorithm, EncodingKey, Header, get_current_timestamp};
@@ -48,6 +49,7 @@ async fn tokens_are_verified_and_keys_rotate_without_a_restart() {
     let error = cli_error(&nodes, "serve --check --config n1.toml");
     assert!(error.contains("idp.pem: this is a private key"), "{error}");
     std::fs::write(file(&nodes, "idp.pem"), pem.public_key_pem()).unwrap();
+    nodes.listen_amqp(1);
     let nodes = start(nodes, 1).await;
     run(&nodes, 1, "SET AUTHREC OBJTYPE(QMGR) GROUP('Sales') AUTHADD(CONNECT);SET AUTHREC PROFILE(Q) OBJTYPE(QUEUE) GROUP('Sales') AUTHADD(PUT)").await;
     let caller = Caller::connect(&nodes, 1, None).await;
@@ -58,6 +60,20 @@ async fn tokens_are_verified_and_keys_rotate_without_a_restart() {
         [by_pem.put().await, by_old.put().await, by_new.put().await],
         [0, 0, 2035]
     );
+    if let Some(rhea) = StockClient::find(Library::Rhea) {
+        run(&nodes, 1, crate::amqp::CHANNEL).await;
+        let by_xoauth2 = |key| {
+            let token = bearer(key, &json!({})).replace("Bearer ", "");
+            let options = json!({"username": "ignored", "token": token});
+            rhea.attempt(
+                &crate::amqp::endpoint(&nodes, "anonymous"),
+                &options,
+                "send Q",
+            )
+        };
+        by_xoauth2(&old).unwrap();
+        assert!(by_xoauth2(&new).unwrap_err().contains("2035"));
+    }
     let now = get_current_timestamp();
     for (claim, wrong) in [
         ("exp", json!(now - 10)),

@@ -1,5 +1,6 @@
 //! Replicated queue managers, with real processes.
 
+mod amqp;
 mod catch_up;
 mod channels;
 mod clients;

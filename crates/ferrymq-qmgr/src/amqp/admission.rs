@@ -6,14 +6,18 @@ use std::time::Duration;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use ferrymq_amqp::{Credentials, Endpoint, Error, Limits, Mechanism, OpenRequest, Verdict};
+use ferrymq_objects::{AmqpChannel, BASE_TOPIC, Channel, ConnectionAuthentication, QueueManager};
 use ferrymq_proto::status::CallError;
+use ferrymq_tls::{CipherSpec, HandshakeOptions};
 use ferrymq_transport::PeerInfo;
-use ferrymq_types::QueueName;
+use ferrymq_types::{ChannelName, QueueManagerName, QueueName, ReasonCode};
 
-use super::{error_of, is_outage, try_again};
-use crate::application::{Applications, Caller};
+use super::failover::{active_replica, other_replicas};
+use super::{error_of, try_again};
+use crate::application::{Admitted, Applications, Caller};
+use crate::channel_tls;
 use crate::replication::Replication;
-use crate::security::{Arrival, Call, Security};
+use crate::security::{Arrival, Call, Interface, Security, select_amqp_channel};
 
 /// What a connection's channel decides.
 #[derive(Debug)]
@@ -57,8 +61,47 @@ impl Gate {
         }
     }
 
-    pub(super) fn mechanisms(&self, _peer: &PeerInfo) -> Vec<Mechanism> {
-        vec![Mechanism::Plain, Mechanism::XOauth2, Mechanism::Anonymous]
+    /// Qpid JMS prefers `EXTERNAL` and then sends no password, so it is offered only if no queue manager here can ask for one.
+    pub(super) fn mechanisms(&self, peer: &PeerInfo) -> Vec<Mechanism> {
+        let ignores_credentials = |objects: &Arc<QueueManager>| {
+            objects.connection_authentication() == Ok(ConnectionAuthentication::OFF)
+        };
+        let has_external = peer.certificate.is_some()
+            && self
+                .replication
+                .queue_managers()
+                .present()
+                .iter()
+                .all(ignores_credentials);
+        let always = [Mechanism::Plain, Mechanism::XOauth2, Mechanism::Anonymous];
+        has_external
+            .then_some(Mechanism::External)
+            .into_iter()
+            .chain(always)
+            .collect()
+    }
+
+    /// Applies `CERTLABL` and `SSLCIPH` to a handshake on `port`. The peer has named no queue manager yet, so they are the default one's.
+    pub(super) fn adapt_handshake(&self, port: u16, options: &mut HandshakeOptions) {
+        let Some(objects) = self.queue_manager(None) else {
+            return;
+        };
+        let local = self
+            .replication
+            .queue_managers()
+            .local(&objects.attributes.name);
+        let is_stopped = |name: &ChannelName| {
+            local
+                .as_ref()
+                .is_some_and(|it| it.handle.instances().is_stopped(name))
+        };
+        let channel = select_amqp_channel(&objects, port, is_stopped)
+            .ok()
+            .flatten();
+        let channel = channel.map(|channel| &channel.base);
+        options.fallback_label = channel_tls::label(&objects, channel).map(str::to_owned);
+        options.cipher_spec =
+            channel.and_then(|channel| CipherSpec::parse(&channel.ssl_cipher).ok());
     }
 
     /// Verifies credentials. Whether wrong ones matter depends on the queue manager, which the peer names later.
@@ -75,7 +118,13 @@ impl Gate {
             Credentials::Token { token, .. } => Some(format!("Bearer {token}")),
             _ => None,
         };
-        let call = Call::authenticate(&self.security, peer, authorization.as_deref()).await;
+        let call = Call::authenticate(
+            &self.security,
+            peer,
+            Interface::Amqp,
+            authorization.as_deref(),
+        )
+        .await;
         call.map(Arc::new).map_err(|_| Verdict::Unavailable)
     }
 
@@ -92,42 +141,86 @@ impl Gate {
             channel: None,
             application: &request.container_id,
         };
-        let admitted = self
-            .applications
-            .admit(self.queue_manager(request), arrival);
+        let objects = self.queue_manager(request.hostname.as_deref());
+        let name = objects.map(|objects| objects.attributes.name.clone()).ok_or_else(|| {
+            try_again("this node has no default queue manager; name one as the virtual host, as in amqp.vhost=QM1")
+        })?;
+        let refusal = |error| self.refusal(&name, &error);
+        let admitted = self.applications.admit(name.as_str(), arrival);
         call.wait_before_answer().await;
-        let caller = self.applications.connect(admitted.map_err(refusal)?).await;
+        let admitted = admitted.map_err(refusal)?;
+        let settings = Settings::of(&admitted, call);
         Ok(Admission {
-            caller: caller.map_err(refusal)?,
-            settings: Settings {
-                idle_timeout: Limits::default().idle_timeout,
-                topic_root: String::new(),
-                temporary_model: "SYSTEM.DEFAULT.MODEL.QUEUE".to_owned(),
-                temporary_name: "AMQP.*".to_owned(),
-                automatic_model: None,
-                authenticated_user: None,
-            },
-            failover: Vec::new(),
+            caller: self.applications.connect(admitted).await.map_err(refusal)?,
+            settings,
+            failover: other_replicas(&self.replication, &name),
         })
     }
 
     /// The one that the virtual host names, or else the node's first: most clients send the host of their URL.
-    fn queue_manager<'a>(&'a self, request: &'a OpenRequest) -> &'a str {
+    fn queue_manager(&self, virtual_host: Option<&str>) -> Option<Arc<QueueManager>> {
         let host = self.replication.host();
-        let is_known = |text: &&str| {
-            let name = host.resolve_name(text);
-            name.is_some_and(|name| host.is_configured(&name) || host.is_replicated(&name))
+        let definitions = host.metadata().definitions();
+        let find = |name: &str| {
+            definitions
+                .queue_managers
+                .get(&QueueManagerName::new(name).ok()?)
+                .cloned()
         };
-        let first = host.config().node.qmgrs.first().map(String::as_str);
-        let named = request.hostname.as_deref().filter(is_known);
-        named.or(first).unwrap_or_default()
+        virtual_host
+            .and_then(find)
+            .or_else(|| match host.config().node.qmgrs.first() {
+                Some(first) => find(first),
+                None => self
+                    .replication
+                    .queue_managers()
+                    .present()
+                    .into_iter()
+                    .next(),
+            })
+    }
+
+    /// Qpid JMS gives up for good on a security error. Every other refusal may pass, or may not apply at the client's next address.
+    fn refusal(&self, name: &QueueManagerName, error: &CallError) -> Error {
+        if error.reason == ReasonCode::NOT_AUTHORIZED {
+            return error_of(error);
+        }
+        if error.reason != ReasonCode::STANDBY_Q_MGR {
+            return try_again(error_of(error).description());
+        }
+        // The error's own text and address are for gRPC clients.
+        let standby =
+            Error::from_reason(error.reason, &format!("{name} is active on another node"));
+        match active_replica(&self.replication, name) {
+            Some(active) => Error::redirect(&active, standby.description()),
+            None => try_again(standby.description()),
+        }
     }
 }
 
-fn refusal(error: CallError) -> Error {
-    if is_outage(error.reason) {
-        try_again(error_of(&error).description())
-    } else {
-        error_of(&error)
+impl Settings {
+    /// A connection without a channel gets the defaults of a new one.
+    fn of(admitted: &Admitted, call: &Call) -> Self {
+        let objects = admitted.queue_manager.objects();
+        let channel = match admitted
+            .client
+            .channel()
+            .and_then(|name| objects.channels.get(name))
+        {
+            Some(Channel::ServerConnection(channel)) => channel.amqp().unwrap_or_default(),
+            _ => AmqpChannel::default(),
+        };
+        let topic_root = Some(channel.topic_root).filter(|root| *root != BASE_TOPIC);
+        Self {
+            idle_timeout: match channel.keep_alive {
+                None => Limits::default().idle_timeout,
+                given => given.filter(|time| !time.is_zero()),
+            },
+            topic_root: topic_root.unwrap_or_default().to_owned(),
+            temporary_model: channel.temporary_model.to_owned(),
+            temporary_name: format!("{}*", channel.temporary_prefix),
+            automatic_model: channel.automatic_model.and_then(|name| name.parse().ok()),
+            authenticated_user: call.verified_user().map(str::to_owned),
+        }
     }
 }

@@ -41,6 +41,8 @@ pub enum Interface {
     Channel,
     /// Forwarded by another node, which has authorised it.
     Node,
+    /// The AMQP listener.
+    Amqp,
 }
 
 impl Interface {
@@ -51,6 +53,7 @@ impl Interface {
             Self::Console => "console",
             Self::Channel => "channel",
             Self::Node => "node",
+            Self::Amqp => "amqp",
         }
     }
 }

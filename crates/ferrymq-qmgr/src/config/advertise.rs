@@ -10,6 +10,9 @@ pub(crate) struct AdvertiseSection {
     /// The `host:port` of `listen.mq` that clients and channels are given, as in a standby's redirect. Default: the address of
     /// `listen.mq`, or for a wildcard the node's host in the cluster.
     address: Option<String>,
+    /// The `host:port` of `listen.amqp` that AMQP clients are given in a standby's redirect. If it is set, Qpid JMS also gets the
+    /// addresses of all replicas, so set it on every node. Default: as for `address`, or none if this table has another key.
+    amqp: Option<String>,
     /// Each `host:port` that leads to several nodes, as clients write it. A client that arrives there at the wrong node connects again.
     load_balancers: Vec<String>,
 }
@@ -18,7 +21,9 @@ impl AdvertiseSection {
     fn entries(&self) -> impl Iterator<Item = (&'static str, &String)> {
         let own = self.address.iter().map(|text| ("advertise.address", text));
         let shared = self.load_balancers.iter();
-        own.chain(shared.map(|text| ("advertise.load_balancers", text)))
+        let amqp = self.amqp.iter().map(|text| ("advertise.amqp", text));
+        own.chain(amqp)
+            .chain(shared.map(|text| ("advertise.load_balancers", text)))
     }
 
     pub(super) fn validate(&self) -> Result<(), String> {
@@ -40,6 +45,10 @@ impl AdvertiseSection {
 
     pub(crate) fn address(&self) -> Option<Target> {
         self.address.as_ref()?.parse().ok()
+    }
+
+    pub(crate) fn amqp(&self) -> Option<Target> {
+        self.amqp.as_ref()?.parse().ok()
     }
 
     pub(crate) fn load_balancers(&self) -> Vec<Target> {

@@ -30,7 +30,7 @@ use crate::queue_managers::QueueManagers;
 pub(crate) use failover_wait::TAKEOVER_WAIT;
 use registry::Order;
 pub(crate) use registry::{Fault, Registry};
-pub(crate) use status::{ReplicaRole, ReplicationStatus};
+pub(crate) use status::{ReplicaRole, ReplicaStatus, ReplicationStatus};
 
 /// How often a state is looked at that sends no notification.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);

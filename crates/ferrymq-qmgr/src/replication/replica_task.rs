@@ -195,6 +195,11 @@ impl ReplicaTask {
         config.election_timeout = replication.host().config().replication.election_timeout.0;
         config.wanted = wanted(replication, name);
         config.client_address = replication.host().client_address();
+        config.amqp_address = replication
+            .host()
+            .amqp_address()
+            .map(|target| target.to_string())
+            .unwrap_or_default();
         let replica = replication
             .replicas()
             .start(config, store.clone(), start)

@@ -3,6 +3,7 @@
 use ferrymq_channel::{Address, parse_connection_name};
 use ferrymq_proto::admin_v1 as pb;
 use ferrymq_replica::{GroupStatus, Role};
+use ferrymq_transport::Target;
 use ferrymq_types::QueueManagerName;
 
 use crate::replication::Replication;
@@ -27,6 +28,8 @@ pub(crate) struct ReplicaStatus {
     pub(crate) node: String,
     /// Its client address, as `host(port)`; empty if unknown.
     pub(crate) address: String,
+    /// Where AMQP clients reach it, if that is known.
+    pub(crate) amqp_address: Option<Target>,
     pub(crate) role: ReplicaRole,
     pub(crate) connected: bool,
     /// Whether it is active, or has caught up and could take over with a healthy disk.
@@ -64,6 +67,7 @@ impl ReplicationStatus {
         let replicas = group.members.iter().map(|member| ReplicaStatus {
             node: node_name(replication, member.node),
             address: member.client_address.clone(),
+            amqp_address: member.amqp_address.parse().ok(),
             role: match member.role {
                 Role::Active => ReplicaRole::Active,
                 Role::Replica => ReplicaRole::Replica,

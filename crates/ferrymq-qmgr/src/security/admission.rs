@@ -20,7 +20,10 @@ use super::{error, refused, subject};
 use crate::audit::{Action, Actor};
 
 /// Definitions of this prefix are templates: nobody connects through one.
-const TEMPLATE_PREFIX: &str = "SYSTEM.DEF.";
+pub(super) const TEMPLATE_PREFIX: &str = "SYSTEM.DEF.";
+
+pub(super) const NO_AMQP_CHANNEL: &str =
+    "no AMQP channel is defined; add one with DEFINE CHANNEL(NAME) CHLTYPE(AMQP)";
 
 /// The check that refused a caller.
 #[derive(Debug)]
@@ -132,8 +135,10 @@ impl Denial {
 #[derive(Debug)]
 pub(super) struct Applicant {
     pub(super) peer: PeerInfo,
-    /// The server-connection channel that it names, if any.
+    /// The channel that it names or that its port selects, if any.
     pub(super) channel: String,
+    /// AMQP clients use only AMQP channels, and no other client does.
+    pub(super) is_amqp: bool,
     /// Its identity without credentials.
     pub(super) own: Arc<Principal>,
     pub(super) credentials: Credentials,
@@ -228,8 +233,13 @@ impl Applicant {
             .filter(|name| !name.as_str().starts_with(TEMPLATE_PREFIX));
         match name.and_then(|name| objects.channels.get(&name)) {
             _ if self.peer.os_credentials.is_some() => Ok(None),
-            Some(Channel::ServerConnection(channel)) => Ok(Some(channel)),
+            Some(Channel::ServerConnection(channel))
+                if channel.amqp().is_some() == self.is_amqp =>
+            {
+                Ok(Some(channel))
+            }
             _ if !self.peer.tls => Ok(None),
+            _ if self.is_amqp => Err(Denial::new(Check::ChannelNamed, NO_AMQP_CHANNEL)),
             _ if self.channel.is_empty() => Err(Denial::new(
                 Check::ChannelNamed,
                 "no channel was named: send the metadata ferrymq-channel with the name of a server-connection channel",

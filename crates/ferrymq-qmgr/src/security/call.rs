@@ -48,11 +48,12 @@ impl Call {
     pub(crate) async fn authenticate(
         security: &Security,
         peer: &PeerInfo,
+        interface: Interface,
         authorization: Option<&str>,
     ) -> Result<Self, CallError> {
         let origin = Origin {
             address: peer.address,
-            interface: Interface::Grpc,
+            interface,
         };
         let Some(authorization) = authorization else {
             return Ok(Self::new(origin, Credentials::Absent));
@@ -79,6 +80,14 @@ impl Call {
     /// Fails with 2035 for a request that has not passed [`guard`].
     pub(crate) fn of<T>(request: &tonic::Request<T>) -> Result<&Arc<Self>, CallError> {
         request.extensions().get().ok_or_else(refused)
+    }
+
+    /// The user whose password or token was right.
+    pub(crate) fn verified_user(&self) -> Option<&str> {
+        match &self.credentials {
+            Credentials::Valid(principal) => Some(&principal.name),
+            Credentials::Absent | Credentials::Invalid { .. } => None,
+        }
     }
 
     pub(super) const fn origin(&self) -> Origin {
@@ -146,7 +155,7 @@ async fn authenticate(security: &Security, head: &http::request::Parts) -> Resul
     let peer = head.extensions.get::<PeerInfo>().ok_or_else(refused)?;
     let header = head.headers.get(http::header::AUTHORIZATION);
     let authorization = header.map(|header| header.to_str().unwrap_or_default());
-    Call::authenticate(security, peer, authorization).await
+    Call::authenticate(security, peer, Interface::Grpc, authorization).await
 }
 
 /// A response body that keeps its [`Call`] alive.

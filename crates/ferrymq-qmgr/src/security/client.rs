@@ -13,10 +13,11 @@ use ferrymq_types::{ChannelName, QueueManagerName, ReasonCode};
 use tracing::warn;
 
 use super::admission::{
-    Admitted, Applicant, Denial, apply_rest_rules, check_cipher_spec, check_label,
+    Admitted, Applicant, Check, Denial, NO_AMQP_CHANNEL, apply_rest_rules, check_cipher_spec,
+    check_label,
 };
 use super::principal::{Credentials, Principal};
-use super::{Call, Security, refused, shorten, subject};
+use super::{Call, Security, refused, select_amqp_channel, shorten, subject};
 use crate::audit::{Action, Actor, Interface};
 use crate::authorities::{Access, Asker, Attempt};
 use crate::engine_thread::handle::QueueManagerHandle;
@@ -35,6 +36,7 @@ pub(crate) struct Arrival<'a> {
     pub(crate) peer: Option<&'a PeerInfo>,
     /// The operating-system user of a bindings connection.
     pub(crate) os_user: Option<&'a User>,
+    /// An AMQP client names none: its listener's port selects one.
     pub(crate) channel: Option<&'a str>,
     pub(crate) application: &'a str,
 }
@@ -46,7 +48,10 @@ impl Arrival<'_> {
     }
 
     fn is_signed_in(&self) -> bool {
-        self.call.origin().interface != Interface::Grpc
+        !matches!(
+            self.call.origin().interface,
+            Interface::Grpc | Interface::Amqp
+        )
     }
 }
 
@@ -121,17 +126,53 @@ pub(crate) fn authorize_client(
         Some(_) => Principal::of_os_user(arrival.os_user.ok_or_else(refused)?),
         None => Principal::of_peer(peer, &security.certificate_roles),
     };
-    let applicant = Applicant {
-        peer: peer.clone(),
+    let is_amqp = call.origin().interface == Interface::Amqp;
+    let channel = if is_amqp {
+        amqp_channel(security, handle, call, peer)?
+    } else {
         // One byte more than a name can have, so that a longer name matches no channel.
-        channel: shorten(
+        shorten(
             arrival.channel.unwrap_or_default(),
             ChannelName::LENGTH_MAX + 1,
-        ),
+        )
+    };
+    let applicant = Applicant {
+        peer: peer.clone(),
+        channel,
+        is_amqp,
         own: Arc::new(own),
         credentials: call.credentials().clone(),
     };
     admit_connection(security, handle, call, applicant, application)
+}
+
+/// The name of an AMQP client's channel; empty on loopback without TLS if there is none.
+///
+/// The error is 2537, not 2035: it can pass while an operator replaces a channel, and JMS clients never retry a security error.
+fn amqp_channel(
+    security: &Security,
+    handle: &QueueManagerHandle,
+    call: &Call,
+    peer: &PeerInfo,
+) -> Result<String, CallError> {
+    let port = peer.local_address.map_or(0, |address| address.port());
+    let is_stopped = |name: &ChannelName| handle.instances().is_stopped(name);
+    let cause = match select_amqp_channel(&handle.objects(), port, is_stopped) {
+        Ok(Some(channel)) => return Ok(channel.base.name.to_string()),
+        Ok(None) if !peer.tls => return Ok(String::new()),
+        Ok(None) => NO_AMQP_CHANNEL.to_owned(),
+        Err(cause) => cause,
+    };
+    let action = Action {
+        name: "connect",
+        queue_manager: handle.name().as_str(),
+        ..Action::default()
+    };
+    let actor = security.actor(&subject(peer), call.origin());
+    Err(CallError {
+        reason: ReasonCode::CHANNEL_NOT_AVAILABLE,
+        ..Denial::new(Check::ChannelNamed, cause).report(&actor, action)
+    })
 }
 
 /// No channel has vetted a user of REST or the console, so only roles and authority records grant anything.

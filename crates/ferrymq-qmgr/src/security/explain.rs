@@ -8,8 +8,8 @@ use ferrymq_authority::{
     AddressPattern, PeerPattern, describe_rule, parse_distinguished_name, takes_precedence,
 };
 use ferrymq_objects::{
-    Authority, AuthorityObject, Channel, ChannelRule, ChannelRuleType, QUEUE_MANAGER_PROFILE,
-    UserSource, quote,
+    AmqpChannel, Authority, AuthorityObject, Channel, ChannelRule, ChannelRuleType,
+    QUEUE_MANAGER_PROFILE, UserSource, quote,
 };
 use ferrymq_proto::admin_v1 as pb;
 use ferrymq_proto::status::CallError;
@@ -21,7 +21,7 @@ use tokio_util::sync::CancellationToken;
 use super::Security;
 use super::admission::{Admitted, Applicant, Check, Denial, assigned, only_warns};
 use super::principal::{Credentials, Principal};
-use super::{error, subject};
+use super::{error, select_amqp_channel, subject};
 use crate::authorities::{Access, Asker};
 use crate::engine_thread::handle::QueueManagerHandle;
 
@@ -117,7 +117,7 @@ impl Explanation<'_> {
                 .is_some_and(|channel| !matches!(channel, Channel::ServerConnection(_)))
             {
                 return Err(format!(
-                    "{name} links queue managers, and only server-connection channels can be explained; run PING CHANNEL at the sending end, and explain the channel's MCAUSER without a channel"
+                    "{name} links queue managers, and only server-connection and AMQP channels can be explained; run PING CHANNEL at the sending end, and explain the channel's MCAUSER without a channel"
                 ));
             }
         }
@@ -139,11 +139,54 @@ impl Explanation<'_> {
             own: Arc::new(Principal::of_peer(&peer, &security.certificate_roles)),
             peer,
             channel: request.channel.clone(),
+            is_amqp: self.channel_type() == AmqpChannel::TYPE,
             credentials: match request.user.as_str() {
                 "" => Credentials::Absent,
                 user => security.authenticator.assume(user),
             },
         })
+    }
+
+    /// `CHLTYPE` of the request's channel; `SVRCONN` if it is not defined.
+    fn channel_type(&self) -> &'static str {
+        let (name, objects) = (
+            ChannelName::new(&self.request.channel).ok(),
+            self.handle.objects(),
+        );
+        let defined = name.and_then(|name| objects.channels.get(&name));
+        defined.map_or("SVRCONN", Channel::type_word)
+    }
+
+    /// The request's channel, as `DEFINE` and `ALTER` name it.
+    fn channel(&self) -> String {
+        format!(
+            "CHANNEL({}) CHLTYPE({})",
+            quote(&self.request.channel),
+            self.channel_type()
+        )
+    }
+
+    /// Whether the AMQP listener of this node selects the channel.
+    fn check_listener(&mut self, name: &ChannelName) {
+        let Some(address) = self.security.host.config().additions().amqp else {
+            let cause = "this node has no AMQP listener; set listen.amqp in its configuration";
+            return self.fail("listener", cause.to_owned(), String::new());
+        };
+        let port = address.get().port();
+        // That the channel itself is stopped is a step of its own.
+        let is_stopped = |other: &ChannelName| other != name && (self.is_stopped)(other);
+        let cause = match select_amqp_channel(&self.handle.objects(), port, is_stopped) {
+            Ok(Some(other)) if other.base.name != *name => {
+                format!("port {port} selects channel {}", other.base.name)
+            }
+            Ok(_) => return self.pass("listener", format!("port {port} selects {name}")),
+            Err(cause) => cause,
+        };
+        self.fail(
+            "listener",
+            cause,
+            format!("ALTER {} PORT({port})", self.channel()),
+        );
     }
 
     fn check_certificate(&mut self, peer: &PeerInfo) -> bool {
@@ -194,8 +237,11 @@ impl Explanation<'_> {
             let base = &channel.base;
             let (name, alter) = (
                 quote(base.name.as_str()),
-                format!("ALTER CHANNEL('{}') CHLTYPE(SVRCONN)", base.name),
+                format!("ALTER {}", self.channel()),
             );
+            if applicant.is_amqp {
+                self.check_listener(&base.name);
+            }
             if (self.is_stopped)(&base.name) {
                 self.fail(
                     "channel",
@@ -257,7 +303,7 @@ impl Explanation<'_> {
     }
 
     fn describe_denial(&mut self, applicant: &Applicant, denial: Denial) {
-        let channel = format!("CHANNEL({}) CHLTYPE(SVRCONN)", quote(&applicant.channel));
+        let channel = self.channel();
         let user = format!("'{}'", self.request.user.replace('\'', "'\\''"));
         let exists = self
             .security
@@ -362,10 +408,7 @@ impl Explanation<'_> {
             .chain(&refusal.missing)
             .collect();
         let remedy = match refusal.user.as_str() {
-            "" => format!(
-                "ALTER CHANNEL({}) CHLTYPE(SVRCONN) MCAUSER('guest')",
-                quote(&self.request.channel)
-            ),
+            "" => format!("ALTER {} MCAUSER('guest')", self.channel()),
             user => format!(
                 "SET AUTHREC {profile}OBJTYPE({}) PRINCIPAL({}) AUTHADD({})",
                 kind.type_word(),

@@ -79,7 +79,13 @@ impl Rig {
         let port = self.last_port.fetch_add(1, Ordering::Relaxed) + 1;
         let address = ([127, 0, 0, 1], port).into();
         let peer = PeerInfo::new(address, None, CancellationToken::new());
-        let call = security::Call::authenticate(self.server.security(), &peer, None).await?;
+        let call = security::Call::authenticate(
+            self.server.security(),
+            &peer,
+            crate::Interface::Grpc,
+            None,
+        )
+        .await?;
         let arrival = Arrival {
             call: &Arc::new(call),
             peer: Some(&peer),

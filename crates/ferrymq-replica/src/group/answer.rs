@@ -78,6 +78,7 @@ impl Replica {
                 position: state.position.get(),
             }),
             client_address: local.config.client_address.clone(),
+            amqp_address: local.config.amqp_address.clone(),
             ..MemberStatus::default()
         }
     }

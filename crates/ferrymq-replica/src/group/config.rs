@@ -29,6 +29,8 @@ pub struct ReplicaConfig {
     pub wanted: Vec<u64>,
     /// `host:port` where clients reach this node. Other replicas redirect to it.
     pub client_address: String,
+    /// `host:port` where AMQP clients reach this node; empty if they cannot, or if that is unknown.
+    pub amqp_address: String,
 }
 
 impl ReplicaConfig {
@@ -41,6 +43,7 @@ impl ReplicaConfig {
             election_timeout: ELECTION_TIMEOUT,
             wanted: Vec::new(),
             client_address: String::new(),
+            amqp_address: String::new(),
         }
     }
 

@@ -217,6 +217,7 @@ fn keep_addresses(old: &GroupStatus, new: &mut GroupStatus) {
             && let Some(known) = old.member(member.node)
         {
             member.client_address.clone_from(&known.client_address);
+            member.amqp_address.clone_from(&known.amqp_address);
         }
     }
 }

@@ -42,6 +42,8 @@ pub struct MemberStatus {
     pub problem: Option<String>,
     /// `host:port` where clients reach its node; empty if unknown.
     pub client_address: String,
+    /// `host:port` where AMQP clients reach its node; empty if unknown.
+    pub amqp_address: String,
     /// Why its disk holds writes up: it is full, slow or hung.
     pub sick: Option<String>,
     /// Whether it would accept the lead.
@@ -71,11 +73,13 @@ impl MemberStatus {
     pub(super) fn take_own(&mut self, own: Self) {
         (self.problem, self.sick) = (own.problem, own.sick);
         (self.electable, self.copy) = (own.electable, own.copy);
+        self.amqp_address = own.amqp_address;
     }
 
     pub(super) fn details(&self) -> pb::MemberDetails {
         pb::MemberDetails {
             node: self.node,
+            amqp_address: self.amqp_address.clone(),
             sick: self.sick.clone(),
             electable: self.electable,
             copy: self.copy.map(|copy| pb::CopyStatus {
@@ -93,6 +97,7 @@ impl MemberStatus {
             return self;
         };
         Self {
+            amqp_address: details.amqp_address.clone(),
             sick: details.sick.clone(),
             electable: details.electable,
             copy: details.copy.map(|copy| CopyStatus {
@@ -171,6 +176,7 @@ impl GroupStatus {
             lag_bytes: member.lag_bytes,
             problem: member.problem,
             client_address: member.client_address,
+            amqp_address: String::new(),
             sick: None,
             electable: member.connected,
             copy: None,

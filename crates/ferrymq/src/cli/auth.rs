@@ -150,7 +150,7 @@ pub(crate) struct ExplainArgs {
     /// Authorities that the client needs, such as put,get
     #[arg(long, value_name = "AUTHORITY", value_delimiter = ',')]
     pub(crate) need: Vec<String>,
-    /// Explain a connection through this server-connection channel
+    /// Explain a connection through this server-connection or AMQP channel
     #[arg(long, value_name = "CHANNEL")]
     pub(crate) via: Option<String>,
     /// The client's certificate chain

@@ -1,0 +1,21 @@
+import jakarta.jms.Connection;
+import jakarta.jms.MessageProducer;
+import jakarta.jms.Session;
+import java.util.Scanner;
+
+/** Sends each line of its input to queue Q over one connection, and echoes it once it is stored. */
+final class FollowReplicas {
+    private FollowReplicas() {}
+
+    public static void main(String[] arguments) throws Exception {
+        try (Connection connection = Node.connect(); Scanner input = new Scanner(System.in)) {
+            Session session = connection.createSession(false, Session.AUTO_ACKNOWLEDGE);
+            MessageProducer producer = session.createProducer(session.createQueue("Q"));
+            while (input.hasNextLine()) {
+                String line = input.nextLine();
+                producer.send(session.createTextMessage(line));
+                System.out.println(line);
+            }
+        }
+    }
+}
