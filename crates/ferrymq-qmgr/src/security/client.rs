@@ -136,12 +136,20 @@ pub(crate) fn authorize_client(
             ChannelName::LENGTH_MAX + 1,
         )
     };
+    let credentials = match call.credentials() {
+        // Minutes can pass between SASL and the open.
+        Credentials::Valid(user) if is_amqp && !security.authenticator.is_current(user) => {
+            let cause = "the account has changed or the token has expired since the sign-in";
+            Credentials::invalid(&user.name, cause)
+        }
+        credentials => credentials.clone(),
+    };
     let applicant = Applicant {
         peer: peer.clone(),
         channel,
         is_amqp,
         own: Arc::new(own),
-        credentials: call.credentials().clone(),
+        credentials,
     };
     admit_connection(security, handle, call, applicant, application)
 }
