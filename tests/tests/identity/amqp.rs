@@ -1,10 +1,10 @@
 //! Admission of AMQP clients, beyond the rows of `attributes.txt`.
 
 use std::io::{BufRead as _, BufReader};
-use std::process::{Child, Stdio};
+use std::process::{Child, Command, Stdio};
 
-use ferrymq_tests::amqp::{Endpoint, Library, StockClient};
-use ferrymq_tests::cluster::Nodes;
+use ferrymq_tests::amqp::{self, Endpoint, Library, StockClient};
+use ferrymq_tests::cluster::{Nodes, private_address};
 use serde_json::{Value, json};
 
 use crate::support::{cli, cli_error, eventually, file, run, start};
@@ -113,7 +113,8 @@ async fn each_protocol_uses_only_its_own_channels_and_a_missing_one_is_no_securi
 
 #[tokio::test]
 async fn amqp_connections_are_shown_audited_and_ended_when_their_admission_is_revoked() {
-    let nodes = Nodes::prepare(1, false).await;
+    let (nodes, metrics) = (Nodes::prepare(1, false).await, private_address());
+    nodes.configure(1, "listen", &format!("metrics = \"{metrics}\""));
     let Some(site) = Site::start(nodes).await else {
         return;
     };
@@ -132,6 +133,12 @@ async fn amqp_connections_are_shown_audited_and_ended_when_their_admission_is_re
     assert!(
         connections.contains("CHANNEL(AMQP)") && connections.contains("USERID(bob)"),
         "{connections}"
+    );
+    let scraped =
+        amqp::run(Command::new("curl").args(["-sS", &format!("http://{metrics}/metrics")]));
+    assert!(
+        scraped.contains(r#"listener_connections{node="n1",listener="amqp"} 1"#),
+        "{scraped}"
     );
     cli(&site.nodes, "auth user disable bob");
     assert_cut_off(client).await;

@@ -358,7 +358,7 @@ impl Site {
         let Some(rhea) = StockClient::find(Library::Rhea) else {
             return;
         };
-        let channel = "DEFINE CHANNEL(AMQP) CHLTYPE(AMQP) AUTOQ(MODEL) TMPQPRFX('PAYROLL.*')";
+        let channel = "DEFINE CHANNEL(AMQP) CHLTYPE(AMQP) AUTOQ(MODEL) TMPMODEL(PAYROLL.MODEL);DEFINE QMODEL(PAYROLL.MODEL)";
         run(&self.nodes, 2, channel).await;
         let endpoint = Endpoint::of(&self.nodes, 2);
         let attempt = |operation| rhea.attempt(&endpoint, &serde_json::json!({}), operation);
