@@ -54,6 +54,15 @@ def test_refusals_have_a_condition_and_a_reason_code(
     assert delivery.remote.condition.name == "amqp:resource-limit-exceeded"
 
 
+def test_inhibiting_gets_detaches_a_waiting_receiver(
+    connection: BlockingConnection, queue: str
+) -> None:
+    receiver = connection.create_receiver(queue, credit=10)
+    mqsc(f"ALTER QLOCAL({queue}) GET(DISABLED)")
+    with pytest.raises(LinkDetached, match="2016 "):
+        receiver.receive()
+
+
 def test_an_aborted_transfer_is_discarded(connection: BlockingConnection, queue: str) -> None:
     sender = connection.create_sender(queue)
     connection.wait(lambda: sender.link.credit > 0)

@@ -75,6 +75,15 @@ withQueue('a failed message returns, and a rejected one is dead-lettered', async
   assert.match(message.application_properties.JMS_FerryMQ_DeadLetterCause, /no such account/);
 });
 
+withQueue('a native server answers to a dynamic receiver', async (connection, queue) => {
+  const replies = connection.open_receiver({ source: { dynamic: true } });
+  await next(replies, 'receiver_open');
+  await send(connection, {}, { to: queue, reply_to: replies.source.address, message_id: 'request-1', body: 'ping' });
+  ferrymq('reply', queue, '--text', 'pong', '--count', '1');
+  const { message } = await next(replies, 'message');
+  assert.deepEqual([message.body, message.correlation_id], ['pong', 'request-1']);
+});
+
 withQueue('an unknown queue is not found', async (connection) => {
   const { sender } = await next(connection.open_sender('MISSING'), 'sender_error');
   assert.equal(sender.error.condition, 'amqp:not-found');

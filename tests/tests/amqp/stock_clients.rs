@@ -85,9 +85,27 @@ async fn javax_jms_uses_transactions_and_temporary_destinations() {
 }
 
 #[tokio::test]
+async fn regression_a_jms_connection_may_be_used_long_after_it_was_created() {
+    if let Some(jms) = StockClient::find(Library::Jms) {
+        let nodes = start(1, "").await;
+        nodes.expect_logged(&["the handshake was not completed in time"]);
+        jms.run_cases(&Endpoint::of(&nodes, 1), &["LateFirstUse"]);
+    }
+}
+
+#[tokio::test]
 async fn proton_settles_deliveries_and_gets_every_section_back() {
     let cases = ["test_links.py", "test_outcomes.py", "test_sections.py"];
     run_with_channels(Library::Proton, &cases).await;
+}
+
+#[tokio::test]
+async fn a_link_that_holds_messages_too_long_is_detached() {
+    if let Some(proton) = StockClient::find(Library::Proton) {
+        let nodes = start(1, "unit_of_work_idle = \"1s\"").await;
+        nodes.expect_logged(&["FMQ9033W"]);
+        proton.run_cases(&Endpoint::of(&nodes, 1), &["test_idle_timeout.py"]);
+    }
 }
 
 #[tokio::test]

@@ -34,6 +34,13 @@ class Connections extends Cases {
     }
 
     @Test
+    void onlyItsConnectionConsumesFromATemporaryQueue() throws Exception {
+        Queue byName = session.createQueue(session.createTemporaryQueue().getQueueName());
+        Session other = connect().createSession();
+        assertThrows(InvalidDestinationException.class, () -> other.createConsumer(byName));
+    }
+
+    @Test
     void aTemporaryQueueEndsWhenItIsDeletedOrItsConnectionCloses() throws Exception {
         Connection owner = connect();
         Session creator = owner.createSession();

@@ -37,6 +37,19 @@ class NativeInterfaces extends Cases {
     }
 
     @Test
+    void aBytesMessageIsItsBytesAndAMapIsShownAsJson() throws Exception {
+        BytesMessage bytes = session.createBytesMessage();
+        bytes.writeBytes(new byte[] {'r', 'a', 'w'});
+        MapMessage map = session.createMapMessage();
+        map.setInt("amount", 42);
+        MessageProducer producer = session.createProducer(queue);
+        producer.send(bytes);
+        producer.send(map);
+        assertEquals("raw", Node.ferrymq("get", name));
+        assertContains(Node.ferrymq("browse", name, "-o", "ndjson"), "\"MQAMQP\"", "{\"amount\":42}");
+    }
+
+    @Test
     void mqstrIsATextMessageAndAnyOtherFormatABytesMessage() throws Exception {
         String id = "07".repeat(24);
         Node.ferrymq("put", name, "hello", "--msgid", id, "--correl", "08".repeat(24), "--reply-to", "REPLIES",
@@ -52,6 +65,17 @@ class NativeInterfaces extends Cases {
         assertEquals(7, text.getJMSPriority());
         assertEquals((short) 42, text.getObjectProperty("amount"));
         assertArrayEquals(new byte[] {'r', 'a', 'w'}, ((BytesMessage) receive(consumer)).getBody(byte[].class));
+    }
+
+    @Test
+    void aNativeServerAnswersAJmsRequest() throws Exception {
+        Message request = session.createTextMessage("ping");
+        Queue replies = session.createTemporaryQueue();
+        request.setJMSReplyTo(replies);
+        session.createProducer(queue).send(request);
+        Node.ferrymq("reply", name, "--text", "pong", "--count", "1");
+        Message reply = expect(session.createConsumer(replies, "JMSCorrelationID = '" + request.getJMSMessageID() + "'"), "pong", 1);
+        assertEquals(request.getJMSMessageID(), reply.getJMSCorrelationID());
     }
 
     @Test

@@ -8,7 +8,7 @@ import org.apache.qpid.jms.JmsConnection;
 import org.apache.qpid.jms.JmsConnectionListener;
 import org.apache.qpid.jms.message.JmsInboundMessageDispatch;
 
-/** An application that prefetches messages and never receives them. As a program it prints a line, then waits to be killed. */
+/** An application that prefetches messages and never receives them. As a program it prints "ready", then waits to be killed. */
 final class Prefetcher {
     private Prefetcher() {}
 
@@ -33,7 +33,7 @@ final class Prefetcher {
     public static void main(String[] queues) throws Exception {
         try (Connection connection = Node.connect()) {
             prefetch(connection, connection.createSession(), queues);
-            System.out.println("prefetched");
+            System.out.println("ready");
             System.in.read();
         }
     }

@@ -81,6 +81,24 @@ class Queues extends Cases {
     }
 
     @Test
+    void selectorsSeeTheJmsHeaders() throws Exception {
+        session.createProducer(queue).send(session.createTextMessage("other"), DeliveryMode.NON_PERSISTENT, 4, 0);
+        Message message = session.createTextMessage("wanted");
+        message.setJMSCorrelationID("order-1");
+        message.setJMSType("order");
+        message.setStringProperty("JMSXGroupID", "g");
+        message.setIntProperty("JMSXGroupSeq", 2);
+        session.createProducer(queue).send(message, DeliveryMode.PERSISTENT, 7, 0);
+        for (String selector : List.of(
+                "JMSMessageID = '" + message.getJMSMessageID() + "'", "JMSCorrelationID = 'order-1'", "JMSCorrelationID LIKE 'order-%'",
+                "JMSType = 'order'", "JMSPriority = 7", "JMSDeliveryMode = 'PERSISTENT'", "JMSXGroupID = 'g' AND JMSXGroupSeq = 2",
+                "JMSPriority = 7 AND JMSXDeliveryCount = 1 AND JMSTimestamp = " + message.getJMSTimestamp())) {
+            assertEquals(List.of("wanted"), browse(selector), selector);
+        }
+        assertEquals(List.of("other"), browse("JMSCorrelationID IS NULL AND JMSType IS NULL"));
+    }
+
+    @Test
     void aBrowserLeavesTheMessagesOnTheQueue() throws Exception {
         assertEquals(List.of(), browse(null));
         sendColours("red", "blue", "green");

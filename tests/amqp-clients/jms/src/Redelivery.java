@@ -14,6 +14,22 @@ import org.junit.jupiter.params.provider.ValueSource;
 class Redelivery extends Cases {
     private static final String DEAD_LETTER = "JMS_FerryMQ_DeadLetter";
 
+    private static void startAndKill(String... program) throws Exception {
+        List<String> command = new ArrayList<>(List.of("java", "-XX:TieredStopAtLevel=1", "-cp", System.getProperty("java.class.path")));
+        command.addAll(List.of(program));
+        Process client = new ProcessBuilder(command).redirectError(Redirect.INHERIT).start();
+        try {
+            assertEquals("ready", client.inputReader().readLine());
+        } finally {
+            client.toHandle().destroyForcibly();
+            client.waitFor();
+        }
+    }
+
+    private void awaitNoConsumers() throws Exception {
+        Node.eventually("0", () -> Node.attribute("DISPLAY QSTATUS(" + name + ") IPPROCS", "IPPROCS"));
+    }
+
     @Test
     void aMessageMovesToTheBackoutQueueAfterBothreshRollbacks() throws Exception {
         Queue backout = backoutAfter(3);
@@ -143,20 +159,24 @@ class Redelivery extends Cases {
         Queue single = define(name + ".SINGLE", "BOTHRESH(1) BOQNAME(" + backout.getQueueName() + ")");
         send(session, queue, "a", "b", "c");
         send(session, single, "alone");
-        List<String> command = new ArrayList<>(List.of("java", "-XX:TieredStopAtLevel=1", "-cp", System.getProperty("java.class.path")));
-        command.addAll(List.of("Prefetcher", name, single.getQueueName()));
         for (int round = 0; round < 5; round++) {
-            Process client = new ProcessBuilder(command).redirectError(Redirect.INHERIT).start();
-            try {
-                assertEquals("prefetched", client.inputReader().readLine(), "round " + round);
-            } finally {
-                client.toHandle().destroyForcibly();
-                client.waitFor();
-            }
+            startAndKill("Prefetcher", name, single.getQueueName());
         }
-        Node.eventually("0", () -> Node.attribute("DISPLAY QSTATUS(" + name + ") IPPROCS", "IPPROCS"));
+        awaitNoConsumers();
         expectOnly(backout);
         expectOnly(queue, "a", "b", "c");
         expectOnly(single, "alone");
+    }
+
+    @Test
+    void aMessageThatKillsATransactedClientIsDeadLetteredWithoutThePrefetch() throws Exception {
+        Queue backout = backoutAfter(2);
+        send(session, queue, "poison", "prefetched");
+        for (int round = 0; round < 2; round++) {
+            startAndKill("Crasher", name);
+            awaitNoConsumers();
+        }
+        expectOnly(backout, "poison");
+        expectOnly(queue, "prefetched");
     }
 }
