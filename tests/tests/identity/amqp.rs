@@ -57,17 +57,23 @@ impl Site {
 
     #[track_caller]
     fn refuses(&self, who: &str, operation: &str, expected: &str) {
-        let refusal = self.attempt(who, operation).unwrap_err();
+        let refusal = self.attempt(who, operation).expect_err(operation);
         assert!(refusal.contains(expected), "{refusal}");
     }
 
     /// A client that stays connected until the node ends its connection.
     fn hold(&self, who: &str) -> Child {
         let mut command = self.rhea.program(&endpoint(&self.nodes, who), "attempt.js");
-        let mut child = command.arg("hold").stdout(Stdio::piped()).spawn().unwrap();
+        let mut child = command
+            .arg("hold")
+            .stdout(Stdio::piped())
+            .spawn()
+            .expect("run node");
         let mut line = String::new();
         let output = child.stdout.as_mut().expect("piped");
-        BufReader::new(output).read_line(&mut line).unwrap();
+        BufReader::new(output)
+            .read_line(&mut line)
+            .expect("its output");
         assert_eq!(line, "open\n");
         child
     }
@@ -79,7 +85,14 @@ impl Site {
 
 async fn assert_cut_off(client: Child) {
     let client = std::sync::Mutex::new(client);
-    let has_ended = async || client.lock().unwrap().try_wait().unwrap().is_some();
+    let has_ended = async || {
+        client
+            .lock()
+            .expect("no panic")
+            .try_wait()
+            .expect("its status")
+            .is_some()
+    };
     eventually("the node ends the connection", has_ended).await;
 }
 
