@@ -2,7 +2,7 @@
 
 use crate::python::Python;
 use crate::run::{Outcome, Workspace};
-use crate::{Options, suites};
+use crate::{Options, amqp_clients, suites};
 
 /// In the name of the test of replicated queue managers.
 const REPLICATED: &str = "replicated";
@@ -16,17 +16,22 @@ pub(crate) fn run(workspace: &Workspace, options: &Options) -> Result<(), Outcom
         ),
     };
     let seconds = options.minutes.unwrap_or(1).saturating_mul(60);
+    let python = Python::prepare(workspace)?;
     let mut command = workspace.cargo(&["test", "--workspace", "--test", "chaos"]);
     command
         .args(["--", "--nocapture"])
         .env("FERRYMQ_BIN", binary)
         .env("FERRYMQ_CRASH_POINTS_BIN", crash_points)
-        .env("FERRYMQ_PYTHON", Python::prepare(workspace)?.interpreter())
+        .env("FERRYMQ_PYTHON", python.interpreter())
         .env("FERRYMQ_CHAOS_SECONDS", seconds.to_string())
         .env("FERRYMQ_SEED", options.seed.unwrap_or(1).to_string());
     if options.replicated {
         command
             .arg(REPLICATED)
+            .env(
+                "FERRYMQ_AMQP_CLIENTS",
+                amqp_clients::install(workspace, &python),
+            )
             .env(
                 "FERRYMQ_CHAOS_CASES",
                 options.cases.as_deref().unwrap_or(""),

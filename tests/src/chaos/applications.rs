@@ -6,9 +6,10 @@ use std::sync::Arc;
 use tokio::task::JoinHandle;
 
 use super::history::Flow;
-use super::python::{Interface, PythonClient};
+use super::program::Program;
+use super::python::{self, Interface};
 use super::workload::World;
-use super::{HOSTS, join, routed};
+use super::{HOSTS, jms, join, routed};
 use crate::cluster::Nodes;
 
 pub(super) struct Applications {
@@ -16,7 +17,7 @@ pub(super) struct Applications {
     flows: Vec<Flow>,
     producers: Vec<JoinHandle<()>>,
     consumers: Vec<JoinHandle<()>>,
-    python: Vec<PythonClient>,
+    programs: Vec<Program>,
 }
 
 impl Applications {
@@ -26,7 +27,7 @@ impl Applications {
             flows: Vec::new(),
             producers: Vec::new(),
             consumers: Vec::new(),
-            python: Vec::new(),
+            programs: Vec::new(),
         }
     }
 
@@ -47,9 +48,9 @@ impl Applications {
     pub(super) async fn start_routed(&mut self, nodes: &Nodes, ccdt: &Path, seed: u64) {
         let mut queue = routed::FROM_RUST;
         for interface in Interface::ALL {
-            let started = PythonClient::start(&self.world, nodes, ccdt, seed, interface, queue);
+            let started = python::start(&self.world, nodes, ccdt, seed, interface, queue);
             let Some(client) = started else { break };
-            self.python.push(client);
+            self.programs.push(client);
             self.flows.push(interface.flow);
             queue = interface.put_queue;
         }
@@ -64,6 +65,13 @@ impl Applications {
         );
     }
 
+    pub(super) fn start_jms(&mut self, nodes: &Nodes, seed: u64) {
+        if let Some(program) = jms::start(&self.world, nodes, seed) {
+            self.programs.push(program);
+            self.flows.extend(Flow::JMS);
+        }
+    }
+
     pub(super) fn flows(&self) -> Vec<Flow> {
         self.flows.clone()
     }
@@ -73,8 +81,8 @@ impl Applications {
         for producer in self.producers.drain(..) {
             join(producer, "a producer").await;
         }
-        for python in &mut self.python {
-            python.stop_producer().await;
+        for program in &mut self.programs {
+            program.stop_producer().await;
         }
     }
 
@@ -83,8 +91,8 @@ impl Applications {
         for consumer in self.consumers {
             join(consumer, "a consumer").await;
         }
-        for python in self.python {
-            python.stop().await;
+        for program in self.programs {
+            program.stop().await;
         }
     }
 }

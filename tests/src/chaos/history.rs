@@ -23,6 +23,8 @@ impl Flow {
     pub(super) const INNOCENT: Self = Self::local(4);
     pub(super) const POISON: Self = Self::local(5);
     pub(super) const ASYNCIO: Self = Self::local(6);
+    /// Of QM1 and QM2.
+    pub(super) const JMS: [Self; 2] = [Self::local(7), Self::local(8)];
 
     /// A flow that is consumed wherever it was put, in no fixed order. `from` is 0, and `to` only tells these flows apart.
     const fn local(id: usize) -> Self {

@@ -50,9 +50,10 @@ pub struct Report {
 impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(f, "chaos with seed {}: {:.0?}", self.seed, self.time)?;
-        let done = self.history.gets.iter();
-        let done = done.filter(|g| g.outcome == Outcome::Done);
-        let seen: BTreeSet<_> = done.map(|g| g.name).collect();
+        let [seen, maybe] = [Outcome::Done, Outcome::Unknown].map(|outcome| {
+            let gets = self.history.gets.iter().filter(|g| g.outcome == outcome);
+            gets.map(|g| g.name).collect::<BTreeSet<_>>()
+        });
         let labels: BTreeSet<_> = self
             .history
             .puts
@@ -67,12 +68,14 @@ impl fmt::Display for Report {
                     .count()
             };
             let got = seen.iter().filter(|name| of(&name.flow)).count();
+            let unsure = maybe.difference(&seen).filter(|name| of(&name.flow));
             writeln!(
                 f,
-                "  {label}: {} put, {} in doubt, {} backed out; {got} consumed",
+                "  {label}: {} put, {} in doubt, {} backed out; {got} consumed, {} more received without confirmation",
                 puts(Outcome::Done),
                 puts(Outcome::Unknown),
-                puts(Outcome::NotDone)
+                puts(Outcome::NotDone),
+                unsure.count()
             )?;
         }
         writeln!(
@@ -115,6 +118,7 @@ fn label_of(flow: Flow) -> &'static str {
         Flow::BACKLOG => "backlog",
         Flow::INNOCENT => "prefetched with poison",
         Flow::POISON => "poison",
+        _ if Flow::JMS.contains(&flow) => "AMQP, Qpid JMS producer",
         _ if flow.persistent => "persistent",
         _ if is_fast(flow.from, flow.to) => "non-persistent, fast",
         _ => "non-persistent, normal",

@@ -25,7 +25,8 @@ use crate::traffic::{get_from, put_to};
 pub(super) const FROM_RUST: &str = "FROM.RUST";
 pub(super) const FROM_PYTHON: &str = "FROM.PYTHON";
 pub(super) const FROM_ASYNCIO: &str = "FROM.ASYNCIO";
-pub(super) const QUEUES: [&str; 3] = [FROM_RUST, FROM_PYTHON, FROM_ASYNCIO];
+pub(super) const FROM_JMS: &str = "FROM.JMS";
+pub(super) const QUEUES: [&str; 4] = [FROM_RUST, FROM_PYTHON, FROM_ASYNCIO, FROM_JMS];
 
 const RESOLVE_TIMEOUT: Duration = Duration::from_secs(120);
 const PAUSE_MAX: Duration = Duration::from_millis(150);

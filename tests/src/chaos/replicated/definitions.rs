@@ -8,7 +8,7 @@ use super::cluster::{BACKLOG, Cluster, FILLER, PROBE, ensure};
 use super::failover::LARGE;
 use super::pipeline::token_put;
 use crate::chaos::history::Outcome;
-use crate::chaos::routed::{FROM_ASYNCIO, FROM_PYTHON, FROM_RUST};
+use crate::chaos::routed::{FROM_ASYNCIO, FROM_JMS, FROM_PYTHON, FROM_RUST};
 use crate::chaos::workload::Trouble;
 use crate::chaos::{HOSTS, Verdict, eventually};
 use crate::traffic::put_to;
@@ -44,6 +44,7 @@ fn commands(cluster: &Cluster, qmgr: usize) -> Vec<String> {
         FROM_RUST,
         FROM_PYTHON,
         FROM_ASYNCIO,
+        FROM_JMS,
     ];
     let mut commands =
         Vec::from(queues.map(|queue| {
@@ -54,6 +55,7 @@ fn commands(cluster: &Cluster, qmgr: usize) -> Vec<String> {
         "SET AUTHREC OBJTYPE(QMGR) PRINCIPAL('app') AUTHADD(CONNECT,INQ)".to_owned(),
         "SET AUTHREC PROFILE('**') OBJTYPE(QUEUE) PRINCIPAL('app') AUTHADD(ALLMQI)".to_owned(),
         format!("DEFINE CHANNEL(APP.SVRCONN) CHLTYPE(SVRCONN) {TLS} SSLPEER('OU=Applications,O=FerryMQ')"),
+        format!("DEFINE CHANNEL(APP.AMQP) CHLTYPE(AMQP) {TLS} SSLPEER('OU=Applications,O=FerryMQ')"),
     ]);
     if let Some((_, to)) = CHANNELS.iter().find(|(from, _)| *from == qmgr) {
         let nodes = [*to].into_iter().chain(cluster.others(*to));

@@ -1,8 +1,8 @@
 //! Chaos runs with three queue managers, each replicated on all of three or five nodes.
 //!
-//! QM1 and QM2 exchange pipelined messages over channels in both directions, and the Rust and Python clients use all three. The
-//! queue managers start as single copies and are converted under load. Then each case runs once, followed by random faults.
-//! At the end the stores of all nodes are compared.
+//! QM1 and QM2 exchange pipelined messages over channels in both directions, and the Rust and Python clients use all three. Qpid JMS
+//! uses the first two. The queue managers start as single copies and are converted under load. Then each case runs once, followed by
+//! random faults. At the end the stores of all nodes are compared.
 
 mod case;
 mod cluster;
@@ -55,6 +55,7 @@ pub fn run(plan: &Plan, nodes: usize, cases: Cases, messages: usize) -> io::Resu
     in_network(plan.seed, nodes, move |hosts, relay| async move {
         let nodes = Nodes::prepare_on(hosts.into_iter().map(Some).collect(), true).await;
         nodes.declare_fault(crate::warnings::ANYTHING);
+        nodes.numbers().for_each(|node| nodes.listen_amqp(node));
         let disks = make_disks(&nodes, DISK_MIB);
         let options = nodes.numbers().map(|n| (n, nodes.application(n))).collect();
         let world = Arc::new(World::new(options, plan.seed).replicated());
@@ -129,6 +130,7 @@ async fn exercise(
     applications.add_producer(flow, workload::produce(Arc::clone(&world), flow));
     let ccdt = routed::write_ccdt(&cluster.nodes, Copies::Replicated);
     Box::pin(applications.start_routed(&cluster.nodes, &ccdt, cluster.chaos.plan.seed)).await;
+    applications.start_jms(&cluster.nodes, cluster.chaos.plan.seed);
     cluster.chaos.flows = applications.flows();
     cluster.recover().await;
 
