@@ -330,7 +330,13 @@ fn a_temporary_queue_stores_amqp_messages_and_jms_replies_as_non_persistent() {
         put
     };
     w.put(with(AMQP_PROPERTY, MessageType::DATAGRAM));
-    w.put(with("jms.Cid", MessageType::REPLY));
+    // As a receiving channel puts it.
+    let mut reply = with("jms.Cid", MessageType::REPLY);
+    reply.syncpoint = Some(unit(1));
+    let (begin, puts) = (reply.syncpoint, vec![reply]);
+    let (_, answer) = w.answer(C2, Request::PutReceived { begin, puts });
+    assert!(matches!(answer, Ok(Reply::PutsDone(1))), "{answer:?}");
+    w.commit(C2, unit(1));
     let stored = w
         .browse(&queue)
         .into_iter()
