@@ -38,6 +38,8 @@ final class Chaos {
     }
 
     public static void main(String[] arguments) throws Exception {
+        // It warns of every refused attempt during an election.
+        System.setProperty("org.slf4j.simpleLogger.log.org.apache.qpid.jms.provider.amqp.builders", "error");
         ExecutorService threads = Executors.newCachedThreadPool();
         List<Future<?>> producers = new ArrayList<>();
         for (String assignment : List.of(arguments).subList(2, arguments.length)) {
