@@ -107,3 +107,51 @@ async fn bad_input_ends_only_its_own_connection_and_its_cause_is_logged() {
         "{answered:x?}"
     );
 }
+
+#[tokio::test]
+async fn a_user_who_is_disabled_between_sasl_and_open_is_refused() {
+    let mut nodes = Nodes::prepare_plain(1).await;
+    nodes.listen_amqp(1);
+    nodes.start(1);
+    nodes.wait_up(1).await;
+    nodes.define(1, "DEFINE CHANNEL(AMQP) CHLTYPE(AMQP)").await;
+    let password = nodes.data(1).with_file_name("password");
+    std::fs::write(&password, "correct horse").unwrap();
+    let file = format!("--new-password-file={}", password.display());
+    assert!(
+        nodes
+            .run(1, &["auth", "user", "add", "bob", &file])
+            .status
+            .success()
+    );
+
+    let mut init = performative(0x41, &list(2, b"\xa3\x05PLAIN\xa0\x12\0bob\0correct horse"));
+    init[5] = 1;
+    let sign_in = || {
+        let mut stream = send(&nodes, &[b"AMQP\x03\x01\0\0", &init[..]].concat());
+        stream.read_exact(&mut [0; 8]).unwrap();
+        // The mechanisms, then the outcome.
+        for _ in 0..2 {
+            let mut size = [0; 4];
+            stream.read_exact(&mut size).unwrap();
+            let mut rest = vec![0; u32::from_be_bytes(size) as usize - 4];
+            stream.read_exact(&mut rest).unwrap();
+        }
+        stream
+    };
+    let is_refused = |mut stream: TcpStream| {
+        let open_and_close = opened(&performative(CLOSE, &[0x45]));
+        stream.write_all(&open_and_close).unwrap();
+        String::from_utf8_lossy(&answer(&stream)).contains("2035 MQRC_NOT_AUTHORIZED")
+    };
+    let (first, second) = (sign_in(), sign_in());
+    assert!(!is_refused(first));
+    assert!(
+        nodes
+            .run(1, &["auth", "user", "disable", "bob"])
+            .status
+            .success()
+    );
+    nodes.expect_logged(&["since the sign-in"]);
+    assert!(is_refused(second));
+}
