@@ -1,6 +1,8 @@
 //! Why messages come back, in the words of whoever had them.
 
-use ferrymq_types::cause_kept;
+use ferrymq_types::{ReasonCode, cause_kept};
+
+use super::Failure;
 
 const BACKED_OUT: &str = "backed out";
 
@@ -9,6 +11,12 @@ const CONNECTION_LOST: &str = "connection lost";
 const CALL_FAILED: &str = "a call in the unit of work failed";
 
 const TIMED_OUT: &str = "timed out";
+
+const ABOUT_UNIT: [ReasonCode; 3] = [
+    ReasonCode::BACKED_OUT,
+    ReasonCode::UOW_NOT_AVAILABLE,
+    ReasonCode::SYNCPOINT_LIMIT_REACHED,
+];
 
 /// Why messages are backed out: for the record of those that leave their queue by it.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -36,8 +44,16 @@ impl BackOutCause {
         Self::of(TIMED_OUT)
     }
 
-    pub(crate) fn call_failed() -> Self {
-        Self::of(CALL_FAILED)
+    pub(crate) fn call_failed(why: Option<&Failure>) -> Self {
+        let Some(why) = why else {
+            return Self::of(CALL_FAILED);
+        };
+        // Other objects are ids, which would put each dead letter into a group of its own.
+        let queue = why.clone().into_parts().0;
+        match queue.filter(|_| !ABOUT_UNIT.contains(&why.reason)) {
+            Some(queue) => Self::of(&format!("{CALL_FAILED}: {} at {queue}", why.reason)),
+            None => Self::of(&format!("{CALL_FAILED}: {}", why.reason)),
+        }
     }
 
     /// The application asks for the outcome on another connection, so its messages did not make it fail.
@@ -50,7 +66,8 @@ impl BackOutCause {
 
     /// Whether the text is the application's own.
     pub(crate) fn is_from_application(&self) -> bool {
-        !["", BACKED_OUT, CONNECTION_LOST, CALL_FAILED, TIMED_OUT].contains(&self.text.as_str())
+        !["", BACKED_OUT, CONNECTION_LOST, TIMED_OUT].contains(&self.text.as_str())
+            && !self.text.starts_with(CALL_FAILED)
     }
 
     fn of(text: &str) -> Self {

@@ -79,7 +79,7 @@ impl Engine {
                 } else {
                     self.put(step, connection, *put)
                 };
-                answer.inspect_err(|_| self.transactions.note_failed_call(connection, unit))
+                answer.inspect_err(|why| self.transactions.note_failed_call(connection, unit, why))
             }
             Request::Client(request) => self.client_request(step, connection, request),
             // These may wait; they answer by themselves.
@@ -393,10 +393,11 @@ impl Engine {
                     .transactions
                     .get(id)
                     .filter(|unit| unit.connection == connection);
-                if unit.is_some_and(|unit| {
-                    unit.failed_calls.saturating_add(failures_outside) > failures_seen
-                }) {
-                    backout_handler!(self).back_out_unit(step, id, &BackOutCause::call_failed());
+                if let Some(unit) = unit
+                    && unit.failed_calls.saturating_add(failures_outside) > failures_seen
+                {
+                    let cause = BackOutCause::call_failed(unit.first_failure.as_deref());
+                    backout_handler!(self).back_out_unit(step, id, &cause);
                     return Err(Failure::of(ReasonCode::BACKED_OUT, &id));
                 }
                 commit_handler!(self).commit(&mut self.topics, step, connection, id)

@@ -531,9 +531,12 @@ impl GetHandler<'_> {
         if let Some((to, _)) = &moved {
             self.transactions.unit_moves(to);
         }
+        // With a threshold of 1 an earlier delivery has not counted, and JMS must still mark the message as redelivered.
+        let was_delivered = self.queues.is_suspect(queue, sequence)
+            && (p.get.syncpoint).is_some_and(|unit| self.transactions.is_prefetch(unit));
         let got = Got {
             message: found.message,
-            backout_count,
+            backout_count: backout_count.max(was_delivered.into()),
             sequence,
             warning: moved.map_or(ReasonCode::NONE, |(_, warning)| warning),
             examined: p.walk.as_ref().map_or(0, |walk| walk.examined()),

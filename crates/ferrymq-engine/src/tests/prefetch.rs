@@ -115,6 +115,22 @@ fn a_lost_connection_counts_for_all_or_for_the_oldest_if_the_client_settles_what
 }
 
 #[test]
+fn a_delivery_that_could_not_count_still_shows_as_one() {
+    let endings: [fn(&mut World); 2] = [|w| w.disconnect(C1), World::crash];
+    for end in endings {
+        let mut w = three_messages(1);
+        for (number, expected) in [(1, 0), (2, 1), (3, 1)] {
+            let request = prefetch(&mut w, "B", number);
+            let Some((_, Ok(Reply::GotMany(got)))) = w.replies.get(&request) else {
+                panic!("nothing was delivered");
+            };
+            assert_eq!(got[0].backout_count, expected);
+            end(&mut w);
+        }
+    }
+}
+
+#[test]
 fn returns_never_count_as_releases_do_after_a_thousand() {
     let mut w = three_messages(1);
     prefetch(&mut w, "B", 1);

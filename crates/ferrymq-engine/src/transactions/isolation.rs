@@ -224,7 +224,7 @@ impl Transactions {
         }
     }
 
-    pub(super) fn is_prefetch(&self, id: UnitOfWorkId) -> bool {
+    pub(crate) fn is_prefetch(&self, id: UnitOfWorkId) -> bool {
         self.get(id).is_some_and(|unit| unit.deliveries.unproven)
     }
 

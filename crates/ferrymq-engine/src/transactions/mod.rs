@@ -108,10 +108,17 @@ impl Transactions {
     }
 
     /// Counts a failed put or join against its unit of work.
-    pub(crate) fn note_failed_call(&mut self, connection: ConnectionId, id: Option<UnitOfWorkId>) {
+    pub(crate) fn note_failed_call(
+        &mut self,
+        connection: ConnectionId,
+        id: Option<UnitOfWorkId>,
+        why: &Failure,
+    ) {
         let unit = id.and_then(|id| self.units.get_mut(&id));
         if let Some(unit) = unit.filter(|unit| unit.connection == connection) {
             unit.failed_calls = unit.failed_calls.saturating_add(1);
+            unit.first_failure
+                .get_or_insert_with(|| Box::new(why.clone()));
         }
     }
 

@@ -6,7 +6,7 @@ use ferrymq_types::{MessageRow, ObjectId, Sequence, Timestamp, TopicString};
 
 use super::idle::Idleness;
 use super::isolation::Deliveries;
-use crate::api::{ConnectionId, HandleId};
+use crate::api::{ConnectionId, Failure, HandleId};
 use crate::entry::{DELETE_BYTES, ROW_BYTES};
 use crate::journal::Note;
 
@@ -38,6 +38,7 @@ pub(crate) struct UnitOfWork {
     pub(super) deliveries: Deliveries,
     /// Puts and joins that were refused.
     pub(crate) failed_calls: u32,
+    pub(crate) first_failure: Option<Box<Failure>>,
     /// When its puts with a delivery delay are due.
     pub(crate) delays: BTreeMap<Sequence, Timestamp>,
 }
@@ -75,6 +76,7 @@ impl UnitOfWork {
             idleness: Idleness::default(),
             deliveries: Deliveries::default(),
             failed_calls: 0,
+            first_failure: None,
             delays: BTreeMap::new(),
         }
     }

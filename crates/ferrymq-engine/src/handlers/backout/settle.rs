@@ -25,8 +25,10 @@ impl BackoutHandler<'_> {
                 let joined =
                     self.transactions
                         .join(self.catalog, self.queues, connection, of, messages, id);
-                return joined
-                    .inspect_err(|_| self.transactions.note_failed_call(connection, Some(id)));
+                return joined.inspect_err(|why| {
+                    self.transactions
+                        .note_failed_call(connection, Some(id), why)
+                });
             }
         };
         if let Some(id) = id
