@@ -72,7 +72,11 @@ async fn tokens_are_verified_and_keys_rotate_without_a_restart() {
             )
         };
         by_xoauth2(&old).unwrap();
-        assert!(by_xoauth2(&new).unwrap_err().contains("2035"));
+        assert!(
+            by_xoauth2(&new)
+                .unwrap_err()
+                .contains("amqp:unauthorized-access")
+        );
     }
     let now = get_current_timestamp();
     for (claim, wrong) in [

@@ -17,7 +17,9 @@ use super::{error_of, try_again};
 use crate::application::{Admitted, Applications, Caller};
 use crate::channel_tls;
 use crate::replication::Replication;
-use crate::security::{Arrival, Call, Interface, Security, select_amqp_channel};
+use crate::security::{
+    Arrival, Call, Interface, Security, refuse_credentials, select_amqp_channel,
+};
 
 /// What a connection's channel decides.
 #[derive(Debug)]
@@ -104,7 +106,7 @@ impl Gate {
             channel.and_then(|channel| CipherSpec::parse(&channel.ssl_cipher).ok());
     }
 
-    /// Verifies credentials. Whether wrong ones matter depends on the queue manager, which the peer names later.
+    /// Verifies credentials. The peer names its queue manager later, so wrong ones are refused now only if they matter to all.
     pub(super) async fn authenticate(
         &self,
         peer: &PeerInfo,
@@ -125,7 +127,13 @@ impl Gate {
             authorization.as_deref(),
         )
         .await;
-        call.map(Arc::new).map_err(|_| Verdict::Unavailable)
+        let call = call.map_err(|_| Verdict::Unavailable)?;
+        let present = self.replication.queue_managers().present();
+        if refuse_credentials(&self.security, &present, &call, peer) {
+            call.wait_before_answer().await;
+            return Err(Verdict::Refused);
+        }
+        Ok(Arc::new(call))
     }
 
     pub(super) async fn admit(

@@ -154,6 +154,44 @@ pub(crate) fn authorize_client(
     admit_connection(security, handle, call, applicant, application)
 }
 
+/// Whether each of these queue managers would refuse an AMQP client for its wrong credentials. That is then logged and audited.
+pub(crate) fn refuse_credentials(
+    security: &Security,
+    queue_managers: &[Arc<QueueManager>],
+    call: &Call,
+    peer: &PeerInfo,
+) -> bool {
+    let Credentials::Invalid { user, .. } = call.credentials() else {
+        return false;
+    };
+    let port = peer.local_address.map_or(0, |address| address.port());
+    let denials = queue_managers.iter().map(|objects| {
+        let channel = select_amqp_channel(objects, port, |_| false).ok()?;
+        let applicant = Applicant {
+            peer: peer.clone(),
+            channel: channel.map_or_else(String::new, |it| it.base.name.to_string()),
+            is_amqp: true,
+            own: Arc::new(Principal::of_peer(peer, &security.certificate_roles)),
+            credentials: call.credentials().clone(),
+        };
+        let denial = applicant.admit(objects).err()?;
+        matches!(denial.check, Check::CredentialsValid).then_some((objects, applicant, denial))
+    });
+    let all: Option<Vec<_>> = denials.collect();
+    let Some((objects, applicant, denial)) = all.into_iter().flatten().next() else {
+        return false;
+    };
+    let action = Action {
+        name: "connect",
+        queue_manager: objects.attributes.name.as_str(),
+        object: &applicant.channel,
+        detail: "",
+    };
+    denial.report(&security.actor(user, call.origin()), action);
+    call.delay_response(super::operator::failure_delay_of(objects));
+    true
+}
+
 /// The name of an AMQP client's channel; empty on loopback without TLS if there is none.
 ///
 /// The error is 2537, not 2035: it can pass while an operator replaces a channel, and JMS clients never retry a security error.
