@@ -65,6 +65,8 @@ pub(crate) struct Transaction {
     coordinator: LinkId,
     /// Puts that are incomplete, were dropped or were refused, and outcomes for deliveries whose link has ended.
     missing: u64,
+    /// Why its first refused put was refused.
+    refusal: Option<String>,
     /// Channels and ids of deliveries that have an outcome in it, but that the consumer has not settled.
     provisional: BTreeSet<(u16, u32)>,
 }
@@ -72,6 +74,12 @@ pub(crate) struct Transaction {
 impl Transaction {
     pub(crate) const fn can_commit(&self) -> bool {
         self.missing == 0
+    }
+
+    /// Why it cannot commit.
+    pub(crate) fn failure(&self) -> &str {
+        let unknown = "a send or an acknowledgement of the transaction failed";
+        self.refusal.as_deref().unwrap_or(unknown)
     }
 
     pub(crate) fn into_provisional(self) -> BTreeSet<(u16, u32)> {
@@ -103,6 +111,7 @@ impl Transactions {
         let transaction = Transaction {
             coordinator,
             missing: 0,
+            refusal: None,
             provisional: BTreeSet::new(),
         };
         self.open.insert(id, transaction);
@@ -129,6 +138,16 @@ impl Transactions {
     pub(crate) fn work_missing(&mut self, id: TransactionId) {
         if let Some(transaction) = self.open.get_mut(&id) {
             transaction.missing = transaction.missing.saturating_add(1);
+        }
+    }
+
+    pub(crate) fn put_refused(&mut self, id: TransactionId, outcome: &Outcome) {
+        self.work_missing(id);
+        if let (Some(transaction), Outcome::Rejected(Some(error))) =
+            (self.open.get_mut(&id), outcome)
+        {
+            let text = || format!("a send failed with {}", error.description());
+            transaction.refusal.get_or_insert_with(text);
         }
     }
 

@@ -20,7 +20,7 @@ mod wire;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-use ferrymq_amqp::{Command, Ending, Error, Event, Fault, Limits, OpenRequest, Verdict};
+use ferrymq_amqp::{Command, Ending, Error, Event, Limits, OpenRequest, Verdict};
 use ferrymq_proto::status::CallError;
 use ferrymq_transport::{Listener, ListenerHandle, PeerInfo, PeerIo};
 use ferrymq_types::ReasonCode;
@@ -92,7 +92,7 @@ impl Server {
             driver.run(&mut wire, &stop).await;
         }
         if let Some(Ending::Fault(fault)) = wire.close().await {
-            self.log_fault(&peer, &fault);
+            self.log_end(&peer, &fault.to_string());
         }
     }
 
@@ -134,9 +134,8 @@ impl Server {
             settings,
             failover,
         } = self.gate.admit(peer, call, request).await?;
-        let client_id = self
-            .client_ids
-            .claim(caller.queue_manager_name(), request)?;
+        let claimed = self.client_ids.claim(&caller, peer, request);
+        let client_id = claimed.inspect_err(|error| self.log_end(peer, error.description()))?;
         caller.set_client_id(&request.container_id).await;
         let container_id = caller.queue_manager_name().to_string();
         wire.connection().set_idle_timeout(settings.idle_timeout);
@@ -155,7 +154,7 @@ impl Server {
         Ok(Driver::new(bridge, session, client_id))
     }
 
-    fn log_fault(&self, peer: &PeerInfo, fault: &Fault) {
+    fn log_end(&self, peer: &PeerInfo, cause: &str) {
         let mut faults = self.faults.lock().unwrap_or_else(PoisonError::into_inner);
         if faults.0.elapsed() >= LOG_PERIOD {
             if let hidden @ 1.. = faults.1.saturating_sub(LOG_LINES_MAX) {
@@ -168,8 +167,8 @@ impl Server {
         }
         faults.1 = faults.1.saturating_add(1);
         if faults.1 <= LOG_LINES_MAX {
-            let cause = shorten(&fault.to_string(), 400);
-            warn!(id = "FMQ9441W", address = %peer.address, cause, "AMQP connection closed; its open transactions are backed out");
+            let cause = shorten(cause, 400);
+            warn!(id = "FMQ9441W", address = %peer.address, cause, "AMQP connection closed; any open transaction is backed out");
         }
     }
 }

@@ -34,6 +34,7 @@ const operations = {
   relay: () => send({}),
   receive: () => receive({ address }),
   browse: () => receive({ address, distribution_mode: 'copy' }),
+  create: () => send({ dynamic: true }),
   temporary: () => receive({ dynamic: true }),
 };
 

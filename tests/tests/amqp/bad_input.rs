@@ -114,7 +114,13 @@ async fn a_user_who_is_disabled_between_sasl_and_open_is_refused() {
     nodes.listen_amqp(1);
     nodes.start(1);
     nodes.wait_up(1).await;
-    nodes.define(1, "DEFINE CHANNEL(AMQP) CHLTYPE(AMQP)").await;
+    for command in [
+        "DEFINE CHANNEL(AMQP) CHLTYPE(AMQP)",
+        "DEFINE AUTHINFO(PW) AUTHTYPE(IDPWOS) CHCKCLNT(OPTIONAL) FAILDLAY(0)",
+        "ALTER QMGR CONNAUTH(PW)",
+    ] {
+        nodes.define(1, command).await;
+    }
     let password = nodes.data(1).with_file_name("password");
     std::fs::write(&password, "correct horse").unwrap();
     let file = format!("--new-password-file={}", password.display());

@@ -6,8 +6,8 @@ use ferrymq_tests::cluster::Nodes;
 /// `count` running nodes with AMQP listeners, and these lines in `[sessions]`.
 async fn start(count: usize, sessions: &str) -> Nodes {
     let mut nodes = Nodes::prepare_plain(count).await;
-    // Some cases fill a queue.
-    nodes.expect_logged(&["FMQ9021W"]);
+    // Some cases fill a queue, or use a client id twice.
+    nodes.expect_logged(&["FMQ9021W", "has the client id"]);
     for number in nodes.numbers() {
         nodes.listen_amqp(number);
         nodes.configure(number, "sessions", sessions);

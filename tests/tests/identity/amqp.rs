@@ -155,7 +155,11 @@ async fn amqp_connections_are_shown_audited_and_ended_when_their_admission_is_re
     );
     cli(&site.nodes, "auth user disable bob");
     assert_cut_off(client).await;
-    site.refuses("bob", "open", "amqp:unauthorized-access: 2035");
+    site.refuses(
+        "bob",
+        "open",
+        "amqp:unauthorized-access: Failed to authenticate",
+    );
     let audit = cli(&site.nodes, "log audit --by bob -o json");
     assert!(
         audit.contains(r#""amqp""#) && !audit.contains(r#""grpc""#),
@@ -172,6 +176,21 @@ async fn amqp_connections_are_shown_audited_and_ended_when_their_admission_is_re
     site.refuses("other", "open", "amqp:connection:forced: 2537");
     site.run("START CHANNEL(AMQP)").await;
     site.attempt("other", "open").unwrap();
+}
+
+#[tokio::test]
+async fn a_temporary_queue_needs_only_the_authority_that_init_grants_on_its_model() {
+    let Some(site) = Site::start(Nodes::prepare(1, false).await).await else {
+        return;
+    };
+    site.run(CHANNEL).await;
+    site.run("SET AUTHREC OBJTYPE(QMGR) PRINCIPAL('app') AUTHADD(CONNECT)")
+        .await;
+    site.nodes.expect_logged(&["AMQ8077W"]);
+    site.refuses("app", "create", "2035");
+    site.run("SET AUTHREC PROFILE(SYSTEM.DEFAULT.MODEL.QUEUE) OBJTYPE(QUEUE) PRINCIPAL('app') AUTHADD(GET,INQ,DSP)").await;
+    site.attempt("app", "create").unwrap();
+    site.attempt("app", "temporary").unwrap();
 }
 
 #[tokio::test]

@@ -124,8 +124,7 @@ impl Sessions {
                 None => unknown_transaction(),
                 Some(transaction) if commit && !transaction.can_commit() => {
                     shared.events.push_back(Event::Abandoned(id));
-                    let detail = "a send or an acknowledgement of the transaction failed";
-                    Error::from_reason(ReasonCode::BACKED_OUT, detail)
+                    Error::from_reason(ReasonCode::BACKED_OUT, transaction.failure())
                 }
                 Some(transaction) => {
                     for (channel, delivery) in transaction.into_provisional() {

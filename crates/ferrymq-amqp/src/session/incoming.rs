@@ -136,7 +136,7 @@ impl Shared {
             return;
         }
         match receipt.subject {
-            Subject::Put(Some(id)) => self.transactions.work_missing(id),
+            Subject::Put(Some(id)) => self.transactions.put_refused(id, outcome),
             Subject::Declare(id) => drop(self.transactions.remove(id)),
             Subject::Put(None) | Subject::Discharge | Subject::Confirmation => {}
         }

@@ -14,7 +14,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use ferrymq_amqp::{
     Command, Connection, Error, Event, LinkId, OpenRequest, Outcome, Receipt, TransactionId,
 };
-use ferrymq_types::{QueueName, UnitOfWorkId};
+use ferrymq_engine::{BackOutCause, Failure};
+use ferrymq_types::{QueueName, ReasonCode, UnitOfWorkId};
 
 use super::admission::Settings;
 use super::{error_of, is_outage, tell, try_again};
@@ -55,6 +56,8 @@ pub(super) struct Bridge {
     due: BTreeSet<LinkId>,
     /// A transaction gets its unit of work with its first put or settlement.
     units: BTreeMap<TransactionId, UnitOfWorkId>,
+    /// Why the first refused put of a unit of work was refused. The put's own answer reaches few JMS applications.
+    refusals: BTreeMap<UnitOfWorkId, String>,
     /// Queues that the anonymous producers have asked to be created.
     created: BTreeSet<QueueName>,
 }
@@ -70,6 +73,7 @@ impl Bridge {
             links: BTreeMap::new(),
             due: BTreeSet::new(),
             units: BTreeMap::new(),
+            refusals: BTreeMap::new(),
             created: BTreeSet::new(),
         }
     }
@@ -93,7 +97,10 @@ impl Bridge {
                 transaction,
                 receipt,
             } => match self.put(peer, link, &payload, transaction, &receipt) {
-                Ok(call) => self.calls.ask(Call::Put(call), Pending::Put(link, receipt)),
+                Ok(call) => {
+                    let pending = Pending::Put(link, call.put.syncpoint, receipt);
+                    self.calls.ask(Call::Put(call), pending);
+                }
                 Err(error) => self.reject(peer, link, receipt, error),
             },
             Event::CreditChanged {
@@ -125,13 +132,20 @@ impl Bridge {
                 Some(id) if commit => self
                     .calls
                     .ask(Call::Commit(id), Pending::Commit(id, receipt)),
-                Some(id) => self
-                    .calls
-                    .ask(Call::BackOut(id, None), Pending::Rollback(receipt)),
+                Some(id) => self.calls.ask(
+                    Call::BackOut(id, None),
+                    Pending::Rollback(id, Some(receipt)),
+                ),
             },
             Event::Abandoned(transaction) => {
                 if let Some(id) = self.units.remove(&transaction) {
-                    self.calls.tell(Call::BackOut(id, None));
+                    let cause = self.refusals.get(&id).map(|refusal| {
+                        let mut cause = Box::new(BackOutCause::backed_out());
+                        cause.text.clone_from(refusal);
+                        cause
+                    });
+                    self.calls
+                        .ask(Call::BackOut(id, cause), Pending::Rollback(id, None));
                 }
             }
             Event::CloseRequested(error) => {
@@ -165,12 +179,30 @@ impl Bridge {
             return Ok(());
         };
         match (pending, failure) {
-            (Pending::Put(_, receipt) | Pending::Commit(_, receipt), None)
-            | (Pending::Rollback(receipt), _) => peer.settle(receipt, Outcome::Accepted),
-            (Pending::Put(link, receipt), Some(error)) => self.reject(peer, link, receipt, error),
+            (Pending::Put(_, _, receipt) | Pending::Commit(_, receipt), None) => {
+                peer.settle(receipt, Outcome::Accepted);
+            }
+            (Pending::Put(link, unit, receipt), Some(error)) => {
+                if let Some(id) = unit {
+                    self.refusals
+                        .entry(id)
+                        .or_insert_with(|| format!("a send failed with {}", error.description()));
+                }
+                self.reject(peer, link, receipt, error);
+            }
             (Pending::Commit(id, receipt), Some(error)) => {
-                self.calls.tell(Call::BackOut(id, None));
+                self.calls
+                    .ask(Call::BackOut(id, None), Pending::Rollback(id, None));
+                let error = self.refusals.get(&id).map_or(error, |refusal| {
+                    Error::from_reason(ReasonCode::BACKED_OUT, refusal)
+                });
                 peer.settle(receipt, Outcome::Rejected(Some(error)));
+            }
+            (Pending::Rollback(id, receipt), _) => {
+                self.refusals.remove(&id);
+                if let Some(receipt) = receipt {
+                    peer.settle(receipt, Outcome::Accepted);
+                }
             }
             (Pending::Attach(link), None) => self.attached(peer, link, answer),
             (Pending::Create(_), None) => {}
@@ -231,6 +263,6 @@ impl Bridge {
     }
 }
 
-fn refused(caller: &Caller, why: ferrymq_engine::Failure) -> Error {
+fn refused(caller: &Caller, why: Failure) -> Error {
     error_of(&call_error(why, caller.queue_manager_name()))
 }

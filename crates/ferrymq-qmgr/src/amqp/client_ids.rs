@@ -4,13 +4,23 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use ferrymq_amqp::{Error, OpenRequest};
+use ferrymq_transport::PeerInfo;
 use ferrymq_types::QueueManagerName;
+
+use crate::application::Caller;
 
 type Key = (QueueManagerName, String);
 
-/// For each id, its connections, and whether one of them wants to be the only one.
 #[derive(Debug, Default)]
-pub(super) struct ClientIds(Mutex<BTreeMap<Key, (usize, bool)>>);
+pub(super) struct ClientIds(Mutex<BTreeMap<Key, Holders>>);
+
+/// The connections that have one id.
+#[derive(Debug, Default)]
+struct Holders {
+    count: usize,
+    /// The one that wants to be alone, and its user.
+    sole: Option<Box<(PeerInfo, String)>>,
+}
 
 /// A connection's use of its id.
 #[derive(Debug)]
@@ -22,20 +32,27 @@ pub(super) struct ClientId {
 impl ClientIds {
     pub(super) fn claim(
         self: &Arc<Self>,
-        queue_manager: &QueueManagerName,
+        caller: &Caller,
+        peer: &PeerInfo,
         request: &OpenRequest,
     ) -> Result<ClientId, Error> {
-        let key = (queue_manager.clone(), request.container_id.clone());
+        let (queue_manager, id) = (caller.queue_manager_name(), &request.container_id);
+        let key = (queue_manager.clone(), id.clone());
         let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let (users, is_sole) = all.entry(key.clone()).or_default();
-        if *users > 0 && (*is_sole || request.is_sole_connection) {
-            return Err(Error::container_id_in_use(format!(
-                "another connection to {queue_manager} has the client id {}; close it, or choose another id",
-                request.container_id
-            )));
+        let holders = all.entry(key.clone()).or_default();
+        match holders.sole.as_deref() {
+            None if holders.count == 0 || !request.is_sole_connection => {}
+            // The same JMS connection is back, so its old socket is dead although nothing has told us.
+            Some((old, user)) if is_generated(id) && user == caller.user() => old.disconnect(),
+            _ => {
+                return Err(Error::container_id_in_use(format!(
+                    "another connection to {queue_manager} has the client id {id}; close it, or choose another id"
+                )));
+            }
         }
-        *users += 1;
-        *is_sole = request.is_sole_connection;
+        holders.count += 1;
+        holders.sole = (request.is_sole_connection)
+            .then(|| Box::new((peer.clone(), caller.user().to_owned())));
         Ok(ClientId {
             all: self.clone(),
             key,
@@ -43,11 +60,17 @@ impl ClientIds {
     }
 }
 
+/// Whether Qpid JMS made it up for a connection without a client id: `ID:`, a UUID and a number.
+fn is_generated(id: &str) -> bool {
+    let parts = id.strip_prefix("ID:").and_then(|rest| rest.split_once(':'));
+    parts.is_some_and(|(uuid, number)| uuid.len() == 36 && number.parse::<u64>().is_ok())
+}
+
 impl Drop for ClientId {
     fn drop(&mut self) {
         let mut all = self.all.0.lock().unwrap_or_else(PoisonError::into_inner);
         match all.get_mut(&self.key) {
-            Some((users @ 2.., _)) => *users -= 1,
+            Some(holders) if holders.count > 1 => holders.count -= 1,
             _ => drop(all.remove(&self.key)),
         }
     }

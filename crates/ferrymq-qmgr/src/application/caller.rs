@@ -69,6 +69,11 @@ impl Caller {
         objects.queues.contains_key(queue) || objects.resolve_for_output(queue, None).is_ok()
     }
 
+    pub(crate) fn is_model(&self, queue: &QueueName) -> bool {
+        let objects = self.queue_manager().objects();
+        matches!(objects.queues.get(queue), Some(Queue::Model(_)))
+    }
+
     /// Messages that one of its consumers may hold without having settled them.
     pub(crate) fn unsettled_max(&self) -> u32 {
         let objects = self.queue_manager().objects();
@@ -126,7 +131,7 @@ impl Caller {
         wanted.extend(contexts(&call.options));
         self.may_open(&call.name, &wanted)?;
         let objects = queue_manager.objects();
-        let makes_queue = matches!(objects.queues.get(&call.name.queue), Some(Queue::Model(_)));
+        let makes_queue = self.is_model(&call.name.queue);
         // Definitions may lead messages to the name of a new queue.
         if makes_queue
             && let Ok(name) = QueueName::new(&call.dynamic_name)

@@ -38,6 +38,25 @@ class Connections extends Cases {
         Queue byName = session.createQueue(session.createTemporaryQueue().getQueueName());
         Session other = connect().createSession();
         assertThrows(InvalidDestinationException.class, () -> other.createConsumer(byName));
+        Topic topicByName = session.createTopic(session.createTemporaryTopic().getTopicName());
+        assertThrows(InvalidDestinationException.class, () -> other.createConsumer(topicByName));
+    }
+
+    @Test
+    void aConnectionWithAGeneratedIdReplacesItsPredecessor() throws Exception {
+        String id = "jms.clientID=ID:" + java.util.UUID.randomUUID() + ":1";
+        send(session, queue, "held");
+        expect(connect(id).createSession(Session.CLIENT_ACKNOWLEDGE).createConsumer(queue), "held", 1);
+        expect(connect(id).createSession().createConsumer(queue), "held", 2);
+    }
+
+    @Test
+    void destinationOptionsAndModelQueuesAreRefused() throws Exception {
+        for (String address : new String[] {"queue:///" + name + "?targetClient=1", "SYSTEM.DEFAULT.MODEL.QUEUE"}) {
+            Queue refused = session.createQueue(address);
+            String text = assertThrows(InvalidDestinationException.class, () -> session.createProducer(refused)).getMessage();
+            assertTrue(text.contains("options are not supported") || text.contains("is a model queue"), text);
+        }
     }
 
     @Test

@@ -103,10 +103,25 @@ class Transactions extends Cases {
         MessageConsumer consumer = worker.createConsumer(queue);
         expect(consumer, "input", 1);
         send(worker, full, "fits", "too many");
-        assertThrows(TransactionRolledBackException.class, worker::commit);
+        String text = assertThrows(TransactionRolledBackException.class, worker::commit).getMessage();
+        assertTrue(text.contains("2053 MQRC_Q_FULL: " + name + ".FULL"), text);
         expect(consumer, "input", 2);
         send(worker, full, "next");
         worker.commit();
         expectOnly(full, "next");
+    }
+
+    @Test
+    void theDeadLetterNamesTheSendThatFailedItsCommit() throws Exception {
+        Queue full = define(name + ".FULL", "MAXDEPTH(0)");
+        backoutAfter(1);
+        send(session, queue, "input");
+        Session worker = transacted();
+        expect(worker.createConsumer(queue), "input", 1);
+        send(worker, full, "reply");
+        assertThrows(TransactionRolledBackException.class, worker::commit);
+        Node.eventually("1", () -> Node.attribute("DISPLAY QLOCAL(" + name + ".BACKOUT)", "CURDEPTH"));
+        String shown = Node.ferrymq("dlq", "browse", name + ".BACKOUT", "-o", "json");
+        assertTrue(shown.contains("MQRC_Q_FULL") && shown.contains(name + ".FULL"), shown);
     }
 }

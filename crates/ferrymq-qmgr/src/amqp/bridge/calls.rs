@@ -16,12 +16,12 @@ pub(super) enum Pending {
     Create(LinkId),
     Attach(LinkId),
     Detach(LinkId),
-    Put(LinkId, Receipt),
+    Put(LinkId, Option<UnitOfWorkId>, Receipt),
     Fetch(LinkId),
     /// With the confirmations that the consumer waits for.
     Settle(LinkId, Vec<(Receipt, Outcome)>),
     Commit(UnitOfWorkId, Receipt),
-    Rollback(Receipt),
+    Rollback(UnitOfWorkId, Option<Receipt>),
 }
 
 /// Consecutive deliveries of one consumer with the same decision. They make one call.

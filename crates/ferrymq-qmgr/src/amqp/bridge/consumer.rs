@@ -148,7 +148,8 @@ impl Consumer {
             Some(_) => {}
             None if self.drains && (self.is_empty || wanted == 0) => {
                 // Under back pressure this fails, and the drain is reported again.
-                if peer.connection.command(Command::Drained(self.link)).is_ok() {
+                let drained = peer.connection.command(Command::Drained(self.link));
+                if drained.is_ok() {
                     self.set_credit(0, false);
                 }
             }

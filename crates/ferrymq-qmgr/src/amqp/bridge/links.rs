@@ -17,6 +17,9 @@ use crate::ids;
 /// Links of a connection. The protocol's own limit is higher, and ends the connection.
 const LINKS_MAX: usize = 1000;
 
+/// A temporary topic is this and 32 hexadecimal digits.
+const TEMPORARY_TOPICS: &str = "TEMP/";
+
 #[derive(Debug)]
 pub(super) struct Link {
     part: Part,
@@ -31,8 +34,8 @@ pub(super) struct Link {
 #[derive(Debug)]
 enum Part {
     Attaching(AttachRequest),
-    /// Without a handle, each message names its destination.
-    Producer(Option<HandleId>),
+    /// Without a destination, each message names one.
+    Producer(Option<Object>),
     Consumer(Consumer),
     Lookup,
 }
@@ -45,10 +48,10 @@ impl Link {
         }
     }
 
-    /// The handle of a producer, which an anonymous one lacks; `None` if it is no attached producer.
-    pub(super) const fn producer(&self) -> Option<Option<HandleId>> {
-        match self.part {
-            Part::Producer(handle) => Some(handle),
+    /// The destination of a producer, which an anonymous one lacks; `None` if it is no attached producer.
+    pub(super) fn producer(&self) -> Option<Option<Object>> {
+        match &self.part {
+            Part::Producer(object) => Some(object.clone()),
             _ => None,
         }
     }
@@ -108,11 +111,14 @@ impl Bridge {
         let terminus = &mut request.terminus;
         if terminus.is_dynamic && terminus.kind.is_some_and(NodeKind::is_topic) {
             let unique = ids::random::<16>().map_err(|why| refused(caller, why))?;
-            terminus.address = Some(format!("TEMP/{}", hex::encode(unique)));
+            terminus.address = Some(format!("{TEMPORARY_TOPICS}{}", hex::encode(unique)));
         } else if terminus.is_dynamic {
             let model = object_name(&self.settings.temporary_model, "");
             let model = model.map_err(|why| refused(caller, why))?;
-            return Ok(Some(open(model, &self.settings.temporary_name, request)));
+            let mut call = open(model, &self.settings.temporary_name, request);
+            // JMS only creates the queue with such a link, which must not need the authority to put to the model.
+            call.options.inquire = std::mem::take(&mut call.options.output);
+            return Ok(Some(Call::Open(call)));
         }
         let is_producer = request.role == Role::Producer;
         let Some(address) = request.terminus.destination() else {
@@ -125,6 +131,14 @@ impl Bridge {
         Ok(Some(match self.object(caller, &address)? {
             Object::Topic(topic) if is_producer => Call::OpenTopic(topic, options(request)),
             Object::Topic(topic) => Call::AttachSubscription(self.subscription(topic, request)),
+            // Opening it would make a queue that nobody else knows.
+            Object::Named(name) if caller.is_model(&name.queue) => {
+                let text = format!(
+                    "{} is a model queue; name another, or create a temporary queue",
+                    name.queue
+                );
+                return Err(Error::from_reason(ReasonCode::UNKNOWN_OBJECT_NAME, &text));
+            }
             Object::Named(name) => {
                 let wanted = match (is_producer, request.terminus.is_browser) {
                     (true, _) => Authority::Put,
@@ -134,7 +148,7 @@ impl Bridge {
                 if let Some(create) = self.creation(caller, &address, &name, wanted) {
                     self.calls.ask(create, Pending::Create(request.link));
                 }
-                open(name, "", request)
+                Call::Open(open(name, "", request))
             }
             Object::Handle(_) => return Ok(None),
         }))
@@ -162,7 +176,9 @@ impl Bridge {
                     && address.name.starts_with(prefix)
                     && !caller.is_defined(&names::queue(&address.name))
             }
-            kind => kind != NodeKind::Topic,
+            NodeKind::Topic => (address.name.strip_prefix(TEMPORARY_TOPICS))
+                .is_some_and(|rest| rest.len() == 32 && hex::decode(rest).is_ok()),
+            _ => true,
         }
     }
 
@@ -173,6 +189,14 @@ impl Bridge {
                 object: self.settings.topic_root.clone(),
                 string: address.name.clone(),
             }));
+        }
+        // Adapting this name would silently lead to another queue.
+        if address.name.contains('?') {
+            let text = format!(
+                "{}: destination options are not supported; remove them",
+                address.name
+            );
+            return Err(Error::from_reason(ReasonCode::UNKNOWN_OBJECT_NAME, &text));
         }
         let queue_manager = address.queue_manager.as_deref().unwrap_or_default();
         let name = object_name(names::queue(&address.name).as_str(), queue_manager);
@@ -234,10 +258,14 @@ impl Bridge {
             return;
         };
         let mut terminus = request.terminus.clone();
+        let mut destination = handles.first().copied().map(Object::Handle);
         match answer {
             Answer::Opened(opened) => {
                 terminus.no_local = false;
                 if terminus.is_dynamic && !terminus.kind.is_some_and(NodeKind::is_topic) {
+                    destination = object_name(&opened.resolved_queue, "")
+                        .ok()
+                        .map(Object::Named);
                     terminus.address = Some(opened.resolved_queue);
                 }
             }
@@ -256,7 +284,7 @@ impl Bridge {
         }
         link.temporary = terminus.address.clone().filter(|_| terminus.is_dynamic);
         link.part = match (request.role, handles.first().copied()) {
-            (Role::Producer, handle) => Part::Producer(handle),
+            (Role::Producer, _) => Part::Producer(destination),
             (_, Some(handle)) => Part::Consumer(Consumer::start(
                 &request,
                 handle,
@@ -322,11 +350,11 @@ fn options(request: &AttachRequest) -> OpenOptions {
     }
 }
 
-fn open(name: ObjectName, dynamic_name: &str, request: &AttachRequest) -> Call {
-    Call::Open(OpenCall {
+fn open(name: ObjectName, dynamic_name: &str, request: &AttachRequest) -> OpenCall {
+    OpenCall {
         name,
         options: options(request),
         dynamic_name: dynamic_name.to_owned(),
         selector: request.terminus.selector.clone().unwrap_or_default(),
-    })
+    }
 }

@@ -30,7 +30,7 @@ impl Bridge {
             self.check_sender(caller, user)?;
         }
         let object = match self.links.get(&link).and_then(|link| link.producer()) {
-            Some(Some(handle)) => Object::Handle(handle),
+            Some(Some(object)) => object,
             Some(None) => self.named_object(caller, sent.to.as_ref())?,
             None => {
                 return Err(Error::from_reason(
