@@ -3,13 +3,14 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use tokio::process::Command;
 use tokio::task::JoinHandle;
 
 use super::history::Flow;
 use super::program::Program;
 use super::python::{self, Interface};
 use super::workload::World;
-use super::{HOSTS, jms, join, routed};
+use super::{HOSTS, join, routed};
 use crate::cluster::Nodes;
 
 pub(super) struct Applications {
@@ -65,11 +66,10 @@ impl Applications {
         );
     }
 
-    pub(super) fn start_jms(&mut self, nodes: &Nodes, seed: u64) {
-        if let Some(program) = jms::start(&self.world, nodes, seed) {
-            self.programs.push(program);
-            self.flows.extend(Flow::JMS);
-        }
+    pub(super) fn start_jms(&mut self, mut command: Command) {
+        let program = Program::start(&self.world, "JMS client".to_owned(), &mut command);
+        self.programs.push(program);
+        self.flows.extend(Flow::JMS);
     }
 
     pub(super) fn flows(&self) -> Vec<Flow> {

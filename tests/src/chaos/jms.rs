@@ -1,16 +1,14 @@
 //! Runs Qpid JMS producers and consumers, which find the active replica with a `failover:` URL.
 
-use std::sync::Arc;
+use tokio::process::Command;
 
 use super::history::Flow;
-use super::program::Program;
 use super::routed::FROM_JMS;
-use super::workload::World;
 use crate::amqp::{Endpoint, Library, StockClient};
 use crate::cluster::Nodes;
 
-/// `None` if the run has to do without it.
-pub(super) fn start(world: &Arc<World>, nodes: &Nodes, seed: u64) -> Option<Program> {
+/// Compiles the program. `None` if the run has to do without it.
+pub(super) fn command(nodes: &Nodes, seed: u64) -> Option<Command> {
     let urls = nodes.numbers().map(|node| Endpoint::of(nodes, node).url);
     let endpoint = Endpoint {
         url: format!("failover:({})", Vec::from_iter(urls).join(",")),
@@ -21,6 +19,5 @@ pub(super) fn start(world: &Arc<World>, nodes: &Nodes, seed: u64) -> Option<Prog
     for (number, flow) in (1..).zip(Flow::JMS) {
         command.arg(format!("QM{number}={flow}"));
     }
-    let name = "JMS client".to_owned();
-    Some(Program::start(world, name, &mut command.into()))
+    Some(command.into())
 }

@@ -26,7 +26,7 @@ use super::fault::{NetworkFault, ProcessFault};
 use super::history::Flow;
 use super::report::Report;
 use super::workload::{self, Copies, World};
-use super::{Chaos, HOSTS, Plan, Verdict, in_network, make_disks, routed};
+use super::{Chaos, HOSTS, Plan, Verdict, in_network, jms, make_disks, routed};
 use crate::cluster::Nodes;
 use case::Case;
 pub use case::Cases;
@@ -90,6 +90,8 @@ async fn exercise(
     messages: usize,
 ) -> Verdict {
     let world = Arc::clone(&cluster.chaos.world);
+    // Before the nodes start, so that the compiler takes no CPU time from them.
+    let jms = jms::command(&cluster.nodes, cluster.chaos.plan.seed);
     cluster
         .nodes
         .numbers()
@@ -130,9 +132,14 @@ async fn exercise(
     applications.add_producer(flow, workload::produce(Arc::clone(&world), flow));
     let ccdt = routed::write_ccdt(&cluster.nodes, Copies::Replicated);
     Box::pin(applications.start_routed(&cluster.nodes, &ccdt, cluster.chaos.plan.seed)).await;
-    applications.start_jms(&cluster.nodes, cluster.chaos.plan.seed);
     cluster.chaos.flows = applications.flows();
     cluster.recover().await;
+    // Last: a starting JVM may cause an election, which only its own first connect survives.
+    if let Some(command) = jms {
+        applications.start_jms(command);
+        cluster.chaos.flows = applications.flows();
+        cluster.recover().await;
+    }
 
     let repeatable: Vec<_> = stage(case::Stage::Repeatable).collect();
     for case in &repeatable {
