@@ -37,10 +37,10 @@ impl Bench {
         wanted: &JmsSubscription,
     ) -> Result<Subscribed, ReasonCode> {
         let request = ClientRequest::AttachSubscription(Box::new(wanted.clone()));
-        match self.client(who, request)? {
-            Reply::Subscribed(subscribed) => Ok(*subscribed),
-            other => panic!("{other:?}"),
-        }
+        let Reply::Subscribed(subscribed) = self.client(who, request)? else {
+            panic!("not the reply of an attach");
+        };
+        Ok(*subscribed)
     }
 
     fn leave(&mut self, who: ConnectionId, subscribed: &Subscribed) {
@@ -51,10 +51,11 @@ impl Bench {
     }
 
     fn find(&mut self, who: ConnectionId, name: &str) -> Result<JmsSubscription, ReasonCode> {
-        match self.client(who, ClientRequest::FindSubscription(name.into()))? {
-            Reply::Client(ClientReply::Subscription(found)) => Ok(*found),
-            other => panic!("{other:?}"),
-        }
+        let reply = self.client(who, ClientRequest::FindSubscription(name.into()))?;
+        let Reply::Client(ClientReply::Subscription(found)) = reply else {
+            panic!("{reply:?}");
+        };
+        Ok(*found)
     }
 
     fn unsubscribe(&mut self, who: ConnectionId, name: &str) -> Result<(), ReasonCode> {
@@ -243,6 +244,7 @@ fn attach_to_model(b: &mut Bench, model: &mut Model, who: ConnectionId, terms: J
 }
 
 #[test]
+#[expect(clippy::print_stdout, reason = "a failure shows its seed")]
 fn random_attaches_closes_and_crashes_follow_jakarta_messaging() {
     for seed in 1..=16 {
         println!("seed {seed}");
