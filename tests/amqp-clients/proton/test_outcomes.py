@@ -52,6 +52,18 @@ def test_a_rejection_dead_letters_with_the_error_as_its_cause(
     assert properties["JMS_FerryMQ_DeadLetterQueue"] == queue
 
 
+def test_a_rejection_on_a_dead_letter_queue_does_not_return_to_its_link(
+    connection: BlockingConnection, queue: str
+) -> None:
+    mqsc(f"DEFINE QLOCAL({queue}.DLQ) USAGE(DLQ)")
+    send(connection, f"{queue}.DLQ", "a", "b")
+    inbox = Inbox(connection, f"{queue}.DLQ")
+    settle(inbox.next()[0], Delivery.MODIFIED, failed=True, undeliverable=True)
+    assert inbox.drain() == ["b"]
+    inbox.receiver.close()
+    assert Inbox(connection, f"{queue}.DLQ").drain() == ["a", "b"]
+
+
 def test_undeliverable_here_dead_letters_at_once(
     connection: BlockingConnection, queue: str
 ) -> None:

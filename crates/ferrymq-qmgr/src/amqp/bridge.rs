@@ -219,7 +219,7 @@ impl Bridge {
                     _ => Vec::new(),
                 };
                 if let Some(consumer) = self.consumer(link) {
-                    consumer.fetched(messages);
+                    consumer.fetched(messages, peer.caller.now());
                 }
             }
             // A settlement that failed is not confirmed: its messages return with the link.

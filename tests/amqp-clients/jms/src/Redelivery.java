@@ -31,6 +31,19 @@ class Redelivery extends Cases {
     }
 
     @Test
+    void aDeadLetterIsReceivedAfterItsTimeToLive() throws Exception {
+        Queue backout = backoutAfter(1);
+        Session worker = transacted();
+        MessageConsumer consumer = worker.createConsumer(queue);
+        session.createProducer(queue).send(session.createTextMessage("late"), DeliveryMode.PERSISTENT, 4, 8000);
+        long expiration = receive(consumer).getJMSExpiration();
+        worker.rollback();
+        Thread.sleep(Math.max(0, expiration + 3000 - System.currentTimeMillis()));
+        Message deadLetter = receive(session.createConsumer(backout));
+        assertEquals(List.of("late", 0L), List.of(deadLetter.getBody(String.class), deadLetter.getJMSExpiration()));
+    }
+
+    @Test
     void aMessageMovesToTheBackoutQueueAfterBothreshRollbacks() throws Exception {
         Queue backout = backoutAfter(3);
         send(session, queue, "poison", "good");

@@ -1,6 +1,7 @@
 //! A consumer or browser: fetches as many messages as its credit allows, sends them, and completes drains.
 
 use std::collections::VecDeque;
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -8,11 +9,11 @@ use ferrymq_amqp::message::{Delivery, to_amqp};
 use ferrymq_amqp::{AttachRequest, Command, CommandError, Error, LinkId, Payload};
 use ferrymq_conversion::Representation;
 use ferrymq_engine::{Browse, BrowseStep, Get, Got, HandleId, InputUse, PropertyOption, Source};
-use ferrymq_types::{MessageDescriptor, ReasonCode};
+use ferrymq_types::{MessageDescriptor, ReasonCode, Timestamp};
 
 use super::Peer;
 use super::calls::{Calls, Pending};
-use super::settlement::{Decision, Unsettled};
+use super::settlement::{Decision, EXPIRY_MARGIN, Unsettled};
 use crate::application::{Call, Caller, ConsumeCall, ReadCall, Wait};
 use crate::conversion::Reading;
 
@@ -110,8 +111,16 @@ impl Consumer {
         }
     }
 
-    pub(super) fn fetched(&mut self, messages: Vec<Got>) {
+    pub(super) fn fetched(&mut self, mut messages: Vec<Got>, now: Timestamp) {
         self.is_empty = self.fetch.take() == Some(Fetch::Looks) && messages.is_empty();
+        messages.retain(|got| !self.unsettled.withholds(got));
+        for got in &mut messages {
+            // Its queue keeps expired messages, as a backout queue does. A client would drop it.
+            let expires_at = got.message.descriptor.expires_at;
+            if expires_at.is_some_and(|at| at.saturating_add(EXPIRY_MARGIN) <= now) {
+                Arc::make_mut(&mut got.message).descriptor.expires_at = None;
+            }
+        }
         self.unsent.extend(messages);
     }
 

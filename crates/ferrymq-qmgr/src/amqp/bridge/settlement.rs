@@ -11,11 +11,11 @@ use super::{Bridge, Peer};
 use crate::amqp::tell;
 use crate::application::{Call, SettleCall};
 
-/// Released messages that a link remembers.
-const RELEASED_MAX: usize = 10_000;
+/// Released messages that a link remembers, and rejected ones.
+const REMEMBERED_MAX: usize = 10_000;
 
 /// How much earlier than the queue manager a client may take a message for expired.
-const EXPIRY_MARGIN: Duration = Duration::from_secs(2);
+pub(super) const EXPIRY_MARGIN: Duration = Duration::from_secs(2);
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Decision {
@@ -70,9 +70,12 @@ impl Decision {
 #[derive(Debug)]
 pub(super) struct Unsettled {
     last_tag: u64,
-    /// Each message with its expiry.
-    by_tag: BTreeMap<u64, (Sequence, Option<Timestamp>)>,
+    /// Each message with its expiry and its backout count.
+    by_tag: BTreeMap<u64, (Sequence, Option<Timestamp>, u32)>,
     released: BTreeSet<Sequence>,
+    /// With their backout counts before that.
+    rejected: BTreeMap<Sequence, u32>,
+    withheld: usize,
     is_qpid_jms: bool,
     is_transacted: bool,
 }
@@ -83,13 +86,15 @@ impl Unsettled {
             last_tag: 0,
             by_tag: BTreeMap::new(),
             released: BTreeSet::new(),
+            rejected: BTreeMap::new(),
+            withheld: 0,
             is_qpid_jms,
             is_transacted,
         }
     }
 
     pub(super) fn count(&self) -> u32 {
-        u32::try_from(self.by_tag.len()).unwrap_or(u32::MAX)
+        u32::try_from(self.by_tag.len() + self.withheld).unwrap_or(u32::MAX)
     }
 
     pub(super) const fn next_tag(&mut self) -> u64 {
@@ -99,7 +104,17 @@ impl Unsettled {
 
     pub(super) fn insert(&mut self, tag: u64, got: &Got) {
         let expires_at = got.message.descriptor.expires_at;
-        self.by_tag.insert(tag, (got.sequence, expires_at));
+        self.by_tag
+            .insert(tag, (got.sequence, expires_at, got.backout_count));
+    }
+
+    /// A message that this link rejected comes back if its queue is the last, such as `DEADQ`. Then it stays locked and unsent until
+    /// the link ends. One that an operator has retried has a lower count, and is sent.
+    pub(super) fn withholds(&mut self, got: &Got) -> bool {
+        let before = self.rejected.remove(&got.sequence);
+        let is_back = before.is_some_and(|count| got.backout_count > count);
+        self.withheld += usize::from(is_back);
+        is_back
     }
 
     fn decide(
@@ -108,7 +123,7 @@ impl Unsettled {
         outcome: &Outcome,
         now: Timestamp,
     ) -> Option<(Sequence, Decision)> {
-        let (sequence, expires_at) = self.by_tag.remove(&tag)?;
+        let (sequence, expires_at, backouts) = self.by_tag.remove(&tag)?;
         let has_expired = expires_at.is_some_and(|at| at <= now.saturating_add(EXPIRY_MARGIN));
         let decision = match outcome {
             Outcome::Accepted => Decision::Consume,
@@ -123,6 +138,12 @@ impl Unsettled {
             _ => return Some((sequence, self.release(tag, sequence))),
         };
         self.released.remove(&sequence);
+        if matches!(decision, Decision::Reject(_)) {
+            if self.rejected.len() >= REMEMBERED_MAX {
+                self.rejected.pop_first();
+            }
+            self.rejected.insert(sequence, backouts);
+        }
         Some((sequence, decision))
     }
 
@@ -137,7 +158,7 @@ impl Unsettled {
         if self.is_transacted || (self.is_qpid_jms && is_behind_another) {
             return Decision::UNSEEN;
         }
-        if self.released.len() >= RELEASED_MAX {
+        if self.released.len() >= REMEMBERED_MAX {
             self.released.pop_first();
         }
         if self.released.insert(sequence) {
