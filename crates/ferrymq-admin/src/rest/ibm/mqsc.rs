@@ -20,8 +20,9 @@ use crate::rest::{Caller, parse_json};
 const COMMAND_FAILED: u32 = 3008;
 
 /// Attributes that IBM MQ does not have. Strict clients reject unknown attributes, so these are sent only on request.
-const EXTENSIONS: [&str; 9] = [
-    "authrec", "batchwnd", "dead", "delayed", "dlqsvc", "faulted", "held", "replicas", "unattend",
+const EXTENSIONS: [&str; 10] = [
+    "authrec", "autoq", "batchwnd", "dead", "delayed", "dlqsvc", "faulted", "held", "replicas",
+    "unattend",
 ];
 
 #[derive(Deserialize)]
