@@ -24,6 +24,8 @@ use crate::ids;
 use calls::{Calls, Pending};
 use links::Link;
 
+const REFUSALS_MAX: usize = 1024;
+
 /// The two sides that the bridge acts on.
 pub(super) struct Peer<'a> {
     connection: &'a mut Connection,
@@ -184,6 +186,10 @@ impl Bridge {
             }
             (Pending::Put(link, unit, receipt), Some(error)) => {
                 if let Some(id) = unit {
+                    // An answer that comes after its rollback's leaves an entry behind.
+                    if self.refusals.len() >= REFUSALS_MAX {
+                        self.refusals.pop_first();
+                    }
                     self.refusals
                         .entry(id)
                         .or_insert_with(|| format!("a send failed with {}", error.description()));

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use ferrymq_amqp::{Command, LinkId, Outcome, Receipt, TransactionId};
 use ferrymq_engine::{BackOutCause, Got, Settlement};
-use ferrymq_types::{Sequence, Timestamp, UnitOfWorkId};
+use ferrymq_types::{ReasonCode, Sequence, Timestamp, UnitOfWorkId};
 
 use super::{Bridge, Peer};
 use crate::amqp::tell;
@@ -180,6 +180,15 @@ impl Bridge {
         transaction: Option<TransactionId>,
         receipt: Option<Receipt>,
     ) {
+        if let Some(transaction) = transaction.filter(|_| !self.links.contains_key(&link)) {
+            // We ended the link while this event waited. The message has returned, so the transaction must not commit.
+            let adds_to = match self.unit(peer.caller, transaction) {
+                Ok(id) => Some(id),
+                Err(error) => return tell(peer.connection, Command::Close(Some(error))),
+            };
+            let why = ReasonCode::HOBJ_ERROR.into();
+            self.calls.tell(Call::Invalid { why, adds_to });
+        }
         let now = peer.caller.now();
         let decided = self.consumer(link).and_then(|consumer| {
             Some((
