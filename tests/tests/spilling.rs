@@ -108,11 +108,14 @@ async fn u16_messages_beyond_memory_are_on_disk_in_order_and_gone_after_a_restar
     assert_eq!(bytes_in(&spill), 0, "they fit in memory");
     let before = resident(&nodes);
     let begun = Instant::now();
-    put(&session, 100..12_000).await.expect("put");
+    // In parts, so that memory shows what stays there, and not how far a slow disk has lagged.
+    for first in (100..12_000).step_by(1_700) {
+        let end = first + 1_700;
+        put(&session, first..end).await.expect("put");
+        let all = u64::from(end - 600) * LENGTH as u64;
+        wait(|| bytes_in(&spill) > all).await;
+    }
     let took = begun.elapsed();
-    // What is on its way gets there.
-    let all = 11_400 * LENGTH as u64;
-    wait(|| bytes_in(&spill) > all).await;
     let grown = resident(&nodes).saturating_sub(before);
     let written = bytes_in(&spill);
     eprintln!(
