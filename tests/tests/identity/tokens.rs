@@ -75,7 +75,7 @@ async fn tokens_are_verified_and_keys_rotate_without_a_restart() {
         assert!(
             by_xoauth2(&new)
                 .unwrap_err()
-                .contains("amqp:unauthorized-access")
+                .contains("amqp:unauthorized-access: Failed to authenticate")
         );
     }
     let now = get_current_timestamp();
