@@ -135,11 +135,15 @@ pub async fn run(
 /// # Errors
 /// As [`run`].
 pub async fn run_with_web(
-    config: NodeConfig,
+    mut config: NodeConfig,
     app: &dyn WebApp,
     shutdown: CancellationToken,
     on_ready: impl FnOnce(Ready) + Send,
 ) -> Result<(), RunError> {
+    // A developer's machine often has another broker on the AMQP ports.
+    if let (Some(_), Some(address)) = (app.development_port(), config.additions().amqp) {
+        config.set_amqp_address(AmqpAddress::Preferably(address.get()));
+    }
     run_with(config, None, Some(app), shutdown, |ready, _| {
         on_ready(ready)
     })
