@@ -47,7 +47,10 @@ pub struct Author {
 
 impl Command {
     /// The newest version that this code writes. It understands every version up to this one.
-    pub const VERSION: u32 = 11;
+    pub const VERSION: u32 = 12;
+
+    /// The first version with uniform clusters, and with queue managers that are moved and deleted by commands.
+    pub const VERSION_OF_UNIFORM_CLUSTERS: u32 = 12;
 
     /// The first version with AMQP channels.
     pub const VERSION_OF_AMQP: u32 = 11;

@@ -37,6 +37,7 @@ mod table;
 #[cfg(test)]
 mod tests;
 mod topic;
+mod uniform;
 
 pub use attribute::{
     AttributeError, AttributeForm, AttributeProblem, AttributeSpec, Attributes,
@@ -107,3 +108,4 @@ pub use topic::{
     BASE_TOPIC, DURABLE_MODEL_QUEUE, NON_DURABLE_MODEL_QUEUE, PublicationDelivery, TopicAttributes,
     TopicError, TopicTree,
 };
+pub use uniform::UNICLUS;

@@ -152,6 +152,7 @@ attributes! {
     SUSPEND: CLUSTERS => custom(suspended, suspend).since(Command::VERSION_OF_CLUSTERS);
     TREELIFE: number(0, 604_000) => ignored("1800", TREE);
     TRIGINT: NINES => field(trigger_interval as Milliseconds);
+    UNICLUS: NAME => sparse("").since(Command::VERSION_OF_UNIFORM_CLUSTERS);
 }
 
 fn suspended(qmgr: &QueueManagerAttributes) -> Option<AttributeValue> {
