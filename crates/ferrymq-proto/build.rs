@@ -13,6 +13,7 @@ const FILES: &[&str] = &[
     "ferrymq/admin/v1/monitor.proto",
     "ferrymq/admin/v1/replication.proto",
     "ferrymq/channel/v1/channel_service.proto",
+    "ferrymq/gossip/v1/gossip_service.proto",
     "ferrymq/raft/v1/raft_service.proto",
     "ferrymq/replica/v1/replica_service.proto",
     "ferrymq/storage/v1/write_set.proto",

@@ -12,6 +12,7 @@ mod divergence;
 mod error;
 mod files;
 mod forced_recovery;
+pub mod gossip;
 mod handle;
 mod identity;
 mod join;

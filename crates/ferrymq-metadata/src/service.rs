@@ -189,7 +189,7 @@ impl PeerService {
     }
 
     /// An answer that says who gives it.
-    fn introduced<T>(&self, message: T) -> Result<Response<T>, Status> {
+    pub(crate) fn introduced<T>(&self, message: T) -> Result<Response<T>, Status> {
         let identity = &self.inner.peers.identity;
         let text = |text: String| {
             text.parse::<AsciiMetadataValue>()

@@ -42,6 +42,11 @@ mod generated {
             tonic::include_proto!("ferrymq.channel.v1");
         }
     }
+    pub mod gossip {
+        pub mod v1 {
+            tonic::include_proto!("ferrymq.gossip.v1");
+        }
+    }
     pub mod raft {
         pub mod v1 {
             tonic::include_proto!("ferrymq.raft.v1");
@@ -66,6 +71,7 @@ pub use properties::{
 
 pub use generated::admin::v1 as admin_v1;
 pub use generated::channel::v1 as channel_v1;
+pub use generated::gossip::v1 as gossip_v1;
 pub use generated::raft::v1 as raft_v1;
 pub use generated::replica::v1 as replica_v1;
 pub use generated::storage::v1 as storage_v1;

@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use ferrymq_metadata::Metadata;
+use ferrymq_metadata::gossip::Gossip;
 use ferrymq_objects::QueueManager;
 use ferrymq_tls::TlsReloader;
 use ferrymq_transport::Target;
@@ -29,6 +30,7 @@ pub(crate) struct Host {
     config: NodeConfig,
     clock: Clock,
     metadata: Metadata,
+    gossip: Gossip,
     copy: CopyDefinitions,
     network: Arc<Network>,
     connections: Arc<Connections>,
@@ -63,6 +65,7 @@ impl Host {
         Self {
             was_removed: metadata_directory(&config).join(REMOVED).exists(),
             memory: Memory::new(&config),
+            gossip: Gossip::new(metadata.clone(), shutdown.clone()),
             config,
             clock,
             metadata,
@@ -91,6 +94,11 @@ impl Host {
 
     pub(crate) fn metadata(&self) -> &Metadata {
         &self.metadata
+    }
+
+    /// Soft state that the nodes share, and which nodes are up.
+    pub(crate) fn gossip(&self) -> &Gossip {
+        &self.gossip
     }
 
     /// How the definitions are copied.

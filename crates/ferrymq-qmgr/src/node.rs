@@ -35,6 +35,7 @@ impl Node {
                 shutdown(),
             ));
         }
+        tasks.spawn(host.gossip().clone().run());
         tasks.spawn(recheck::run(queue_managers.clone()));
         tasks.spawn(security::maintain(security));
         let stores = move || queue_managers.present().len();

@@ -549,6 +549,7 @@ fn peer_routes(server: &Arc<CommandServer>) -> Routes {
     let dlq = DlqService(admin.clone()).into_server();
     security::accept_forwarded(security, messaging_routes(security, replication))
         .add_service(server.host().metadata().service())
+        .add_service(server.host().gossip().service())
         .add_service(replication.replicas().service())
         .add_service(MonitorService::server(&admin))
         .add_service(ReplicationService::server(&admin))

@@ -78,6 +78,7 @@ const TABLE: &[(&str, &str)] = &[
     ("Channel/Run", ""),
     ("Channel/Serve", ""),
     ("Channel/Ping", ""),
+    ("GossipService/Exchange", ""),
     ("RaftService/StreamAppend", ""),
     ("RaftService/Vote", ""),
     ("RaftService/PreVote", ""),

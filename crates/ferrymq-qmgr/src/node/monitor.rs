@@ -4,10 +4,13 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
+use ferrymq_metadata::Member;
+use ferrymq_objects::Command;
 use tracing::warn;
 
 use crate::clock::Clock;
 use crate::data_directory::{REMOVED, metadata_directory};
+use crate::host::Host;
 use crate::logging;
 use crate::queue_managers::QueueManagers;
 use crate::small_file;
@@ -18,8 +21,8 @@ const MEMBER_INTERVAL: Duration = Duration::from_secs(1);
 /// How long readiness mentions a clock step.
 const STEP_SHOWN: Duration = Duration::from_secs(60);
 
-/// Channels to a member that is back are retried after 1, 2, 4, ... up to this many probes: its recovery may take a while.
-const RETRY_PROBES_MAX: u64 = 256;
+/// Channels to a member that is back are retried after 1, 2, 4, ... up to this many rounds: its recovery may take a while.
+const RETRY_ROUNDS_MAX: u64 = 256;
 
 #[derive(Debug, Default)]
 struct State {
@@ -53,7 +56,7 @@ impl Observations {
         state.was_in_sync
     }
 
-    /// The name of each member, and whether it answers.
+    /// The name of each member, and whether it is up.
     pub(crate) fn members(&self) -> Vec<(String, bool)> {
         self.state().members.clone()
     }
@@ -98,23 +101,23 @@ async fn watch_machine(queue_managers: &QueueManagers, observations: &Observatio
 }
 
 async fn watch_members(queue_managers: &QueueManagers, observations: &Observations) {
-    // For members that were missing: the probes that they have answered since.
-    let mut answered: BTreeMap<u64, u64> = BTreeMap::new();
+    // For members that were down: the rounds in which they have been up since.
+    let mut rounds_up: BTreeMap<u64, u64> = BTreeMap::new();
     while !queue_managers.host().is_removed() {
-        let members = queue_managers.host().metadata().members().await.members;
-        for status in &members {
-            if !status.reachable {
-                answered.insert(status.member.id, 0);
-            } else if let Some(probes) = answered.get_mut(&status.member.id) {
-                *probes += 1;
-                if probes.is_power_of_two() && *probes <= RETRY_PROBES_MAX {
-                    retry_channels(queue_managers, status.member.id);
+        let members = members(queue_managers.host()).await;
+        for (member, is_up) in &members {
+            if !is_up {
+                rounds_up.insert(member.id, 0);
+            } else if let Some(rounds) = rounds_up.get_mut(&member.id) {
+                *rounds += 1;
+                if rounds.is_power_of_two() && *rounds <= RETRY_ROUNDS_MAX {
+                    retry_channels(queue_managers, member.id);
                 }
             }
         }
         observations.state().members = members
             .into_iter()
-            .map(|m| (m.member.name, m.reachable))
+            .map(|(member, is_up)| (member.name, is_up))
             .collect();
         if !queue_managers.host().is_removed() {
             tokio::time::sleep(MEMBER_INTERVAL).await;
@@ -130,6 +133,22 @@ async fn watch_members(queue_managers: &QueueManagers, observations: &Observatio
         tokio::time::sleep(MEMBER_INTERVAL).await;
     }
     std::future::pending().await
+}
+
+/// Each member, and whether it is up.
+async fn members(host: &Host) -> Vec<(Member, bool)> {
+    let metadata = host.metadata();
+    // Until this version is enabled, a member may run a release without gossip.
+    if metadata.definitions().command_version < Command::VERSION_OF_UNIFORM_CLUSTERS {
+        let members = metadata.members().await.members.into_iter();
+        return members.map(|m| (m.member, m.reachable)).collect();
+    }
+    let up = host.gossip().watch_up().borrow().clone();
+    let with_state = |member: Member| {
+        let is_up = up.contains(&member.id);
+        (member, is_up)
+    };
+    metadata.nodes().into_iter().map(with_state).collect()
 }
 
 /// Retries the channels to a member at once. Both ends of a channel have the same name.
