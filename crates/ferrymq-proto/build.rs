@@ -11,6 +11,7 @@ const FILES: &[&str] = &[
     "ferrymq/admin/v1/cluster.proto",
     "ferrymq/admin/v1/dlq.proto",
     "ferrymq/admin/v1/monitor.proto",
+    "ferrymq/admin/v1/placement.proto",
     "ferrymq/admin/v1/replication.proto",
     "ferrymq/channel/v1/channel_service.proto",
     "ferrymq/gossip/v1/gossip_service.proto",
@@ -18,6 +19,7 @@ const FILES: &[&str] = &[
     "ferrymq/replica/v1/replica_service.proto",
     "ferrymq/storage/v1/write_set.proto",
     "ferrymq/storage/v1/definitions.proto",
+    "ferrymq/storage/v1/placement.proto",
 ];
 
 /// RPCs that were added to a service after its first release, by generated file. They get a default body, so that existing

@@ -30,6 +30,7 @@ mod credentials;
 mod dlq;
 mod error;
 mod messaging;
+mod placement;
 mod platform;
 mod replication;
 mod session;
@@ -65,6 +66,7 @@ pub use ferrymq_proto::{properties_from_wire, properties_to_wire};
 pub use ferrymq_tls::{ClientFiles, KeyPassword, RevocationPolicy, ServerRule};
 pub use ferrymq_transport::{ConnectError, Target};
 pub use ferrymq_types::ReasonCode;
+pub use placement::Placement;
 pub use replication::Replication;
 pub use session::{
     Answer, ConsumeMode, Consumer, Delivered, GotMessage, Queue, Reply, ReplyQueue, Requester,

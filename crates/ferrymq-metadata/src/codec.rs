@@ -130,15 +130,16 @@ pub(crate) enum Proposed {
     /// Commands up to this version may come from here on.
     RaisedVersion(u32),
     User(pb::ReplaceUser),
+    Placement(pb::PlacementProposal),
 }
 
-/// Checks a proposal that any node may make: a command or a change of a user.
+/// Checks a proposal that any node may make: a command, or a change of a user or a placement.
 ///
 /// # Errors
 /// [`FormatError`] for anything else.
 pub(crate) fn check_proposal(bytes: &Bytes) -> Result<(), FormatError> {
     match decode_proposal(bytes)? {
-        Proposed::Command(_) | Proposed::User(_) => Ok(()),
+        Proposed::Command(_) | Proposed::User(_) | Proposed::Placement(_) => Ok(()),
         Proposed::RaisedVersion(_) => Err(FormatError::Missing("command")),
     }
 }
@@ -150,7 +151,9 @@ pub(crate) fn check_proposal(bytes: &Bytes) -> Result<(), FormatError> {
 pub(crate) fn decode_command(bytes: &Bytes) -> Result<Command, FormatError> {
     match decode_proposal(bytes)? {
         Proposed::Command(command) => Ok(command),
-        Proposed::RaisedVersion(_) | Proposed::User(_) => Err(FormatError::Missing("command")),
+        Proposed::RaisedVersion(_) | Proposed::User(_) | Proposed::Placement(_) => {
+            Err(FormatError::Missing("command"))
+        }
     }
 }
 
@@ -165,7 +168,14 @@ pub(crate) fn decode_proposal(bytes: &Bytes) -> Result<Proposed, FormatError> {
     if !Command::understands(proposal.version) {
         return Err(value("version", proposal.version));
     }
-    let action = match proposal.action.ok_or(FormatError::Missing("action"))? {
+    let Some(action) = proposal.action else {
+        let placement = pb::PlacementProposal::decode(bytes.clone())?;
+        return match placement.change {
+            Some(_) => Ok(Proposed::Placement(placement)),
+            None => Err(FormatError::Missing("action")),
+        };
+    };
+    let action = match action {
         Pb::RaiseVersion(version) => return Ok(Proposed::RaisedVersion(version)),
         Pb::ReplaceUser(replace) => return Ok(Proposed::User(replace)),
         Pb::CreateQueueManager(create) => Action::CreateQueueManager {

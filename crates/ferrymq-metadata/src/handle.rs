@@ -32,6 +32,7 @@ use crate::join::Tokens;
 use crate::log::{LogThread, LogView, ReadLog};
 use crate::network::Network;
 use crate::peers::Peers;
+use crate::placements::Placements;
 use crate::propose::Committed;
 use crate::service::{self, PeerServer};
 use crate::shortage::Shortage;
@@ -75,6 +76,7 @@ pub(crate) struct Inner {
     pub(crate) stopping: CancellationToken,
     pub(crate) applied: watch::Receiver<AppliedDefinitions>,
     pub(crate) users: watch::Receiver<Arc<Users>>,
+    pub(crate) placements: watch::Receiver<Arc<Placements>>,
     /// Taken for each change of members.
     pub(crate) changes: Mutex<()>,
     /// When others were last asked who is part of the cluster.
@@ -223,6 +225,7 @@ impl Metadata {
         let closed = storage.machine.closed();
         let applied = storage.machine.watch();
         let users = storage.machine.watch_users();
+        let placements = storage.machine.watch_placements();
         let crowding = storage.thread.crowding();
         let mut thread = storage.thread;
         let raft = Raft::new(
@@ -251,6 +254,7 @@ impl Metadata {
                 stopping: CancellationToken::new(),
                 applied,
                 users,
+                placements,
                 changes: Mutex::default(),
                 members_asked: Mutex::default(),
                 told_members: std::sync::Mutex::default(),

@@ -21,6 +21,7 @@ mod membership;
 mod network;
 mod peer_access;
 mod peers;
+mod placements;
 mod propose;
 #[doc(hidden)]
 pub mod raft;
@@ -55,6 +56,7 @@ pub use join::{
 #[doc(hidden)]
 pub use log::sim;
 pub use membership::VOTERS_MAX;
+pub use placements::Placements;
 pub use propose::Committed;
 pub use service::{PeerServer, PeerService};
 pub use state::AppliedDefinitions;

@@ -72,6 +72,12 @@ impl Applications {
     /// Connects an admitted application to the engine.
     pub(crate) async fn connect(&self, admitted: Admitted) -> Result<Caller, CallError> {
         let (handle, client) = (admitted.queue_manager, admitted.client);
+        // In this order: a deletion closes the queue manager first, and then counts.
+        let counted = handle.count_caller();
+        if self.replication.host().is_closed(&handle.objects()) {
+            let closed = ReasonCode::Q_MGR_NOT_AVAILABLE.into();
+            return Err(call_error(closed, handle.name()));
+        }
         let connection = handle.connect();
         let unit_ids = self
             .unscoped_ids
@@ -83,6 +89,7 @@ impl Applications {
             connection,
             client,
             unit_ids,
+            _counted: counted,
             queue_managers: self.replication.queue_managers().clone(),
         })
     }

@@ -34,7 +34,7 @@ const UPGRADE_WAIT: Duration = Duration::from_secs(10);
 /// Whose orders they are, for log and account.
 const WHO: &str = "autoconfig";
 
-/// Runs the scripts of the configuration on each single copy of this node.
+/// Runs the scripts of the configuration on each single copy of `node.qmgrs`.
 ///
 /// # Errors
 /// [`RunError::Config`]: a script cannot be read and the queue manager is new, or a command failed and the configuration is strict.
@@ -42,32 +42,18 @@ pub(crate) async fn run(server: &Arc<CommandServer>) -> Result<(), RunError> {
     let host = server.host();
     let section = &host.config().autoconfig;
     let has_scripts = !section.mqsc.is_empty() || !section.first_start.is_empty();
-    if has_scripts
-        && server
-            .queue_managers()
-            .all_local()
-            .iter()
-            .any(commands::is_new)
-    {
+    let mut locals = server.queue_managers().all_local();
+    locals.retain(|local| host.is_configured(local.handle.name()));
+    if has_scripts && locals.iter().any(commands::is_new) {
         // In a new cluster they say so within seconds. If one is down, what only this release has is refused, and the rest is done.
         let mut applied = host.metadata().watch();
         let newest = applied.wait_for(|a| a.definitions.command_version >= Command::VERSION);
         drop(timeout(UPGRADE_WAIT, newest).await);
-    } else if server
-        .queue_managers()
-        .all_local()
-        .iter()
-        .all(commands::is_new)
-    {
+    } else if locals.iter().all(commands::is_new) {
         // A new cluster accepts every command once its last node is ready.
         host.metadata().wait_newest_commands().await;
     }
-    for local in server
-        .queue_managers()
-        .all_local()
-        .iter()
-        .filter(|local| !local.handle.is_replicated())
-    {
+    for local in locals.iter().filter(|local| !local.handle.is_replicated()) {
         run_on(server, local).await?;
     }
     Ok(())

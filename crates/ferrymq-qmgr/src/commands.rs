@@ -123,7 +123,7 @@ pub(crate) fn is_new(local: &LocalQueueManager) -> bool {
 /// Runs a script on a queue manager that has only its system objects yet.
 pub(crate) async fn run_once(server: &Arc<CommandServer>, script: &str) -> Result<(), RunError> {
     for local in server.queue_managers().all_local() {
-        let is_new = is_new(&local);
+        let is_new = is_new(&local) && server.host().is_configured(local.handle.name());
         for command in script.lines().filter(|_| is_new) {
             let answer = run(server, &local, command, "start", None, EVERYTHING).await;
             if !answer.is_done() {

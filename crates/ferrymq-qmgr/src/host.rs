@@ -1,17 +1,20 @@
 //! What the queue managers of a node share: its configuration, clock, definitions, connections, memory and tasks.
 
+use std::collections::BTreeSet;
 use std::fmt;
 use std::net::SocketAddr;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, PoisonError, RwLock};
 use std::time::Duration;
 
-use ferrymq_metadata::Metadata;
+use bytes::Bytes;
 use ferrymq_metadata::gossip::Gossip;
+use ferrymq_metadata::{Metadata, ProposeError};
 use ferrymq_objects::QueueManager;
+use ferrymq_proto::storage_v1::{PlacementProposal, placement_proposal::Change};
 use ferrymq_tls::TlsReloader;
 use ferrymq_transport::Target;
-use ferrymq_types::QueueManagerName;
+use ferrymq_types::{QueueManagerId, QueueManagerName};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
@@ -38,11 +41,15 @@ pub(crate) struct Host {
     listener_limits: ListenerLimits,
     /// Whether its queue managers serve.
     serves: AtomicBool,
+    /// The queue managers that run here.
+    running: RwLock<BTreeSet<QueueManagerName>>,
     tasks: TaskTracker,
     /// Cancelled when the node is to end.
     shutdown: CancellationToken,
     /// It had been removed from its cluster before this start.
     was_removed: bool,
+    /// It had no definitions at this start.
+    is_new: bool,
 }
 
 impl fmt::Debug for Host {
@@ -64,6 +71,7 @@ impl Host {
     ) -> Self {
         Self {
             was_removed: metadata_directory(&config).join(REMOVED).exists(),
+            is_new: metadata.definitions().queue_managers.is_empty(),
             memory: Memory::new(&config),
             gossip: Gossip::new(metadata.clone(), shutdown.clone()),
             config,
@@ -74,6 +82,7 @@ impl Host {
             connections,
             listener_limits: ListenerLimits::default(),
             serves: AtomicBool::new(false),
+            running: RwLock::default(),
             tasks: TaskTracker::new(),
             shutdown,
         }
@@ -162,21 +171,134 @@ impl Host {
         self.was_removed || self.metadata.status().removed
     }
 
-    /// The name that a caller means: an empty one stands for the only entry of `node.qmgrs`.
-    pub(crate) fn resolve_name(&self, name: &str) -> Option<QueueManagerName> {
-        match self.config.node.qmgrs.as_slice() {
-            [only] if name.is_empty() => QueueManagerName::new(only).ok(),
-            _ => QueueManagerName::new(name).ok(),
+    /// Whether the node had no definitions when it started. Until it has caught up, it passes through those of the past.
+    pub(crate) const fn is_new(&self) -> bool {
+        self.is_new
+    }
+
+    /// Notes that a queue manager has started or ended here.
+    pub(crate) fn set_running(&self, name: &QueueManagerName, runs: bool) {
+        let mut running = self.running.write().unwrap_or_else(PoisonError::into_inner);
+        if runs {
+            running.insert(name.clone());
+        } else {
+            running.remove(name);
         }
     }
 
-    /// Whether `node.qmgrs` names a queue manager.
+    /// The name that a caller means. An empty one stands for the only entry of `node.qmgrs`, for a member of a uniform cluster that
+    /// has a copy here, or for the node's only queue manager.
+    pub(crate) fn resolve_name(&self, name: &str) -> Option<QueueManagerName> {
+        if !name.is_empty() {
+            return QueueManagerName::new(name).ok();
+        }
+        let (configured, definitions) = (self.configured(), self.metadata.definitions());
+        let is_member = |q: &QueueManager| q.attributes.uniform_cluster().is_some();
+        if let [only] = configured.as_slice()
+            && (definitions.queue_managers.get(only))
+                .is_none_or(|q| !is_member(q) || self.has_copy(q))
+        {
+            return Some(only.clone());
+        }
+        let running = self.running.read().unwrap_or_else(PoisonError::into_inner);
+        let all = definitions.queue_managers.values();
+        let members = all.filter(|q| is_member(q) && self.has_copy(q));
+        let member = members.map(|q| &q.attributes).min_by_key(|member| {
+            let cluster = member.uniform_cluster();
+            let is_suspended = cluster.is_some_and(|c| member.suspended.contains(&c));
+            (is_suspended, !running.contains(&member.name))
+        });
+        member.map(|member| member.name.clone()).or_else(|| {
+            let mut names = if configured.is_empty() {
+                self.own_queue_managers()
+            } else {
+                configured
+            };
+            names.pop().filter(|_| names.is_empty())
+        })
+    }
+
+    /// Whether the definitions put a queue manager, or a replica of it, on this node.
+    fn has_copy(&self, defined: &QueueManager) -> bool {
+        match defined.attributes.replicas() {
+            [] => defined.node == self.config.node_id(),
+            nodes => nodes.contains(&self.config.node.name),
+        }
+    }
+
+    /// The entries of `node.qmgrs`. One has no effect once a queue manager of its name was deleted.
+    pub(crate) fn configured(&self) -> Vec<QueueManagerName> {
+        let mut names = self.config.queue_managers().unwrap_or_default();
+        names.retain(|name| self.is_configured(name));
+        names
+    }
+
+    /// Whether [`Self::configured`] has a queue manager.
     pub(crate) fn is_configured(&self, name: &QueueManagerName) -> bool {
-        self.config
-            .node
-            .qmgrs
-            .iter()
-            .any(|own| own == name.as_str())
+        let (name, node) = (name.as_str(), &self.config.node);
+        node.qmgrs.iter().any(|own| own == name)
+            && !self.metadata.placements().was_deleted_under(name, &node.name)
+    }
+
+    /// The queue managers of `node.qmgrs`, then those that a command has created and that have a copy here.
+    pub(crate) fn own_queue_managers(&self) -> Vec<QueueManagerName> {
+        let mut names = self.configured();
+        let (definitions, placements) = (self.metadata.definitions(), self.metadata.placements());
+        for (name, defined) in &definitions.queue_managers {
+            if self.has_copy(defined)
+                && placements.is_created_by_command(defined.attributes.id)
+                && !names.contains(name)
+            {
+                names.push(name.clone());
+            }
+        }
+        names
+    }
+
+    /// The id of the queue manager that has this name now.
+    pub(crate) fn id_of(&self, name: &QueueManagerName) -> Option<QueueManagerId> {
+        let definitions = self.metadata.definitions();
+        Some(definitions.queue_managers.get(name)?.attributes.id)
+    }
+
+    /// Whether the queue manager with this id is gone. Without an id it was gone already.
+    pub(crate) fn is_deleted(&self, id: Option<QueueManagerId>) -> bool {
+        id.is_none_or(|id| self.metadata.placements().is_deleted(id))
+    }
+
+    /// Resolves when [`Self::is_deleted`] holds.
+    pub(crate) async fn deleted(&self, id: Option<QueueManagerId>) {
+        let mut applied = self.metadata.watch();
+        while !self.is_deleted(id) {
+            if applied.changed().await.is_err() {
+                std::future::pending::<()>().await;
+            }
+        }
+    }
+
+    /// Whether a queue manager admits no application and no channel, because it is being deleted.
+    pub(crate) fn is_closed(&self, objects: &QueueManager) -> bool {
+        let (placements, id) = (self.metadata.placements(), objects.attributes.id);
+        placements.closed(id).is_some() || placements.is_deleted(id)
+    }
+
+    /// Changes the placement of a queue manager, and returns whether the change took effect.
+    pub(crate) async fn change_placement(
+        &self,
+        name: &QueueManagerName,
+        id: QueueManagerId,
+        change: Change,
+    ) -> Result<bool, ProposeError> {
+        let proposal = PlacementProposal {
+            // Only a creation is remembered as a request, and a queue manager's id is random.
+            request_id: Bytes::copy_from_slice(id.as_bytes()),
+            queue_manager: name.to_string(),
+            queue_manager_id: Bytes::copy_from_slice(id.as_bytes()),
+            time_ms: self.clock.now().as_millis(),
+            change: Some(change),
+            ..PlacementProposal::default()
+        };
+        self.metadata.change_placement(proposal).await
     }
 
     /// The index of the last command that this node has applied.

@@ -38,6 +38,7 @@ mod metadata_store;
 mod metrics;
 mod network;
 mod node;
+mod planner;
 mod queue_manager;
 mod queue_managers;
 mod replication;

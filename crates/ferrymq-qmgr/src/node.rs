@@ -1,5 +1,6 @@
 //! A node as a whole: its background tasks, its health and its end.
 
+mod description;
 pub(crate) mod health;
 mod hosting;
 mod monitor;

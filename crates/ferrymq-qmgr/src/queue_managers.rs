@@ -103,6 +103,7 @@ impl QueueManagers {
         self.all_local()
             .into_iter()
             .filter(|local| partner.is_none_or(|p| p == local.handle.name()))
+            .filter(|local| !self.host.is_closed(&local.handle.objects()))
             .map(|local| local.channels)
             .collect()
     }
@@ -137,6 +138,10 @@ impl QueueManagers {
             let Some(own) = applied.definitions.queue_managers.get(name) else {
                 continue;
             };
+            // A deleted queue manager that has yet to stop must not get the definitions of a new one of its name.
+            if own.attributes.id != local.handle.objects().attributes.id {
+                continue;
+            }
             let clusters = applied.definitions.clusters_of(own);
             let before = served.insert(name.clone(), own.clone());
             let current = local.handle.objects();

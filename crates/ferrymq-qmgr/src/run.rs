@@ -49,6 +49,7 @@ use crate::services::load_balancer;
 use crate::services::messaging::bindings;
 use crate::services::messaging::routes::{application_routes, messaging_routes};
 use crate::services::monitor::MonitorService;
+use crate::services::placement::PlacementService;
 use crate::services::replication::ReplicationService;
 use crate::text::with_causes;
 use crate::web::{WebApp, WebListener};
@@ -553,6 +554,7 @@ fn peer_routes(server: &Arc<CommandServer>) -> Routes {
         .add_service(replication.replicas().service())
         .add_service(MonitorService::server(&admin))
         .add_service(ReplicationService::server(&admin))
+        .add_service(PlacementService::server(&admin))
         .add_service(admin_v1::auth_server::AuthServer::new(AuthService(
             admin.clone(),
         )))
@@ -587,6 +589,7 @@ async fn mq_routes(
     let auth = admin_v1::auth_server::AuthServer::new(AuthService(admin.clone()));
     let monitor = MonitorService::server(&admin);
     let replicas = ReplicationService::server(&admin);
+    let placement = PlacementService::server(&admin);
     let cluster = ClusterService(admin.clone());
     let cluster = admin_v1::cluster_server::ClusterServer::new(cluster);
     let admin = admin_v1::admin_server::AdminServer::new(admin);
@@ -598,6 +601,7 @@ async fn mq_routes(
         .add_service(auth)
         .add_service(monitor)
         .add_service(replicas)
+        .add_service(placement)
         .add_service(cluster);
     let routes = security::guard(security, routes)
         .add_service(health_service)

@@ -6,6 +6,7 @@ mod cluster;
 mod config;
 mod connection;
 mod dlq;
+pub(crate) mod qmgr;
 mod replica;
 mod setup;
 mod topics;
@@ -119,7 +120,7 @@ pub(crate) struct GlobalOptions {
     /// Print details on stderr; for mqsc: check the commands without running them
     #[arg(short, long, global = true)]
     pub(crate) verbose: bool,
-    /// Time limit for the whole command; 0 is unlimited [default: 30s, plus the wait time of get; mqsc: 30s per command; put --lines, dump, log, store, backup: none]
+    /// Time limit for the whole command; 0 is unlimited [default: 30s, plus the wait time of get; mqsc: 30s per command; put --lines, dump, log, store, backup, qmgr create, move and delete, cluster balance and drain: none]
     #[arg(long, global = true, value_name = "DURATION", value_parser = parse::duration)]
     pub(crate) timeout: Option<Duration>,
     /// Skip confirmation prompts
@@ -212,9 +213,12 @@ pub(crate) enum Command {
     /// Manage users and roles, and explain access decisions
     #[command(subcommand)]
     Auth(AuthCommand),
-    /// Show cluster health, and manage members and leadership
+    /// Show cluster health, manage members and leadership, and balance or drain nodes
     #[command(subcommand)]
     Cluster(ClusterCommand),
+    /// Create, move, delete and list queue managers while the cluster runs
+    #[command(subcommand)]
+    Qmgr(qmgr::QmgrCommand),
     /// Show, switch, replace and recover the replicas of queue managers
     #[command(subcommand)]
     Replica(ReplicaCommand),

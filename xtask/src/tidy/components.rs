@@ -68,6 +68,7 @@ const RUNTIME_ORDER: &[&str] = &[
     "queue_managers",
     "replication",
     "backup",
+    "planner",
     // Node.
     "node",
     // Commands.

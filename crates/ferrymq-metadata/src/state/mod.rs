@@ -24,6 +24,7 @@ use ferrymq_store::{StoreError, crash_point};
 
 use crate::codec::{self, Proposed};
 use crate::config::APPLIED_AT_ONCE_MAX;
+use crate::placements::Placements;
 use crate::shortage::Shortage;
 use crate::store::{StateBatch, StateStore};
 use crate::types::{LogId, Reply, StoredMembership, TypeConfig, malformed, with_cause};
@@ -68,6 +69,7 @@ pub(crate) struct StateMachine {
     contents: Arc<Applicable>,
     shown: watch::Sender<AppliedDefinitions>,
     users: watch::Sender<Arc<Users>>,
+    placements: watch::Sender<Arc<Placements>>,
 }
 
 fn store_error(error: &StoreError) -> io::Error {
@@ -107,6 +109,7 @@ impl StateMachine {
             contents: Arc::new(contents),
             shown,
             users: watch::Sender::default(),
+            placements: watch::Sender::default(),
         };
         machine.show();
         Ok(machine)
@@ -137,7 +140,14 @@ impl StateMachine {
         self.users.subscribe()
     }
 
+    /// Follows the placements.
+    pub(crate) fn watch_placements(&self) -> watch::Receiver<Arc<Placements>> {
+        self.placements.subscribe()
+    }
+
     fn show(&self) {
+        let placements = Arc::clone(&self.contents.placements);
+        self.placements.send_replace(placements);
         self.users.send_replace(Arc::clone(&self.contents.users));
         let index = self.contents.applied.map_or(0, |id| id.index);
         self.shown.send_modify(|shown| {
@@ -189,6 +199,10 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
                                     let index = entry.log_id.index;
                                     Ok(Some(contents.replace_user(index, replace, &mut changes)))
                                 }
+                                Proposed::Placement(change) => {
+                                    let index = entry.log_id.index;
+                                    Ok(Some(contents.place(index, &change, &mut changes)))
+                                }
                                 Proposed::RaisedVersion(version) => {
                                     contents.raise_version(version, &mut changes);
                                     Ok(None)
@@ -206,6 +220,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
                     EntryPayload::Membership(members) => {
                         let at = Some(entry.log_id);
                         contents.set_membership(StoredMembership::new(at, members.clone()));
+                        contents.forget_departed(&mut changes);
                     }
                 }
                 contents.applied = Some(entry.log_id);

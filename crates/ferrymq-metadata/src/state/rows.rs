@@ -1,10 +1,12 @@
 //! Definitions as rows.
 //!
-//! Keys start with a letter: `d` a definition, `r` a remembered request (index in the log), `s` how far all this is, `u` a user (name).
+//! Keys start with a letter: `d` a definition, `p` a placement, `r` a remembered request (index in the log), `s` how far all this is, `u` a user (name).
 //!
 //! A definition goes on with the name of the queue manager and a zero byte, then nothing, or `c`, `p`, `q` or `y` and the object's name, or `a`
 //! and a profile of channels, or `k` or `u`, a kind of object, a zero byte, and a name or a profile. So a queue manager comes before its
 //! objects.
+
+mod placements;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -22,6 +24,7 @@ use ferrymq_store::StoreError;
 use ferrymq_types::{ObjectId, QueueManagerName};
 
 use crate::codec;
+use crate::placements::Placements;
 use crate::store::StateBatch;
 use crate::types::{
     LogId, StoredMembership, log_id_from_proto, log_id_to_proto, stored_membership_from_proto,
@@ -35,6 +38,8 @@ const VERSION: u32 = 1;
 pub(super) const NAME: &str = "the definitions store";
 
 const DEFINITION: u8 = b'd';
+/// These rows count as definitions.
+const PLACEMENT: u8 = b'p';
 const REQUEST: u8 = b'r';
 const STATE: u8 = b's';
 const USER: u8 = b'u';
@@ -44,6 +49,7 @@ const USER: u8 = b'u';
 pub(super) struct Applicable {
     pub(super) definitions: Arc<Definitions>,
     pub(super) users: Arc<Users>,
+    pub(super) placements: Arc<Placements>,
     pub(super) applied: Option<LogId>,
     pub(super) membership: StoredMembership,
     /// The highest number that a node of the cluster has had.
@@ -259,7 +265,7 @@ impl Applicable {
             version: VERSION,
             applied: self.applied.as_ref().map(log_id_to_proto),
             membership: Some(stored_membership_to_proto(&self.membership)),
-            definitions: count(&self.definitions),
+            definitions: count(&self.definitions).saturating_add(self.placements.row_count()),
             requests: self.definitions.remembered.len() as u64,
             next_object_id: self.definitions.next_object_id.get(),
             command_index: self.definitions.applied_index,
@@ -280,7 +286,8 @@ impl Applicable {
         let requests = requests.map(|r| (request_key(r.index), codec::encode_request(r)));
         let users = self.users.iter();
         let users = users.map(|(name, user)| (user_key(name), user.to_proto().encode_to_vec()));
-        definitions.chain(requests).chain(users)
+        let placements = self.placements.rows();
+        definitions.chain(placements).chain(requests).chain(users)
     }
 }
 
@@ -423,6 +430,10 @@ impl Loader {
         match key.first().copied() {
             Some(DEFINITION) => {
                 codec::load_definition(Arc::make_mut(&mut self.loaded.definitions), value)?;
+                self.definitions = self.definitions.saturating_add(1);
+            }
+            Some(PLACEMENT) => {
+                Arc::make_mut(&mut self.loaded.placements).load(key, value)?;
                 self.definitions = self.definitions.saturating_add(1);
             }
             Some(REQUEST) => {

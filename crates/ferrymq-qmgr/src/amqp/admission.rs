@@ -177,8 +177,8 @@ impl Gate {
         };
         virtual_host
             .and_then(find)
-            .or_else(|| match host.config().node.qmgrs.first() {
-                Some(first) => find(first),
+            .or_else(|| match host.own_queue_managers().first() {
+                Some(first) => find(first.as_str()),
                 None => self
                     .replication
                     .queue_managers()

@@ -31,6 +31,8 @@ pub(crate) struct Caller {
     pub(super) client: Client,
     pub(super) unit_ids: UnitIds,
     pub(super) queue_managers: Arc<QueueManagers>,
+    /// Keeps the queue manager from being deleted as unused.
+    pub(super) _counted: Arc<()>,
 }
 
 /// What is known of a unit of work or a put token.

@@ -48,7 +48,7 @@ fn write(
     }
     let mut locals = replication.queue_managers().all_local();
     locals.retain(|local| !host.is_replicated(local.handle.name()));
-    let mut singles = host.config().queue_managers().unwrap_or_default();
+    let mut singles = host.own_queue_managers();
     singles.retain(|name| !host.is_replicated(name));
     let replicas = replication
         .held()

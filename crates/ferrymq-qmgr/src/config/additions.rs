@@ -6,6 +6,7 @@ use std::path::Path;
 use super::NodeConfig;
 use super::advertise::AdvertiseSection;
 use super::listen::AmqpAddress;
+use super::placement::PlacementSection;
 use super::trust::TrustEntry;
 
 /// The tables, as read from the node file.
@@ -13,6 +14,7 @@ use super::trust::TrustEntry;
 pub(crate) struct Additions {
     pub(crate) trust: Vec<TrustEntry>,
     pub(crate) advertise: AdvertiseSection,
+    pub(crate) placement: PlacementSection,
     /// `listen.amqp`.
     pub(crate) amqp: Option<AmqpAddress>,
 }
@@ -37,6 +39,7 @@ impl Additions {
             ));
         }
         self.advertise.validate()?;
+        self.placement.validate()?;
         self.trust.iter().try_for_each(TrustEntry::validate)
     }
 }

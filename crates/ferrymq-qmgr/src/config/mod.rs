@@ -10,6 +10,7 @@ mod https;
 mod limits;
 mod listen;
 mod node;
+mod placement;
 mod replication;
 mod tls;
 mod trust;

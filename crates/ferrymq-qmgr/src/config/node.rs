@@ -11,6 +11,7 @@ use serde::Deserialize;
 use super::additions::Additions;
 use super::advertise::AdvertiseSection;
 use super::listen::{AmqpAddress, ListenConfig, ListenSection};
+use super::placement::PlacementSection;
 use super::{
     AuthConfig, ByteSize, ClusterConfig, ConfigError, Interval, LimitsSection, ReplicationSection,
     TlsConfig, TrustEntry, parse, read,
@@ -115,6 +116,8 @@ struct NodeFile {
     metrics: MetricsSection,
     #[serde(default)]
     replication: ReplicationSection,
+    #[serde(default)]
+    placement: PlacementSection,
 }
 
 #[derive(Deserialize)]
@@ -134,7 +137,8 @@ pub struct NodeSection {
     /// The directory for all persistent data. Default `/var/lib/ferrymq`.
     #[serde(default = "data_dir")]
     pub data_dir: PathBuf,
-    /// The queue managers that it runs; created at the first start.
+    /// The queue managers that it creates at its first start and runs. `ferrymq qmgr create` adds others. Default: none.
+    #[serde(default)]
     pub qmgrs: Vec<String>,
 }
 
@@ -257,6 +261,7 @@ impl NodeConfig {
         config.limits.additions = Additions {
             trust: file.trust,
             advertise: file.advertise,
+            placement: file.placement,
             amqp: amqp.map(AmqpAddress::Exactly),
         };
         config.limits.additions.resolve_paths(base);
@@ -307,9 +312,9 @@ impl NodeConfig {
     fn validate(&self) -> Result<(), String> {
         self.cluster.validate()?;
         self.replication.validate(&self.node.name)?;
-        if self.queue_managers()?.is_empty() {
+        if self.queue_managers()?.is_empty() && !self.replication.nodes.is_empty() {
             return Err(
-                "node.qmgrs names no queue manager; name at least one, such as [\"QM1\"]".into(),
+                "replication.nodes applies to node.qmgrs, which names no queue manager; name one, or remove replication.nodes".into(),
             );
         }
         if let Some(id) = self.node.id

@@ -110,6 +110,8 @@ struct Shared {
     epoch: Arc<AtomicU64>,
     instances: Arc<Instances>,
     sessions: Arc<Sessions>,
+    /// Each connected application holds a clone.
+    callers: Arc<()>,
     started: Timestamp,
     authorities: Authorities,
     /// Cancelled when the thread has ended and has let go of its store.
@@ -178,6 +180,7 @@ impl QueueManagerHandle {
                 epoch: Arc::default(),
                 instances: Arc::default(),
                 sessions: Arc::default(),
+                callers: Arc::default(),
                 started: clock.now(),
                 authorities: Authorities::default(),
                 ended: CancellationToken::new(),
@@ -353,6 +356,16 @@ impl QueueManagerHandle {
     pub(crate) fn clock_stepped(&self) {
         // A failure means that it has stopped.
         drop(self.shared.jobs.send(Job::ClockStepped));
+    }
+
+    /// Counts an application as connected until the result is dropped.
+    pub(crate) fn count_caller(&self) -> Arc<()> {
+        Arc::clone(&self.shared.callers)
+    }
+
+    /// The sessions and single calls of applications.
+    pub(crate) fn callers(&self) -> usize {
+        Arc::strong_count(&self.shared.callers) - 1
     }
 
     /// Refuses puts from now on (2051).

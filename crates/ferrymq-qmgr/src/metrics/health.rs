@@ -57,7 +57,7 @@ pub(super) fn read(node: &Node, reading: &mut Reading) {
             check.problem.is_some().into(),
         );
     }
-    for name in host.config().queue_managers().unwrap_or_default() {
+    for name in host.own_queue_managers() {
         let runs_elsewhere = node
             .replication()
             .not_active(&name)

@@ -141,6 +141,7 @@ pub(crate) async fn report_until_shutdown(node: &Node, reporter: &mut HealthRepo
             .replication()
             .held()
             .into_iter()
+            .chain(node.host().own_queue_managers())
             .map(|name| service(name, ServingStatus::Unknown))
         {
             services.entry(name).or_insert(state);

@@ -5,10 +5,11 @@ use ferrymq_objects::{Action, Command, CommandError};
 use ferrymq_types::{QueueManagerId, QueueManagerName};
 use tracing::{info, warn};
 
-use super::{Node, monitor};
+use super::{Node, description, monitor};
 use crate::error::RunError;
 use crate::ids;
 use crate::queue_managers::supervisor;
+use crate::replication::hosting::Hosting;
 use crate::replication::placement;
 
 impl Node {
@@ -20,43 +21,40 @@ impl Node {
             .config()
             .queue_managers()
             .map_err(RunError::Config)?;
+        let host = self.host();
         let mut started = Vec::new();
         for name in names {
-            if !self.host().is_removed() && !self.is_created_elsewhere(&name) {
+            if !host.is_removed() && !self.is_created_elsewhere(&name) {
                 self.become_host(&name).await?;
             }
-            if !self.host().is_replicated(&name) && !self.is_created_elsewhere(&name) {
+            if !host.is_configured(&name) {
+                warn!(
+                    id = "FMQ9636W", qmgr = %name,
+                    "node.qmgrs names a queue manager that was deleted, so the entry has no effect; remove it"
+                );
+            } else if !host.is_replicated(&name) && !self.is_created_elsewhere(&name) {
+                let id = host.id_of(&name);
                 let result = supervisor::start(self.queue_managers(), &name, None).await;
-                started.push((name, result));
+                started.push((name, id, result));
             }
         }
-        let definitions = self.host().metadata().definitions();
+        let definitions = host.metadata().definitions();
         let mut all = definitions.queue_managers.values();
-        let has_replicas = all.any(|q| {
-            q.attributes
-                .replicas()
-                .contains(&self.host().config().node.name)
-        });
-        if !has_replicas && !started.is_empty() && started.iter().all(|(_, result)| result.is_err())
-        {
+        let has_others = all.any(|q| q.attributes.replicas().contains(&host.config().node.name))
+            || host.own_queue_managers().len() > host.configured().len();
+        if !has_others && !started.is_empty() && started.iter().all(|(.., result)| result.is_err()) {
             return started
                 .into_iter()
-                .try_for_each(|(_, result)| result.map(drop));
+                .try_for_each(|(.., result)| result.map(drop));
         }
-        let singles = started.into_iter().map(|(name, result)| {
-            (
-                name.clone(),
-                self.host().tasks().spawn(supervisor::supervise(
-                    self.queue_managers().clone(),
-                    name,
-                    result,
-                )),
-            )
-        });
-        self.host().tasks().spawn(placement::follow(
-            self.replication.clone(),
-            singles.collect(),
-        ));
+        let mut hosting = Hosting::default();
+        for (name, id, result) in started {
+            hosting.supervise(&self.replication, name, id, result);
+        }
+        hosting.reconcile(&self.replication).await;
+        host.tasks()
+            .spawn(placement::follow(self.replication.clone(), hosting));
+        host.tasks().spawn(description::publish(host.clone()));
         self.host().tasks().spawn(monitor::run(
             self.queue_managers().clone(),
             self.observations.clone(),
@@ -82,15 +80,21 @@ impl Node {
     /// Makes this node the host of a queue manager in the definitions.
     async fn become_host(&self, name: &QueueManagerName) -> Result<(), RunError> {
         let host = self.host();
-        if !host
-            .metadata()
-            .definitions()
-            .queue_managers
-            .contains_key(name)
-        {
+        if host.is_configured(name) && (host.is_new() || host.id_of(name).is_none()) {
+            // A node with a new disk must learn that the queue manager was deleted, or it would create it again.
+            self.catch_up(name).await?;
+        }
+        if !host.is_configured(name) {
+            return Ok(());
+        }
+        if host.id_of(name).is_none() {
             self.create(name).await?;
         }
-        let objects = host.wait_for_queue_manager(name, |_| true).await?;
+        let id = host.id_of(name);
+        let objects = tokio::select! {
+            found = host.wait_for_queue_manager(name, |_| true) => found?,
+            () = host.deleted(id), if id.is_some() => return Ok(()),
+        };
         if objects.node != host.config().node_id() && !objects.attributes.is_replicated() {
             self.take_over(name, objects.node).await?;
         }
@@ -107,10 +111,9 @@ impl Node {
         self.propose(name, action).await
     }
 
-    /// Takes a queue manager over from a node that is no longer part of the cluster.
-    async fn take_over(&self, name: &QueueManagerName, from: u64) -> Result<(), RunError> {
+    /// Waits until this node has everything that was changed before.
+    async fn catch_up(&self, name: &QueueManagerName) -> Result<(), RunError> {
         let host = self.host();
-        // Who is part of the cluster is known once this node has everything that was changed before.
         while let Err(error) = host.metadata().current().await {
             if matches!(error, ReadError::Stopped(_)) {
                 return Err(RunError::metadata(&error));
@@ -118,8 +121,15 @@ impl Node {
             info!(id = "FMQ9040I", qmgr = %name, "the queue manager is waiting for the cluster: {error}");
             host.pause().await?;
         }
+        Ok(())
+    }
+
+    /// Takes a queue manager over from a node that is no longer part of the cluster.
+    async fn take_over(&self, name: &QueueManagerName, from: u64) -> Result<(), RunError> {
+        let host = self.host();
+        self.catch_up(name).await?;
         // The other replicas have its messages, whatever is in this node's directory.
-        if host.is_replicated(name) {
+        if host.is_replicated(name) || !host.is_configured(name) {
             return Ok(());
         }
         if host.metadata().nodes().iter().any(|node| node.id == from) {

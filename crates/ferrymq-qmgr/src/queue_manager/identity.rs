@@ -28,6 +28,11 @@ pub(crate) struct Identity {
 }
 
 impl Identity {
+    /// The id of the queue manager that a store belongs to, if the store says.
+    pub(crate) fn stored(directory: &Path) -> Result<Option<String>, StoreError> {
+        Ok(small_file::read(&directory.join(FILE))?.map(|id| id.trim().to_owned()))
+    }
+
     /// Compares the ids of the queue manager.
     pub(crate) fn read(
         directory: &Path,
@@ -35,7 +40,7 @@ impl Identity {
         next_object_id: ObjectId,
     ) -> Result<Self, StoreError> {
         let id = objects.attributes.id.to_string();
-        let stored = small_file::read(&directory.join(FILE))?;
+        let stored = Self::stored(directory)?;
         let local = objects.queues.values().filter_map(|queue| match queue {
             Queue::Local(queue) => Some((queue.base.id, queue.base.name.clone())),
             Queue::Remote(_) | Queue::Alias(_) | Queue::Model(_) => None,
@@ -47,7 +52,7 @@ impl Identity {
             next_object_id,
             newer: BTreeMap::new(),
         };
-        match stored.as_deref().map(str::trim) {
+        match stored.as_deref() {
             Some(stored) if stored != id => Err(this.mismatch(&format!(
                 "its queue manager has id {stored:?}, but the definitions have {id:?}"
             ))),

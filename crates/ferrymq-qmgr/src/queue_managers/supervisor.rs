@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use ferrymq_engine::Request;
 use ferrymq_objects::{Action, Attributes, ObjectKind};
-use ferrymq_types::{QueueManagerName, QueueName, ReasonCode};
+use ferrymq_types::{QueueManagerId, QueueManagerName, QueueName, ReasonCode};
 use tokio::sync::oneshot;
 use tracing::{error, info, warn};
 
@@ -94,6 +94,7 @@ pub(crate) async fn start(
         handle.clone(),
         closed,
     ));
+    queue_managers.host().set_running(name, true);
     local.insert(
         name.clone(),
         LocalQueueManager {
@@ -106,6 +107,18 @@ pub(crate) async fn start(
         .failed
         .send_modify(|failed| drop(failed.remove(name)));
     Ok(end)
+}
+
+/// Starts a single copy while the node runs, unless the node is stopping.
+pub(crate) async fn start_single(
+    queue_managers: &Arc<QueueManagers>,
+    name: &QueueManagerName,
+) -> Result<End, RunError> {
+    let _one_at_a_time = queue_managers.restarting.lock().await;
+    if queue_managers.host().is_stopping() {
+        return Err(RunError::Cancelled);
+    }
+    start(queue_managers, name, None).await
 }
 
 /// The deletion of these queues was begun, and their definitions are still there: it was refused, or is not decided. If one is
@@ -167,14 +180,31 @@ pub(crate) fn withdraw(
         .write()
         .unwrap_or_else(PoisonError::into_inner)
         .remove(name);
+    queue_managers.host().set_running(name, false);
     queue_managers.failed.send_modify(|_| {});
     local
 }
 
-/// Keeps a single copy running until the node ends or the queue manager gets `REPLICAS`. Then it returns the engine, if that runs.
+/// Stops a deleted queue manager if it still runs, and forgets its failure.
+pub(crate) async fn stop_deleted(queue_managers: &QueueManagers, name: &QueueManagerName) {
+    if let Some(local) = withdraw(queue_managers, name) {
+        local.handle.quiesce();
+        local.channels.quiesce();
+        local.channels.break_off();
+        local.handle.stop();
+        local.handle.stopped().await;
+    }
+    queue_managers
+        .failed
+        .send_if_modified(|failed| failed.remove(name).is_some());
+}
+
+/// Keeps a single copy running until the node ends, or the queue manager gets `REPLICAS` or is deleted. Then it returns the engine,
+/// if that runs.
 pub(crate) async fn supervise(
     queue_managers: Arc<QueueManagers>,
     name: QueueManagerName,
+    id: Option<QueueManagerId>,
     mut started: Result<End, RunError>,
 ) -> Option<End> {
     let host = queue_managers.host();
@@ -189,6 +219,7 @@ pub(crate) async fn supervise(
                 let ended = tokio::select! {
                     ended = &mut end => ended,
                     Ok(_) = replicated => return Some(end),
+                    () = host.deleted(id) => return Some(end),
                 };
                 match ended {
                     Ok(Ok(())) => return None,
@@ -197,6 +228,7 @@ pub(crate) async fn supervise(
                     Err(_) => "its thread panicked".to_owned(),
                 }
             }
+            Err(RunError::Cancelled) => return None,
             Err(error) => error.to_string(),
         };
         if since.elapsed() > longest {
@@ -213,6 +245,7 @@ pub(crate) async fn supervise(
         }
         tokio::select! {
             () = host.cancelled() => return None,
+            () = host.deleted(id) => return None,
             () = tokio::time::sleep(pause) => pause = (pause * 2).min(longest),
         }
         let _one_at_a_time = queue_managers.restarting.lock().await;

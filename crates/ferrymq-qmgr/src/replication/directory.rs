@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use ferrymq_replica::{ReplicaStore, StoreKind};
 use ferrymq_store::StoreError;
-use ferrymq_types::{Epoch, Position, QueueManagerName};
+use ferrymq_types::{Epoch, Position, QueueManagerId, QueueManagerName};
 
 use crate::engine_thread::Note;
 use crate::engine_thread::handle::CopyStore;
@@ -33,7 +33,7 @@ impl ReplicaDirectory {
     /// Calls one of the other methods on a thread that may block.
     pub(super) async fn run<T: Send + 'static>(
         &self,
-        work: fn(&Self) -> Result<T, StoreError>,
+        work: impl FnOnce(&Self) -> Result<T, StoreError> + Send + 'static,
     ) -> Result<T, StoreError> {
         let this = self.clone();
         let done = tokio::task::spawn_blocking(move || work(&this)).await;
@@ -103,6 +103,21 @@ impl ReplicaDirectory {
     pub(super) fn delete(&self) -> Result<(), StoreError> {
         let moved = self.set_aside()?;
         std::fs::remove_dir_all(&moved).map_err(|e| StoreError::io("remove", moved.display(), e))
+    }
+
+    /// Removes the store of deleted queue manager `id`, but not that of a later one of its name. Returns whether there was one.
+    pub(super) fn delete_store_of(&self, id: QueueManagerId) -> Result<bool, StoreError> {
+        let is_its_own = match Identity::stored(&self.path)? {
+            Some(stored) => stored == id.to_string(),
+            None => self.host.id_of(&self.name).is_none_or(|now| now == id),
+        };
+        let exists = self.path.exists();
+        match (is_its_own, exists) {
+            (true, true) => self.delete()?,
+            (true, false) => KnownStores::forget(self.data_dir(), &self.path)?,
+            (false, _) => {}
+        }
+        Ok(is_its_own && exists)
     }
 
     /// The backup of a replica is a single copy: it has no vote that could come back from the past.

@@ -5,6 +5,7 @@ mod damage;
 mod definitions;
 mod directory;
 mod failover_wait;
+pub(crate) mod hosting;
 pub(crate) mod placement;
 mod registry;
 mod replica_task;
@@ -170,11 +171,10 @@ impl Replication {
         }
         match self.queue_managers().local(&name) {
             Some(local) => Ok(local.handle),
-            None if host.is_configured(&name) || host.is_replicated(&name) => Err(CallError::new(
-                ReasonCode::Q_MGR_NOT_AVAILABLE,
-                None,
-                Some(name.to_string()),
-            )),
+            None if host.is_replicated(&name) || host.own_queue_managers().contains(&name) => {
+                let name = Some(name.to_string());
+                Err(CallError::new(ReasonCode::Q_MGR_NOT_AVAILABLE, None, name))
+            }
             None => Err(unknown()),
         }
     }
@@ -186,12 +186,8 @@ impl Replication {
 
     /// This node's view of a replicated queue manager; `None` for a single copy.
     pub(crate) fn status(&self, name: &QueueManagerName) -> Option<ReplicationStatus> {
-        let status = self.registry().status(name);
-        status.or_else(|| {
-            self.host()
-                .is_replicated(name)
-                .then(ReplicationStatus::default)
-        })
+        let is_replicated = self.host().is_replicated(name);
+        is_replicated.then(|| self.registry().status(name).unwrap_or_default())
     }
 
     /// Why a replicated queue manager takes no calls here: 2543 with the address of the active replica as its object, or 2059.

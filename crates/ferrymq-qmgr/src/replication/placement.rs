@@ -1,22 +1,17 @@
 //! Which nodes hold replicas: follows `REPLICAS` on this node, and checks changes to it and to the cluster's members.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use ferrymq_objects::{Action, AttributeValue, REPLICAS};
 use ferrymq_types::QueueManagerName;
-use tokio::task::JoinHandle;
 use tracing::info;
 
+use super::hosting::Hosting;
 use super::replica_task::ReplicaTask;
 use super::{POLL_INTERVAL, ReplicationStatus};
 use crate::error::RunError;
-use crate::queue_managers::supervisor::End;
 use crate::replication::Replication;
 use crate::store_files;
-
-/// The supervisors of single copies. Each ends when its queue manager gets `REPLICAS`, and returns the engine if that runs.
-pub(crate) type SingleCopies = BTreeMap<QueueManagerName, JoinHandle<Option<End>>>;
 
 /// The ids of the nodes in `REPLICAS` that are cluster members. A node that rejoins keeps its name and gets a new id.
 pub(super) fn wanted(replication: &Replication, name: &QueueManagerName) -> Vec<u64> {
@@ -41,32 +36,37 @@ fn replicated_in_cluster(replication: &Replication) -> Vec<QueueManagerName> {
 }
 
 /// Runs a task for each replica that this node has or should have, until the node ends.
-pub(crate) async fn follow(replication: Arc<Replication>, singles: SingleCopies) {
+pub(crate) async fn follow(replication: Arc<Replication>, hosting: Hosting) {
     tokio::select! {
         biased;
         () = replication.host().cancelled() => {}
-        () = start_replicas(&replication, singles) => {}
+        () = start_replicas(&replication, hosting) => {}
         () = poll_other_groups(&replication) => {}
     }
 }
 
-async fn start_replicas(replication: &Arc<Replication>, mut singles: SingleCopies) {
+async fn start_replicas(replication: &Arc<Replication>, mut hosting: Hosting) {
     let host = replication.host();
     let mut definitions = host.metadata().watch();
     loop {
+        let current = hosting.reconcile(replication).await;
         let held = replication.held();
-        for name in replicated_in_cluster(replication)
-            .into_iter()
-            .filter(|name| !held.contains(name))
-        {
+        for (name, defined) in &current.queue_managers {
+            let (name, id) = (name.clone(), defined.attributes.id);
+            if !defined.attributes.is_replicated()
+                || held.contains(&name)
+                || !hosting.may_start(replication, defined)
+            {
+                continue;
+            }
             let directory = store_files::directory(&host.config().node.data_dir, &name);
             let is_wanted = wanted(replication, &name).contains(&host.config().node_id());
             if (is_wanted || store_files::has_store(&directory))
                 && let Some(orders) = replication.registry().claim(&name)
             {
-                let single = singles.remove(&name);
+                let single = hosting.take_single(&name);
                 host.tasks().spawn(Box::pin(
-                    ReplicaTask::new(replication.clone(), name, orders).run(single),
+                    ReplicaTask::new(replication.clone(), name, id, orders).run(single),
                 ));
             }
         }
@@ -111,7 +111,7 @@ pub(crate) async fn replicate_configured(replication: &Replication) -> Result<()
         .queue_managers()
         .all_local()
         .iter()
-        .filter(|local| !local.handle.is_replicated())
+        .filter(|local| !local.handle.is_replicated() && host.is_configured(local.handle.name()))
     {
         let name = local.handle.name();
         let mut reported = String::new();
@@ -171,6 +171,12 @@ pub(crate) async fn check_nodes(
         if !found.reachable && wanted != own && !before.contains(wanted) {
             return Err(format!("node {wanted} is not reachable; start it first"));
         }
+        let is_new = !before.contains(wanted) && (wanted != own || !before.is_empty());
+        if is_new && host.metadata().placements().is_draining(found.member.id) {
+            return Err(format!(
+                "node {wanted} is drained; choose another, or run `ferrymq cluster drain {wanted} --cancel`"
+            ));
+        }
     }
     let is_single = replication
         .queue_managers()
@@ -189,7 +195,7 @@ pub(crate) fn check_leave(replication: &Replication, leaving: &String) -> Result
     for name in replicated_in_cluster(replication) {
         if replication.host().replica_nodes(&name).contains(leaving) {
             return Err(format!(
-                "node {leaving} holds a replica of {name}; first move it with ALTER QMGR REPLICAS"
+                "node {leaving} holds a replica of {name}; first move it with ALTER QMGR REPLICAS, or run `ferrymq cluster drain {leaving}`"
             ));
         }
         let status = replication.status(&name).unwrap_or_default();

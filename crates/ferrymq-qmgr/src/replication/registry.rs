@@ -105,6 +105,15 @@ impl Registry {
         }
     }
 
+    /// Waits until the task of a deleted queue manager's replica has ended, and drops what is known of it.
+    pub(super) async fn forget(&self, name: &QueueManagerName) {
+        let orders = self.entries().get(name).and_then(|e| e.orders.clone());
+        if let Some(orders) = orders {
+            orders.closed().await;
+        }
+        self.entries().remove(name);
+    }
+
     pub(super) fn status(&self, name: &QueueManagerName) -> Option<ReplicationStatus> {
         self.entries().get(name)?.status.clone()
     }

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use ferrymq_replica::{Ended, ReplicaConfig, ReplicaStore, Start, StoreKind, Survey};
 use ferrymq_store::StoreError;
-use ferrymq_types::QueueManagerName;
+use ferrymq_types::{QueueManagerId, QueueManagerName};
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinHandle;
 use tracing::{error, info, warn};
@@ -49,6 +49,7 @@ impl From<StoreError> for Setback {
 pub(super) struct ReplicaTask {
     replication: Arc<Replication>,
     name: QueueManagerName,
+    id: QueueManagerId,
     directory: ReplicaDirectory,
     duties: Duties,
 }
@@ -57,6 +58,7 @@ impl ReplicaTask {
     pub(super) fn new(
         replication: Arc<Replication>,
         name: QueueManagerName,
+        id: QueueManagerId,
         orders: mpsc::Receiver<Order>,
     ) -> Self {
         Self {
@@ -64,6 +66,7 @@ impl ReplicaTask {
             duties: Duties::new(orders),
             replication,
             name,
+            id,
         }
     }
 
@@ -73,7 +76,8 @@ impl ReplicaTask {
             self.duties.engine = single.await.ok().flatten();
         }
         let mut down_since = Instant::now();
-        while !self.replication.host().is_stopping() {
+        let host = self.replication.host().clone();
+        while !host.is_stopping() && !host.is_deleted(Some(self.id)) {
             let since = Instant::now();
             let result = match self.plan().await {
                 Ok(Some(start)) => self.open_and_serve(start).await,
@@ -83,7 +87,9 @@ impl ReplicaTask {
             if since.elapsed() > RETRY_PAUSE_MAX && !matches!(result, Err(Setback::Waiting(_))) {
                 down_since = Instant::now();
             }
-            if let Err(setback) = result {
+            if let Err(setback) = result
+                && !host.is_deleted(Some(self.id))
+            {
                 let down_for = down_since.elapsed();
                 // In every conversion the other nodes need a moment to create their replicas.
                 if !matches!(setback, Setback::Waiting(_)) || down_for > RETRY_PAUSE_MAX {
@@ -212,6 +218,7 @@ impl ReplicaTask {
         let roles = Roles {
             replication,
             name,
+            id: self.id,
             store,
             replica: &replica,
         };
@@ -294,6 +301,7 @@ impl ReplicaTask {
     async fn wait(&mut self, pause: Duration) {
         let order = tokio::select! {
             () = self.replication.host().cancelled() => return,
+            () = self.replication.host().deleted(Some(self.id)) => return,
             () = tokio::time::sleep(pause) => return,
             Some(order) = self.duties.orders.recv() => order,
         };

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use ferrymq_replica::{Ended, Leadership, MemberStatus, Replica, ReplicaStore, Role};
-use ferrymq_types::{Epoch, QueueManagerName};
+use ferrymq_types::{Epoch, QueueManagerId, QueueManagerName};
 use tokio::sync::{Notify, mpsc, oneshot};
 use tokio::time::{sleep, timeout};
 use tracing::{error, info, warn};
@@ -35,7 +35,7 @@ const CHANNEL_GRACE: Duration = Duration::from_millis(150);
 
 /// Why a replica is to be closed.
 pub(super) enum Exit {
-    /// The node stops, or a recovery is forced.
+    /// The node stops, the queue manager is deleted, or a recovery is forced.
     Requested,
     Damaged(String),
     Ended(Ended),
@@ -107,6 +107,7 @@ fn can_take_over(member: &MemberStatus) -> bool {
 pub(super) struct Roles<'a> {
     pub(super) replication: &'a Arc<Replication>,
     pub(super) name: &'a QueueManagerName,
+    pub(super) id: QueueManagerId,
     pub(super) store: &'a ReplicaStore,
     pub(super) replica: &'a Replica,
 }
@@ -119,7 +120,8 @@ impl Roles<'_> {
             let exit = self.follow_role(duties, &handed_over).await;
             self.replica.set_electable(false);
             duties.stop_engine(self.replication, self.name).await;
-            if !matches!(exit, Exit::Ended(_)) {
+            let is_deleted = self.replication.host().is_deleted(Some(self.id));
+            if !matches!(exit, Exit::Ended(_)) && !is_deleted {
                 self.step_down().await;
             }
             exit
@@ -214,6 +216,7 @@ impl Roles<'_> {
             tokio::select! {
                 biased;
                 () = self.replication.host().cancelled() => return Exit::Requested,
+                () = self.replication.host().deleted(Some(self.id)) => return Exit::Requested,
                 ended = self.replica.ended() => return Exit::Ended(ended),
                 cause = engine_ended(&mut duties.engine) => {
                     warn!(id = "FMQ9851W", qmgr = %self.name, "this replica is no longer active: {cause}");

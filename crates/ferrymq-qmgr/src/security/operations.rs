@@ -182,6 +182,13 @@ operations! {
     ListCopiesRequest(r) => Operation::new("list-copies", Display, &r.queue_manager);
     RecoverFromCopyRequest(r) => Operation::new("force-recovery", Administer, &r.queue_manager).on(&r.node).with(format!("discard_later_data={}", r.discard_later_data));
 
+    ListPlacementRequest(_) => Operation::new("list-placement", Display, "");
+    AddQueueManagerRequest(r) => Operation::new("create-qmgr", Administer, &r.queue_manager).on(&r.node).with(format!("replicas={} uniform={}", r.replicas, r.uniform_cluster.as_deref().unwrap_or("(default)")));
+    MoveQueueManagerRequest(r) => Operation::new("move-qmgr", Administer, &r.queue_manager).on(&r.from_node).with(format!("to={} replicas={}", r.to_nodes.join(","), r.replicas));
+    DeleteQueueManagerRequest(r) => Operation::new("delete-qmgr", Administer, &r.queue_manager).with(format!("discard={} hand_over={}", r.discard, r.hand_over));
+    PlanBalanceRequest(_) => Operation::new("plan-balance", Display, "");
+    DrainNodeRequest(r) => Operation::new("drain-node", Administer, "").on(&r.node).with(format!("dry_run={} cancel={}", r.dry_run, r.cancel));
+
     GetStatusRequest(r) => Operation::new("get-status", Display, &r.queue_manager);
     ListSchedulesRequest(r) => Operation::new("list-schedules", Display, &r.queue_manager);
 

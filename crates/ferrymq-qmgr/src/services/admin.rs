@@ -124,7 +124,7 @@ impl AdminService {
 
     /// Runs commands to their end, though whoever asked may be gone before: one that is broken off would leave the queue closed that it
     /// closed for a change.
-    async fn to_the_end<T: Send + 'static>(
+    pub(super) async fn to_the_end<T: Send + 'static>(
         &self,
         commands: impl Future<Output = T> + Send + 'static,
     ) -> Result<T, Status> {

@@ -9,6 +9,7 @@ pub(crate) mod dlq;
 pub(crate) mod load_balancer;
 pub(crate) mod messaging;
 pub(crate) mod monitor;
+pub(crate) mod placement;
 pub(crate) mod replication;
 
 use ferrymq_engine::Failure;

@@ -24,11 +24,32 @@ use crate::services::status;
 const DELAYS_MAX: u32 = 12;
 
 #[derive(Debug)]
-pub(crate) struct MonitorService(AdminService);
+pub(crate) struct MonitorService(pub(super) AdminService);
 
 impl MonitorService {
     pub(crate) fn server(admin: &AdminService) -> MonitorServer<Self> {
         MonitorServer::new(Self(admin.clone()))
+    }
+
+    /// The queues and channels of a queue manager, wherever it runs.
+    pub(super) async fn status(
+        &self,
+        mut request: pb::GetStatusRequest,
+    ) -> Result<Response<pb::GetStatusResponse>, Status> {
+        let local = match self.0.route(&mut request.queue_manager).await? {
+            Place::Here(local) => local,
+            Place::There(member) => return self.of_node(&member).await?.get_status(request).await,
+        };
+        let (connection, objects) = (local.handle.connect(), local.handle.objects());
+        let fail = |failure| *status(failure, local.handle.name());
+        Ok(Response::new(pb::GetStatusResponse {
+            queues: queues(&connection, &objects, &request.queue_prefix)
+                .await
+                .map_err(fail)?,
+            channels: channels(&connection, &objects, &local)
+                .await
+                .map_err(fail)?,
+        }))
     }
 
     async fn of_node(&self, member: &Member) -> Result<MonitorClient<Channel>, Status> {
@@ -44,21 +65,7 @@ impl Monitor for MonitorService {
         request: Request<pb::GetStatusRequest>,
     ) -> Result<Response<pb::GetStatusResponse>, Status> {
         self.0.admit(&request)?;
-        let mut request = request.into_inner();
-        let local = match self.0.route(&mut request.queue_manager).await? {
-            Place::Here(local) => local,
-            Place::There(member) => return self.of_node(&member).await?.get_status(request).await,
-        };
-        let (connection, objects) = (local.handle.connect(), local.handle.objects());
-        let fail = |failure| *status(failure, local.handle.name());
-        Ok(Response::new(pb::GetStatusResponse {
-            queues: queues(&connection, &objects, &request.queue_prefix)
-                .await
-                .map_err(fail)?,
-            channels: channels(&connection, &objects, &local)
-                .await
-                .map_err(fail)?,
-        }))
+        self.status(request.into_inner()).await
     }
 
     async fn list_schedules(

@@ -46,6 +46,30 @@ pub(crate) enum ClusterCommand {
         /// Join as a non-voting member
         #[arg(long)]
         learner: bool,
+        /// For every start of a container: do nothing if the node has data or is in cluster.peers. Without the token file, get a token with the connection options
+        #[arg(long)]
+        unattended: bool,
+    },
+    /// Spread the active roles evenly over the nodes; exits with status 3 if a queue manager was left out
+    Balance {
+        /// Also move replicas, to even out the nodes and to use more zones
+        #[arg(long)]
+        replicas: bool,
+        /// Print the steps and change nothing
+        #[arg(long)]
+        dry_run: bool,
+    },
+    /// Move every queue manager and replica off a node, and place no new ones on it; exits with status 3 if some are left
+    Drain {
+        /// Node name or id
+        #[arg(value_name = "NODE")]
+        node: String,
+        /// Print the moves and change nothing
+        #[arg(long)]
+        dry_run: bool,
+        /// Let the node take queue managers again
+        #[arg(long, conflicts_with = "dry_run")]
+        cancel: bool,
     },
     /// Remove a node from the cluster; the other nodes keep running
     Leave {

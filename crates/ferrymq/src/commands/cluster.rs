@@ -1,6 +1,7 @@
 //! `ferrymq cluster`: who is part of the cluster.
 
 pub(super) mod health;
+mod placement;
 mod recover;
 
 use std::fs::File;
@@ -8,7 +9,7 @@ use std::io::{Read as _, Write as _};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use ferrymq_client::admin_wire::{ListMembersResponse, Member, ReplicaSet};
+use ferrymq_client::admin_wire::{DrainNodeRequest, ListMembersResponse, Member, ReplicaSet};
 use ferrymq_qmgr::config::NodeConfig;
 use ferrymq_qmgr::{JOIN_TOKEN_BYTES_MAX, JoinOptions, Joined};
 use serde::Serialize;
@@ -116,12 +117,31 @@ pub(crate) async fn run(
             token_file,
             address,
             learner,
+            unattended,
         } => {
             let options = JoinOptions {
                 address,
                 stays_learner: learner,
             };
+            if unattended {
+                return Box::pin(join_unattended(invocation, &config, &token_file, options)).await;
+            }
             join(invocation, &config, &token_file, options).await
+        }
+        ClusterCommand::Balance { replicas, dry_run } => {
+            placement::balance(invocation, replicas, dry_run).await
+        }
+        ClusterCommand::Drain {
+            node,
+            dry_run,
+            cancel,
+        } => {
+            let request = DrainNodeRequest {
+                node,
+                dry_run,
+                cancel,
+            };
+            placement::drain(invocation, request).await
         }
         ClusterCommand::Leave { node } => leave(invocation, &node).await,
         ClusterCommand::Recover {
@@ -248,6 +268,38 @@ async fn join(
     let node = NodeConfig::load(config)?;
     let token = read_token(token_file).await?;
     super::data_owner::warn_if_root(invocation, &node.node.data_dir);
+    let joined = ferrymq_qmgr::join(&node, &token, options).await?;
+    say_who(invocation, &node, config, &joined)
+}
+
+/// Succeeds only if the node may be started: without an identity, it would take itself for node 1.
+async fn join_unattended(
+    invocation: &mut Invocation,
+    config: &Path,
+    token_file: &Path,
+    options: JoinOptions,
+) -> Result<(), Failure> {
+    const TOKEN_LIFETIME: Duration = Duration::from_secs(60);
+    let node = NodeConfig::load(config)?;
+    let (name, is_new) = (&node.node.name, ferrymq_qmgr::is_new_node(&node));
+    if is_new && token_file.is_file() {
+        return join(invocation, config, token_file, options).await;
+    }
+    if !is_new || node.cluster.peers.iter().any(|peer| peer.name == *name) {
+        invocation.output.remark(&format!("{name} need not join"));
+        return Ok(());
+    }
+    // The global option of the same name has this value too, and would be taken for a sign-in token.
+    invocation.options.token_file = None;
+    let client = invocation.connect(Retry::Yes).await?.client;
+    let members = client.admin().members().await?.members;
+    if members.iter().any(|member| member.name == *name) {
+        return Err(Failure::Usage(format!(
+            "{name} is a member of the cluster, but {} has no data; if its disk is lost, write a token from `ferrymq cluster token --replace {name}` to the token file",
+            node.node.data_dir.display()
+        )));
+    }
+    let token = client.cluster().create_token(TOKEN_LIFETIME, "").await?;
     let joined = ferrymq_qmgr::join(&node, &token, options).await?;
     say_who(invocation, &node, config, &joined)
 }

@@ -22,6 +22,7 @@ mod lines;
 mod man;
 mod mqsc;
 mod put;
+mod qmgr;
 mod rc;
 mod replica;
 mod reply;
@@ -42,9 +43,10 @@ use tokio::runtime::Builder;
 use tokio::time::{Instant, sleep_until};
 
 use crate::aliases;
+use crate::cli::qmgr::QmgrCommand;
 use crate::cli::{
-    AliasesCommand, AuthCommand, ChannelCommand, Cli, Command, ConfigCommand, DlqCommand,
-    LogCommand, ReplicaCommand, StoreCommand,
+    AliasesCommand, AuthCommand, ChannelCommand, Cli, ClusterCommand, Command, ConfigCommand,
+    DlqCommand, LogCommand, ReplicaCommand, StoreCommand,
 };
 use crate::context::Environment;
 use crate::failure::{Exit, Failure};
@@ -174,6 +176,7 @@ async fn perform(invocation: &mut Invocation, command: Command) -> Result<(), Fa
         Command::Config(command) => config::run(invocation, command).await,
         Command::Auth(command) => auth::run(invocation, command).await,
         Command::Cluster(command) => Box::pin(cluster::run(invocation, command)).await,
+        Command::Qmgr(command) => Box::pin(qmgr::run(invocation, command)).await,
         Command::Replica(command) => Box::pin(replica::run(invocation, command)).await,
         Command::Cert(command) => cert::run(invocation, command),
         Command::Ccdt(command) => Box::pin(ccdt::run(invocation, command)).await,
@@ -251,6 +254,10 @@ fn limit(cli: &Cli) -> Option<Duration> {
             | Command::Auth(AuthCommand::User(_))
             | Command::Backup(_)
             | Command::Replica(ReplicaCommand::Status { wait: true, .. })
+            | Command::Qmgr(
+                QmgrCommand::Create(_) | QmgrCommand::Move(_) | QmgrCommand::Delete { .. },
+            )
+            | Command::Cluster(ClusterCommand::Balance { .. } | ClusterCommand::Drain { .. })
             | Command::Bench(_)
             | Command::Store(_)
             | Command::Dlq(
@@ -298,6 +305,7 @@ fn limit(cli: &Cli) -> Option<Duration> {
             | Command::Auth(_)
             | Command::Channel(_)
             | Command::Cluster(_)
+            | Command::Qmgr(QmgrCommand::List)
             | Command::Replica(_)
             | Command::Config(_)
             | Command::Cert(_)

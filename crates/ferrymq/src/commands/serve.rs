@@ -91,7 +91,11 @@ pub(crate) async fn run(invocation: &mut Invocation, args: ServeArgs) -> Result<
     let output = &mut invocation.output;
     let on_ready = |ready: Ready| {
         let said = if output.is_text() {
-            let listens = format!("{} listens on {}", node.qmgrs.join(","), ready.mq);
+            let subject = match node.qmgrs.as_slice() {
+                [] => node.name.clone(),
+                names => names.join(","),
+            };
+            let listens = format!("{subject} listens on {}", ready.mq);
             let monitored = ready.metrics.map(|at| format!("metrics are on {at}"));
             let web = console.url().map(|url| format!("console: {url}"));
             output.lines([Some(listens), monitored, web].into_iter().flatten())

@@ -7,6 +7,7 @@ use tonic::{Request, Status};
 
 use super::{AdminService, Callers, Place, passed_on, run_response};
 use crate::audit::{Action, Actor};
+use crate::authorities::Asker;
 use crate::commands;
 use crate::engine_thread::handle::QueueManagerHandle;
 use crate::security::{self, Arrival, Client, Operation, is_display};
@@ -105,12 +106,22 @@ impl AdminService {
     async fn dispatch_one(
         &self,
         runner: &Runner,
-        mut request: pb::RunMqscRequest,
+        request: pb::RunMqscRequest,
     ) -> Result<pb::RunMqscResponse, Status> {
         let (who, asker) = (
             runner.actor.name(),
             runner.client.as_ref().map(|client| &client.asker),
         );
+        self.dispatch(request, who, asker).await
+    }
+
+    /// Runs an authorised command on the node of its queue manager.
+    pub(in crate::services) async fn dispatch(
+        &self,
+        mut request: pb::RunMqscRequest,
+        who: &str,
+        asker: Option<&Asker>,
+    ) -> Result<pb::RunMqscResponse, Status> {
         match self.route(&mut request.queue_manager).await? {
             Place::Here(local) => {
                 let answer = commands::run(

@@ -142,10 +142,10 @@ impl v1::messaging_server::Messaging for MessagingService {
         if !security::has_role(&self.security, &request) {
             let field = &request.get_ref().queue_manager;
             let mut admitted = self.admit(&request, field);
-            let hosted = &self.replication.host().config().node.qmgrs;
+            let hosted = self.replication.host().own_queue_managers();
             if field.is_empty() && named_in_metadata(&request).is_empty() && hosted.len() > 1 {
-                for name in hosted {
-                    admitted = admitted.or_else(|_| self.admit(&request, name));
+                for name in &hosted {
+                    admitted = admitted.or_else(|_| self.admit(&request, name.as_str()));
                 }
             }
             admitted?;
@@ -218,7 +218,7 @@ impl v1::messaging_server::Messaging for MessagingService {
         let (metadata, extensions, mut frames) = request.into_parts();
         let request = Request::from_parts(metadata, extensions, ());
         if !named_in_metadata(&request).is_empty()
-            || self.replication.host().config().node.qmgrs.len() <= 1
+            || self.replication.host().own_queue_managers().len() <= 1
         {
             return Ok(Response::new(
                 self.start_session(&request, None, frames).await?,

@@ -1,0 +1,368 @@
+//! Deletes a queue manager. Unless its messages may be discarded, it is closed first, and deleted only if it then proves empty.
+
+use std::time::Duration;
+
+use ferrymq_engine::REMOVED_QUEUE;
+use ferrymq_mqsc::Command;
+use ferrymq_objects::{
+    CHANNEL_EVENT_QUEUE, CHANNEL_INITIATION_QUEUE, Channel, PERFORMANCE_EVENT_QUEUE,
+    QUEUE_MANAGER_EVENT_QUEUE, QueueManager, STATISTICS_QUEUE, SenderChannel,
+};
+use ferrymq_proto::admin_v1 as pb;
+use ferrymq_proto::admin_v1::placement_client::PlacementClient;
+use ferrymq_proto::storage_v1::placement_proposal::Change;
+use ferrymq_types::{QueueManagerName, ReasonCode};
+use futures::{StreamExt as _, stream};
+use tokio::time::Instant;
+use tonic::Status;
+use tracing::info;
+
+use super::{PlacementService, not_proposed};
+use crate::error::call_error_with;
+use crate::ids;
+use crate::queue_managers::LocalQueueManager;
+use crate::services::admin::{Place, passed_on};
+use crate::services::cluster::refused;
+
+/// A handover ends when nothing has left for this long.
+const STALL_MAX: Duration = Duration::from_secs(30);
+
+/// Other queue managers that are asked at once.
+const ASKED_AT_ONCE: usize = 16;
+
+/// Obstacles that an error lists.
+const LISTED_MAX: usize = 10;
+
+/// Queues on which a queue manager reports about itself, or keeps messages that an operator has purged.
+const EXPENDABLE: [&str; 6] = [
+    CHANNEL_EVENT_QUEUE,
+    CHANNEL_INITIATION_QUEUE,
+    PERFORMANCE_EVENT_QUEUE,
+    QUEUE_MANAGER_EVENT_QUEUE,
+    REMOVED_QUEUE,
+    STATISTICS_QUEUE,
+];
+
+/// Something that a deletion would lose or cut off.
+#[derive(Debug)]
+struct Obstacle {
+    /// Messages or connections.
+    count: u64,
+    text: String,
+}
+
+fn describe(obstacles: &[Obstacle]) -> String {
+    let mut texts = Vec::from_iter(obstacles.iter().take(LISTED_MAX).map(|o| o.text.clone()));
+    if obstacles.len() > LISTED_MAX {
+        texts.push(format!("and {} more", obstacles.len() - LISTED_MAX));
+    }
+    texts.join("; ")
+}
+
+fn counted(count: u64, noun: &str) -> String {
+    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
+}
+
+fn silent(name: &QueueManagerName) -> Obstacle {
+    let text = format!("{name} does not answer, so its messages are unknown");
+    Obstacle { count: 1, text }
+}
+
+fn in_use(defined: &QueueManager, obstacles: &[Obstacle]) -> Status {
+    let name = &defined.attributes.name;
+    let hand_over = match defined.attributes.uniform_cluster() {
+        Some(_) => "Use --hand-over to pass its messages and applications to the other members",
+        None => "Consume or move the messages and stop its applications",
+    };
+    let text = format!(
+        "{name} was not deleted: {}. {hand_over}, or confirm with --yes to discard what it holds",
+        describe(obstacles)
+    );
+    call_error_with(ReasonCode::OBJECT_IN_USE, text).to_status()
+}
+
+/// The defined channels of `other` that send to `target`.
+fn senders_to<'a>(
+    other: &'a QueueManager,
+    target: &'a QueueManager,
+) -> impl Iterator<Item = &'a SenderChannel> {
+    let defined = other.channels.values().filter(|c| !c.is_template());
+    defined.filter_map(Channel::sending).filter(|sender| {
+        let end = target.channels.get(&sender.base.name);
+        matches!(end, Some(Channel::Receiver(_) | Channel::Requester(_)))
+    })
+}
+
+impl PlacementService {
+    pub(super) async fn delete(
+        &self,
+        request: pb::DeleteQueueManagerRequest,
+        who: &str,
+    ) -> Result<pb::DeleteQueueManagerResponse, Status> {
+        self.catch_up().await?;
+        let defined = self.defined(&request.queue_manager)?;
+        let (name, id) = (&defined.attributes.name, defined.attributes.id);
+        let mut warnings = Vec::new();
+        if request.discard && !request.hand_over {
+            let (own, others) = tokio::join!(self.own_messages(name), self.messages_for(&defined));
+            warnings.extend(own.into_iter().chain(others).map(|obstacle| obstacle.text));
+            let deleted = self.host().change_placement(name, id, Change::Delete(0));
+            Box::pin(deleted).await.map_err(not_proposed)?;
+        } else {
+            let unavailable = |_| in_use(&defined, &[silent(name)]);
+            let place = self.admin.route(&mut name.to_string()).await;
+            let local = match place.map_err(unavailable)? {
+                Place::Here(local) => local,
+                Place::There(member) => {
+                    let channel = self.admin.channel_to(&member).await.map_err(unavailable)?;
+                    if !self.serves(name).await {
+                        return Err(in_use(&defined, &[silent(name)]));
+                    }
+                    let mut other = PlacementClient::new(channel);
+                    let answer = other.delete_queue_manager(passed_on(request, who)).await;
+                    return Ok(answer?.into_inner());
+                }
+            };
+            if request.hand_over {
+                self.hand_over(&local, &defined, who).await?;
+            } else if let Some(obstacles) = self.delete_if_unused(&local).await? {
+                return Err(in_use(&defined, &obstacles));
+            }
+        }
+        info!(id = "FMQ9632I", qmgr = %name, who, discarded = warnings.join("; "), "queue manager deleted");
+        warnings.extend(self.reset_senders(&defined, who).await);
+        Ok(pb::DeleteQueueManagerResponse { warnings })
+    }
+
+    async fn hand_over(
+        &self,
+        local: &LocalQueueManager,
+        defined: &QueueManager,
+        who: &str,
+    ) -> Result<(), Status> {
+        let name = &defined.attributes.name;
+        let has_heir = local
+            .handle
+            .objects()
+            .uniform_peers()
+            .any(|peer| !peer.is_suspended);
+        let Some(cluster) = defined.attributes.uniform_cluster().filter(|_| has_heir) else {
+            return Err(refused(format!(
+                "{name} cannot hand over, because it is in no uniform cluster with another member that is not suspended; see `ferrymq qmgr list`"
+            )));
+        };
+        if !defined.attributes.suspended.contains(&cluster) {
+            let suspend = Command::starting("SUSPEND QMGR").set("CLUSTER", cluster.as_str());
+            self.mqsc(name, suspend, who).await?;
+        }
+        let (mut least, mut progress_at) = (u64::MAX, Instant::now());
+        while let Some(obstacles) = self.delete_if_unused(local).await? {
+            let left = obstacles.iter().map(|obstacle| obstacle.count).sum();
+            if left < least {
+                (least, progress_at) = (left, Instant::now());
+            } else if progress_at.elapsed() >= STALL_MAX {
+                let text = format!(
+                    "{name} is suspended, but was not deleted, because nothing has left it for {STALL_MAX:?}: {}. Consume or move these messages and stop these applications, then repeat the command; or run RESUME QMGR CLUSTER({cluster}) on {name}",
+                    describe(&obstacles)
+                );
+                return Err(call_error_with(ReasonCode::OBJECT_IN_USE, text).to_status());
+            }
+            self.pause().await?;
+        }
+        Ok(())
+    }
+
+    /// Deletes a queue manager that runs here, or returns what stands against that.
+    async fn delete_if_unused(
+        &self,
+        local: &LocalQueueManager,
+    ) -> Result<Option<Vec<Obstacle>>, Status> {
+        // Closing interrupts channels and refuses applications, so it is tried only when it is likely to succeed.
+        let mut obstacles = self.own_obstacles(local).await?;
+        if obstacles.is_empty() {
+            obstacles = self.messages_for(&local.handle.objects()).await;
+        }
+        if obstacles.is_empty() {
+            let (service, local) = (self.clone(), local.clone());
+            let closing = async move { Box::pin(service.close_and_delete(&local)).await };
+            obstacles = self.admin.to_the_end(closing).await??;
+        }
+        Ok(Some(obstacles).filter(|obstacles| !obstacles.is_empty()))
+    }
+
+    async fn close_and_delete(&self, local: &LocalQueueManager) -> Result<Vec<Obstacle>, Status> {
+        let (name, id) = (local.handle.name(), local.handle.objects().attributes.id);
+        let token = ids::random().map_err(|failure| refused(failure.reason))?;
+        let token = u64::from_le_bytes(token).max(1);
+        let change = |change| Box::pin(self.host().change_placement(name, id, change));
+        let interrupted = || {
+            refused(format!(
+                "another command is deleting {name}, or a deletion was interrupted; check `ferrymq qmgr list`, and repeat the command in 20 seconds"
+            ))
+        };
+        if !change(Change::Close(token)).await.map_err(not_proposed)? {
+            return Err(interrupted());
+        }
+        let found = self.obstacles_while_closed(local).await;
+        if found.as_ref().is_ok_and(Vec::is_empty) {
+            let is_deleted = change(Change::Delete(token)).await.map_err(not_proposed)?;
+            return if is_deleted {
+                found
+            } else {
+                Err(interrupted())
+            };
+        }
+        change(Change::Reopen(token)).await.map_err(not_proposed)?;
+        // Requesters were stopped with the receivers.
+        local.channels.definitions_changed(&local.handle.objects());
+        found
+    }
+
+    async fn obstacles_while_closed(
+        &self,
+        local: &LocalQueueManager,
+    ) -> Result<Vec<Obstacle>, Status> {
+        self.catch_up().await?;
+        // A replica that takes over waits for the definitions of its predecessor, so from here on it starts closed too.
+        let (handle, index) = (&local.handle, self.host().applied());
+        let is_fenced = self.replication().queue_managers().wait_served(index).await
+            && handle.set_objects(handle.objects(), index).await.is_ok()
+            && handle.confirm().await;
+        if !is_fenced {
+            return Err(moved_away(handle.name()));
+        }
+        // In this order: a message leaves its sender only after it has arrived here.
+        local.channels.stop_receiving();
+        let mut obstacles = self.messages_for(&handle.objects()).await;
+        local.channels.stop_receiving();
+        obstacles.extend(self.own_obstacles(local).await?);
+        Ok(obstacles)
+    }
+
+    async fn own_obstacles(&self, local: &LocalQueueManager) -> Result<Vec<Obstacle>, Status> {
+        let name = local.handle.name();
+        if local.handle.ended().is_cancelled() {
+            return Err(moved_away(name));
+        }
+        // Counted first: an application that has left puts nothing more.
+        let count = local.handle.callers() as u64;
+        let mut obstacles = self.own_messages(name).await;
+        if count > 0 {
+            let text = format!("{name} has {}", counted(count, "application connection"));
+            obstacles.push(Obstacle { count, text });
+        }
+        Ok(obstacles)
+    }
+
+    async fn own_messages(&self, name: &QueueManagerName) -> Vec<Obstacle> {
+        let Ok(status) = self.status(name, "").await else {
+            return vec![silent(name)];
+        };
+        let queues = status.queues.into_iter();
+        let held =
+            queues.filter(|queue| queue.depth > 0 && !EXPENDABLE.contains(&queue.name.as_str()));
+        held.map(|queue| Obstacle {
+            count: queue.depth,
+            text: format!(
+                "{name} holds {} on {}",
+                counted(queue.depth, "message"),
+                queue.name
+            ),
+        })
+        .collect()
+    }
+
+    /// What other queue managers have yet to send to `target`, or have sent without a confirmation.
+    async fn messages_for(&self, target: &QueueManager) -> Vec<Obstacle> {
+        let (name, definitions) = (
+            &target.attributes.name,
+            self.host().metadata().definitions(),
+        );
+        let clusters = definitions.clusters_of(target);
+        let mut asked = Vec::new();
+        for (other, defined) in definitions
+            .queue_managers
+            .iter()
+            .filter(|(n, _)| *n != name)
+        {
+            let receivers = clusters
+                .members
+                .iter()
+                .filter(|m| m.is_local && clusters.ways.contains_key(other));
+            let senders = receivers
+                .map(|m| m.channel.as_ref())
+                .chain(senders_to(defined, target));
+            let channels = Vec::from_iter(senders.map(|sender| sender.base.name.to_string()));
+            if !channels.is_empty() {
+                asked.push((other.clone(), channels));
+            }
+        }
+        let asking = asked
+            .into_iter()
+            .map(|(other, channels)| self.unsent(other, channels, name));
+        let answers = stream::iter(Vec::from_iter(asking)).buffered(ASKED_AT_ONCE);
+        answers.concat().await
+    }
+
+    async fn unsent(
+        &self,
+        other: QueueManagerName,
+        channels: Vec<String>,
+        target: &QueueManagerName,
+    ) -> Vec<Obstacle> {
+        let Ok(status) = self.status(&other, "").await else {
+            let text = format!("{other} does not answer, and may have messages for {target}");
+            return vec![Obstacle { count: 1, text }];
+        };
+        let mut obstacles = Vec::new();
+        for channel in status
+            .channels
+            .iter()
+            .filter(|c| channels.contains(&c.name))
+        {
+            let mut queues = status.queues.iter();
+            let queue = queues.find(|queue| queue.name == channel.transmission_queue);
+            let count = queue.map_or(0, |queue| queue.depth);
+            if channel.in_doubt {
+                let text = format!("channel {} on {other} has a batch in doubt", channel.name);
+                obstacles.push(Obstacle { count: 1, text });
+            }
+            if count > 0 {
+                let text = format!(
+                    "{other} has {} for {target} on {}",
+                    counted(count, "message"),
+                    channel.transmission_queue
+                );
+                obstacles.push(Obstacle { count, text });
+            }
+        }
+        obstacles
+    }
+
+    /// Lets the senders to a deleted queue manager count from 1, as a new one of its name does. Cluster senders do so by themselves.
+    async fn reset_senders(&self, deleted: &QueueManager, who: &str) -> Vec<String> {
+        let definitions = self.host().metadata().definitions();
+        let mut warnings = Vec::new();
+        for (other, defined) in &definitions.queue_managers {
+            let channels = Vec::from_iter(senders_to(defined, deleted).map(|s| &s.base.name));
+            let serves = !channels.is_empty() && self.serves(other).await;
+            for channel in channels {
+                let reset = Command::new("RESET", "CHANNEL", channel.as_str());
+                if !serves || self.mqsc(other, reset, who).await.is_err() {
+                    warnings.push(format!(
+                        "channel {channel} on {other} could not be reset; delete it, or resolve and reset it before it sends to a new {}",
+                        deleted.attributes.name
+                    ));
+                }
+            }
+        }
+        warnings
+    }
+}
+
+fn moved_away(name: &QueueManagerName) -> Status {
+    let text = format!(
+        "{name} was not deleted, because it stopped or failed over meanwhile; repeat the command"
+    );
+    call_error_with(ReasonCode::Q_MGR_NOT_AVAILABLE, text).to_status()
+}
