@@ -120,7 +120,7 @@ impl v1::messaging_server::Messaging for MessagingService {
     ) -> Result<Response<v1::HandshakeResponse>, Status> {
         let admitted = self.admit(&request, &request.get_ref().queue_manager)?;
         let (handle, client) = (admitted.queue_manager, admitted.client);
-        if !self.replication.host().serves() {
+        if self.replication.host().is_stopping() {
             return Err(*status(ReasonCode::Q_MGR_QUIESCING.into(), handle.name()));
         }
         let objects = handle.objects();
