@@ -187,7 +187,9 @@ pub fn definitions(queue_manager: &QueueManager) -> Vec<Definition> {
         let (kind, name) = (ObjectKind::Process, process.name.as_str());
         all.push(Definition::object(kind, name, process.settings()));
     }
-    for channel in queue_manager.channels.values() {
+    // The node defines an automatic channel, for this queue manager only.
+    let channels = queue_manager.channels.values();
+    for channel in channels.filter(|channel| !channel.base().is_automatic()) {
         let name = channel.base().name.as_str();
         all.push(Definition::object(channel.kind(), name, channel.settings()));
     }

@@ -174,9 +174,14 @@ impl Definitions {
         }
         let channels_max = queue_manager::keys::CLWLMRUC.get(&me.attributes.kept);
         clusters.channels_max = channels_max.and_then(|n| usize::try_from(n.as_u32()?).ok());
+        let uniform = me.attributes.uniform_cluster();
         for other in self.queue_managers.values() {
             let members: Vec<Arc<ClusterMember>> = memberships(other)
                 .filter(|(_, cluster)| mine.contains(cluster))
+                // An automatic receiver admits only the members of its uniform cluster.
+                .filter(|(it, cluster)| {
+                    !it.base().is_automatic() || uniform.as_ref() == Some(cluster)
+                })
                 .map(|(channel, cluster)| Arc::new(member(me, other, channel, cluster)))
                 .collect();
             if members.is_empty() {
@@ -232,7 +237,7 @@ fn clusters_named(owner: &QueueManager, [cluster, list]: [&str; 2]) -> Vec<Clust
 }
 
 /// The cluster-receiver channels of a queue manager, with each cluster that they are for.
-fn memberships(of: &QueueManager) -> impl Iterator<Item = (&Channel, ClusterName)> {
+pub(crate) fn memberships(of: &QueueManager) -> impl Iterator<Item = (&Channel, ClusterName)> {
     let receivers = of.channels.values().filter(|c| {
         // Without a connection name it is the default object.
         let is_receiver = c.kind() == ObjectKind::ClusterReceiverChannel;
@@ -252,11 +257,16 @@ fn member(
 ) -> ClusterMember {
     let kept = &receiver.base().kept;
     let defined = me.channels.get(&receiver.base().name);
+    let mut sender = sender_to(receiver);
+    let [mine, theirs] = [me, other].map(|it| it.attributes.uniform_cluster());
+    if mine.is_some() && mine != theirs {
+        crate::uniform::mark_outsider(&mut sender.base);
+    }
     ClusterMember {
         queue_manager: other.attributes.name.clone(),
         id_text: other.attributes.id_text(),
         is_local: me.attributes.name == other.attributes.name,
-        channel: Arc::new(sender_to(receiver)),
+        channel: Arc::new(sender),
         is_defined: matches!(defined, Some(Channel::ClusterSender(_))),
         rank: channel::keys::CLWLRANK.number(kept),
         priority: channel::keys::CLWLPRTY.number(kept),
@@ -386,6 +396,11 @@ impl QueueManager {
     /// # Errors
     /// The name list through which one of them names the cluster: it may stand for other clusters, and for other objects.
     pub fn leaving(&self, cluster: &ClusterName, queues: bool) -> Result<Vec<Action>, String> {
+        if self.attributes.uniform_cluster().as_ref() == Some(cluster) {
+            let attributes = [(crate::UNICLUS, AttributeValue::text(""))];
+            let attributes = attributes.into_iter().collect();
+            return Ok(vec![Action::AlterQueueManager { attributes }]);
+        }
         let alter = |kind, name: &str, [direct, list]: [&str; 2]| match clusters_named(
             self,
             [direct, list],

@@ -664,6 +664,13 @@ impl CommandError {
                 "FMQ8004E",
                 format!("Redelivery policy {pattern} is refused: {why}."),
             ),
+            Self::Attribute(AttributeError {
+                keyword,
+                problem: AttributeProblem::Value { given, allowed },
+            }) if keyword == crate::uniform::REFUSAL => message(
+                "FMQ9660E",
+                format!("Nothing was changed in uniform cluster {given}: {allowed}."),
+            ),
             Self::Attribute(error) => {
                 let id = match (&error.problem, error.keyword.as_str()) {
                     (AttributeProblem::Required, "CONNAME") => "AMQ8214E",

@@ -78,6 +78,8 @@ impl Definitions {
         let outcome = if command.version > self.command_version {
             let version = command.version;
             Err(CommandError::NotYet { version })
+        } else if self.concerns_uniform_cluster(command) {
+            self.perform_in_uniform_cluster(index, command)
         } else {
             self.perform(command)
         };
@@ -126,7 +128,7 @@ impl Definitions {
         added
     }
 
-    fn perform(&mut self, command: &Command) -> Result<Applied, CommandError> {
+    pub(crate) fn perform(&mut self, command: &Command) -> Result<Applied, CommandError> {
         let (name, now) = (&command.queue_manager, command.time);
         if let Action::CreateQueueManager { id, node } = &command.action {
             return self.create(name, *id, *node, now, command.version);

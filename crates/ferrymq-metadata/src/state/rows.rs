@@ -175,6 +175,8 @@ impl Applicable {
     ) -> Result<(), FormatError> {
         let definitions = Arc::make_mut(&mut self.definitions);
         let oldest = definitions.remembered.front().map(|r| r.index);
+        let is_shared = definitions.concerns_uniform_cluster(command);
+        let before = is_shared.then(|| definitions.queue_managers.clone());
         let outcome = definitions.apply(index, command);
         if let Err(CommandError::Version { version }) = outcome {
             return Err(FormatError::Value {
@@ -193,9 +195,23 @@ impl Applicable {
             }
             if let Ok(applied) = &outcome {
                 self.note(&command.queue_manager, applied, changes);
+                for old in before.iter().flat_map(BTreeMap::values) {
+                    self.note_differences(old, changes);
+                }
             }
         }
         Ok(())
+    }
+
+    /// A command for one member of a uniform cluster can change any definition of any member.
+    fn note_differences(&self, old: &Arc<QueueManager>, changes: &mut Changes) {
+        let name = &old.attributes.name;
+        let new = self.definitions.queue_managers.get(name);
+        if let Some(new) = new.filter(|new| !Arc::ptr_eq(new, old)) {
+            for definition in new.changed_since(old) {
+                Rows(name, new).note(&definition, changes);
+            }
+        }
     }
 
     fn note(&self, name: &QueueManagerName, applied: &Applied, changes: &mut Changes) {
@@ -203,13 +219,7 @@ impl Applicable {
             return;
         };
         let rows = Rows(name, queue_manager);
-        let mut note = |definition: DefinitionKey| {
-            let key = row_key(name, &definition);
-            match rows.value(&definition) {
-                Some(value) => changes.put(key, value),
-                None => changes.delete(key),
-            }
-        };
+        let mut note = |definition: DefinitionKey| rows.note(&definition, changes);
         match applied {
             Applied::QueueManagerCreated { .. } => {
                 rows.all()
@@ -295,6 +305,14 @@ impl Applicable {
 struct Rows<'a>(&'a QueueManagerName, &'a QueueManager);
 
 impl Rows<'_> {
+    fn note(&self, definition: &DefinitionKey, changes: &mut Changes) {
+        let key = row_key(self.0, definition);
+        match self.value(definition) {
+            Some(value) => changes.put(key, value),
+            None => changes.delete(key),
+        }
+    }
+
     /// A row with who changed it last.
     fn row(&self, definition: &DefinitionKey, mut value: Vec<u8>) -> (Vec<u8>, Vec<u8>) {
         if let Some(change) = self.1.changes.get(definition) {

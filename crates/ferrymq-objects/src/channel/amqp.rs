@@ -5,7 +5,7 @@
 
 use core::time::Duration;
 
-use super::attributes::{BASE, CipherName, SVRCONN};
+use super::attributes::{BASE, CipherName, SVRCONN, set_uniform_mark, uniform_mark};
 use crate::table::codec::{date, time};
 use crate::table::forms::{
     DESCRIPTION, MESSAGE_LENGTH, NAME, NINES, SHOWN, YES_NO, number, number_or, one_of, text, words,
@@ -45,6 +45,7 @@ attributes! {
     TMPMODEL: NAME => sparse("SYSTEM.DEFAULT.MODEL.QUEUE");
     TMPQPRFX: text(32) => sparse("AMQP.*");
     TPROOT: AttributeForm::ObjectName => sparse("SYSTEM.BASE.TOPIC");
+    UNIFORM: YES_NO => custom(uniform_mark, set_uniform_mark).since(Command::VERSION_OF_UNIFORM_CLUSTERS);
     USECLTID: YES_NO => ignored("NO", CLIENT_IDS);
 }
 

@@ -78,6 +78,14 @@ const ONLY_SENDING: &[ObjectKind] = &[
     ObjectKind::ServerChannel,
     ObjectKind::ClusterSenderChannel,
 ];
+const NOT_CLUSTER_SENDER: &[ObjectKind] = &[
+    ObjectKind::SenderChannel,
+    ObjectKind::ReceiverChannel,
+    ObjectKind::ServerConnectionChannel,
+    ObjectKind::ServerChannel,
+    ObjectKind::RequesterChannel,
+    ObjectKind::ClusterReceiverChannel,
+];
 const EVERY: &[ObjectKind] = &[
     ObjectKind::SenderChannel,
     ObjectKind::ReceiverChannel,
@@ -136,6 +144,19 @@ const POLICIES: NoEffect = NoEffect::missed(
 );
 const GUARDING_EXITS: NoEffect =
     NoEffect::missed("user exits are not called; the channel admits nobody while this is set");
+
+pub(super) fn uniform_mark(channel: &Channel) -> Option<AttributeValue> {
+    crate::uniform::mark(&channel.base().kept)
+}
+
+pub(super) fn set_uniform_mark(channel: &mut Channel, value: &AttributeValue) -> Option<()> {
+    let default = if CLUSTER.contains(&channel.kind()) {
+        "NO"
+    } else {
+        "YES"
+    };
+    crate::uniform::set_mark(&mut channel.base_mut().kept, value, default)
+}
 
 // Source: IBM MQ, "DEFINE CHANNEL": defaults and ranges by channel type.
 attributes! {
@@ -204,6 +225,8 @@ attributes! {
     STATCHL: MESSAGE, LEVELS => sparse("QMGR");
     TPNAME: CALLING, text(64) => ignored("", TRANSPORTS);
     TRPTYPE: EVERY, words(&["TCP"]) => custom(|_| Some(AttributeValue::Word("TCP".to_owned())), |_, _| Some(()));
+    // FerryMQ only.
+    UNIFORM: NOT_CLUSTER_SENDER, YES_NO => custom(uniform_mark, set_uniform_mark).since(Command::VERSION_OF_UNIFORM_CLUSTERS);
     USEDLQ: MESSAGE, one_of::<UseDlq>() => field(SDR | RCVR, use_dead_letter_queue);
     USERID: CALLING, text(12) => ignored("", TRANSPORTS);
     XMITQ: CHOOSING, NAME => field(SDR, transmission_queue as TransmissionQueue);

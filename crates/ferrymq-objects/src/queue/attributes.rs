@@ -10,6 +10,7 @@ use crate::table::forms::{
 };
 use crate::table::reasons::{CLUSTER_QUEUES, CUSTOM, MEDIA, STATISTICS, TRACES};
 use crate::table::{Part, Row, Tabled, Words, attributes, part};
+use crate::uniform;
 use crate::{
     AliasQueue, AttributeForm, AttributeValue, Attributes, Command, DefaultInputUse,
     DeliverySequence, Enabled, LocalQueue, NoEffect, NonPersistentClass, ObjectKind,
@@ -133,6 +134,8 @@ attributes! {
     TRIGGER: LOCAL_MODEL, AttributeForm::Flag => field(QLOCAL, trigger);
     TRIGMPRI: LOCAL_MODEL, PRIORITY => field(QLOCAL, trigger_message_priority);
     TRIGTYPE: LOCAL_MODEL, one_of::<TriggerType>() => field(QLOCAL, trigger_type);
+    // FerryMQ only.
+    UNIFORM: LOCAL_ALIAS_REMOTE, YES_NO => custom(|q| uniform::mark(&q.base().kept), |q, v| uniform::set_mark(&mut q.base_mut().kept, v, "YES")).since(Command::VERSION_OF_UNIFORM_CLUSTERS);
     USAGE: LOCAL, one_of::<Usage>() => field(QLOCAL, usage);
     USAGE: MODEL, words(&["NORMAL", "XMITQ"]) => field(QLOCAL, usage);
     XMITQ: REMOTE, NAME => field(QREMOTE, transmission_queue);

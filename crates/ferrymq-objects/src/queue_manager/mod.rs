@@ -129,8 +129,9 @@ impl QueueManagerAttributes {
     /// What commands can set, with its values.
     #[must_use]
     pub fn settings(&self) -> Attributes {
-        // Without a blank `REPLICAS`, the export of a single copy also applies to a replicated queue manager.
+        // Without a blank `REPLICAS` or `UNICLUS`, its export also applies to a replicated queue manager or a member.
         self.settable()
+            .filter(|(keyword, _)| *keyword != crate::UNICLUS || self.uniform_cluster().is_some())
             .filter(|(keyword, _)| *keyword != crate::REPLICAS || self.is_replicated())
             .collect()
     }

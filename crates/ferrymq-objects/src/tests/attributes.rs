@@ -96,7 +96,13 @@ fn every_definition_comes_back_from_a_snapshot_whole() {
         if [ObjectKind::Redelivery, authentication].contains(&kind) {
             continue;
         }
-        let (plain, defaults) = with_defaults(kind);
+        let (plain, mut defaults) = with_defaults(kind);
+        // It is not shown while it has its default.
+        let is_receiver = kind == ObjectKind::ClusterReceiverChannel;
+        defaults.put(
+            "UNIFORM",
+            Some(word(if is_receiver { "NO" } else { "YES" })),
+        );
         let settable = kind.attributes().into_iter().filter(|s| s.settable);
         let settable: Vec<_> = settable
             .filter(|s| s.form != AttributeForm::Secret)

@@ -15,6 +15,7 @@ mod redelivery;
 mod resolution;
 mod scaling;
 mod topics;
+mod uniform;
 mod versions;
 
 use ferrymq_types::{QueueManagerId, QueueManagerName, Timestamp};

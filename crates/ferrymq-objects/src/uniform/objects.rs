@@ -1,0 +1,189 @@
+//! The objects of a queue manager, whatever their class, and which of them a uniform cluster shares.
+
+use ferrymq_types::AttributeValue;
+use imbl::ordmap::DiffItem;
+
+use super::{UNIFORM, has_mark, word};
+use crate::kept::kept_name;
+use crate::object::{Object, channel_name, object_name, pattern, process_name, queue_name};
+use crate::{
+    Action, Attributes, CommandError, DefinitionKey, KeptKind, ObjectClass, ObjectKind, ObjectMap,
+    QueueManager,
+};
+
+/// An object as the `DEFINE` that makes it.
+#[derive(Debug, Clone)]
+pub(super) struct Settings {
+    pub(super) kind: ObjectKind,
+    pub(super) name: String,
+    attributes: Attributes,
+}
+
+/// Whether an object with these attributes stays on the member that defines it.
+pub(super) fn is_own(kind: ObjectKind, attributes: &Attributes) -> bool {
+    // A subscription on every member would deliver a cluster's publication once for each.
+    let own_kinds = [
+        ObjectKind::ClusterReceiverChannel,
+        ObjectKind::ClusterSenderChannel,
+        ObjectKind::Kept(KeptKind::Subscription),
+        ObjectKind::Kept(KeptKind::Listener),
+    ];
+    let address = attributes.get("CONNAME").and_then(AttributeValue::as_str);
+    own_kinds.contains(&kind)
+        || has_mark(attributes, "NO")
+        || (kind == ObjectKind::Kept(KeptKind::ClientConnection)
+            && address.is_some_and(|address| !address.trim().is_empty()))
+}
+
+impl Settings {
+    fn of<T: Object>(object: &T) -> Self {
+        Self {
+            kind: object.kind_of(),
+            name: object.identity().1.as_ref().to_owned(),
+            attributes: object.settable().collect(),
+        }
+    }
+
+    pub(super) fn find(owner: &QueueManager, class: ObjectClass, name: &str) -> Option<Self> {
+        fn get<T: Object>(
+            all: &ObjectMap<T::Name, T>,
+            name: Result<T::Name, CommandError>,
+        ) -> Option<Settings> {
+            all.get(&name.ok()?).map(Settings::of)
+        }
+        match class {
+            ObjectClass::Queue => get(&owner.queues, queue_name(name)),
+            ObjectClass::Channel => get(&owner.channels, channel_name(name)),
+            ObjectClass::Process => get(&owner.processes, process_name(name)),
+            ObjectClass::Redelivery => get(&owner.redelivery, pattern(name)),
+            ObjectClass::DeadLetterRule => get(&owner.dead_letter_rules, object_name(name)),
+            ObjectClass::Kept(kind) => get(&owner.kept, kept_name(kind, name)),
+        }
+    }
+
+    /// Every object, in an order in which they can be defined.
+    pub(super) fn all(owner: &QueueManager) -> impl Iterator<Item = Self> {
+        let policies = owner.redelivery_in_order().into_iter().map(Self::of);
+        policies
+            .chain(owner.dead_letter_rules.values().map(Self::of))
+            .chain(owner.queues.values().map(Self::of))
+            .chain(owner.processes.values().map(Self::of))
+            .chain(owner.channels.values().map(Self::of))
+            .chain(owner.kept.values().map(Self::of))
+    }
+
+    /// The object that has its name on another queue manager.
+    pub(super) fn namesake(&self, owner: &QueueManager) -> Option<Self> {
+        Self::find(owner, self.kind.class(), &self.name)
+    }
+
+    pub(super) fn key(&self) -> DefinitionKey {
+        DefinitionKey::Object(self.kind.class(), self.name.clone())
+    }
+
+    pub(super) fn is_own(&self) -> bool {
+        is_own(self.kind, &self.attributes)
+    }
+
+    /// Whether it is part of a route to or from one particular partner.
+    pub(super) fn is_route(&self) -> bool {
+        let routes = [
+            ObjectKind::SenderChannel,
+            ObjectKind::ReceiverChannel,
+            ObjectKind::ServerChannel,
+            ObjectKind::RequesterChannel,
+            ObjectKind::RemoteQueue,
+        ];
+        let usage = self
+            .attributes
+            .get("USAGE")
+            .and_then(AttributeValue::as_str);
+        !self.name.starts_with("SYSTEM.")
+            && (routes.contains(&self.kind)
+                || (self.kind == ObjectKind::LocalQueue && usage == Some("XMITQ")))
+    }
+
+    /// The first attribute in which they behave differently. Nodes on one machine have different ports.
+    pub(super) fn difference<'a>(&'a self, other: &'a Self) -> Option<&'a str> {
+        if self.kind != other.kind {
+            return Some("its type");
+        }
+        let keywords = self.attributes.iter().chain(other.attributes.iter());
+        keywords
+            .map(|(keyword, _)| keyword)
+            .filter(|keyword| !["DESCR", "PORT", UNIFORM].contains(keyword))
+            .find(|keyword| self.attributes.get(keyword) != other.attributes.get(keyword))
+    }
+
+    pub(super) fn is_same(&self, other: &Self) -> bool {
+        self.attributes == other.attributes
+    }
+
+    /// Makes the same object on another queue manager.
+    pub(super) fn definition(&self) -> Action {
+        let mut attributes = self.attributes.clone();
+        let has_attribute =
+            self.kind.is_channel() || (self.kind.is_queue() && self.kind != ObjectKind::ModelQueue);
+        // The default object there must not decide it.
+        if has_attribute && attributes.get(UNIFORM).is_none() {
+            attributes.put(UNIFORM, Some(word("YES")));
+        }
+        Action::Define {
+            kind: self.kind,
+            name: self.name.clone(),
+            attributes,
+            like: None,
+            replace: true,
+        }
+    }
+}
+
+impl QueueManager {
+    /// The definitions that are not what they were, some more than once. Costs what changed, not what there is.
+    #[must_use]
+    pub fn changed_since(&self, before: &Self) -> Vec<DefinitionKey> {
+        fn names<'a, K: Ord + Clone, V: PartialEq + Clone>(
+            before: &'a ObjectMap<K, V>,
+            now: &'a ObjectMap<K, V>,
+        ) -> impl Iterator<Item = &'a K> {
+            before.diff(now).map(|item| match item {
+                DiffItem::Add(name, _)
+                | DiffItem::Remove(name, _)
+                | DiffItem::Update { new: (name, _), .. } => name,
+            })
+        }
+        fn objects<T: Object + PartialEq>(
+            before: &ObjectMap<T::Name, T>,
+            now: &ObjectMap<T::Name, T>,
+        ) -> Vec<DefinitionKey> {
+            let changed = names(before, now).filter_map(|name| now.get(name).or(before.get(name)));
+            let key = |it: &T| {
+                DefinitionKey::Object(it.kind_of().class(), it.identity().1.as_ref().to_owned())
+            };
+            changed.map(key).collect()
+        }
+        let mut keys = vec![DefinitionKey::QueueManager];
+        keys.extend(objects(&before.queues, &self.queues));
+        keys.extend(objects(&before.channels, &self.channels));
+        keys.extend(objects(&before.processes, &self.processes));
+        keys.extend(objects(&before.redelivery, &self.redelivery));
+        keys.extend(objects(&before.dead_letter_rules, &self.dead_letter_rules));
+        keys.extend(objects(&before.kept, &self.kept));
+        let rules = names(&before.channel_rules, &self.channel_rules);
+        keys.extend(rules.cloned().map(DefinitionKey::ChannelRules));
+        let records = names(&before.authorities, &self.authorities);
+        keys.extend(records.cloned().map(DefinitionKey::Authorities));
+        keys.extend(names(&before.changes, &self.changes).cloned());
+        keys
+    }
+
+    /// Whether it is a member of a uniform cluster that shares the object that `action` changes, as that object is now.
+    #[must_use]
+    pub fn shares_object_of(&self, action: &Action) -> bool {
+        let Some(DefinitionKey::Object(class, name)) = action.key() else {
+            return false;
+        };
+        self.attributes.uniform_cluster().is_some()
+            && Settings::find(self, class, &name).is_some_and(|object| !object.is_own())
+    }
+}
