@@ -10,6 +10,7 @@ const FILES: &[&str] = &[
     "ferrymq/admin/v1/auth.proto",
     "ferrymq/admin/v1/cluster.proto",
     "ferrymq/admin/v1/dlq.proto",
+    "ferrymq/admin/v1/member.proto",
     "ferrymq/admin/v1/monitor.proto",
     "ferrymq/admin/v1/placement.proto",
     "ferrymq/admin/v1/replication.proto",
@@ -43,6 +44,7 @@ const ADDED_RPCS: &[(&str, &[&str])] = &[
             "preview_edit",
             "import_messages",
             "describe_log",
+            "list_uniform_clusters",
         ],
     ),
 ];

@@ -225,6 +225,11 @@ pub fn opened(
     let Some(named) = queue_manager.filter(|n| **n != objects.attributes.name) else {
         return here();
     };
+    // The members of a uniform cluster have the same records, and their automatic channels check none.
+    let mut members = objects.uniform_peers();
+    if members.any(|member| member.queue_manager == *named) {
+        return here();
+    }
     let elsewhere = (AuthorityObject::RemoteQueueManager, named.to_string());
     let Ok(resolution) = objects.resolve_for_output(queue, Some(named)) else {
         return vec![elsewhere];

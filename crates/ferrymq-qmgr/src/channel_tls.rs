@@ -15,6 +15,9 @@ pub(crate) fn label<'a>(
     objects: &'a QueueManager,
     channel: Option<&'a ChannelBase>,
 ) -> Option<&'a str> {
+    if channel.is_some_and(ChannelBase::is_automatic) {
+        return None;
+    }
     channel
         .and_then(ChannelBase::certificate_label)
         .or_else(|| objects.attributes.certificate_label())
@@ -113,7 +116,12 @@ pub(crate) fn client(
     let own_definition = objects.channels.get(&channel.name).map(|own| own.base());
     let label = label(objects, own_definition)
         .filter(|label| !is_default(label) || is_configured(identity, label));
-    let purpose = Purpose::MessageChannel(channel.name.to_string());
+    // Both ends of an automatic channel are nodes.
+    let (purpose, label) = if channel.is_automatic() {
+        (Purpose::Node, None)
+    } else {
+        (Purpose::MessageChannel(channel.name.to_string()), label)
+    };
     let client = identity
         .client_for(purpose, label, rule)
         .and_then(|client| client.with_cipher_spec(spec))

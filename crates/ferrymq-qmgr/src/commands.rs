@@ -7,8 +7,10 @@ mod connections;
 mod dead_letters;
 mod display;
 mod in_use;
+pub(crate) mod members;
 mod moving;
 mod own_address;
+pub(crate) mod receivers;
 mod rights;
 mod server;
 mod together;
@@ -25,6 +27,7 @@ use ferrymq_objects::{
     Action, Applied, Author, Command, CommandError, DeleteKind, KeptKind, KeptName, LocalQueue,
     ObjectKind, OperatorMessage, QueueManager, REPLICAS, RETAINED_QUEUE,
 };
+use ferrymq_proto::admin_v1::ChangeStep;
 use ferrymq_types::{ChannelName, ObjectId, QueueManagerName, QueueName, ReasonCode, mqrccf};
 use tracing::info;
 
@@ -357,6 +360,11 @@ impl Executor<'_> {
         {
             return Answer::invalid_value(REPLICAS, &why);
         }
+        let joins = action.sets_uniform_cluster();
+        // Rights on this queue manager say nothing of the other members.
+        if joins && self.asker.is_some() {
+            return Answer::failed(ReasonCode::NOT_AUTHORIZED, self.name().as_str());
+        }
         if let Some(answer) = self.change_dynamic(&action).await {
             return answer;
         }
@@ -375,6 +383,11 @@ impl Executor<'_> {
             Ok(committed) => committed,
             Err(answer) => return *answer,
         };
+        if joins {
+            // After a failure the background task repeats it, and logs why.
+            let _ = receivers::update(self.server, self.name()).await;
+            self.await_members(self.server.host().applied()).await;
+        }
         match self.give_retained(&committed.applied).await {
             Ok(()) => made(&committed),
             Err(failure) => Answer::failed(failure.reason, self.name().as_str()),
@@ -395,9 +408,9 @@ impl Executor<'_> {
     async fn is_served(&self, index: u64) -> bool {
         // A replica that is handing over is given no more definitions.
         let is_listed = || self.server.queue_managers().local(self.name()).is_some();
-        self.server.queue_managers().wait_served(index).await
-            && is_listed()
-            && self.local.handle.confirm().await
+        let served = self.server.queue_managers().wait_served(index);
+        let (is_served, ()) = tokio::join!(served, self.await_members(index));
+        is_served && is_listed() && self.local.handle.confirm().await
     }
 
     fn command(&self, action: Action) -> Result<Command, Box<Answer>> {
@@ -433,20 +446,17 @@ impl Executor<'_> {
         {
             return answer;
         }
+        let others = self.others(&action, name);
         let queue = match kind {
             DeleteKind::Kind(ObjectKind::LocalQueue) => QueueName::new(name).ok(),
             // It makes no channel: what runs under its name is not touched.
             DeleteKind::Channel if self.is_cluster_sender(name) => None,
             DeleteKind::Channel => {
-                let active =
-                    ChannelName::new(name).is_ok_and(|name| self.local.channels.is_active(&name));
-                if active {
-                    return Answer::failed(mqrccf::CHANNEL_IN_USE, name);
+                if let Err(reason) = members::check_unused(self.local, name).await {
+                    return Answer::failed(reason, name);
                 }
-                match self.is_in_doubt(name).await {
-                    Ok(false) => {}
-                    Ok(true) => return Answer::failed(ReasonCode::CHANNEL_INDOUBT, name),
-                    Err(failure) => return Answer::failed(failure.reason, name),
+                if let Err(answer) = others.run(ChangeStep::CheckUnused, None).await {
+                    return *answer;
                 }
                 None
             }
@@ -479,40 +489,21 @@ impl Executor<'_> {
         {
             return answer;
         }
-        if let Some(queue) = &closed {
-            let request = Request::CloseQueue {
-                queue: queue.clone(),
-                closing: Closing::Deletion { purge },
-                who: self.who.to_owned(),
-            };
-            if let Err(failure) = self.ask(request).await {
-                return Answer::failed(failure.reason, queue.as_str());
-            }
+        if let Some(queue) = &closed
+            && let Err(answer) = self.close_for_deletion(queue, purge, &others).await
+        {
+            return *answer;
         }
         match self.propose(action).await {
             Ok(committed) => made(&committed),
             Err(answer) => {
                 // In doubt, the queue stays closed: its definition may be gone.
-                if let Some(queue) = closed.filter(|_| answer.reason != ReasonCode::IN_DOUBT) {
-                    let reopen = Request::ReopenQueue {
-                        queue: queue.clone(),
-                    };
-                    if let Err(failure) = self.ask(reopen).await {
-                        return Answer::failed(failure.reason, queue.as_str());
-                    }
+                let closed = closed.filter(|_| answer.reason != ReasonCode::IN_DOUBT);
+                if let Err(failure) = self.go_on(closed.map(|queue| (queue, others))).await {
+                    return Answer::failed(failure.reason, name);
                 }
                 *answer
             }
-        }
-    }
-
-    /// Whether a sender of this name has batches in doubt: it must be resolved before it is deleted.
-    async fn is_in_doubt(&self, name: &str) -> Result<bool, Failure> {
-        match self.ask(Request::ChannelRows).await? {
-            Reply::Channels { senders, .. } => Ok(senders
-                .iter()
-                .any(|row| row.channel.as_str() == name && !row.in_doubt.is_empty())),
-            _ => Err(ReasonCode::UNEXPECTED_ERROR.into()),
         }
     }
 

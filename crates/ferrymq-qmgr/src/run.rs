@@ -46,6 +46,7 @@ use crate::services::cluster::ClusterService;
 use crate::services::discovery::DiscoveryService;
 use crate::services::dlq::DlqService;
 use crate::services::load_balancer;
+use crate::services::member::MemberService;
 use crate::services::messaging::bindings;
 use crate::services::messaging::routes::{application_routes, messaging_routes};
 use crate::services::monitor::MonitorService;
@@ -293,6 +294,8 @@ pub(crate) async fn assemble(
     let server = Arc::new(CommandServer::new(security, replication));
     host.tasks()
         .spawn(autoconfig::follow_takeovers(server.clone(), taken_over));
+    host.tasks()
+        .spawn(commands::receivers::maintain(server.clone()));
     Ok((node, server))
 }
 
@@ -552,6 +555,7 @@ fn peer_routes(server: &Arc<CommandServer>) -> Routes {
         .add_service(server.host().metadata().service())
         .add_service(server.host().gossip().service())
         .add_service(replication.replicas().service())
+        .add_service(MemberService::server(server))
         .add_service(MonitorService::server(&admin))
         .add_service(ReplicationService::server(&admin))
         .add_service(PlacementService::server(&admin))

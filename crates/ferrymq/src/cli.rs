@@ -346,6 +346,9 @@ pub(crate) struct DevArgs {
     /// Keep each queue manager on this many of the nodes: 1, 3 or 5 [default: 1]
     #[arg(long, value_name = "N", requires = "nodes")]
     pub(crate) replicas: Option<u8>,
+    /// Make the queue managers one uniform cluster, whose queues of one name act as one queue [default name: UNIFORM]
+    #[arg(long, value_name = "NAME", num_args = 0..=1, require_equals = true, default_missing_value = "UNIFORM", requires = "nodes", value_parser = parse::name::<ferrymq_types::ClusterName>)]
+    pub(crate) uniform: Option<ferrymq_types::ClusterName>,
     /// Data directory
     #[arg(long, value_name = "DIR")]
     pub(crate) dir: Option<PathBuf>,

@@ -11,8 +11,8 @@ use std::time::Duration;
 
 use ferrymq_journal::{Writers, replace_file, sync_parent};
 use ferrymq_mqsc::read_script_with;
-use ferrymq_objects::Command;
-use ferrymq_types::{ReasonCode, mqrccf};
+use ferrymq_objects::{Action, Command, UNICLUS};
+use ferrymq_types::{ClusterName, ReasonCode, mqrccf};
 use serde::{Deserialize, Serialize};
 use tracing::{error, info, warn};
 
@@ -48,6 +48,32 @@ struct Step {
     command: String,
 }
 
+impl Step {
+    fn action(&self) -> Option<Action> {
+        ferrymq_mqsc::parse(&self.command).ok()?.action()
+    }
+}
+
+/// Whether the scripts join a uniform cluster that has members. Its shared definitions may have been changed since the scripts were written.
+fn joins_existing_cluster(server: &CommandServer, steps: &[Step]) -> bool {
+    let cluster = steps.iter().find_map(|step| match step.action()? {
+        Action::AlterQueueManager { attributes } => {
+            ClusterName::new(attributes.get(UNICLUS)?.as_str()?).ok()
+        }
+        _ => None,
+    });
+    let Some(cluster) = cluster else {
+        return false;
+    };
+    // The queue manager's creation has arrived, and with it all that was before.
+    let definitions = server.host().metadata().definitions();
+    definitions.uniform_members(&cluster).next().is_some()
+}
+
+fn is_for_this_member(action: &Action) -> bool {
+    action.sets_uniform_cluster() || action.defines_own_object()
+}
+
 /// Runs the scripts if the queue manager is new, or continues an unfinished run.
 pub(super) async fn run(
     server: &Arc<CommandServer>,
@@ -64,7 +90,10 @@ pub(super) async fn run(
         None if local.handle.is_replicated() || !commands::is_new(local) => return Ok(()),
         Some(Progress::Deferred(steps)) => steps,
         earlier @ (None | Some(Progress::Started)) => {
-            let steps = steps(server, local)?;
+            let mut steps = steps(server, local)?;
+            if joins_existing_cluster(server, &steps) {
+                steps.retain(|step| step.action().is_some_and(|it| is_for_this_member(&it)));
+            }
             file.save(Some(&Progress::Started))?;
             apply(server, local, &steps, earlier.is_some()).await?
         }

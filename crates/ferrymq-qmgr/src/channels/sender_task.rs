@@ -180,7 +180,11 @@ impl Dialer {
         let tls = self.connections.tls().ok_or_else(|| {
             DialError::refused("SSLCIPH requires TLS, but [tls] is not configured on this node")
         })?;
-        let rule = pattern.map_or(ServerRule::AnyTrusted, ServerRule::Name);
+        let rule = match pattern {
+            Some(pattern) => ServerRule::Name(pattern),
+            None if channel.is_automatic() => ServerRule::HostName,
+            None => ServerRule::AnyTrusted,
+        };
         channel_tls::client(&tls.current(), &self.handle.objects(), channel, rule)
             .map(Some)
             .map_err(DialError::refused)

@@ -5,9 +5,11 @@
 use ferrymq_engine::{Closing, Failure, Request};
 use ferrymq_mqsc::Answer;
 use ferrymq_objects::{Action, AttributeValue, ObjectClass, Queue, QueueManager};
+use ferrymq_proto::admin_v1::ChangeStep;
 use ferrymq_types::{ChannelName, QueueName, ReasonCode};
 
 use super::Executor;
+use super::members::{self, Others};
 
 /// What must be at rest for a change.
 pub(super) enum Resting {
@@ -68,36 +70,80 @@ pub(super) fn needed(objects: &QueueManager, action: &Action) -> Option<Resting>
     }
 }
 
-impl Executor<'_> {
+impl<'a> Executor<'a> {
     /// Sees to it that what `action` changes is at rest, and stays so: a queue is closed until [`Executor::go_on`].
-    pub(super) async fn rest(&self, action: &Action) -> Result<Option<QueueName>, Box<Answer>> {
-        let refused = |reason: ReasonCode, name: &str| Box::new(Answer::failed(reason, name));
+    pub(super) async fn rest(
+        &self,
+        action: &Action,
+    ) -> Result<Option<(QueueName, Others<'a>)>, Box<Answer>> {
         match needed(&self.objects(), action) {
             None => Ok(None),
-            Some(Resting::Channel(name)) => match self.is_in_doubt(name.as_str()).await {
-                Ok(false) => Ok(None),
-                Ok(true) => Err(refused(ReasonCode::CHANNEL_INDOUBT, name.as_str())),
-                Err(failure) => Err(refused(failure.reason, name.as_str())),
-            },
+            Some(Resting::Channel(name)) => {
+                let resolved = members::check_resolved(self.local, name.as_str()).await;
+                resolved.map_err(|reason| Answer::failed(reason, name.as_str()))?;
+                let others = self.others(action, name.as_str());
+                others.run(ChangeStep::CheckResolved, None).await?;
+                Ok(None)
+            }
             Some(Resting::Queue(queue)) => {
-                let close = Request::CloseQueue {
-                    queue: queue.clone(),
-                    closing: Closing::Change,
-                    who: self.who.to_owned(),
-                };
-                match self.ask(close).await {
-                    Ok(_) => Ok(Some(queue)),
-                    Err(failure) => Err(refused(failure.reason, queue.as_str())),
-                }
+                let others = self.others(action, queue.as_str());
+                others.close(ChangeStep::CloseForChange, None).await?;
+                self.close(&queue, Closing::Change, &others).await?;
+                Ok(Some((queue, others)))
             }
         }
     }
 
-    /// Opens the queue again that [`Executor::rest`] closed.
-    pub(super) async fn go_on(&self, closed: Option<QueueName>) -> Result<(), Failure> {
-        match closed {
-            Some(queue) => self.ask(Request::ReopenQueue { queue }).await.map(|_| ()),
-            None => Ok(()),
+    /// No member discards a message before all have said that the queue is not in use.
+    pub(super) async fn close_for_deletion(
+        &self,
+        queue: &QueueName,
+        purge: bool,
+        others: &Others<'_>,
+    ) -> Result<(), Box<Answer>> {
+        let tolerated = purge.then_some(ReasonCode::Q_NOT_EMPTY);
+        others
+            .close(ChangeStep::CloseForDeletion, tolerated)
+            .await?;
+        self.close(queue, Closing::Deletion { purge }, others)
+            .await?;
+        if purge && let Err(answer) = others.close(ChangeStep::Purge, None).await {
+            let queue = queue.clone();
+            // If this fails too, the queue manager is ending, and reopens it at its next start.
+            drop(self.ask(Request::ReopenQueue { queue }).await);
+            return Err(answer);
         }
+        Ok(())
+    }
+
+    /// Closes the queue here. If that fails, `others` reopen theirs.
+    async fn close(
+        &self,
+        queue: &QueueName,
+        closing: Closing,
+        others: &Others<'_>,
+    ) -> Result<(), Box<Answer>> {
+        let close = Request::CloseQueue {
+            queue: queue.clone(),
+            closing,
+            who: self.who.to_owned(),
+        };
+        if let Err(failure) = self.ask(close).await {
+            others.reopen().await;
+            return Err(Box::new(Answer::failed(failure.reason, queue.as_str())));
+        }
+        Ok(())
+    }
+
+    /// Reopens a queue that was closed here and on other members.
+    pub(super) async fn go_on(
+        &self,
+        closed: Option<(QueueName, Others<'_>)>,
+    ) -> Result<(), Failure> {
+        let Some((queue, others)) = closed else {
+            return Ok(());
+        };
+        others.reopen().await;
+        self.ask(Request::ReopenQueue { queue }).await.map(drop)
     }
 }

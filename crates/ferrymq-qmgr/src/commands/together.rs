@@ -78,7 +78,7 @@ impl<'a> Definition<'a> {
         statement.check_values().ok()?;
         let action = statement
             .action()
-            .filter(|action| action.replicas().is_none())?;
+            .filter(|action| action.replicas().is_none() && !action.sets_uniform_cluster())?;
         let subscription = ObjectKind::Kept(KeptKind::Subscription);
         // Subscriptions of applications may have its name.
         if kind_and_name(&action).is_some_and(|(kind, _)| kind == subscription) {

@@ -142,7 +142,7 @@ async fn reopen_queues(handle: &QueueManagerHandle, closed: Vec<QueueName>) {
 
 /// The previous active replica's `DELETE` may still be on its way. An empty `ALTER` makes it fail (9014); until that is committed,
 /// the queue stays closed.
-async fn fence_and_reopen_queues(
+pub(crate) async fn fence_and_reopen_queues(
     queue_managers: Arc<QueueManagers>,
     handle: QueueManagerHandle,
     closed: Vec<QueueName>,

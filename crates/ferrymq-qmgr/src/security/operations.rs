@@ -190,6 +190,7 @@ operations! {
     DrainNodeRequest(r) => Operation::new("drain-node", Administer, "").on(&r.node).with(format!("dry_run={} cancel={}", r.dry_run, r.cancel));
 
     GetStatusRequest(r) => Operation::new("get-status", Display, &r.queue_manager);
+    ListUniformClustersRequest(_) => Operation::new("list-uniform-clusters", Display, "");
     ListSchedulesRequest(r) => Operation::new("list-schedules", Display, &r.queue_manager);
 
     ListGroupsRequest(r) => Operation::new("list-groups", Display, &r.queue_manager);

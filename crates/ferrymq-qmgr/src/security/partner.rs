@@ -10,7 +10,7 @@ use ferrymq_transport::PeerInfo;
 use ferrymq_types::QueueManagerName;
 
 use super::admission::{
-    Denial, Mapping, apply_rules, assigned, check_channel, check_cipher_spec, check_label,
+    Check, Denial, Mapping, apply_rules, assigned, check_channel, check_cipher_spec, check_label,
     check_scope,
 };
 use super::{Call, Security, subject};
@@ -40,7 +40,7 @@ pub(crate) fn authorize_partner(
         detail: partner.as_str(),
     };
     let admitted = check_label(objects, channel.base(), peer)
-        .and_then(|()| admit(objects, channel, partner, peer));
+        .and_then(|()| admit(security, objects, channel, partner, peer));
     let headline = if channel.sending().is_some() {
         "a requester was refused"
     } else {
@@ -60,7 +60,7 @@ pub(crate) fn authorize_partner(
             .channels
             .get(&name)
             .ok_or("the channel was deleted")?;
-        admit(&objects, channel, &partner, &connection)
+        admit(&security, &objects, channel, &partner, &connection)
             .map(drop)
             .map_err(|denial| {
                 actor.refused(Action {
@@ -76,6 +76,7 @@ pub(crate) fn authorize_partner(
 }
 
 fn admit<'a>(
+    security: &Security,
     objects: &'a QueueManager,
     channel: &Channel,
     partner: &QueueManagerName,
@@ -83,7 +84,11 @@ fn admit<'a>(
 ) -> Result<Mapping<'a>, Denial> {
     let base = channel.base();
     check_cipher_spec(base, peer)?;
-    check_scope(peer, &Purpose::MessageChannel(base.name.to_string()))?;
+    if base.is_automatic() {
+        check_member(security, objects, partner, peer)?;
+    } else {
+        check_scope(peer, &Purpose::MessageChannel(base.name.to_string()))?;
+    }
     // A sender has no SSLCAUTH, but it must know who asks it to call back.
     check_channel(
         objects,
@@ -92,6 +97,14 @@ fn admit<'a>(
         peer,
     )?;
     let unmapped = assigned(channel.mca_user().unwrap_or_default());
+    // A rule that blocks everybody else must not cut the members off. Nodes can run any command anyway.
+    if base.is_automatic() {
+        return Ok(Mapping {
+            user: unmapped,
+            rule: None,
+            warnings: Vec::new(),
+        });
+    }
     apply_rules(
         objects,
         &base.name,
@@ -99,4 +112,33 @@ fn admit<'a>(
         Identity::QueueManager(partner.as_str()),
         unmapped,
     )
+}
+
+/// An automatic receiver checks no authority, because the sending member has the same records. So nobody else may use it.
+fn check_member(
+    security: &Security,
+    objects: &QueueManager,
+    partner: &QueueManagerName,
+    peer: &PeerInfo,
+) -> Result<(), Denial> {
+    let host = &security.host;
+    // Without TLS there is one node, on loopback, where every caller is an administrator.
+    if host.tls().is_some()
+        && !host
+            .network()
+            .is_a_node(&host.metadata().nodes(), Some(peer))
+    {
+        let cause = format!(
+            "this channel serves only the nodes of the cluster, and the peer has {}",
+            subject(peer)
+        );
+        return Err(Denial::new(Check::Trust, cause));
+    }
+    let theirs = security.objects(partner);
+    let theirs = theirs.and_then(|it| it.attributes.uniform_cluster());
+    if theirs.is_none() || theirs != objects.attributes.uniform_cluster() {
+        let cause = format!("{partner} is not a member of this queue manager's uniform cluster");
+        return Err(Denial::new(Check::Trust, cause));
+    }
+    Ok(())
 }

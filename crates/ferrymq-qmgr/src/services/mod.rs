@@ -7,6 +7,7 @@ pub(crate) mod cluster;
 pub(crate) mod discovery;
 pub(crate) mod dlq;
 pub(crate) mod load_balancer;
+pub(crate) mod member;
 pub(crate) mod messaging;
 pub(crate) mod monitor;
 pub(crate) mod placement;

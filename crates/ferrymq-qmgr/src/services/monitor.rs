@@ -1,6 +1,6 @@
 //! `ferrymq.admin.v1.Monitor`: compact status for dashboards. A call for another node's queue manager is forwarded.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use ferrymq_channel::ChannelState;
 use ferrymq_engine::{Failure, QueueStatistics, Reply, Request as Ask};
@@ -86,6 +86,35 @@ impl Monitor for MonitorService {
             .filter_map(|pattern| schedule(&objects, pattern));
         Ok(Response::new(pb::ListSchedulesResponse {
             schedules: schedules.collect(),
+        }))
+    }
+
+    async fn list_uniform_clusters(
+        &self,
+        request: Request<pb::ListUniformClustersRequest>,
+    ) -> Result<Response<pb::ListUniformClustersResponse>, Status> {
+        self.0.admit(&request)?;
+        let definitions = self.0.server.host().metadata().definitions();
+        let mut clusters = BTreeMap::<_, (Vec<_>, BTreeSet<_>)>::new();
+        for (name, member) in &definitions.queue_managers {
+            let Some(cluster) = member.attributes.uniform_cluster() else {
+                continue;
+            };
+            let (members, own_queues) = clusters.entry(cluster).or_default();
+            members.push(name.to_string());
+            let own = member.queues.iter().filter(|(_, q)| !q.base().is_shared());
+            own_queues.extend(own.map(|(name, _)| name.to_string()));
+        }
+        let clusters =
+            clusters
+                .into_iter()
+                .map(|(name, (members, own_queues))| pb::UniformCluster {
+                    name: name.to_string(),
+                    members,
+                    own_queues: own_queues.into_iter().collect(),
+                });
+        Ok(Response::new(pb::ListUniformClustersResponse {
+            clusters: clusters.collect(),
         }))
     }
 }

@@ -21,6 +21,9 @@ pub(crate) struct InitArgs {
     /// Keep each queue manager on this many of the nodes: 1, 3 or 5
     #[arg(long, value_name = "N", default_value_t = 1)]
     pub(crate) replicas: u8,
+    /// Make the queue managers one uniform cluster, whose queues of one name act as one queue [default name: UNIFORM]
+    #[arg(long, value_name = "NAME", num_args = 0..=1, require_equals = true, default_missing_value = "UNIFORM", value_parser = parse::name::<ferrymq_types::ClusterName>)]
+    pub(crate) uniform: Option<ferrymq_types::ClusterName>,
     /// DNS name or IP address of each node, separated by commas [default: 127.0.0.1 for all]
     #[arg(long, value_name = "HOSTS", value_delimiter = ',')]
     pub(crate) hosts: Vec<String>,

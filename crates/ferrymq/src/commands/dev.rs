@@ -54,6 +54,7 @@ pub(crate) async fn run(invocation: &mut Invocation, args: DevArgs) -> Result<()
                 count,
                 args.port,
                 args.replicas,
+                args.uniform.as_ref(),
             ))
             .await
         }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use ferrymq_channel::{Address, parse_connection_name};
-use ferrymq_objects::ClientConnection;
+use ferrymq_objects::{Channel, ClientConnection, QueueManager};
 use ferrymq_types::QueueManagerName;
 use serde_json::{Value, json};
 
@@ -17,36 +17,54 @@ const PORT_DEFAULT: u16 = 1414;
 pub(super) fn json(replication: &Replication) -> String {
     let definitions = replication.host().metadata().definitions();
     let mut entries = BTreeMap::new();
-    for object in definitions
-        .queue_managers
-        .values()
-        .flat_map(|qmgr| qmgr.kept.values())
-    {
-        let name = object.name.as_str();
-        let Some(channel) = object.client_connection() else {
-            continue;
-        };
-        // Without an address it is of no use to a client, and would make the whole table invalid.
-        if name.starts_with(TEMPLATE_PREFIX) || channel.connection_name.is_empty() {
-            continue;
+    for owner in definitions.queue_managers.values() {
+        for object in owner.kept.values() {
+            let name = object.name.as_str();
+            let channel = object.client_connection();
+            let Some(channel) = channel.filter(|_| !name.starts_with(TEMPLATE_PREFIX)) else {
+                continue;
+            };
+            for (queue_manager, connections) in destinations(replication, owner, &channel) {
+                let mut entry = entry(name, &channel, queue_manager, &connections);
+                let key = (name, entry.to_string());
+                if !channel.description.is_empty() {
+                    entry["general"]["description"] = channel.description.into();
+                }
+                entries.entry(key).or_insert(entry);
+            }
         }
-        let target = QueueManagerName::new(channel.queue_manager).ok();
-        let replicas = target
-            .map(|name| replication.replica_addresses(&name))
-            .unwrap_or_default();
-        let mut entry = entry(
-            name,
-            &channel,
-            &with_replicas(channel.connection_name, &replicas),
-        );
-        let key = (name, entry.to_string());
-        if !channel.description.is_empty() {
-            entry["general"]["description"] = channel.description.into();
-        }
-        entries.entry(key).or_insert(entry);
     }
     let channels: Vec<Value> = entries.into_values().collect();
     format!("{:#}\n", json!({ "channel": channels }))
+}
+
+/// The `QMNAME` and `CONNAME` of each entry that a definition stands for.
+fn destinations<'a>(
+    replication: &Replication,
+    owner: &'a QueueManager,
+    channel: &ClientConnection<'a>,
+) -> Vec<(&'a str, String)> {
+    let name = channel.queue_manager;
+    if !channel.connection_name.is_empty() {
+        let target = QueueManagerName::new(name).ok();
+        let replicas = target.map(|name| replication.replica_addresses(&name));
+        let all = with_replicas(channel.connection_name, &replicas.unwrap_or_default());
+        return vec![(name, all)];
+    }
+    // Without an address it means the member that has it. Elsewhere it is of no use to a client.
+    let Some(addresses) = owner.uniform_receiver().and_then(Channel::connection_name) else {
+        return Vec::new();
+    };
+    let cluster = owner.attributes.uniform_cluster();
+    let mut all = Vec::new();
+    if cluster.as_ref().is_some_and(|it| it.as_str() == name) {
+        all.push((owner.attributes.name.as_str(), addresses.to_owned()));
+    }
+    // One entry for each node, so that the weights spread the clients over them.
+    if cluster.is_some_and(|it| !owner.attributes.suspended.contains(&it)) {
+        all.extend(addresses.split(',').map(|one| (name, one.to_owned())));
+    }
+    all
 }
 
 /// Completes a CONNAME that names some of the replicas. One that names none, such as a proxy's, is left as it is.
@@ -60,7 +78,12 @@ fn with_replicas(connections: &str, replicas: &[Address]) -> String {
     all
 }
 
-fn entry(name: &str, channel: &ClientConnection<'_>, connections: &str) -> Value {
+fn entry(
+    name: &str,
+    channel: &ClientConnection<'_>,
+    queue_manager: &str,
+    connections: &str,
+) -> Value {
     let reconnect = match channel.default_reconnect {
         "QMGR" => "queueManager".to_owned(),
         word => word.to_ascii_lowercase(),
@@ -70,7 +93,7 @@ fn entry(name: &str, channel: &ClientConnection<'_>, connections: &str) -> Value
         "type": "clientConnection",
         "clientConnection": {
             "connection": connections.split(',').map(connection).collect::<Vec<_>>(),
-            "queueManager": channel.queue_manager,
+            "queueManager": queue_manager,
         },
         "connectionManagement": {
             "affinity": channel.affinity.to_ascii_lowercase(),

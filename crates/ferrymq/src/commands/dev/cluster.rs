@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use std::process::Stdio;
 
 use ferrymq_qmgr::config::NodeConfig;
+use ferrymq_types::ClusterName;
 use futures::StreamExt as _;
 use futures::future::{join_all, try_join_all};
 use futures::stream::FuturesUnordered;
@@ -34,11 +35,12 @@ pub(super) async fn run(
     count: u8,
     port: Option<u16>,
     replicas: Option<u8>,
+    uniform: Option<&ClusterName>,
 ) -> Result<(), Failure> {
     let shutdown = until_told_to_stop()?;
     let directory = &std::path::absolute(directory)
         .map_err(|error| Failure::Usage(format!("--dir: {error}")))?;
-    prepare(directory, count, port, replicas)?;
+    prepare(directory, count, port, replicas, uniform)?;
     let nodes = (1..=count).map(|number| {
         Node::start(
             configuration_path(directory, number.into()),
@@ -75,14 +77,20 @@ fn prepare(
     count: u8,
     port: Option<u16>,
     replicas: Option<u8>,
+    uniform: Option<&ClusterName>,
 ) -> Result<(), Failure> {
     let first = configuration_path(directory, 1);
     if !first.exists() {
-        return init::create(
-            directory,
-            &topology::plan(Some(count), &[], port, replicas.unwrap_or(1))?,
-            STORAGE,
-        );
+        let nodes = topology::plan(Some(count), &[], port, replicas.unwrap_or(1))?;
+        let nodes = topology::in_uniform_cluster(nodes, uniform)?;
+        return init::create(directory, &nodes, STORAGE);
+    }
+    let script = std::fs::read_to_string(first.with_file_name("objects.mqsc")).unwrap_or_default();
+    if let Some(name) = uniform.filter(|name| !script.contains(&format!("UNICLUS('{name}')"))) {
+        return Err(Failure::Usage(format!(
+            "{} holds a cluster created without --uniform={name}; use another --dir or --ephemeral",
+            directory.display()
+        )));
     }
     let config = NodeConfig::load(&first)?;
     let copies = config.replication.nodes.len().max(1);

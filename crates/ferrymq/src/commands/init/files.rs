@@ -63,14 +63,35 @@ pub(super) fn definitions(node: &Node, all: &[Node]) -> String {
         )
     };
     let others = all.iter().filter(|other| other.number() != node.number());
+    let (links, client_channels, joining) = match node.uniform_cluster() {
+        Some(cluster) => (
+            String::new(),
+            format!(
+                include_str!("uniform_channels.mqsc"),
+                cluster = cluster,
+                subject = node.peer_pattern(),
+            ),
+            format!(include_str!("uniform.mqsc"), cluster = cluster),
+        ),
+        None => (
+            others.map(link).collect(),
+            format!(
+                include_str!("client_channels.mqsc"),
+                qmgr = node.queue_manager(),
+                conname = connection_names(node),
+                home = node.connection_name(),
+                subject = node.peer_pattern(),
+            ),
+            String::new(),
+        ),
+    };
     format!(
         include_str!("objects.mqsc"),
         qmgr = node.queue_manager(),
-        conname = connection_names(node),
         amqp_port = node.port(Listener::Amqp),
-        home = node.connection_name(),
-        subject = node.peer_pattern(),
-        links = others.map(link).collect::<String>(),
+        links = links,
+        client_channels = client_channels,
+        joining = joining,
     )
 }
 
@@ -93,13 +114,22 @@ pub(super) fn ccdt(nodes: &[Node]) -> String {
         })
     };
     let named = nodes.iter().map(|node| {
+        let (weight, affinity) = match node.uniform_cluster() {
+            Some(_) => (1, "none"),
+            None => (0, "preferred"),
+        };
+        let name = node.queue_manager();
         entry(
             &node.replicas(nodes),
             "APP.SVRCONN",
-            &node.queue_manager(),
-            0,
-            "preferred",
+            &name,
+            weight,
+            affinity,
         )
+    });
+    let uniform = nodes.iter().filter_map(|node| {
+        let cluster = node.uniform_cluster()?.as_str();
+        Some(entry(&[node], "APP.SVRCONN", cluster, 1, "none"))
     });
     // A client of a group names no queue manager, so each address stands for the one in its `node.qmgrs`.
     let group = nodes
@@ -107,7 +137,7 @@ pub(super) fn ccdt(nodes: &[Node]) -> String {
         .map(|node| entry(&[node], "APP.ANY.SVRCONN", "ANY", 1, "none"));
     format!(
         "{:#}\n",
-        json!({"channel": named.chain(group).collect::<Vec<_>>()})
+        json!({"channel": named.chain(uniform).chain(group).collect::<Vec<_>>()})
     )
 }
 
@@ -122,24 +152,31 @@ pub(super) fn admin_environment(directory: &Path, nodes: &[Node]) -> String {
          export FERRYMQ_URL='https://{}'\n\
          export FERRYMQ_CHANNEL={ADMIN_CHANNEL}\n{}",
         addresses.join(","),
-        identity(directory, "admin")
+        identity(directory, "admin", "QM1")
     )
 }
 
-pub(super) fn application_environment(directory: &Path) -> String {
+pub(super) fn application_environment(directory: &Path, nodes: &[Node]) -> String {
+    let (hint, queue_manager) = match nodes.first().and_then(Node::uniform_cluster) {
+        Some(cluster) => ("Choose one member with -m", format!("'*{cluster}'")),
+        None => (
+            "Set FERRYMQ_QMGR='*ANY' to use any queue manager that is up",
+            "QM1".to_owned(),
+        ),
+    };
     format!(
-        "# Source this file to connect as an application. Set FERRYMQ_QMGR='*ANY' to use any queue manager that is up.\n\
+        "# Source this file to connect as an application. {hint}.\n\
          unset FERRYMQ_CONTEXT MQSERVER FERRYMQ_URL FERRYMQ_CHANNEL\n\
          export MQCCDTURL={}\n{}",
         shell_word(&directory.join("ccdt.json")),
-        identity(directory, "app")
+        identity(directory, "app", &queue_manager)
     )
 }
 
-fn identity(directory: &Path, name: &str) -> String {
+fn identity(directory: &Path, name: &str, queue_manager: &str) -> String {
     let file = |name: &str| shell_word(&directory.join("certs").join(name));
     format!(
-        "export FERRYMQ_QMGR=QM1\nexport FERRYMQ_CA={}\nexport FERRYMQ_CERT={}\nexport FERRYMQ_KEY={}\n",
+        "export FERRYMQ_QMGR={queue_manager}\nexport FERRYMQ_CA={}\nexport FERRYMQ_CERT={}\nexport FERRYMQ_KEY={}\n",
         file("ca.crt"),
         file(&format!("{name}.crt")),
         file(&format!("{name}.key"))

@@ -23,6 +23,7 @@ pub(super) const ADMIN_CHANNEL: &str = "ADMIN.SVRCONN";
 
 pub(crate) fn run(invocation: &mut Invocation, args: &InitArgs) -> Result<(), Failure> {
     let nodes = topology::plan(args.nodes, &args.hosts, args.port, args.replicas)?;
+    let nodes = topology::in_uniform_cluster(nodes, args.uniform.as_ref())?;
     let directory = &args.directory;
     create(directory, &nodes, "")?;
     let output = &mut invocation.output;
@@ -134,7 +135,7 @@ pub(super) fn create(directory: &Path, nodes: &[Node], extra: &str) -> Result<()
     }
     write("ccdt.json", &files::ccdt(nodes))?;
     write("admin.env", &files::admin_environment(&absolute, nodes))?;
-    write("app.env", &files::application_environment(&absolute))?;
+    write("app.env", &files::application_environment(&absolute, nodes))?;
 
     for entry in fs::read_dir(staging.path()).map_err(failed)? {
         let entry = entry.map_err(failed)?;

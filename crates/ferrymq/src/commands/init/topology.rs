@@ -3,6 +3,7 @@
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener};
 use std::ops::Range;
 
+use ferrymq_types::ClusterName;
 use rustls::pki_types::ServerName;
 
 use crate::cli::NODES_MAX;
@@ -32,6 +33,7 @@ pub(crate) struct Node {
     client_port: u16,
     /// How many nodes hold its queue manager.
     replicas: u8,
+    uniform_cluster: Option<ClusterName>,
 }
 
 impl Node {
@@ -46,6 +48,10 @@ impl Node {
 
     pub(crate) fn queue_manager(&self) -> String {
         format!("QM{}", self.number)
+    }
+
+    pub(crate) const fn uniform_cluster(&self) -> Option<&ClusterName> {
+        self.uniform_cluster.as_ref()
     }
 
     /// Nodes, administrators and applications each have their own OU, because SSLPEER ignores attributes that it does not name.
@@ -77,7 +83,7 @@ impl Node {
     /// An SSLPEER pattern for every node that may run its queue manager, including later replacements.
     pub(crate) fn peer_pattern(&self) -> String {
         match self.replicas {
-            1 => self.subject(),
+            1 if self.uniform_cluster.is_none() => self.subject(),
             _ => "OU=Nodes,O=FerryMQ".to_owned(),
         }
     }
@@ -149,6 +155,23 @@ pub(crate) fn plan(
     }
 }
 
+/// Applies `--uniform`.
+pub(crate) fn in_uniform_cluster(
+    mut nodes: Vec<Node>,
+    cluster: Option<&ClusterName>,
+) -> Result<Vec<Node>, Failure> {
+    for node in &mut nodes {
+        if cluster.is_some_and(|name| name.as_str() == node.queue_manager()) {
+            return Err(Failure::Usage(format!(
+                "--uniform: {} is the name of a queue manager; choose another",
+                node.queue_manager()
+            )));
+        }
+        node.uniform_cluster = cluster.cloned();
+    }
+    Ok(nodes)
+}
+
 fn checked_hosts(count: Option<u8>, hosts: &[String]) -> Result<Vec<&str>, String> {
     let hosts: Vec<&str> = hosts.iter().map(|host| host.trim()).collect();
     match (count.map(usize::from), hosts.len()) {
@@ -194,6 +217,7 @@ fn on_port(hosts: &[&str], port: u16, replicas: u8) -> Vec<Node> {
             host: host.to_owned(),
             client_port,
             replicas,
+            uniform_cluster: None,
         });
     }
     nodes

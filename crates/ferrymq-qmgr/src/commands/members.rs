@@ -1,0 +1,287 @@
+//! The part of a command that the members of a uniform cluster must do themselves: the definitions do not know whether a queue is
+//! empty or a channel is in use.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use ferrymq_engine::{Closing, Reply, Request};
+use ferrymq_mqsc::Answer;
+use ferrymq_objects::{Action, OperatorMessage};
+use ferrymq_proto::admin_v1::uniform_member_client::UniformMemberClient;
+use ferrymq_proto::admin_v1::{AwaitDefinitionsRequest, ChangeStep, PrepareChangeRequest};
+use ferrymq_types::{ChannelName, QueueManagerName, QueueName, ReasonCode, mqrccf};
+use futures::StreamExt as _;
+use tokio::time::{sleep, timeout};
+use tokio_util::sync::{CancellationToken, DropGuard};
+use tonic::Extensions;
+use tonic::transport::Channel;
+
+use super::{CommandServer, Executor};
+use crate::host::Host;
+use crate::queue_managers::{LocalQueueManager, supervisor};
+
+/// How long a member has for a step, a failover included.
+const STEP_TIMEOUT: Duration = Duration::from_secs(15);
+
+/// A queue that another node closed reopens after this time, in case that node has failed.
+const CLOSED_MAX: Duration = Duration::from_secs(60);
+
+/// How long an answer waits for the nodes of other members. One that is slower gets the definitions later.
+const ARRIVAL_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Members or nodes that are asked at once.
+const ASKED_AT_ONCE: usize = 32;
+
+/// The timers of the queues that were closed for other members.
+#[derive(Debug, Default)]
+pub(super) struct ClosedQueues(Mutex<BTreeMap<(QueueManagerName, QueueName), DropGuard>>);
+
+impl ClosedQueues {
+    /// Stops the queue's timer, and keeps another.
+    fn replace(&self, local: &LocalQueueManager, queue: &QueueName, timer: Option<DropGuard>) {
+        let mut timers = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let key = (local.handle.name().clone(), queue.clone());
+        match timer {
+            Some(timer) => timers.insert(key, timer),
+            None => timers.remove(&key),
+        };
+    }
+}
+
+/// Runs a step on a queue manager that is active on this node.
+pub(crate) async fn run_step(
+    server: &Arc<CommandServer>,
+    name: &QueueManagerName,
+    request: &PrepareChangeRequest,
+) -> Result<(), ReasonCode> {
+    let local = server.queue_managers().local(name);
+    let local = local.ok_or(ReasonCode::Q_MGR_NOT_AVAILABLE)?;
+    let queue = || QueueName::new(&request.object).map_err(|_| ReasonCode::UNKNOWN_OBJECT_NAME);
+    let closing = match request.step() {
+        ChangeStep::Unspecified => return Err(ReasonCode::UNEXPECTED_ERROR),
+        ChangeStep::CheckUnused => return check_unused(&local, &request.object).await,
+        ChangeStep::CheckResolved => return check_resolved(&local, &request.object).await,
+        ChangeStep::Reopen => {
+            server.closed_queues().replace(&local, &queue()?, None);
+            let reopen = Request::ReopenQueue { queue: queue()? };
+            return ask(&local, reopen).await.map(drop);
+        }
+        ChangeStep::CloseForChange => Closing::Change,
+        ChangeStep::CloseForDeletion => Closing::Deletion { purge: false },
+        ChangeStep::Purge => Closing::Deletion { purge: true },
+    };
+    let (queue, who) = (queue()?, request.who.clone());
+    // First, because the caller may be gone before the engine answers.
+    reopen_later(server, &local, &queue);
+    let close = Request::CloseQueue {
+        queue: queue.clone(),
+        closing,
+        who,
+    };
+    let closed = ask(&local, close).await.map(drop);
+    closed.inspect_err(|_| server.closed_queues().replace(&local, &queue, None))
+}
+
+async fn ask(local: &LocalQueueManager, request: Request) -> Result<Reply, ReasonCode> {
+    let reply = local.handle.connect().ask(request).await;
+    reply.map_err(|failure| failure.reason)
+}
+
+fn reopen_later(server: &Arc<CommandServer>, local: &LocalQueueManager, queue: &QueueName) {
+    let timer = server.host().shutdown().child_token();
+    let guard = CancellationToken::drop_guard(timer.clone());
+    server.closed_queues().replace(local, queue, Some(guard));
+    let (owner, local, queue) = (server.clone(), local.clone(), queue.clone());
+    let id = move |local: &LocalQueueManager, queue: &QueueName| {
+        local
+            .handle
+            .objects()
+            .queues
+            .get(queue)
+            .map(|q| q.base().id)
+    };
+    let closed = id(&local, &queue);
+    server.host().tasks().spawn(async move {
+        if timer.run_until_cancelled(sleep(CLOSED_MAX)).await.is_none() {
+            return;
+        }
+        owner.closed_queues().replace(&local, &queue, None);
+        if id(&local, &queue) == closed && !local.handle.ended().is_cancelled() {
+            let queue_managers = owner.queue_managers().clone();
+            supervisor::fence_and_reopen_queues(queue_managers, local.handle, vec![queue]).await;
+        }
+    });
+}
+
+/// A sender with batches in doubt must be resolved before it is deleted or gets another transmission queue.
+pub(super) async fn check_resolved(
+    local: &LocalQueueManager,
+    channel: &str,
+) -> Result<(), ReasonCode> {
+    let Reply::Channels { senders, .. } = ask(local, Request::ChannelRows).await? else {
+        return Err(ReasonCode::UNEXPECTED_ERROR);
+    };
+    let mut rows = senders.iter();
+    if rows.any(|row| row.channel.as_str() == channel && !row.in_doubt.is_empty()) {
+        return Err(ReasonCode::CHANNEL_INDOUBT);
+    }
+    Ok(())
+}
+
+pub(super) async fn check_unused(
+    local: &LocalQueueManager,
+    channel: &str,
+) -> Result<(), ReasonCode> {
+    if ChannelName::new(channel).is_ok_and(|name| local.channels.is_active(&name)) {
+        return Err(mqrccf::CHANNEL_IN_USE);
+    }
+    check_resolved(local, channel).await
+}
+
+/// A client of another node, and a request that it will admit.
+async fn connect<T>(
+    host: &Host,
+    node: u64,
+    message: T,
+) -> Option<(UniformMemberClient<Channel>, tonic::Request<T>)> {
+    let headers = host.metadata().peer_headers(node).ok()?;
+    let channel = host.metadata().connect_peer(node).await.ok()?;
+    let request = tonic::Request::from_parts(headers, Extensions::new(), message);
+    Some((UniformMemberClient::new(channel), request))
+}
+
+/// The other members that have the object of a command. There are none outside a uniform cluster.
+pub(super) struct Others<'a> {
+    server: &'a Arc<CommandServer>,
+    names: Vec<QueueManagerName>,
+    object: String,
+    who: &'a str,
+}
+
+impl Others<'_> {
+    /// Runs a step on all of them. The answer names the first that fails with another reason than `tolerated`.
+    pub(super) async fn run(
+        &self,
+        step: ChangeStep,
+        tolerated: Option<ReasonCode>,
+    ) -> Result<(), Box<Answer>> {
+        let steps: Vec<_> = self.names.iter().map(|it| self.run_on(it, step)).collect();
+        let results = futures::stream::iter(steps).buffered(ASKED_AT_ONCE);
+        let results: Vec<_> = results.collect().await;
+        let mut failures = self.names.iter().zip(results).filter_map(|(name, result)| {
+            let reason = result.err().filter(|reason| Some(*reason) != tolerated)?;
+            Some((name, reason))
+        });
+        let Some((name, reason)) = failures.next() else {
+            return Ok(());
+        };
+        let object = &self.object;
+        if reason != ReasonCode::Q_MGR_NOT_AVAILABLE {
+            let place = format!("{object} on member {name}");
+            return Err(Box::new(Answer::failed(reason, &place)));
+        }
+        let message = OperatorMessage {
+            id: "FMQ9661E",
+            text: format!(
+                "Member {name} cannot say whether {object} is in use there. Start it, or take it out of the uniform cluster with RESET CLUSTER, and repeat the command."
+            ),
+        };
+        Err(Box::new(Answer::message(&message, reason)))
+    }
+
+    /// Closes the queue on all of them, or on none.
+    pub(super) async fn close(
+        &self,
+        step: ChangeStep,
+        tolerated: Option<ReasonCode>,
+    ) -> Result<(), Box<Answer>> {
+        let closed = self.run(step, tolerated).await;
+        if closed.is_err() {
+            self.reopen().await;
+        }
+        closed
+    }
+
+    /// One that does not hear of it reopens after [`CLOSED_MAX`].
+    pub(super) async fn reopen(&self) {
+        drop(self.run(ChangeStep::Reopen, None).await);
+    }
+
+    async fn run_on(&self, name: &QueueManagerName, step: ChangeStep) -> Result<(), ReasonCode> {
+        let host = self.server.host();
+        let request = PrepareChangeRequest {
+            queue_manager: name.to_string(),
+            step: step.into(),
+            object: self.object.clone(),
+            who: self.who.to_owned(),
+        };
+        let run = async {
+            let node = if host.is_replicated(name) {
+                self.server.replication().wait_for_active(name).await
+            } else {
+                let definitions = host.metadata().definitions();
+                definitions.queue_managers.get(name).map(|it| it.node)
+            };
+            let Some(node) = node.filter(|node| *node != host.config().node_id()) else {
+                return Some(run_step(self.server, name, &request).await);
+            };
+            let (mut client, request) = connect(host, node, request).await?;
+            let reason = client.prepare_change(request).await.ok()?.get_ref().reason;
+            Some(if reason == 0 {
+                Ok(())
+            } else {
+                Err(ReasonCode::new(reason))
+            })
+        };
+        let answer = timeout(STEP_TIMEOUT, Box::pin(run)).await.ok().flatten();
+        answer.unwrap_or(Err(ReasonCode::Q_MGR_NOT_AVAILABLE))
+    }
+}
+
+impl<'a> Executor<'a> {
+    pub(super) fn others(&self, action: &Action, object: &str) -> Others<'a> {
+        let objects = self.objects();
+        let cluster = objects.attributes.uniform_cluster();
+        let mut names = Vec::new();
+        if let Some(cluster) = cluster.filter(|_| objects.shares_object_of(action)) {
+            let definitions = self.server.host().metadata().definitions();
+            let members = definitions.uniform_members(&cluster);
+            names.extend(members.map(|member| member.attributes.name.clone()));
+            names.retain(|name| name != self.name());
+        }
+        Others {
+            server: self.server,
+            names,
+            object: object.to_owned(),
+            who: self.who,
+        }
+    }
+
+    /// Waits briefly until the other members have the command at `index`, so that an application can use it on any of them.
+    pub(super) async fn await_members(&self, index: u64) {
+        let Some(cluster) = self.objects().attributes.uniform_cluster() else {
+            return;
+        };
+        let host = self.server.host();
+        let (definitions, all) = (host.metadata().definitions(), host.metadata().nodes());
+        let mut nodes = BTreeSet::new();
+        for member in definitions.uniform_members(&cluster) {
+            let replicas = member.attributes.replicas();
+            let holders = all.iter().filter(|node| {
+                replicas.contains(&node.name) || (replicas.is_empty() && node.id == member.node)
+            });
+            nodes.extend(holders.map(|node| node.id));
+        }
+        nodes.remove(&host.config().node_id());
+        let ask = |node| async move {
+            let request = AwaitDefinitionsRequest { index };
+            if let Some((mut client, request)) = connect(host, node, request).await {
+                drop(client.await_definitions(request).await);
+            }
+        };
+        let all = futures::stream::iter(nodes).for_each_concurrent(ASKED_AT_ONCE, ask);
+        // A member that is down delays nothing.
+        let _ = timeout(ARRIVAL_TIMEOUT, Box::pin(all)).await;
+    }
+}

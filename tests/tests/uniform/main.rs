@@ -1,0 +1,4 @@
+//! Uniform clusters, with real nodes.
+#![cfg(test)]
+
+mod definitions;
