@@ -44,14 +44,16 @@ class Http(requests.Session):
 class Cluster:
     """The nodes that `ferrymq init` configures."""
 
-    def __init__(self, directory: Path, size: int) -> None:
+    def __init__(self, directory: Path, size: int, *options: str) -> None:
         self.binary = os.environ["FERRYMQ_BIN"]
         self.ca = str(directory / "certs/ca.crt")
         self.processes: dict[str, subprocess.Popen[bytes]] = {}
         self.origins: dict[str, str] = {}
         self._numbers = count(1)
         self._env = environment(directory)
-        layout = self.run("init", str(directory), "--nodes", str(size), "--port", "0", "-o", "json")
+        layout = self.run(
+            "init", str(directory), "--nodes", str(size), "--port", "0", "-o", "json", *options
+        )
         self._nodes = {node["qmgr"]: node for node in json.loads(layout)["nodes"]}
         for node in self._nodes.values():
             with open(node["config"], "a") as config:

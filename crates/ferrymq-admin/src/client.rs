@@ -173,6 +173,12 @@ impl Client {
         )
     }
 
+    pub(crate) async fn uniform_clusters(&self) -> Result<Vec<pb::UniformCluster>> {
+        let mut service = pb::monitor_client::MonitorClient::new(self.0.clone());
+        let request = pb::ListUniformClustersRequest::default();
+        Ok(call(service.list_uniform_clusters(request)).await?.clusters)
+    }
+
     pub(crate) async fn switch_active(&self, qmgr: &str, node: &str) -> Result<()> {
         let mut service = pb::replication_client::ReplicationClient::new(self.0.clone());
         let request = pb::SwitchActiveRequest {

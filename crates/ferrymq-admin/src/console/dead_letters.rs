@@ -1,6 +1,7 @@
 //! Dead letters grouped by origin and cause, and the message log.
 
 use std::cmp::Reverse;
+use std::collections::BTreeMap;
 
 use ferrymq_proto::admin_v1 as pb;
 use ferrymq_types::ReasonCode;
@@ -10,7 +11,7 @@ use super::ui::{self, Html, Table, Tone, cells, chart, format};
 use super::visit::ROWS;
 use super::{Page, Visit, operations, overview};
 use crate::error::Result;
-use crate::monitor::Metric;
+use crate::monitor::{Metric, Snapshot};
 use crate::operations::REMOVED_QUEUE;
 use crate::selection::optional_id;
 
@@ -78,26 +79,10 @@ async fn list(visit: &Visit, kind: Option<&str>, noun: &str, advice: &str) -> Re
         )
         .only_if(removed > 0);
     }
-    groups.sort_by_key(|(_, group)| Reverse(group.count));
+    let total = groups.iter().map(|(_, group)| group.count).sum();
+    let groups = merged(&snapshot, groups);
     let (shown, pager) = visit.paginate(&groups)?;
-    let rows = shown
-        .iter()
-        .map(|(qmgr, group)| group_row(visit, qmgr, group));
-    let table = Table::new(
-        "Groups",
-        [
-            "Cause",
-            "Origin",
-            "Messages",
-            "Trend",
-            "Last failure",
-            "Actions",
-        ],
-        rows,
-    )
-    .prose(&["Cause"])
-    .numeric(&["Messages"])
-    .controls("Actions");
+    let table = table(visit, shown);
     let table = if search.is_empty() {
         table.or_empty(&format!("No {noun}s"), advice)
     } else {
@@ -106,7 +91,6 @@ async fn list(visit: &Visit, kind: Option<&str>, noun: &str, advice: &str) -> Re
             ui::link(&visit.url(&visit.page), "Clear the filter"),
         )
     };
-    let total = groups.iter().map(|(_, group)| group.count).sum();
     let title = format!(
         "{} in {}",
         format::plural(total, noun),
@@ -130,6 +114,80 @@ async fn list(visit: &Visit, kind: Option<&str>, noun: &str, advice: &str) -> Re
         .live())
 }
 
+/// The dead letters of one origin and cause: on one queue manager, or on the members of a uniform cluster.
+#[derive(Debug)]
+pub(super) struct Merged<'a> {
+    /// The queue manager or the uniform cluster.
+    place: &'a str,
+    total: pb::DeadGroup,
+    instances: Vec<(&'a str, &'a pb::DeadGroup)>,
+}
+
+/// Largest first.
+pub(super) fn merged<'a>(
+    snapshot: &'a Snapshot,
+    groups: Vec<(&'a str, &'a pb::DeadGroup)>,
+) -> Vec<Merged<'a>> {
+    let mut all = BTreeMap::new();
+    for (qmgr, group) in groups {
+        let cluster = snapshot.cluster_of(qmgr, &group.origin_queue);
+        let place = cluster.map_or(qmgr, |cluster| &cluster.name);
+        // Outside a uniform cluster, the origin's queue manager tells groups apart too.
+        let origin = cluster.is_none().then_some(&group.origin_queue_manager);
+        let cause = (group.reason, group.cause_hash);
+        let key = (place, &group.queue, &group.origin_queue, origin, cause);
+        let merged = all.entry(key).or_insert_with(|| Merged {
+            place,
+            total: pb::DeadGroup {
+                count: 0,
+                ..group.clone()
+            },
+            instances: Vec::new(),
+        });
+        merged.total.count += group.count;
+        merged.total.oldest_ms = merged.total.oldest_ms.min(group.oldest_ms);
+        merged.total.newest_ms = merged.total.newest_ms.max(group.newest_ms);
+        merged.instances.push((qmgr, group));
+    }
+    let mut all: Vec<_> = all.into_values().collect();
+    all.sort_by_key(|merged| Reverse(merged.total.count));
+    all
+}
+
+pub(super) fn table(visit: &Visit, groups: &[Merged<'_>]) -> Table {
+    let mut rows = Vec::new();
+    for merged in groups {
+        if let [(qmgr, group)] = merged.instances[..] {
+            rows.push(group_row(visit, qmgr, group, false));
+            continue;
+        }
+        let total = &merged.total;
+        rows.push(cells![
+            ui::tag("strong", "", format::shorten(cause(total), 160))
+                + ui::detail(ui::reason(total.reason)),
+            origin(merged.place, total),
+            ui::tag("strong", "", total.count),
+            "",
+            last_failure(total),
+            "",
+        ]);
+        let instances = merged.instances.iter();
+        rows.extend(instances.map(|(qmgr, group)| group_row(visit, qmgr, group, true)));
+    }
+    let labels = [
+        "Cause",
+        "Origin",
+        "Messages",
+        "Trend",
+        "Last failure",
+        "Actions",
+    ];
+    Table::new("Groups", labels, rows)
+        .prose(&["Cause"])
+        .numeric(&["Messages"])
+        .controls("Actions")
+}
+
 /// The application's words, or else the meaning of the reason code.
 pub(super) fn cause(group: &pb::DeadGroup) -> &str {
     match group.cause_hash {
@@ -146,7 +204,20 @@ pub(super) fn cause_or_meaning(cause: &str, reason: u32) -> &str {
     }
 }
 
-fn group_row(visit: &Visit, qmgr: &str, group: &pb::DeadGroup) -> [Html; 6] {
+fn origin(place: &str, group: &pb::DeadGroup) -> Html {
+    Html::from(&group.origin_queue) + ui::detail(format!("{place} · {}", group.queue))
+}
+
+fn last_failure(group: &pb::DeadGroup) -> Html {
+    ui::tag(
+        "span",
+        if is_still_failing(group) { "error" } else { "" },
+        Html::from(format::age(group.newest_ms)) + " ago",
+    ) + ui::detail(Html::from("oldest ") + format::age(group.oldest_ms))
+}
+
+/// An instance stands beneath a row that has its cause and origin.
+fn group_row(visit: &Visit, qmgr: &str, group: &pb::DeadGroup, is_instance: bool) -> [Html; 6] {
     let mut selection = Params::default()
         .with("qmgr", qmgr)
         .with("queue", &group.queue)
@@ -163,17 +234,20 @@ fn group_row(visit: &Visit, qmgr: &str, group: &pb::DeadGroup) -> [Html; 6] {
     let browse = selection
         .with("after", group.first_position.saturating_sub(1))
         .url("queues/messages");
+    let (title, origin, weight) = if is_instance {
+        let link = ui::link(&browse, format!("on {qmgr}"));
+        (ui::tag("span", "instance", link), Html::default(), "span")
+    } else {
+        let link = ui::link(&browse, format::shorten(cause(group), 160));
+        let title = link + ui::detail(ui::reason(group.reason));
+        (title, origin(qmgr, group), "strong")
+    };
     cells![
-        ui::link(&browse, format::shorten(cause(group), 160))
-            + ui::detail(ui::reason(group.reason)),
-        Html::from(&group.origin_queue) + ui::detail(format!("{qmgr} · {}", group.queue)),
-        ui::tag("strong", "", group.count),
+        title,
+        origin,
+        ui::tag(weight, "", group.count),
         chart::trend(&visit.app.monitor.series(qmgr, &Metric::group(group))),
-        ui::tag(
-            "span",
-            if is_still_failing(group) { "error" } else { "" },
-            Html::from(format::age(group.newest_ms)) + " ago"
-        ) + ui::detail(Html::from("oldest ") + format::age(group.oldest_ms)),
+        last_failure(group),
         actions,
     ]
 }

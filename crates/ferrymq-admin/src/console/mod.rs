@@ -27,6 +27,7 @@ mod security;
 mod settings;
 mod sign_in;
 pub(crate) mod ui;
+mod uniform;
 mod visit;
 
 use std::convert::Infallible;
@@ -66,6 +67,7 @@ pub(crate) fn routes(app: &Arc<App>) -> Router {
         ("queues", get(queues::list)),
         ("queues/new", get(queue::new)),
         ("queues/status", get(queue::status).post(queue::control)),
+        ("queues/uniform", get(uniform::show)),
         ("queues/settings", get(queue::settings).post(queue::save)),
         ("queues/put", get(queue::compose).post(queue::put)),
         ("queues/messages", get(messages::list)),

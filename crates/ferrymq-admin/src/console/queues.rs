@@ -1,11 +1,13 @@
 //! The queues of the cluster.
 
 use std::cmp::Reverse;
+use std::collections::BTreeMap;
 
 use ferrymq_proto::admin_v1 as pb;
 
 use super::params::queue_url;
 use super::ui::{self, Field, Html, Table, Tone, cells, format};
+use super::uniform::{self, Total};
 use super::{Page, Visit};
 use crate::error::Result;
 use crate::monitor::is_system;
@@ -25,6 +27,12 @@ const KINDS: [(&str, &str); 10] = [
     ("alias", "Alias"),
     ("model", "Model"),
 ];
+
+/// Whose queue a row shows.
+enum Place<'a> {
+    QueueManager(&'a str),
+    Uniform(&'a Total<'a>),
+}
 
 pub(super) fn holds_messages(queue: &pb::QueueSummary) -> bool {
     !matches!(queue.kind.as_str(), "remote" | "alias" | "model")
@@ -68,7 +76,7 @@ pub(super) async fn list(visit: Visit) -> Result<Page> {
     let samples = snapshot
         .available()
         .filter(|(qmgr, _)| visit.includes(qmgr));
-    let mut queues: Vec<_> = samples
+    let matching = samples
         .flat_map(|(qmgr, sample)| {
             sample
                 .queues
@@ -79,8 +87,23 @@ pub(super) async fn list(visit: Visit) -> Result<Page> {
             (with_system || !is_system(&queue.name))
                 && kind.is_none_or(|kind| kind == queue.kind)
                 && (search.is_empty() || queue.name.to_ascii_uppercase().contains(&search))
-        })
-        .collect();
+        });
+    let mut queues = Vec::new();
+    let mut totals = BTreeMap::<_, Total<'_>>::new();
+    for (queue, rates, qmgr) in matching {
+        let cluster = snapshot.cluster_of(qmgr, &queue.name);
+        match cluster.filter(|_| visit.params.get("qmgr").is_none()) {
+            Some(cluster) => {
+                totals
+                    .entry((&cluster.name, &queue.name))
+                    .and_modify(|total| total.add(queue, *rates))
+                    .or_insert_with(|| Total::new(cluster, queue, *rates));
+            }
+            None => queues.push((queue, rates, Place::QueueManager(qmgr))),
+        }
+    }
+    let totals = totals.values();
+    queues.extend(totals.map(|total| (&total.queue, &total.rates, Place::Uniform(total))));
     let sort = visit.params.get("sort").unwrap_or("Depth");
     match sort {
         "Queue" => queues.sort_by_key(|(queue, ..)| &queue.name),
@@ -89,24 +112,33 @@ pub(super) async fn list(visit: Visit) -> Result<Page> {
         _ => queues.sort_by_key(|(queue, ..)| Reverse(queue.depth)),
     }
     let (shown, pager) = visit.paginate(&queues)?;
-    let rows = shown.iter().map(|&(queue, rates, qmgr)| {
+    let rows = shown.iter().map(|&(queue, rates, ref place)| {
         let local = holds_messages(queue);
-        cells![
-            ui::row(
-                ui::link(
-                    &queue_url(
-                        if local {
-                            "queues/status"
-                        } else {
-                            "queues/settings"
-                        },
-                        qmgr,
-                        &queue.name
-                    ),
-                    &queue.name
-                ) + badges(queue)
+        let page = if local {
+            "queues/status"
+        } else {
+            "queues/settings"
+        };
+        let (url, badges, place) = match place {
+            Place::QueueManager(qmgr) => (
+                queue_url(page, qmgr, &queue.name),
+                badges(queue),
+                Html::from(*qmgr),
             ),
-            qmgr,
+            Place::Uniform(total) => {
+                let cluster = total.cluster();
+                let mut members = cluster.members.iter();
+                let url = match members.find(|member| snapshot.get(member).is_some()) {
+                    Some(member) if !local => queue_url(page, member, &queue.name),
+                    Some(_) | None => total.url(),
+                };
+                let place = uniform::place(cluster, snapshot.answering(cluster));
+                (url, total.badges(), place)
+            }
+        };
+        cells![
+            ui::row(ui::link(&url, &queue.name) + badges),
+            place,
             &queue.kind,
             local.then(|| Html::from(queue.depth)
                 + ui::bar(

@@ -18,7 +18,7 @@ use crate::error::{Error, Result};
 use crate::{Tasks, lock};
 pub(crate) use events::Events;
 pub(crate) use history::{Metric, Point};
-pub(crate) use sample::{Sample, is_system};
+pub(crate) use sample::{Rates, Sample, is_system};
 
 /// The sampling interval while somebody watches.
 pub(crate) const LIVE_INTERVAL: Duration = Duration::from_secs(2);
@@ -31,9 +31,12 @@ const SAMPLE_TIMEOUT: Duration = Duration::from_secs(8);
 /// How long a page waits for new samples before it uses the previous ones.
 const PAGE_WAIT: Duration = Duration::from_millis(50);
 
-/// The latest sample of each queue manager, or why there is none.
+/// The latest sample of each queue manager, or why there is none; and the uniform clusters.
 #[derive(Debug)]
-pub(crate) struct Snapshot(BTreeMap<String, Result<Arc<Sample>>>);
+pub(crate) struct Snapshot(
+    BTreeMap<String, Result<Arc<Sample>>>,
+    Arc<[pb::UniformCluster]>,
+);
 
 impl Snapshot {
     pub(crate) fn names(&self) -> impl Iterator<Item = &str> {
@@ -42,6 +45,23 @@ impl Snapshot {
 
     pub(crate) fn get(&self, qmgr: &str) -> Option<&Sample> {
         self.0.get(qmgr)?.as_deref().ok()
+    }
+
+    pub(crate) fn uniform_cluster(&self, name: &str) -> Option<&pb::UniformCluster> {
+        self.1.iter().find(|cluster| cluster.name == name)
+    }
+
+    /// The uniform cluster in which this queue is one with those of its name on the other members.
+    pub(crate) fn cluster_of(&self, qmgr: &str, queue: &str) -> Option<&pb::UniformCluster> {
+        let has = |all: &[String], name| all.binary_search_by(|it| it.as_str().cmp(name)).is_ok();
+        let cluster = self.1.iter().find(|cluster| has(&cluster.members, qmgr))?;
+        (!is_system(queue) && !has(&cluster.own_queues, queue)).then_some(cluster)
+    }
+
+    /// How many members have a sample.
+    pub(crate) fn answering(&self, cluster: &pb::UniformCluster) -> usize {
+        let members = cluster.members.iter();
+        members.filter(|name| self.get(name).is_some()).count()
     }
 
     /// The cause of some dead letter with this hash, as long as there is one.
@@ -98,6 +118,7 @@ pub(crate) struct Monitor {
     tasks: Tasks,
     members: Mutex<Option<pb::ListMembersResponse>>,
     replica_sets: Mutex<Vec<pb::ReplicaSet>>,
+    uniform_clusters: Mutex<Arc<[pb::UniformCluster]>>,
     trackers: Mutex<BTreeMap<String, Arc<Tracker>>>,
     watched: Mutex<Instant>,
     pub(crate) events: Events,
@@ -110,6 +131,7 @@ impl Monitor {
             tasks,
             members: Mutex::default(),
             replica_sets: Mutex::default(),
+            uniform_clusters: Mutex::default(),
             trackers: Mutex::new([(local.to_owned(), Tracker::new(local))].into()),
             watched: Mutex::new(Instant::now()),
             events: Events::new(),
@@ -126,6 +148,9 @@ impl Monitor {
             // The local node answers these, and fails only while it stops.
             if let Ok(sets) = self.client.replica_sets().await {
                 *lock(&self.replica_sets) = sets;
+            }
+            if let Ok(clusters) = self.client.uniform_clusters().await {
+                *lock(&self.uniform_clusters) = clusters.into();
             }
             if let Ok(members) = self.client.members().await {
                 self.set_members(members);
@@ -228,6 +253,7 @@ impl Monitor {
                 .values()
                 .map(|tracker| (tracker.name.clone(), lock(&tracker.latest).clone()))
                 .collect(),
+            Arc::clone(&lock(&self.uniform_clusters)),
         )
     }
 

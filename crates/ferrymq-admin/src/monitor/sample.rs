@@ -91,11 +91,15 @@ impl Sample {
     }
 
     pub(crate) fn queue(&self, name: &str) -> Option<&pb::QueueSummary> {
+        self.queue_with_rates(name).map(|(queue, _)| queue)
+    }
+
+    pub(crate) fn queue_with_rates(&self, name: &str) -> Option<(&pb::QueueSummary, Rates)> {
         let index = self
             .queues
             .binary_search_by(|(queue, _)| queue.name.as_str().cmp(name))
             .ok()?;
-        self.queues.get(index).map(|(queue, _)| queue)
+        self.queues.get(index).map(|(queue, rates)| (queue, *rates))
     }
 
     pub(crate) fn depth_of(&self, queue: &str) -> u64 {

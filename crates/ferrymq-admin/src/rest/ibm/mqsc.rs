@@ -20,9 +20,9 @@ use crate::rest::{Caller, parse_json};
 const COMMAND_FAILED: u32 = 3008;
 
 /// Attributes that IBM MQ does not have. Strict clients reject unknown attributes, so these are sent only on request.
-const EXTENSIONS: [&str; 10] = [
+const EXTENSIONS: [&str; 12] = [
     "authrec", "autoq", "batchwnd", "dead", "delayed", "dlqsvc", "faulted", "held", "replicas",
-    "unattend",
+    "unattend", "uniclus", "uniform",
 ];
 
 #[derive(Deserialize)]

@@ -1,0 +1,143 @@
+//! A queue of a uniform cluster: its totals, its instances and its dead letters.
+
+use ferrymq_proto::admin_v1 as pb;
+
+use super::params::{queue_url, url};
+use super::ui::{self, Html, Table, Tone, cells, format, labelled};
+use super::{Page, Visit, dead_letters, queues};
+use crate::error::{Error, Result};
+use crate::monitor::Rates;
+
+/// The instances of a queue on the members that answer.
+#[derive(Debug)]
+pub(super) struct Total<'a> {
+    cluster: &'a pb::UniformCluster,
+    pub(super) queue: pb::QueueSummary,
+    pub(super) rates: Rates,
+    /// The state of the instance that is worst off.
+    fullest: &'a pb::QueueSummary,
+}
+
+impl<'a> Total<'a> {
+    pub(super) fn new(
+        cluster: &'a pb::UniformCluster,
+        queue: &'a pb::QueueSummary,
+        rates: Rates,
+    ) -> Self {
+        Self {
+            cluster,
+            queue: queue.clone(),
+            rates,
+            fullest: queue,
+        }
+    }
+
+    pub(super) fn add(&mut self, queue: &'a pb::QueueSummary, rates: Rates) {
+        let total = &mut self.queue;
+        total.depth += queue.depth;
+        total.max_depth += queue.max_depth;
+        total.input_handles += queue.input_handles;
+        total.faulted |= queue.faulted;
+        if total.oldest_ms == 0 || (1..total.oldest_ms).contains(&queue.oldest_ms) {
+            total.oldest_ms = queue.oldest_ms;
+        }
+        self.rates.put += rates.put;
+        self.rates.get += rates.get;
+        if queue.depth > self.fullest.depth {
+            self.fullest = queue;
+        }
+    }
+
+    /// One full instance refuses puts, however empty the others are.
+    pub(super) fn badges(&self) -> Html {
+        queues::badges(&pb::QueueSummary {
+            faulted: self.queue.faulted,
+            ..self.fullest.clone()
+        })
+    }
+
+    pub(super) fn url(&self) -> String {
+        let queue = ("queue", self.queue.name.as_str());
+        url("queues/uniform", &[("cluster", &self.cluster.name), queue])
+    }
+
+    pub(super) const fn cluster(&self) -> &'a pb::UniformCluster {
+        self.cluster
+    }
+}
+
+/// The name of a cluster, and for how many of its members the figures beside it are.
+pub(super) fn place(cluster: &pb::UniformCluster, answering: usize) -> Html {
+    let all = cluster.members.len();
+    let extent = if answering == all {
+        format::plural(all as u64, "member").into()
+    } else {
+        ui::badge(Tone::Warn, &format!("{answering} of {all} members"))
+    };
+    Html::from(&cluster.name) + ui::detail(extent)
+}
+
+pub(super) async fn show(visit: Visit) -> Result<Page> {
+    let snapshot = visit.snapshot().await?;
+    let wanted = visit.params.required("cluster")?;
+    let name = visit.params.required("queue")?;
+    let missing = || Error::not_found(format!("uniform cluster {wanted} has no queue {name}"));
+    let cluster = snapshot.uniform_cluster(wanted).ok_or_else(missing)?;
+    let mut total: Option<Total<'_>> = None;
+    let mut rows = Vec::new();
+    let mut groups = Vec::new();
+    for member in &cluster.members {
+        let Some(sample) = snapshot.get(member) else {
+            let label = Html::from(member) + ui::badge(Tone::Bad, "not available");
+            rows.push(cells![ui::row(label), "", "", "", "", ""]);
+            continue;
+        };
+        let concerned = |group: &&pb::DeadGroup| group.origin_queue == name || group.queue == name;
+        let dead = sample.groups.iter().filter(concerned);
+        groups.extend(dead.map(|group| (member.as_str(), group)));
+        let Some((queue, rates)) = sample.queue_with_rates(name) else {
+            continue;
+        };
+        match &mut total {
+            Some(total) => total.add(queue, rates),
+            None => total = Some(Total::new(cluster, queue, rates)),
+        }
+        let link = ui::link(&queue_url("queues/status", member, name), member);
+        rows.push(cells![
+            ui::row(link + queues::badges(queue)),
+            queue.depth,
+            format::age(queue.oldest_ms),
+            format::compact(rates.put),
+            format::compact(rates.get),
+            queue.input_handles,
+        ]);
+    }
+    let total = total.ok_or_else(missing)?;
+    let dead_letters: u64 = groups.iter().map(|(_, group)| group.count).sum();
+    let oldest = format::age(total.queue.oldest_ms).unwrap_or_else(|| "None".to_owned());
+    let stats = ui::stats(labelled![
+        ("Depth", total.queue.depth),
+        ("Oldest message", oldest),
+        ("Consumers", total.queue.input_handles),
+        ("Dead letters", dead_letters),
+        (
+            "Uniform cluster",
+            place(cluster, snapshot.answering(cluster))
+        ),
+    ]);
+    let labels = ["Member", "Depth", "Oldest", "Puts/s", "Gets/s", "Consumers"];
+    let instances = Table::new("Instances", labels, rows).numeric(&labels[1..]);
+    let note = ui::note("A message that is moving between two members is on no instance.");
+    let groups = dead_letters::merged(&snapshot, groups);
+    let dead = dead_letters::table(&visit, &groups).or_empty(
+        "No dead letters",
+        "No member has a dead letter of this queue.",
+    );
+    let body = stats
+        + ui::card("Instances", Html::from(instances) + note)
+        + ui::card("Dead letters", dead);
+    Ok(Page::new(name, body)
+        .under(&url("queues", &[]), "Queues")
+        .action(total.badges())
+        .live())
+}
