@@ -28,6 +28,7 @@ mod journal;
 mod limits;
 mod ordered;
 mod queues;
+mod redistribution;
 mod requests;
 mod routes;
 #[cfg(test)]
@@ -47,6 +48,7 @@ pub use api::{
     RequestId, Resolution, Ruling, ScopedId, SenderClaim, SenderState, Settlement, Source,
     Subscribe, Subscribed, SubscriptionStatus, TopicName, TopicStatus, Transmission,
 };
+pub use api::{ConsumerFilter, MoveCounts, Offer, Presence, Readiness};
 pub use engine::{Engine, EngineBuilder, PutAdmission};
 pub use ferrymq_types::MoveExpiry;
 pub use handlers::queue_admin::SETTABLE;

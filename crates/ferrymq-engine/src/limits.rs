@@ -151,3 +151,43 @@ pub(crate) const COUNTER_BLOCK: u64 = 1_048_576;
 /// `MQRC_BACKOUT_THRESHOLD_REACHED`.
 pub(crate) const BACKOUT_THRESHOLD_REACHED: ferrymq_types::ReasonCode =
     ferrymq_types::ReasonCode::new(2362);
+
+/// How long a new consumer waits for others before they are announced to a uniform cluster together.
+pub(crate) const PRESENCE_DELAY: Duration = Duration::from_millis(10);
+
+/// How often consumers and channels are reviewed while they can change unnoticed.
+pub(crate) const PRESENCE_INTERVAL: Duration = Duration::from_millis(100);
+
+/// Bytes of the ids and selectors that a member announces. Further consumers attract nothing until some have gone.
+pub(crate) const PRESENCE_FILTER_BYTES_MAX: usize = 64 * 1024;
+
+/// Different ids and selectors that are tracked for one queue.
+pub(crate) const INTERESTS_MAX: usize = 10_000;
+
+/// Queues that a suspended member asks the others to accept at one time.
+pub(crate) const DRAINING_QUEUES_MAX: usize = 1_000;
+
+/// How long a get that does not wait counts as a consumer.
+pub(crate) const POLLING_PERIOD: Duration = Duration::from_secs(3);
+
+/// How long a queue keeps its messages after its consumer has gone, or after one was moved to it in vain. The other members
+/// learn of the change meanwhile.
+pub(crate) const MOVE_REST: Duration = Duration::from_millis(400);
+
+/// Depth of a transmission queue from which no more messages are moved to it.
+pub(crate) const MOVE_WINDOW: u64 = 1_024;
+
+/// Messages beyond `MAXDEPTH` that a queue asks for while one of its consumers finds nothing.
+pub(crate) const MOVE_HEADROOM: u64 = 32;
+
+/// How long a member may confirm nothing before its unsent messages are recalled.
+pub(crate) const MOVE_STALL: Duration = Duration::from_secs(3);
+
+/// Queues from which one step moves messages.
+pub(crate) const MOVE_SCANS_PER_STEP: usize = 4;
+
+/// Messages of the largest group that moves.
+pub(crate) const MOVE_GROUP_MAX: usize = CHANGES_PER_WRITE_SET;
+
+/// How long an incomplete group must go without a new message before it moves as it is.
+pub(crate) const INCOMPLETE_GROUP_WAIT: Duration = Duration::from_secs(60);

@@ -5,8 +5,18 @@ use ferrymq_types::{
     ReasonCode, Rejection, Removal, Sent, Sequence, Timestamp,
 };
 
-use crate::storage::{FormatError, value};
+use crate::storage::{FormatError, StoredRow, value};
 use crate::storage_v1 as pb;
+
+impl StoredRow for FailureRecord {
+    fn to_stored(&self) -> Vec<u8> {
+        prost::Message::encode_to_vec(&failure_to_stored(self))
+    }
+
+    fn from_stored(bytes: &[u8]) -> Result<Self, FormatError> {
+        failure_from_stored(prost::Message::decode(bytes)?)
+    }
+}
 
 pub(crate) fn failure_to_stored(record: &FailureRecord) -> pb::FailureRecord {
     pb::FailureRecord {

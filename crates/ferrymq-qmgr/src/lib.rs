@@ -39,6 +39,7 @@ mod metrics;
 mod network;
 mod node;
 mod planner;
+mod presence;
 mod queue_manager;
 mod queue_managers;
 mod replication;

@@ -320,6 +320,7 @@ pub struct MessageDescriptor {
     /// How it failed so far, if it did: as the properties, and no application can set it.
     pub failure: Option<Box<FailureRecord>>,
     /// Channels that it came through since it was put; no application can set it. Limit: [`crate::CHANNEL_HOPS_MAX`].
+    /// In a uniform cluster its upper half holds the [`Self::placement`]; [`Self::hops`] gives the count alone.
     pub channel_hops: u32,
     /// The queue manager where it was put, once it is on its way to another one; no application can set it.
     pub put_queue_manager: Option<QueueManagerName>,

@@ -23,6 +23,7 @@ mod message;
 pub mod mqrccf;
 mod names;
 mod pcf;
+mod placement;
 mod properties;
 mod reason;
 mod reason_pages;
@@ -61,6 +62,7 @@ pub use pcf::{
     PCF_COMMAND_QUEUE_MANAGER_EVENT, PCF_PARAMETERS_MAX, PCF_TYPE_EVENT, PCF_TYPE_STATISTICS,
     PcfError, PcfMessage, PcfParameter, PcfValue,
 };
+pub use placement::Placement;
 pub use properties::{
     AMQP_PROPERTY, PROPERTIES_LENGTH_MAX, PROPERTIES_MAX, PROPERTY_NAME_LENGTH_MAX, Properties,
     Property, PropertyValue,

@@ -65,6 +65,7 @@ const RUNTIME_ORDER: &[&str] = &[
     // Channels and replication.
     "channels",
     "statistics",
+    "presence",
     "queue_managers",
     "replication",
     "backup",
@@ -108,6 +109,7 @@ const ENGINE_ORDER: &[&str] = &[
     "dead_letters",
     "events",
     "requests",
+    "redistribution",
     // Handlers.
     "handlers",
     "handlers/status",
@@ -127,6 +129,7 @@ const ENGINE_ORDER: &[&str] = &[
     "handlers/publish",
     "handlers/planning",
     "handlers/moves",
+    "handlers/redistribute",
     "handlers/redrive",
     "handlers/backout",
     "handlers/transmit",

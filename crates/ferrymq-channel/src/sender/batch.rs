@@ -62,6 +62,11 @@ pub(super) fn take_header_off(message: &Message, now: Timestamp) -> Result<Outgo
     descriptor.expires_at = message.descriptor.expires_at.or(descriptor.expires_at);
     descriptor.channel_hops = message.descriptor.channel_hops.saturating_add(1);
     descriptor.put_queue_manager = message.descriptor.put_queue_manager.clone();
+    if is_moving(message) {
+        // The header has no place for the failure history, and rounds the put time.
+        descriptor.failure.clone_from(&message.descriptor.failure);
+        descriptor.put_time = message.descriptor.put_time;
+    }
     let (header_left, body) = if in_body {
         (bytes::Bytes::new(), rest)
     } else {
@@ -76,6 +81,11 @@ pub(super) fn take_header_off(message: &Message, now: Timestamp) -> Result<Outgo
             body,
         },
     })
+}
+
+/// Whether a uniform cluster moves the message to another of its members, where it must arrive unchanged.
+fn is_moving(message: &Message) -> bool {
+    message.descriptor.placement() == ferrymq_types::Placement::Moving
 }
 
 impl SenderMca {
@@ -255,7 +265,7 @@ impl SenderMca {
     fn send_message(&mut self, now: Timestamp, transmission: Transmission, effects: &mut Effects) {
         let length_max = self.agreed.as_ref().map_or(0, |a| a.message_length_max);
         let mut outgoing = take_header_off(&transmission.message, now);
-        if self.config.channel.converts() {
+        if self.config.channel.converts() && !is_moving(&transmission.message) {
             outgoing = outgoing.and_then(converted);
         }
         let outgoing = match outgoing {

@@ -1,13 +1,15 @@
 //! Requests on behalf of remote applications, and their replies.
 
 use core::fmt;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::Duration;
 
-use ferrymq_types::{MessageId, QueueName, Sequence, UnitOfWorkId};
+use ferrymq_types::{MessageId, QueueManagerName, QueueName, Sequence, UnitOfWorkId};
 
 use super::back_out_cause::BackOutCause;
 use super::effect::Got;
+use super::presence::{MoveCounts, Presence};
 use super::topics::JmsSubscription;
 
 /// What a backout did with a message.
@@ -158,6 +160,13 @@ pub enum ClientRequest {
     FindSubscription(String),
     /// Delete a durable JMS subscription by name: 2428 if there is none, 2429 while it has users. Reply: [`crate::Reply::Done`].
     Unsubscribe(String),
+    /// Wait until the presence of this queue manager differs from the given one. A later request of this kind ends the wait with
+    /// 2219. Reply: [`ClientReply::Presence`].
+    WatchPresence(Option<Arc<Presence>>),
+    /// Record the presence of another member of the uniform cluster; `None` if it is down. Reply: [`crate::Reply::Done`].
+    SetPresence(QueueManagerName, Option<Arc<Presence>>),
+    /// Count the messages that have moved to other members. Reply: [`ClientReply::MoveCounts`].
+    MoveCounts,
 }
 
 /// The answer to a [`ClientRequest`].
@@ -172,4 +181,8 @@ pub enum ClientReply {
     UnscopedIds(BTreeSet<UnitOfWorkId>),
     /// The terms of a durable JMS subscription.
     Subscription(Box<JmsSubscription>),
+    /// The consumers of this queue manager; `None` if it is in no uniform cluster.
+    Presence(Option<Arc<Presence>>),
+    /// The moves of each queue that has had some.
+    MoveCounts(BTreeMap<QueueName, MoveCounts>),
 }

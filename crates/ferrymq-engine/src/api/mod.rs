@@ -7,6 +7,7 @@ mod effect;
 mod message_state;
 mod moves;
 mod operation;
+mod presence;
 mod reading;
 mod request;
 mod scoped_id;
@@ -26,6 +27,7 @@ pub(crate) use message_state::State;
 pub use moves::{Edited, JobControl, Move, MoveFilter, MoveTo, REMOVED_QUEUE};
 pub use operation::{EditSummary, Operation};
 pub(crate) use operation::{increment, intervention_of};
+pub use presence::{ConsumerFilter, MoveCounts, Offer, Presence, Readiness};
 pub(crate) use reading::envelope_bytes;
 pub use reading::{
     Browse, BrowseStep, Get, Many, MarkOptions, MatchIds, Presentation, PropertyOption, Source,

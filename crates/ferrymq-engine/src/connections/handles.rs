@@ -361,7 +361,7 @@ impl Connections {
 
     /// What is settled about the place of a message.
     pub(crate) fn wish(&self, connection: ConnectionId, put: &Put) -> Wish {
-        let has_travelled = put.descriptor.channel_hops > 0;
+        let has_travelled = put.descriptor.hops() > 0;
         let anew = |is_fixed| Wish {
             has_travelled,
             place: None,

@@ -14,6 +14,7 @@ use crate::handlers::get::{Unfinished, get_handler};
 use crate::handlers::moves::move_handler;
 use crate::handlers::queue_admin::queue_admin_handler;
 use crate::handlers::readers::reader_handler;
+use crate::handlers::redistribute::redistribute_handler;
 use crate::handlers::redrive::redrive_handler;
 use crate::handlers::sender::sender_handler;
 use crate::handlers::subscriptions::subscription_handler;
@@ -42,6 +43,7 @@ impl Engine {
             if self.queues.is_available(woken) {
                 transmit_handler!(self).serve_channel(step, woken);
             }
+            self.redistribution.note_available(woken, step.now);
         }
     }
 
@@ -194,6 +196,10 @@ impl Engine {
         };
         let request = match fetching.what_for {
             FetchedFor::Request(request) => request,
+            FetchedFor::Redistribution => {
+                let message = read.map(|(_, message)| message);
+                return redistribute_handler!(self).body_read((queue, sequence), message);
+            }
             FetchedFor::Leaving(why) => {
                 return move_handler!(self).leaving_fetched(step, (queue, sequence), why, read);
             }
@@ -260,6 +266,9 @@ impl Engine {
                     self.go_on(step, id, pending);
                 }
             }
+            Some(RowsFor::Redistribution { queue, asked }) => self
+                .redistribution
+                .update_scan(queue, |scan| scan.rows_read(&asked, rows)),
             Some(RowsFor::Move(id)) => redrive_handler!(self).move_rows_read(step, id, rows),
             Some(RowsFor::Leaving(read)) => move_handler!(self).leaving_rows_read(step, read, rows),
             Some(RowsFor::Rules { queue, is_new }) => {
@@ -294,6 +303,7 @@ impl Engine {
 
     /// The request ends without an answer: what it held is given back (rule U9).
     pub(super) fn cancel(&mut self, id: RequestId) {
+        self.redistribution.cancel_watch(id);
         let Some(pending) = self.requests.resume(&mut self.queues, id) else {
             return;
         };

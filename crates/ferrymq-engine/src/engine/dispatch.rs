@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use ferrymq_objects::QueueManager;
-use ferrymq_types::{Position, ReasonCode, Sequence};
+use ferrymq_types::{Placement, Position, ReasonCode, Sequence};
 
 use super::receiver::Discard;
 use super::{Engine, PutAdmission};
@@ -24,12 +24,14 @@ use crate::handlers::publish::publish_handler;
 use crate::handlers::put::{put_handler, recognise_dead_letter};
 use crate::handlers::queue_admin::queue_admin_handler;
 use crate::handlers::readers::reader_handler;
+use crate::handlers::redistribute::redistribute_handler;
 use crate::handlers::redrive::redrive_handler;
 use crate::handlers::sender::sender_handler;
 use crate::handlers::status::status_handler;
 use crate::handlers::subscriptions::subscription_handler;
 use crate::handlers::transmit::transmit_handler;
 use crate::queues::Cause;
+use crate::redistribution::transit;
 use crate::requests::{PendingDeadLetter, SenderGet};
 
 impl Engine {
@@ -81,10 +83,16 @@ impl Engine {
                 };
                 answer.inspect_err(|why| self.transactions.note_failed_call(connection, unit, why))
             }
+            Request::Client(ClientRequest::WatchPresence(known)) => {
+                return self.redistribution.watch(step, id, known.as_ref());
+            }
             Request::Client(request) => self.client_request(step, connection, request),
             // These may wait; they answer by themselves.
             Request::Get(get) => match get_handler!(self).start_get(id, connection, get) {
-                Ok(get) => return self.run_get(step, id, Box::new(get)),
+                Ok(get) => {
+                    self.redistribution.note_get(&get, step.now);
+                    return self.run_get(step, id, Box::new(get));
+                }
                 Err(failure) => Err(failure),
             },
             Request::Browse(browse) => match browse_handler!(self).start_browse(connection, browse)
@@ -157,6 +165,7 @@ impl Engine {
                 selector,
             ),
             Request::Close { handle, option } => {
+                self.redistribution.review_soon(step.now);
                 match subscription_handler!(self).close_topic(step, connection, handle, option) {
                     Some(answer) => answer,
                     None => queue_admin_handler!(self).close(step, connection, handle, option),
@@ -276,7 +285,9 @@ impl Engine {
                     partner,
                     release,
                 };
-                sender_handler!(self).settle_sender(step, connection, &channel, settlement)
+                let answer = sender_handler!(self).settle_sender(step, connection, &channel, settlement);
+                self.note_settlement(&channel);
+                answer
             }
             Request::SenderDiscard {
                 channel,
@@ -286,6 +297,7 @@ impl Engine {
                 transmit_handler!(self).sender_discard(step, connection, &channel, sequence, reason)
             }
             Request::CloseSender { channel } => {
+                self.redistribution.review_soon(step.now);
                 transmit_handler!(self).close_sender(step, connection, &channel)
             }
             Request::ResetSender { channel, number } => {
@@ -299,7 +311,10 @@ impl Engine {
             Request::ResolveSender {
                 channel,
                 resolution,
-            } => sender_handler!(self).resolve_sender(step, &channel, resolution),
+            } => {
+                self.redistribution.review_soon(step.now);
+                sender_handler!(self).resolve_sender(step, &channel, resolution)
+            }
             Request::OpenReceiver {
                 channel,
                 sender,
@@ -339,6 +354,7 @@ impl Engine {
                 self.receiver_discard(step, connection, &channel, discard)
             }
             Request::SetChannelStopped { channel, stopped } => {
+                self.redistribution.review_soon(step.now);
                 Ok(self
                     .routes
                     .set_channel_stopped(&mut self.journal, step, &channel, stopped))
@@ -371,6 +387,14 @@ impl Engine {
             connection,
             &mut put,
         );
+        if put.descriptor.placement() == Placement::Moving {
+            let delivery = transit::unpack(&mut put.descriptor);
+            if let Some(to) = redistribute_handler!(self).destination(connection, &put) {
+                return redistribute_handler!(self).receive(step, connection, to, put, &delivery);
+            }
+            // Only a member of the cluster is believed.
+            put.descriptor.failure = None;
+        }
         if let Some(to) = self.topics.published_to(&self.catalog, connection, &put)? {
             return publish_handler!(self).publish(step, connection, put, to);
         }
@@ -480,6 +504,18 @@ impl Engine {
             ClientRequest::Unsubscribe(name) => {
                 subscription_handler!(self).unsubscribe_jms(step, connection, &name)
             }
+            // It waits, so the caller has taken it.
+            ClientRequest::WatchPresence(_) => Err(ReasonCode::UNEXPECTED_ERROR.into()),
+            ClientRequest::SetPresence(member, presence) => {
+                let (catalog, queues) = (&self.catalog, &self.queues);
+                self.redistribution
+                    .set_presence(catalog, queues, &member, presence, step.now);
+                Ok((Position::ZERO, Reply::Done))
+            }
+            ClientRequest::MoveCounts => {
+                let counts = ClientReply::MoveCounts(self.redistribution.counts(&self.queues));
+                Ok((Position::ZERO, Reply::Client(counts)))
+            }
             ClientRequest::Restore { queue, got } => {
                 Ok((move_handler!(self).restore(step, queue, got), Reply::Done))
             }
@@ -488,6 +524,7 @@ impl Engine {
 
     /// The queue manager is to stop: gets and browses that are under way and asked for it end.
     pub(super) fn quiesce(&mut self, step: &mut Step<'_>) {
+        self.redistribution.review_soon(step.now);
         self.catalog.quiesce();
         reader_handler!(self).end_reads(step, |reader| {
             let ends = reader.fail_if_quiescing;
@@ -585,6 +622,7 @@ impl Engine {
             self.queues.check_trigger(queue, Cause::Changed);
         }
         move_handler!(self).retry_poison(step);
+        self.adopt_uniform_cluster(step.now, before.clusters != self.catalog.qmgr().clusters);
     }
 
     /// The connection is gone: what it waited for ends, what it did not commit is backed out (invariant A5).
@@ -597,6 +635,7 @@ impl Engine {
         subscription_handler!(self).close_topics(step, connection);
         queue_admin_handler!(self).close_all(step, connection);
         sender_handler!(self).disconnect_channels(connection);
+        self.redistribution.review_soon(step.now);
         self.connections.forget(connection);
         self.transactions.forget(connection);
     }

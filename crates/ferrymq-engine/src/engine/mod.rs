@@ -5,6 +5,7 @@ mod delivery;
 mod dispatch;
 mod receiver;
 mod recovery;
+mod redistribution;
 mod timers;
 
 use std::sync::Arc;
@@ -31,6 +32,7 @@ use crate::handlers::queue_admin::queue_admin_handler;
 use crate::jobs::Jobs;
 use crate::journal::Journal;
 use crate::queues::{QueueState, Queues};
+use crate::redistribution::Redistribution;
 use crate::requests::Requests;
 use crate::routes::Routes;
 use crate::topics::Topics;
@@ -57,6 +59,7 @@ pub struct Engine {
     dead_letters: DeadLetters,
     events: Events,
     requests: Requests,
+    redistribution: Redistribution,
     admission: PutAdmission,
 }
 
@@ -76,6 +79,7 @@ impl Engine {
             dead_letters: DeadLetters::default(),
             events: Events::default(),
             requests: Requests::default(),
+            redistribution: Redistribution::default(),
             admission: PutAdmission::default(),
         }
     }
@@ -135,15 +139,18 @@ impl Engine {
                 self.catalog.allow_puts(puts_allowed);
                 // A transmission queue may have found no room.
                 queue_admin_handler!(self).adopt_clusters(&mut step);
+                self.adopt_uniform_cluster(now, false);
             }
             Input::ChannelChanged { channel, health } => {
                 move_handler!(self).channel_changed(&mut step, channel, health);
+                self.redistribution.review_soon(now);
             }
         }
         if self.queues.has_retiring() {
             queue_admin_handler!(self).retire(&mut step);
         }
         self.serve(&mut step);
+        self.redistribute(&mut step);
         move_handler!(self).log_dead_arrivals(&mut step);
         self.bodies.spill_over(&mut step);
     }

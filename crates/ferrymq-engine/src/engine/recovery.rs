@@ -199,6 +199,7 @@ impl EngineBuilder {
             self.failed,
         );
         queue_admin_handler!(engine).adopt_clusters(&mut step);
+        engine.adopt_uniform_cluster(self.now, true);
         event_handler!(engine).report_started(&mut step);
         // What failed for the last time when the queue manager ended leaves now, not when somebody comes upon it.
         move_handler!(engine).retry_poison(&mut step);

@@ -26,6 +26,7 @@ impl Engine {
             self.jobs.due(),
             self.dead_letters.next_tick(),
             self.requests.next_tick(),
+            self.redistribution.next_tick(),
         ]
         .into_iter()
         .flatten()

@@ -126,10 +126,12 @@ impl CommitHandler<'_> {
                 let body = is_first.then(|| message.body.clone());
                 self.queues
                     .changes_of_put(queue, sequence, row, body, &mut changes);
-                if let Some(due) = unit.delays.get(&sequence) {
+                // A message that another member has moved here brings its backout count.
+                let due = unit.delays.get(&sequence).copied();
+                if due.is_some() || entry.backout_count > 0 {
                     let delivery = DeliveryCount {
-                        due: Some(*due),
-                        ..DeliveryCount::of(0)
+                        due,
+                        ..DeliveryCount::of(entry.backout_count)
                     };
                     changes.push(Change::SetDeliveryCount {
                         queue,

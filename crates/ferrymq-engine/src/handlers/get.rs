@@ -26,6 +26,7 @@ use crate::handlers::routing::{Report, report_bytes_max, routing_handler};
 use crate::jobs::Jobs;
 use crate::journal::Journal;
 use crate::queues::{Cause, Queues, Watched};
+use crate::redistribution::Redistribution;
 use crate::requests::{Pending, PendingGet, Requests, Walked, report_walk, walk_on};
 use crate::routes::Routes;
 use crate::transactions::Transactions;
@@ -46,6 +47,7 @@ handler! {
         jobs: Jobs,
         dead_letters: DeadLetters,
         requests: Requests,
+        redistribution: Redistribution,
     }
 }
 
@@ -248,7 +250,10 @@ impl GetHandler<'_> {
         if p.only.is_some() {
             return step.fail(id, last_change, ReasonCode::NO_MSG_UNDER_CURSOR);
         }
-        let Some(until) = p.get.wait_until.filter(|until| *until > step.now) else {
+        let until = p.get.wait_until.filter(|until| *until > step.now);
+        self.redistribution
+            .note_miss(&p, until.map(|_| id), step.now);
+        let Some(until) = until else {
             return match (&p.walk, p.get.many) {
                 (Some(walk), None) => {
                     let examined = walk.examined();

@@ -18,6 +18,7 @@ pub(crate) mod publish;
 pub(crate) mod put;
 pub(crate) mod queue_admin;
 pub(crate) mod readers;
+pub(crate) mod redistribute;
 pub(crate) mod redrive;
 pub(crate) mod routing;
 pub(crate) mod sender;

@@ -17,7 +17,7 @@ impl QueueState {
         self.faulted = Some(UNTIL_RELEASED);
     }
 
-    pub(super) fn is_faulted(&self) -> bool {
+    pub(crate) fn is_faulted(&self) -> bool {
         self.faulted == Some(UNTIL_RELEASED)
     }
 }

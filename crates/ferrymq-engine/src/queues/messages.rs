@@ -287,6 +287,18 @@ impl Queues {
         }
     }
 
+    /// Gives a message that has just come the backout count that it had elsewhere. The caller journals it.
+    pub(crate) fn set_backouts(
+        &mut self,
+        queue: ObjectId,
+        sequence: Sequence,
+        count: u32,
+    ) -> Option<Entry> {
+        self.by_id.get_mut(&queue)?.change(sequence, |entry| {
+            (entry.backout_count, entry.journaled_count) = (count, count);
+        })
+    }
+
     /// Adds a failed attempt to a message if the backout `counts`, and returns the message.
     pub(crate) fn count_backout(
         &mut self,

@@ -71,7 +71,7 @@ impl Queues {
                 properties: outer.properties.clone(),
                 expires_at: outer.expires_at,
                 failure: outer.failure.clone(),
-                channel_hops: outer.channel_hops,
+                channel_hops: outer.hops(),
                 put_queue_manager: outer.put_queue_manager.clone(),
                 ..sent.descriptor
             },

@@ -198,6 +198,12 @@ impl QueueState {
         self.delayed.len() as u64
     }
 
+    /// The delayed message that follows `after` in the order of [`QueueState::delayed_key`].
+    pub(crate) fn next_delayed(&self, after: Option<(bool, Key)>) -> Option<(bool, Key)> {
+        let from = after.map_or(Bound::Unbounded, Bound::Excluded);
+        self.delayed.range((from, Bound::Unbounded)).next().copied()
+    }
+
     /// Messages that are to leave and that no queue takes.
     pub(crate) fn held_back(&self) -> u64 {
         self.poison.len() as u64

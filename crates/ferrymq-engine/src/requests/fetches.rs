@@ -20,6 +20,11 @@ pub(crate) enum RowsFor {
     Leaving(LeavingRead),
     /// Dead letters to match against the rules.
     Rules { queue: ObjectId, is_new: bool },
+    /// Messages that may move to another member of a uniform cluster.
+    Redistribution {
+        queue: ObjectId,
+        asked: Vec<Sequence>,
+    },
 }
 
 /// Rows that are being read of messages that are to leave.
@@ -35,6 +40,8 @@ pub(crate) enum FetchedFor {
     Request(RequestId),
     /// It is to leave its queue.
     Leaving(Leaving),
+    /// It is to move to another member of a uniform cluster.
+    Redistribution,
 }
 
 impl FetchedFor {
@@ -42,7 +49,7 @@ impl FetchedFor {
     pub(crate) const fn request(&self) -> Option<RequestId> {
         match self {
             Self::Request(request) => Some(*request),
-            Self::Leaving(_) => None,
+            Self::Leaving(_) | Self::Redistribution => None,
         }
     }
 }

@@ -81,6 +81,10 @@ impl Walk {
         }
     }
 
+    pub(crate) const fn selector(&self) -> &Arc<Selector> {
+        &self.selector
+    }
+
     pub(crate) const fn examined(&self) -> u64 {
         self.examined
     }

@@ -2,6 +2,7 @@
 
 mod compression;
 mod events;
+mod failure_history;
 mod initiator;
 mod locator;
 mod ping;

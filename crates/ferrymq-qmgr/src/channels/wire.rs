@@ -19,6 +19,7 @@ use ferrymq_types::{
 use futures::StreamExt as _;
 
 use crate::channels::compression::{Packing, UnfoldError};
+use crate::channels::failure_history;
 use crate::text::with_causes;
 
 /// Data bytes of one frame.
@@ -216,7 +217,9 @@ fn cut(message: &Message, now: Timestamp, packing: &Packing) -> Cut {
             }
         })
         .collect();
-    let descriptor = Some(convert::descriptor_to_wire(&message.descriptor, 0, now));
+    let mut descriptor = convert::descriptor_to_wire(&message.descriptor, 0, now);
+    failure_history::attach(&message.descriptor, &mut descriptor);
+    let descriptor = Some(descriptor);
     let is_packed = compression != MessageCompression::None;
     Cut {
         message: v1::Message { descriptor, data },
@@ -344,10 +347,13 @@ fn message(
     now: Timestamp,
 ) -> Result<Message, FrameError> {
     let message = message.ok_or(FrameError::Field("message"))?;
-    let descriptor = convert::channel_descriptor(message.descriptor.unwrap_or_default(), now)
-        .map_err(FrameError::Descriptor)?;
+    let mut descriptor = message.descriptor.unwrap_or_default();
+    let failure = failure_history::detach(&mut descriptor, hops);
+    let descriptor =
+        convert::channel_descriptor(descriptor, now).map_err(FrameError::Descriptor)?;
     Ok(Message {
         descriptor: MessageDescriptor {
+            failure,
             channel_hops: hops,
             // A name that is none says nothing; the message is as good without it.
             put_queue_manager: QueueManagerName::new(put_queue_manager).ok(),

@@ -5,6 +5,7 @@ mod dead_letters;
 mod health;
 mod measures;
 mod reading;
+mod redistribution;
 mod replicas;
 
 use std::sync::Arc;

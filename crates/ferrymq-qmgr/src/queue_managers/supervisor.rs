@@ -15,6 +15,7 @@ use crate::channels::{ChannelInitiator, Dialer};
 use crate::engine_thread::handle::QueueManagerHandle;
 use crate::error::RunError;
 use crate::events;
+use crate::presence;
 use crate::queue_manager::{self, Started, Takeover};
 use crate::statistics;
 
@@ -79,6 +80,11 @@ pub(crate) async fn start(
         .host()
         .tasks()
         .spawn(statistics::run(channels.clone(), handle.ended()));
+    let gossip = queue_managers.host().gossip().clone();
+    queue_managers
+        .host()
+        .tasks()
+        .spawn(presence::exchange(gossip, channels.clone()));
     let mut local = queue_managers
         .local
         .write()

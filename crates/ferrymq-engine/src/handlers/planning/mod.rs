@@ -1,6 +1,7 @@
 //! Plans moves between queues. A plan changes memory and collects one write set (invariant C5), which `moves` appends.
 
 mod failures;
+mod redistribution;
 mod redrive;
 mod reroute;
 mod rules;

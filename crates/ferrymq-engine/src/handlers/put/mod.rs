@@ -1,6 +1,7 @@
 //! Putting: resolve, check, number, and either wait for the unit of work or be journaled at once.
 
 mod context;
+mod placement;
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -30,6 +31,7 @@ use crate::queues::Queues;
 use crate::routes::Routes;
 use crate::topics::Topics;
 use crate::transactions::Transactions;
+use placement::Pin;
 
 pub(crate) use context::set_context;
 
@@ -95,6 +97,7 @@ impl PutHandler<'_> {
         let qmgr = Arc::clone(self.catalog.qmgr());
         let wish = self.connections.wish(connection, &put);
         let mut route = routing_handler!(self).route(&qmgr, &name, &wish)?;
+        let pin = Pin::of(self.connections, connection, &put, &name);
         drop(name);
         if let (Object::Handle(handle), Some(place)) = (&put.object, route.place.take()) {
             self.connections
@@ -110,6 +113,9 @@ impl PutHandler<'_> {
             persistence,
         )?;
         let mut checked = routing_handler!(self).check_put(step, put, &route)?;
+        if let Some(placement) = pin.and_then(|pin| pin.placement(&qmgr, &checked.done)) {
+            checked.message.descriptor.set_placement(placement);
+        }
         let bytes = memory_bytes(&checked.message);
         let write_bytes = match checked.message.descriptor.persistence {
             Persistence::Persistent => {

@@ -34,7 +34,7 @@ impl RoutingHandler<'_> {
         let way = self.destination(name, None)?;
         if way.remote.is_some() {
             // Queue managers whose queues lead to each other (invariant D5).
-            if descriptor.channel_hops >= CHANNEL_HOPS_MAX {
+            if descriptor.hops() >= CHANNEL_HOPS_MAX {
                 return Err(ReasonCode::ROUTE_LOOP);
             }
             length = length.saturating_add(TransmissionHeader::LENGTH as u64);

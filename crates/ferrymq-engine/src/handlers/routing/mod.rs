@@ -9,7 +9,7 @@ use bytes::Bytes;
 use ferrymq_objects::{DefinitionType, Enabled, LocalQueue, QueueManager, Target};
 use ferrymq_types::{
     AMQP_PROPERTY, CHANNEL_HOPS_MAX, ChannelName, CorrelationId, Message, MessageDescriptor,
-    MessageType, ObjectId, Persistence, QueueManagerName, QueueName, ReasonCode,
+    MessageType, ObjectId, Persistence, Placement, QueueManagerName, QueueName, ReasonCode,
     TransmissionHeader,
 };
 
@@ -116,7 +116,7 @@ impl RoutingHandler<'_> {
         let mut descriptor = put.descriptor;
         check_descriptor(&descriptor)?;
         // Queue managers that route to each other (invariant D5).
-        if route.remote.is_some() && descriptor.channel_hops >= CHANNEL_HOPS_MAX {
+        if route.remote.is_some() && descriptor.hops() >= CHANNEL_HOPS_MAX {
             return Err(Failure::of(ReasonCode::ROUTE_LOOP, &queue.base.name));
         }
         descriptor.priority = put.priority.unwrap_or(route.default_priority);
@@ -255,6 +255,7 @@ pub(crate) fn with_transmission_header(
     // Its group is that of the message in it, on the queue where it goes.
     outer.leave_group();
     outer.message_flags = 0;
+    outer.set_placement(Placement::Free);
     let transmission = TransmissionHeader {
         remote_queue: queue.to_string(),
         // Who receives one that says none puts it on its own queue, or chooses again if that is gone.

@@ -63,7 +63,9 @@ pub fn report_about(
             MessageId::NONE
         },
         correlation_id: if from.report.pass_correlation_id() {
-            from.correlation_id
+            // On a transmission queue a moving message has a marker in this field.
+            let is_moving = from.placement() == ferrymq_types::Placement::Moving;
+            if is_moving { &described } else { from }.correlation_id
         } else {
             CorrelationId::new(*from.message_id.as_bytes())
         },

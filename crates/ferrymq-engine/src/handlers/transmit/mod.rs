@@ -22,6 +22,7 @@ use crate::handlers::sender::sender_handler;
 use crate::jobs::Jobs;
 use crate::journal::Journal;
 use crate::queues::{Cause, Queues, Wanted, Watched, Woken};
+use crate::redistribution::transit;
 use crate::requests::{Chosen, Pending, Requests, SenderGet};
 use crate::routes::Routes;
 
@@ -122,7 +123,8 @@ impl TransmitHandler<'_> {
             p.chosen.push(Chosen {
                 sequence: key.sequence,
                 message: self.bodies.get(key.sequence).cloned(),
-                fast: p.fast && !entry.is_persistent(),
+                // A failing channel must not lose a message that was put to a local queue.
+                fast: p.fast && !entry.is_persistent() && !transit::may_be_moving(&entry),
             });
             self.queues.hide(p.queue, key.sequence, State::Fetching);
         }

@@ -1,0 +1,166 @@
+//! What the members of a uniform cluster tell each other about their consumers. It is never stored.
+
+use std::cmp::Ordering;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use ferrymq_selector::{MessageFields, Selector};
+use ferrymq_types::{ClusterName, CorrelationId, MessageId, QueueName};
+
+use super::reading::MatchIds;
+
+/// The consumers of one member.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Presence {
+    /// Its uniform cluster.
+    pub cluster: ClusterName,
+    /// The queues that accept messages from other members.
+    pub offers: BTreeMap<QueueName, Offer>,
+    /// The queues that it needs to empty, because it is suspended. The other members offer them, even without a consumer.
+    pub draining: BTreeSet<QueueName>,
+}
+
+impl Presence {
+    /// A member without consumers.
+    #[must_use]
+    pub const fn new(cluster: ClusterName) -> Self {
+        Self {
+            cluster,
+            offers: BTreeMap::new(),
+            draining: BTreeSet::new(),
+        }
+    }
+}
+
+/// A queue that accepts messages from other members.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+#[non_exhaustive]
+pub struct Offer {
+    /// Messages that each member may send before `grant` changes.
+    pub room: u32,
+    /// Changes whenever `room` is granted anew.
+    pub grant: u64,
+    /// The messages that its consumers ask for.
+    pub consumers: BTreeMap<ConsumerFilter, Readiness>,
+}
+
+/// How soon a consumer would take a message.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
+pub enum Readiness {
+    /// A get found nothing a moment ago, and may be repeated.
+    Polling,
+    /// A get waits, or an open handle reads the queue.
+    Waiting,
+}
+
+/// The messages that a consumer asks for. The default is all.
+#[derive(Debug, Clone, Default)]
+pub struct ConsumerFilter {
+    correlation_id: Option<CorrelationId>,
+    message_id: Option<MessageId>,
+    group_id: Option<CorrelationId>,
+    /// With its text, by which filters are compared.
+    selector: Option<(Arc<str>, Arc<Selector>)>,
+}
+
+impl ConsumerFilter {
+    /// Of `ids`, only the message id, the correlation id and the group id count.
+    #[must_use]
+    pub fn new(ids: MatchIds, selector: Option<Arc<Selector>>) -> Self {
+        Self {
+            correlation_id: ids.correlation_id,
+            message_id: ids.message_id,
+            group_id: ids.group_id,
+            selector: selector.map(|selector| (selector.to_string().into(), selector)),
+        }
+    }
+
+    /// The ids that a message must have.
+    #[must_use]
+    pub fn ids(&self) -> MatchIds {
+        MatchIds {
+            message_id: self.message_id,
+            correlation_id: self.correlation_id,
+            group_id: self.group_id,
+            ..MatchIds::default()
+        }
+    }
+
+    /// The text of its selector.
+    #[must_use]
+    pub fn selector(&self) -> Option<&str> {
+        self.selector.as_ref().map(|(text, _)| &**text)
+    }
+
+    pub(crate) const fn has_ids(&self) -> bool {
+        self.correlation_id.is_some() || self.message_id.is_some() || self.group_id.is_some()
+    }
+
+    pub(crate) const fn is_any(&self) -> bool {
+        !self.has_ids() && self.selector.is_none()
+    }
+
+    /// The entries of `consumers` that ask for a message. Those for other correlation ids are not visited.
+    pub(crate) fn matching<'a, V>(
+        consumers: &'a BTreeMap<Self, V>,
+        message: &'a MessageFields<'a>,
+    ) -> impl Iterator<Item = (&'a Self, &'a V)> {
+        let with = move |correlation_id| {
+            let first = Self {
+                correlation_id,
+                ..Self::default()
+            };
+            let from_first = consumers.range(first..);
+            from_first.take_while(move |(filter, _)| filter.correlation_id == correlation_id)
+        };
+        with(None)
+            .chain(with(Some(message.descriptor.correlation_id)))
+            .filter(move |(filter, _)| {
+                let (descriptor, selector) = (message.descriptor, filter.selector.as_ref());
+                (filter.message_id).is_none_or(|id| id == descriptor.message_id)
+                    && (filter.group_id).is_none_or(|id| id == descriptor.group_id)
+                    && selector.is_none_or(|(_, selector)| selector.matches(message))
+            })
+    }
+
+    fn key(&self) -> impl Ord {
+        (
+            self.correlation_id,
+            self.message_id,
+            self.group_id,
+            self.selector(),
+        )
+    }
+}
+
+impl Ord for ConsumerFilter {
+    fn cmp(&self, other: &Self) -> Ordering {
+        self.key().cmp(&other.key())
+    }
+}
+
+impl PartialOrd for ConsumerFilter {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+impl PartialEq for ConsumerFilter {
+    fn eq(&self, other: &Self) -> bool {
+        self.cmp(other).is_eq()
+    }
+}
+
+impl Eq for ConsumerFilter {}
+
+/// Messages that left a queue for other members since the queue manager started.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+#[non_exhaustive]
+pub struct MoveCounts {
+    /// They went to the transmission queue of a member.
+    pub sent: u64,
+    /// Of those, they came back because the member could not be reached.
+    pub recalled: u64,
+}

@@ -1,0 +1,107 @@
+//! Receives a message that another member has moved here.
+//!
+//! This is not a put: the cluster has accepted the message before. `MAXDEPTH`, `PUT`, `CAPEXPRY` and the length limits do not
+//! apply again, and its arrival is not reported again.
+
+use ferrymq_selector::MessageFields;
+use ferrymq_types::{
+    DeliveryCount, Message, ObjectId, Persistence, Position, ReasonCode, Sequence, UnitOfWorkId,
+};
+
+use super::RedistributeHandler;
+use crate::api::{Answer, ConnectionId, Failure, Object, Put, PutDone, Reply, Step};
+use crate::bodies::memory_bytes;
+use crate::entry::ROW_BYTES;
+use crate::handlers::commit::commit_handler;
+use crate::redistribution::Wish;
+
+impl RedistributeHandler<'_> {
+    /// The batch and the queue of a moved message; `None` if it does not come from a member of a cluster, or has no queue here.
+    pub(crate) fn destination(
+        &self,
+        connection: ConnectionId,
+        put: &Put,
+    ) -> Option<(UnitOfWorkId, ObjectId)> {
+        let qmgr = self.catalog.qmgr();
+        let mut receivers = self.channels.receivers();
+        let receiver = receivers.find(|receiver| receiver.bound == Some(connection))?;
+        let Object::Named(name) = &put.object else {
+            return None;
+        };
+        let is_move = name.queue_manager.as_ref() == Some(&qmgr.attributes.name)
+            && qmgr.clusters.ways.contains_key(&receiver.row.sender_name);
+        let queue = self.catalog.local(&name.queue).ok().filter(|_| is_move)?;
+        Some((put.syncpoint?, queue))
+    }
+
+    /// Adds the message to its batch. A failure backs the batch out and dead-letters nothing, so the sender keeps the message.
+    pub(crate) fn receive(
+        &mut self,
+        step: &mut Step<'_>,
+        connection: ConnectionId,
+        (unit, id): (UnitOfWorkId, ObjectId),
+        put: Put,
+        delivery: &DeliveryCount,
+    ) -> Answer {
+        self.transactions.own_unit(connection, unit)?;
+        let queue = self.queues.get(id).filter(|queue| !queue.is_closed());
+        let queue = queue.ok_or(ReasonCode::RESOURCE_PROBLEM)?;
+        let me = &self.catalog.qmgr().attributes.name;
+        let mut message = Message {
+            descriptor: put.descriptor,
+            header: put.header,
+            body: put.body,
+        };
+        let descriptor = &mut message.descriptor;
+        // The hop limit is for routes that loop, not for messages that follow their consumers.
+        descriptor.channel_hops = descriptor.hops().saturating_sub(1);
+        descriptor.put_queue_manager.take_if(|name| name == me);
+        if let Some(failure) = &mut descriptor.failure {
+            // Redrive jobs belong to one queue manager.
+            failure.sent = None;
+        }
+
+        let (descriptor, bytes) = (&message.descriptor, memory_bytes(&message));
+        let (write_bytes, has_room) = match descriptor.persistence {
+            Persistence::Persistent => (
+                (message.stored_length() as u64).saturating_add(ROW_BYTES),
+                self.catalog.puts_allowed(),
+            ),
+            Persistence::NonPersistent => {
+                let room = self.bodies.check_memory(descriptor.persistence, bytes);
+                (0, room.is_ok())
+            }
+        };
+        if !has_room {
+            return Err(Failure::of(ReasonCode::STORAGE_NOT_AVAILABLE, queue.name()));
+        }
+        self.transactions
+            .check_unit_room(self.catalog, unit, bytes, write_bytes)?;
+
+        let done = PutDone {
+            message_id: descriptor.message_id,
+            correlation_id: descriptor.correlation_id,
+            group_id: descriptor.group_id,
+            message_sequence_number: descriptor.message_sequence_number,
+            warning: ReasonCode::NONE,
+            resolved_queue: queue.name().to_string(),
+            resolved_queue_manager: me.to_string(),
+        };
+        let wish = Wish {
+            message: MessageFields {
+                descriptor,
+                backout_count: descriptor.backouts(delivery.count),
+                now: step.now,
+            },
+            length: 0,
+            is_addressed: false,
+        };
+        self.redistribution.note_arrival(queue, &wish, step.now);
+        commit_handler!(self).put_in_unit(unit, id, message, bytes, write_bytes);
+        let sequence = Sequence::new(self.journal.last_sequence());
+        self.queues.set_backouts(id, sequence, delivery.count);
+        self.transactions
+            .delay_last_put(self.queues, unit, delivery.due);
+        Ok((Position::ZERO, Reply::Put(done)))
+    }
+}

@@ -1,0 +1,245 @@
+//! Moves messages to the members of a uniform cluster that have consumers for them.
+//!
+//! A move is one write set here, from the queue to the transmission queue of the member, and then a batch of its cluster
+//! channel. A group leaves in one write set.
+
+mod arrival;
+mod selection;
+
+use std::sync::Arc;
+
+use ferrymq_selector::MessageFields;
+use ferrymq_types::{
+    Message, MessageRow, ObjectId, Placement, Sequence, Timestamp, TransmissionHeader,
+};
+
+use super::handler;
+use crate::api::Step;
+use crate::bodies::Bodies;
+use crate::catalog::Catalog;
+use crate::channels::Channels;
+use crate::connections::Connections;
+use crate::dead_letters::DeadLetters;
+use crate::entry::{Entry, Key, row_of};
+use crate::events::Events;
+use crate::handlers::moves::move_handler;
+use crate::handlers::planning::{Plan, planning_handler};
+use crate::jobs::Jobs;
+use crate::journal::Journal;
+use crate::limits::{MOVE_SCANS_PER_STEP, SELECTION_ROWS_MAX};
+use crate::queues::Queues;
+use crate::redistribution::{Choice, Redistribution, Scan, Target, Wish, transit};
+use crate::requests::Requests;
+use crate::routes::Routes;
+use crate::transactions::Transactions;
+
+handler! {
+    RedistributeHandler, redistribute_handler! in redistribute;
+    reads {
+        channels: Channels,
+    }
+    writes {
+        catalog: Catalog,
+        journal: Journal,
+        bodies: Bodies,
+        queues: Queues,
+        routes: Routes,
+        connections: Connections,
+        transactions: Transactions,
+        jobs: Jobs,
+        dead_letters: DeadLetters,
+        events: Events,
+        requests: Requests,
+        redistribution: Redistribution,
+    }
+}
+
+/// Bytes of a transmission header with its extension for groups, rounded up.
+const HEADER_BYTES: u64 = TransmissionHeader::LENGTH as u64 + 128;
+
+/// Messages that move together or not at all: a single one, or a group.
+type Parcel = [(Key, Entry)];
+
+/// The moves of one scan in one step.
+#[derive(Debug)]
+struct Round {
+    queue: ObjectId,
+    scan: Scan,
+    plan: Plan,
+    /// Recalled messages that are not due yet.
+    delays: Vec<(ObjectId, Sequence, Timestamp)>,
+}
+
+impl RedistributeHandler<'_> {
+    /// Does a bounded amount of the work that is due.
+    pub(crate) fn redistribute(&mut self, step: &mut Step<'_>) {
+        if self.redistribution.is_review_due(step.now) {
+            let others = (&*self.routes, &*self.connections, &*self.requests);
+            self.redistribution
+                .review(self.catalog, self.queues, others, step);
+        }
+        for _ in 0..MOVE_SCANS_PER_STEP {
+            let Some((queue, scan)) = self.redistribution.next_scan() else {
+                return;
+            };
+            // When the queue manager stops its consumers leave, but they will be back.
+            if self.catalog.is_quiescing() || self.queues.get(queue).is_none() {
+                continue;
+            }
+            let mut round = Round {
+                queue,
+                scan,
+                plan: Plan::default(),
+                delays: Vec::new(),
+            };
+            self.scan(step, &mut round);
+            self.redistribution
+                .put_scan_back(queue, round.scan, step.now);
+            move_handler!(self).carry_out(step, round.plan);
+            for (queue, sequence, due) in round.delays {
+                self.queues.delay(queue, sequence, due);
+            }
+        }
+    }
+
+    fn scan(&mut self, step: &mut Step<'_>, round: &mut Round) {
+        let mut judged: usize = 0;
+        while judged < SELECTION_ROWS_MAX && round.scan.is_ready() {
+            let Some(queue) = self.queues.get(round.queue) else {
+                return;
+            };
+            if queue.is_faulted() {
+                return round.scan.pause();
+            }
+            let Some(found) = round.scan.next(queue) else {
+                return;
+            };
+            let parcel = self.parcel(round, found, step.now);
+            judged = judged.saturating_add(parcel.len().max(1));
+            if !parcel.is_empty() && self.has_rows(step, round, &parcel) {
+                if round.scan.is_recall() {
+                    self.recall(step, round, &parcel);
+                } else {
+                    self.offer(step, round, &parcel);
+                }
+            }
+            // Otherwise it waits for the store or for a member, and judges the same message again.
+            if round.scan.is_ready() {
+                round.scan.advance(found);
+                parcel.iter().for_each(|(key, _)| round.scan.unmark(*key));
+            }
+        }
+    }
+
+    /// The rows of a parcel; `None` if one is damaged.
+    fn rows(&self, scan: &Scan, parcel: &Parcel) -> Option<Vec<MessageRow>> {
+        let row = |(key, entry): &(Key, Entry)| match self.bodies.get(key.sequence) {
+            Some(message) => Some(row_of(message, entry.body)),
+            None => scan.row(key.sequence)?.cloned(),
+        };
+        parcel.iter().map(row).collect()
+    }
+
+    /// Moves a parcel if another member has a stronger claim on it.
+    fn offer(&mut self, step: &mut Step<'_>, round: &mut Round, parcel: &Parcel) {
+        let Some(rows) = self.rows(&round.scan, parcel) else {
+            return;
+        };
+        let (Some(queue), Some((_, entry)), Some(first)) =
+            (self.queues.get(round.queue), parcel.first(), rows.first())
+        else {
+            return;
+        };
+        let has = |placement| rows.iter().any(|r| r.descriptor.placement() == placement);
+        if has(Placement::Bound) {
+            return;
+        }
+        let wish = Wish {
+            message: MessageFields {
+                descriptor: &first.descriptor,
+                backout_count: first.descriptor.backouts(entry.backout_count),
+                now: step.now,
+            },
+            length: parcel.iter().map(|(_, e)| e.length).max().unwrap_or(0),
+            is_addressed: has(Placement::Addressed),
+        };
+        let here = self.redistribution.claim_here(round.queue, &wish);
+        if here.is_some() {
+            round.scan.note_kept();
+        }
+        let name = queue.name();
+        match self.redistribution.choose(self.queues, name, &wish, here) {
+            Choice::Stay => {}
+            Choice::Wait => round.scan.pause(),
+            Choice::Move(target) => self.send(step, round, parcel, rows, &target),
+        }
+    }
+
+    fn send(
+        &mut self,
+        step: &mut Step<'_>,
+        round: &mut Round,
+        parcel: &Parcel,
+        mut rows: Vec<MessageRow>,
+        target: &Target,
+    ) {
+        let way = self.queues.get(target.transmission_queue);
+        let way = way.and_then(|way| way.definition()).cloned();
+        let name = self.queues.get(round.queue).map(|q| q.name().clone());
+        let (Some(way), Some(name)) = (way, name) else {
+            return;
+        };
+        for ((_, entry), row) in parcel.iter().zip(&mut rows) {
+            let length = u64::from(entry.length).saturating_add(HEADER_BYTES);
+            let properties = transit::properties_for(&row.descriptor, entry);
+            let (Some(properties), Ok(())) = (properties, self.queues.check_room(&way, length))
+            else {
+                return;
+            };
+            row.descriptor.properties = properties;
+        }
+        if !self.has_bodies(step, round, parcel) {
+            return;
+        }
+        for ((key, _), row) in parcel.iter().zip(&rows) {
+            let (from, to) = ((round.queue, key.sequence), (&name, &target.queue_manager));
+            planning_handler!(self).plan_departure(step, from, row, to, &way, &mut round.plan);
+            if let Some(queue) = self.queues.get(round.queue) {
+                self.redistribution.note_sent(queue, target, step.now);
+            }
+        }
+    }
+
+    /// Takes a parcel back from the transmission queue of a member that cannot be reached.
+    fn recall(&mut self, step: &mut Step<'_>, round: &mut Round, parcel: &Parcel) {
+        let is_moving = |row: &MessageRow| row.descriptor.placement() == Placement::Moving;
+        let rows = self.rows(&round.scan, parcel);
+        let Some(rows) = rows.filter(|rows| rows.iter().all(is_moving)) else {
+            return;
+        };
+        if !self.has_bodies(step, round, parcel) {
+            return;
+        }
+        for ((key, _), row) in parcel.iter().zip(&rows) {
+            let from = (round.queue, key.sequence);
+            let back = planning_handler!(self).plan_recall(step, from, row, &mut round.plan);
+            if let Some((queue, sequence, due)) = back {
+                self.redistribution.note_recalled(queue);
+                round.delays.extend(due.map(|due| (queue, sequence, due)));
+            }
+        }
+    }
+
+    /// A spilled message was read for a scan; `None` if it is damaged.
+    pub(crate) fn body_read(
+        &mut self,
+        (queue, sequence): (ObjectId, Sequence),
+        message: Option<Arc<Message>>,
+    ) {
+        if let Some(message) = message.filter(|_| self.queues.entry(queue, sequence).is_some()) {
+            self.bodies.recall(sequence, &message);
+        }
+        self.redistribution
+            .update_scan(queue, |scan| scan.body_read(sequence));
+    }
+}

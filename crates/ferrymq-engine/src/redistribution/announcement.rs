@@ -1,0 +1,173 @@
+//! The presence of this member: which of its queues accept messages, how many, and for which consumers.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use ferrymq_objects::Enabled;
+use ferrymq_types::{ClusterName, Position, QueueName, ReasonCode, Timestamp};
+
+use super::{Redistribution, takes_part};
+use crate::api::{ClientReply, ConsumerFilter, Offer, Presence, Readiness, Reply, RequestId, Step};
+use crate::catalog::Catalog;
+use crate::limits::{DRAINING_QUEUES_MAX, MOVE_HEADROOM, PRESENCE_FILTER_BYTES_MAX};
+use crate::queues::{QueueState, Queues};
+
+/// Bytes that a filter takes beside its selector, rounded up.
+const FILTER_BYTES: usize = 64;
+
+#[derive(Debug, Default)]
+pub(super) struct Announcement {
+    current: Option<Arc<Presence>>,
+    /// The request that waits for the next one.
+    watcher: Option<RequestId>,
+    /// Messages that came since the room of their queue was granted.
+    arrivals: BTreeMap<QueueName, u32>,
+    last_grant: u64,
+}
+
+impl Announcement {
+    /// Returns whether the room of the queue should be granted anew.
+    pub(super) fn note_arrival(&mut self, queue: &QueueName) -> bool {
+        let Some(offer) = self.current.as_ref().and_then(|p| p.offers.get(queue)) else {
+            return false;
+        };
+        let arrivals = self.arrivals.entry(queue.clone()).or_default();
+        *arrivals = arrivals.saturating_add(1);
+        arrivals.saturating_mul(2) >= offer.room
+    }
+
+    /// Keeps the previous grant while it is roughly right, so that steady traffic announces nothing.
+    fn grant(&mut self, queue: &QueueName, room: u32, offer: &mut Offer) {
+        let before = self.current.as_ref().and_then(|p| p.offers.get(queue));
+        let arrivals = self.arrivals.get(queue).copied().unwrap_or(0);
+        let holds = |before: &&Offer| {
+            arrivals.saturating_mul(2) < before.room
+                && before.room < room.saturating_mul(2)
+                && room < before.room.saturating_mul(2)
+        };
+        if let Some(before) = before.filter(holds) {
+            (offer.room, offer.grant) = (before.room, before.grant);
+        } else {
+            self.arrivals.remove(queue);
+            self.last_grant = self.last_grant.saturating_add(1);
+            (offer.room, offer.grant) = (room, self.last_grant);
+        }
+    }
+
+    fn answer(&self, step: &mut Step<'_>, id: RequestId) {
+        let reply = Reply::Client(ClientReply::Presence(self.current.clone()));
+        step.reply(id, Position::ZERO, Ok(reply));
+    }
+}
+
+/// Messages that a queue accepts from each other member. Half of the free space is left for the puts of applications, and
+/// consumers that take every message attract no more than half of `MAXDEPTH`.
+fn room_of(queue: &QueueState, offer: &Offer) -> u32 {
+    let max_depth = queue.definition().map_or(0, |d| u64::from(d.max_depth));
+    // Otherwise two full queues could each hold the messages that the consumer of the other one waits for.
+    let is_polled = offer.consumers.values().any(|r| *r == Readiness::Polling);
+    let is_wanting = is_polled || !queue.waiters().is_empty();
+    let limit = max_depth.saturating_add(if is_wanting { MOVE_HEADROOM } else { 0 });
+    let mut room = limit.saturating_sub(queue.depth()).div_ceil(2);
+    if offer.consumers.contains_key(&ConsumerFilter::default()) {
+        room = room.min((max_depth.div_ceil(2)).saturating_sub(queue.available_len() as u64));
+    }
+    u32::try_from(room).unwrap_or(u32::MAX)
+}
+
+fn can_be_read(queue: &QueueState) -> bool {
+    !queue.is_faulted() && queue.definition().is_some_and(|d| d.get == Enabled::Yes)
+}
+
+impl Redistribution {
+    /// Answers `id` once the presence differs from `known`. There is one watcher at a time.
+    pub(crate) fn watch(
+        &mut self,
+        step: &mut Step<'_>,
+        id: RequestId,
+        known: Option<&Arc<Presence>>,
+    ) {
+        let announcement = &mut self.announcement;
+        if known != announcement.current.as_ref() {
+            announcement.answer(step, id);
+        } else if let Some(older) = announcement.watcher.replace(id) {
+            step.fail(older, Position::ZERO, ReasonCode::CALL_IN_PROGRESS);
+        }
+    }
+
+    pub(crate) fn cancel_watch(&mut self, id: RequestId) {
+        self.announcement.watcher.take_if(|watcher| *watcher == id);
+    }
+
+    /// Brings the presence up to date. Returns whether it depends on queue depths that may change unnoticed.
+    pub(super) fn announce(
+        &mut self,
+        catalog: &Catalog,
+        queues: &Queues,
+        step: &mut Step<'_>,
+    ) -> bool {
+        let cluster = self.cluster.clone();
+        let built = cluster.map(|cluster| self.presence(cluster, catalog, queues, step.now));
+        let (presence, has_messages) = built.unzip();
+        let announcement = &mut self.announcement;
+        if presence.as_ref() != announcement.current.as_deref() {
+            announcement.current = presence.map(Arc::new);
+            if let Some(id) = announcement.watcher.take() {
+                announcement.answer(step, id);
+            }
+        }
+        has_messages == Some(true)
+    }
+
+    fn presence(
+        &mut self,
+        cluster: ClusterName,
+        catalog: &Catalog,
+        queues: &Queues,
+        now: Timestamp,
+    ) -> (Presence, bool) {
+        let mut presence = Presence::new(cluster);
+        if self.is_suspended {
+            let holding = queues.iter().filter(|q| q.depth() > 0);
+            let holding = holding.filter(|q| takes_part(catalog, q));
+            let names = holding.take(DRAINING_QUEUES_MAX).map(|q| q.name().clone());
+            presence.draining = names.collect();
+            let has_messages = !presence.draining.is_empty();
+            return (presence, has_messages);
+        }
+        if catalog.is_quiescing() || catalog.is_draining() || !catalog.puts_allowed() {
+            return (presence, false);
+        }
+
+        let mut offers = BTreeMap::new();
+        for id in (self.peers.draining()).filter_map(|name| catalog.local(name).ok()) {
+            offers.insert(id, Offer::default());
+        }
+        let mut bytes: usize = 0;
+        for (id, filter, readiness) in self.demand.announced(now) {
+            let length = FILTER_BYTES.saturating_add(filter.selector().map_or(0, str::len));
+            let with = bytes.saturating_add(if filter.is_any() { 0 } else { length });
+            let is_read = |q| takes_part(catalog, q) && can_be_read(q);
+            if with <= PRESENCE_FILTER_BYTES_MAX && queues.get(id).is_some_and(is_read) {
+                bytes = with;
+                let offer: &mut Offer = offers.entry(id).or_default();
+                offer.consumers.insert(filter.clone(), readiness);
+            }
+        }
+
+        let mut has_messages = false;
+        for (id, mut offer) in offers {
+            let Some(queue) = queues.get(id).filter(|q| takes_part(catalog, q)) else {
+                continue;
+            };
+            has_messages |= queue.depth() > 0;
+            if let room @ 1.. = room_of(queue, &offer) {
+                self.announcement.grant(queue.name(), room, &mut offer);
+                presence.offers.insert(queue.name().clone(), offer);
+            }
+        }
+        let arrivals = &mut self.announcement.arrivals;
+        arrivals.retain(|queue, _| presence.offers.contains_key(queue));
+        (presence, has_messages)
+    }
+}

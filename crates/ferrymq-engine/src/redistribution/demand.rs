@@ -1,0 +1,244 @@
+//! The consumers of this queue manager, as their gets show them.
+//!
+//! An open handle counts from its first get on, because only a get tells whether it takes any message or waits for one id.
+
+use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
+use std::sync::Arc;
+
+use ferrymq_selector::MessageFields;
+use ferrymq_types::{ObjectId, Timestamp};
+
+use super::Claim;
+use crate::api::{ConnectionId, ConsumerFilter, HandleId, MatchIds, Readiness, RequestId};
+use crate::connections::Connections;
+use crate::limits::{INTERESTS_MAX, MOVE_REST, POLLING_PERIOD, PRESENCE_INTERVAL};
+use crate::queues::Wanted;
+use crate::requests::{PendingGet, Requests};
+
+#[derive(Debug, Default)]
+pub(super) struct Demand {
+    interests: BTreeMap<ObjectId, BTreeMap<ConsumerFilter, Interest>>,
+    handles: BTreeMap<(ConnectionId, HandleId), (ObjectId, ConsumerFilter)>,
+    /// Waiting gets that no entry of `handles` covers.
+    waits: BTreeMap<RequestId, (ObjectId, ConsumerFilter)>,
+}
+
+/// The consumers of one queue that have the same filter.
+#[derive(Debug)]
+struct Interest {
+    since: Timestamp,
+    /// Entries of `handles` and `waits`.
+    holders: u32,
+    /// The last get, or when a holder was last seen.
+    used: Timestamp,
+    /// The last get outside a handle.
+    polled: Option<Timestamp>,
+    /// The last get that found nothing.
+    missed: Option<Timestamp>,
+    /// The readiness by which it keeps messages here; never lower than the announced one.
+    keeps: Readiness,
+    is_reviewed: bool,
+}
+
+impl Interest {
+    fn announces(&self, now: Timestamp) -> Option<Readiness> {
+        if self.holders > 0 {
+            Some(Readiness::Waiting)
+        } else {
+            is_recent(self.missed, now).then_some(Readiness::Polling)
+        }
+    }
+
+    /// `None` once it is over.
+    fn keeps(&mut self, filter: &ConsumerFilter, now: Timestamp) -> Option<Readiness> {
+        // The clock may have gone back.
+        (self.since, self.used) = (self.since.min(now), self.used.min(now));
+        self.polled = self.polled.map(|at| at.min(now));
+        self.missed = self.missed.map(|at| at.min(now));
+        let lingers = !filter.has_ids() && now.since(self.used) < MOVE_REST;
+        if self.holders > 0 || lingers {
+            Some(Readiness::Waiting)
+        } else {
+            is_recent(self.polled.max(self.missed), now).then_some(Readiness::Polling)
+        }
+    }
+}
+
+fn is_recent(at: Option<Timestamp>, now: Timestamp) -> bool {
+    at.is_some_and(|at| now.since(at) < POLLING_PERIOD)
+}
+
+fn has_ids(wanted: &Wanted) -> bool {
+    wanted.by_message() || wanted.ids.group_id.is_some()
+}
+
+/// A get of a message that was browsed before asks for no other message.
+const fn is_consumer(get: &PendingGet) -> bool {
+    get.only.is_none() && get.wanted.ids.sequence.is_none()
+}
+
+fn filter_of(get: &PendingGet, ids: MatchIds) -> ConsumerFilter {
+    let selector = get.walk.as_ref().map(|walk| Arc::clone(walk.selector()));
+    ConsumerFilter::new(ids, selector)
+}
+
+impl Demand {
+    /// Returns whether the get is from a new consumer.
+    pub(super) fn note_get(&mut self, get: &PendingGet, now: Timestamp) -> bool {
+        // In logical order the engine adds the group id.
+        if !is_consumer(get) || has_ids(&Wanted::new(get.get.matching)) {
+            return false;
+        }
+        let handle = get.get.source.handle().map(|id| (get.connection, id));
+        if handle.is_some_and(|handle| self.handles.contains_key(&handle)) {
+            return false;
+        }
+        let filter = filter_of(get, MatchIds::default());
+        let Some(interest) = self.interest(get.queue, &filter, now) else {
+            return false;
+        };
+        let Some(handle) = handle else {
+            interest.polled = Some(now);
+            return false;
+        };
+        interest.holders = interest.holders.saturating_add(1);
+        self.handles.insert(handle, (get.queue, filter));
+        true
+    }
+
+    /// Returns whether the other members should hear of it at once.
+    pub(super) fn note_miss(
+        &mut self,
+        get: &PendingGet,
+        waiting: Option<RequestId>,
+        now: Timestamp,
+    ) -> bool {
+        let by_id = has_ids(&get.wanted);
+        let is_known =
+            |id| (!by_id && get.get.source.handle().is_some()) || self.waits.contains_key(&id);
+        if !is_consumer(get) || waiting.is_some_and(is_known) {
+            return false;
+        }
+        let filter = filter_of(get, get.wanted.ids);
+        let Some(interest) = self.interest(get.queue, &filter, now) else {
+            return false;
+        };
+        let is_new = !by_id && interest.announces(now).is_none();
+        // A requester that gets its reply asks for that id no more.
+        if !by_id || waiting.is_none() {
+            interest.missed = Some(now);
+        }
+        if let Some(id) = waiting {
+            interest.holders = interest.holders.saturating_add(1);
+            self.waits.insert(id, (get.queue, filter));
+        }
+        is_new
+    }
+
+    /// The interest of a get that is made now; `None` if the queue has too many.
+    fn interest(
+        &mut self,
+        queue: ObjectId,
+        filter: &ConsumerFilter,
+        now: Timestamp,
+    ) -> Option<&mut Interest> {
+        let interests = self.interests.entry(queue).or_default();
+        let is_full = interests.len() >= INTERESTS_MAX && !filter.is_any();
+        let interest = match interests.entry(filter.clone()) {
+            Entry::Occupied(known) => known.into_mut(),
+            Entry::Vacant(_) if is_full => return None,
+            Entry::Vacant(new) => new.insert(Interest {
+                since: now,
+                holders: 0,
+                used: now,
+                polled: None,
+                missed: None,
+                keeps: Readiness::Waiting,
+                is_reviewed: false,
+            }),
+        };
+        interest.used = now;
+        interest.is_reviewed &= interest.keeps == Readiness::Waiting;
+        interest.keeps = Readiness::Waiting;
+        Some(interest)
+    }
+
+    /// Forgets the consumers that have gone. Returns the queues whose claims changed, and whether one of them became weaker.
+    pub(super) fn review(
+        &mut self,
+        connections: &Connections,
+        requests: &Requests,
+        now: Timestamp,
+    ) -> BTreeMap<ObjectId, bool> {
+        let interests = &mut self.interests;
+        let mut stays = |stays: bool, (queue, filter): &(ObjectId, ConsumerFilter)| {
+            if !stays
+                && let Some(interest) = interests.get_mut(queue).and_then(|i| i.get_mut(filter))
+            {
+                interest.holders = interest.holders.saturating_sub(1);
+                interest.used = now;
+            }
+            stays
+        };
+        self.handles.retain(|key, held| {
+            let open = connections.find(*key);
+            stays(open.is_some_and(|open| open.options.input.is_some()), held)
+        });
+        self.waits
+            .retain(|id, held| stays(requests.get(*id).is_some(), held));
+
+        let mut changed = BTreeMap::new();
+        self.interests.retain(|queue, interests| {
+            interests.retain(|filter, interest| {
+                let keeps = interest.keeps(filter, now);
+                if keeps < Some(interest.keeps) {
+                    changed.insert(*queue, true);
+                } else if !interest.is_reviewed {
+                    changed.entry(*queue).or_insert(false);
+                }
+                interest.is_reviewed = true;
+                interest.keeps = keeps.unwrap_or(Readiness::Polling);
+                keeps.is_some()
+            });
+            !interests.is_empty()
+        });
+        changed
+    }
+
+    /// Whether it can change without a get, a close or a disconnect.
+    pub(super) fn is_unsettled(&self) -> bool {
+        let mut all = self.interests.values().flat_map(BTreeMap::values);
+        !self.waits.is_empty() || all.any(|interest| interest.holders == 0)
+    }
+
+    /// The strongest claim of a consumer on a message.
+    pub(super) fn claim(&self, queue: ObjectId, message: &MessageFields<'_>) -> Option<Claim> {
+        ConsumerFilter::matching(self.interests.get(&queue)?, message)
+            .map(|(filter, interest)| Claim::of(filter, interest.keeps))
+            .max()
+    }
+
+    /// The readiness of the consumers that take every message.
+    pub(super) fn keeps_all(&self, queue: ObjectId) -> Option<Readiness> {
+        let interest = self
+            .interests
+            .get(&queue)?
+            .get(&ConsumerFilter::default())?;
+        Some(interest.keeps)
+    }
+
+    /// The consumers that other members are to know of. Most gets by id end before that is worth it.
+    pub(super) fn announced(
+        &self,
+        now: Timestamp,
+    ) -> impl Iterator<Item = (ObjectId, &ConsumerFilter, Readiness)> {
+        self.interests.iter().flat_map(move |(queue, interests)| {
+            interests.iter().filter_map(move |(filter, interest)| {
+                let is_young = filter.has_ids() && now.since(interest.since) < PRESENCE_INTERVAL;
+                let readiness = interest.announces(now).filter(|_| !is_young)?;
+                Some((*queue, filter, readiness))
+            })
+        })
+    }
+}

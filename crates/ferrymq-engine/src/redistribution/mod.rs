@@ -1,0 +1,253 @@
+//! The state by which a uniform cluster moves messages to its consumers: who consumes here, what the other members offer, and
+//! how far each queue has been searched for messages to move. `handlers::redistribute` moves them.
+//!
+//! Invariants:
+//! - A message moves only to a member whose [`Claim`] on it is stronger than the claim here, and a member never announces a
+//!   stronger claim than the one by which it keeps messages. So no message moves twice while the consumers stay the same.
+//! - A suspended member announces no claim and keeps nothing that can move.
+//! - A queue whose own consumers take every message has no scan, so its puts and gets cost nothing more.
+//! - Nothing here survives a restart.
+
+mod announcement;
+mod demand;
+mod peers;
+mod review;
+mod scan;
+pub(crate) mod transit;
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use ferrymq_objects::{DefinitionType, Usage};
+use ferrymq_types::{ClusterName, ObjectId, QueueName, Timestamp};
+
+use crate::api::{ConsumerFilter, MoveCounts, Readiness, RequestId};
+use crate::catalog::Catalog;
+use crate::limits::{MOVE_REST, MOVE_WINDOW, PRESENCE_DELAY, PRESENCE_INTERVAL};
+use crate::queues::{QueueState, Queues, Woken};
+use crate::requests::PendingGet;
+use announcement::Announcement;
+use demand::Demand;
+use peers::Peers;
+use scan::Scans;
+
+pub(crate) use peers::{Choice, Target, Wish};
+pub(crate) use scan::{Found, Scan};
+
+#[derive(Debug, Default)]
+pub(crate) struct Redistribution {
+    /// The uniform cluster, if this queue manager is in one.
+    cluster: Option<ClusterName>,
+    is_suspended: bool,
+    demand: Demand,
+    announcement: Announcement,
+    peers: Peers,
+    scans: Scans,
+    /// Transmission queues whose channel is gone.
+    orphans: Vec<ObjectId>,
+    /// Until when a queue passes nothing on.
+    rests: BTreeMap<ObjectId, Timestamp>,
+    review_at: Option<Timestamp>,
+    counts: BTreeMap<ObjectId, MoveCounts>,
+}
+
+/// How strongly the consumers of a member ask for a message. The fields are in order of importance.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Claim {
+    /// One asks for its message id, correlation id or group id.
+    by_id: bool,
+    readiness: Readiness,
+}
+
+impl Claim {
+    const fn of(filter: &ConsumerFilter, readiness: Readiness) -> Self {
+        Self {
+            by_id: filter.has_ids(),
+            readiness,
+        }
+    }
+}
+
+/// Whether a queue exchanges messages with the queues of its name on other members.
+fn takes_part(catalog: &Catalog, queue: &QueueState) -> bool {
+    queue.definition().is_some_and(|definition| {
+        definition.definition_type == DefinitionType::Predefined
+            && catalog.qmgr().usage_of(definition) == Usage::Normal
+            && definition.base.is_shared()
+            && !catalog.keeps_failed(definition)
+            && !definition.base.name.as_str().starts_with("SYSTEM.")
+    }) && !queue.is_strict()
+        && !queue.is_closed()
+}
+
+impl Redistribution {
+    pub(crate) const fn is_member(&self) -> bool {
+        self.cluster.is_some()
+    }
+
+    pub(crate) const fn is_suspended(&self) -> bool {
+        self.is_suspended
+    }
+
+    pub(crate) fn next_tick(&self) -> Option<Timestamp> {
+        if self.scans.has_ready() {
+            Some(Timestamp::ZERO)
+        } else {
+            self.review_at
+        }
+    }
+
+    /// Whether there is anything to do at the end of this step.
+    pub(crate) fn is_due(&self, now: Timestamp) -> bool {
+        self.scans.has_ready() || self.is_review_due(now)
+    }
+
+    pub(crate) fn is_review_due(&self, now: Timestamp) -> bool {
+        // A time too far ahead means that the clock went back.
+        self.review_at
+            .is_some_and(|at| at <= now || at > now.saturating_add(PRESENCE_INTERVAL))
+    }
+
+    fn review_within(&mut self, now: Timestamp, delay: Duration) {
+        let at = now.saturating_add(delay);
+        self.review_at = Some(self.review_at.map_or(at, |before| before.min(at)));
+    }
+
+    /// A consumer may have gone, or a channel or the disk is in another state.
+    pub(crate) fn review_soon(&mut self, now: Timestamp) {
+        if self.is_member() || !self.orphans.is_empty() {
+            self.review_within(now, PRESENCE_DELAY);
+        }
+    }
+
+    /// A get begins.
+    pub(crate) fn note_get(&mut self, get: &PendingGet, now: Timestamp) {
+        if self.is_member() {
+            let is_new = self.demand.note_get(get, now);
+            self.review_demand(is_new, now);
+        }
+    }
+
+    /// A get has found nothing. It waits as `waiting`, or fails.
+    pub(crate) fn note_miss(
+        &mut self,
+        get: &PendingGet,
+        waiting: Option<RequestId>,
+        now: Timestamp,
+    ) {
+        if self.is_member() {
+            let is_new = self.demand.note_miss(get, waiting, now);
+            self.review_demand(is_new, now);
+        }
+    }
+
+    fn review_demand(&mut self, is_new: bool, now: Timestamp) {
+        let delay = if is_new {
+            PRESENCE_DELAY
+        } else {
+            PRESENCE_INTERVAL
+        };
+        self.review_within(now, delay);
+    }
+
+    /// A message has become available.
+    pub(crate) fn note_available(&mut self, woken: Woken, now: Timestamp) {
+        self.scans.note_available(woken.queue, woken.key);
+        if self.is_suspended {
+            self.review_within(now, PRESENCE_INTERVAL);
+        }
+    }
+
+    /// Another member has moved a message to `queue`.
+    pub(crate) fn note_arrival(&mut self, queue: &QueueState, wish: &Wish<'_>, now: Timestamp) {
+        // The sender's knowledge was out of date, and ours may be too.
+        if self.claim_here(queue.id(), wish).is_none() {
+            self.rests.insert(queue.id(), now.saturating_add(MOVE_REST));
+        }
+        let needs_grant = self.announcement.note_arrival(queue.name());
+        self.review_demand(needs_grant, now);
+    }
+
+    /// The partner of a channel has confirmed messages of this transmission queue.
+    pub(crate) fn note_progress(&mut self, queue: &QueueState) {
+        if self.peers.note_progress(queue.id()) && queue.depth() <= MOVE_WINDOW / 2 {
+            self.scans.resume();
+        }
+    }
+
+    /// The claim by which this member keeps a message.
+    pub(crate) fn claim_here(&self, queue: ObjectId, wish: &Wish<'_>) -> Option<Claim> {
+        if self.is_suspended {
+            return None;
+        }
+        self.demand.claim(queue, &wish.message)
+    }
+
+    /// The member to which a message moves, if one has a stronger claim than `here`.
+    pub(crate) fn choose(
+        &mut self,
+        queues: &Queues,
+        queue: &QueueName,
+        wish: &Wish<'_>,
+        here: Option<Claim>,
+    ) -> Choice {
+        self.peers
+            .choose(queues, queue, wish, here, self.is_suspended)
+    }
+
+    /// Whether another member asks for messages of `queue` by this group id.
+    pub(crate) fn is_group_wanted(
+        &self,
+        queue: &QueueName,
+        group: ferrymq_types::CorrelationId,
+    ) -> bool {
+        let mut consumers = self.peers.consumers(queue);
+        consumers.any(|(filter, _)| filter.ids().group_id == Some(group))
+    }
+
+    /// A message of `queue` is on the transmission queue of `target`.
+    pub(crate) fn note_sent(&mut self, queue: &QueueState, target: &Target, now: Timestamp) {
+        self.peers.note_sent(queue.name(), target, now);
+        let counts = self.counts.entry(queue.id()).or_default();
+        counts.sent = counts.sent.saturating_add(1);
+        self.review_within(now, PRESENCE_INTERVAL);
+    }
+
+    /// A message is back on `queue`.
+    pub(crate) fn note_recalled(&mut self, queue: ObjectId) {
+        let counts = self.counts.entry(queue).or_default();
+        counts.recalled = counts.recalled.saturating_add(1);
+    }
+
+    pub(crate) fn counts(&self, queues: &Queues) -> BTreeMap<QueueName, MoveCounts> {
+        let counts = self.counts.iter();
+        counts
+            .filter_map(|(id, counts)| Some((queues.get(*id)?.name().clone(), *counts)))
+            .collect()
+    }
+
+    pub(crate) fn is_orphan(&self, queue: ObjectId) -> bool {
+        self.orphans.contains(&queue)
+    }
+
+    /// Takes out the next scan that can go on. [`Self::put_scan_back`] must follow.
+    pub(crate) fn next_scan(&mut self) -> Option<(ObjectId, Scan)> {
+        let (queue, mut scan) = self.scans.take_ready()?;
+        if self.rests.contains_key(&queue) {
+            scan.pause();
+        }
+        Some((queue, scan))
+    }
+
+    pub(crate) fn put_scan_back(&mut self, queue: ObjectId, scan: Scan, now: Timestamp) {
+        if scan.needs_review() {
+            self.review_within(now, PRESENCE_INTERVAL);
+        }
+        self.scans.put_back(queue, scan);
+    }
+
+    /// Changes a scan, if the queue still has one.
+    pub(crate) fn update_scan(&mut self, queue: ObjectId, change: impl FnOnce(&mut Scan)) {
+        self.scans.update(queue, change);
+    }
+}

@@ -1,0 +1,319 @@
+//! The other members: what they offer, whether their channels work, and which of them gets a message.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use ferrymq_selector::MessageFields;
+use ferrymq_types::{ChannelName, CorrelationId, ObjectId, QueueManagerName, QueueName, Timestamp};
+
+use super::Claim;
+use crate::api::{ChannelHealth, ConsumerFilter, Offer, Presence, Readiness};
+use crate::catalog::Catalog;
+use crate::entry::hash_id;
+use crate::limits::{MOVE_STALL, MOVE_WINDOW};
+use crate::queues::{QueueState, Queues};
+use crate::routes::Routes;
+
+#[derive(Debug, Default)]
+pub(super) struct Peers {
+    members: BTreeMap<QueueManagerName, Member>,
+    /// The latest presence of each queue manager. It may arrive before the definitions that make it a member.
+    presences: BTreeMap<QueueManagerName, Arc<Presence>>,
+    /// The offers in `presences`, by queue.
+    offers: BTreeMap<QueueName, BTreeMap<QueueManagerName, Credit>>,
+    /// Counts choices, so that equal members take turns.
+    turn: u64,
+}
+
+#[derive(Debug)]
+struct Member {
+    channel: ChannelName,
+    transmission_queue: ObjectId,
+    /// `MAXMSGL` of the channel.
+    length_max: u32,
+    is_suspended: bool,
+    /// Messages have been moved to it since its transmission queue was last empty.
+    is_busy: bool,
+    /// Since when it has been busy without a confirmation.
+    waits_since: Option<Timestamp>,
+    is_reachable: bool,
+    last_turn: u64,
+}
+
+/// An offer, and how much of its room this member has used.
+#[derive(Debug)]
+struct Credit {
+    offer: Offer,
+    used: u32,
+    used_at: Timestamp,
+}
+
+/// A message or a group that looks for a consumer.
+#[derive(Debug)]
+pub(crate) struct Wish<'a> {
+    /// The message, or the first of the group.
+    pub(crate) message: MessageFields<'a>,
+    /// Bytes of the longest message.
+    pub(crate) length: u32,
+    /// A consumer of all messages has no claim on it.
+    pub(crate) is_addressed: bool,
+}
+
+/// A member, and the way to it.
+#[derive(Debug)]
+pub(crate) struct Target {
+    pub(crate) queue_manager: QueueManagerName,
+    pub(crate) transmission_queue: ObjectId,
+}
+
+#[derive(Debug)]
+pub(crate) enum Choice {
+    Stay,
+    /// The member that should get it has enough for now.
+    Wait,
+    Move(Target),
+}
+
+/// A queue whose offers changed.
+#[derive(Debug)]
+pub(super) struct Changed {
+    pub(super) queue: QueueName,
+    /// Messages that had to stay may be able to move now.
+    pub(super) has_grown: bool,
+}
+
+/// Ranks the members for a group in the same way everywhere, so that parts of a group that have been separated meet again.
+fn affinity(group: CorrelationId, member: &QueueManagerName) -> u64 {
+    let bytes = member.as_str().bytes();
+    bytes.fold(u64::from(hash_id(group.as_bytes())), |hash, byte| {
+        // The multiplier of xorshift64*.
+        let hash = (hash ^ u64::from(byte)).wrapping_mul(0x2545_f491_4f6c_dd1d);
+        hash ^ hash >> 32
+    })
+}
+
+impl Peers {
+    /// Follows the definitions.
+    pub(super) fn adopt(&mut self, catalog: &Catalog) {
+        let mut before = std::mem::take(&mut self.members);
+        for peer in catalog.qmgr().uniform_peers() {
+            let name = &peer.queue_manager;
+            let Ok(transmission_queue) = catalog.local(&peer.channel.transmission_queue) else {
+                continue;
+            };
+            let known = before.remove(name);
+            let known = known.filter(|known| known.transmission_queue == transmission_queue);
+            self.members.entry(name.clone()).or_insert(Member {
+                channel: peer.channel_name().clone(),
+                transmission_queue,
+                length_max: peer.channel.base.max_message_length,
+                is_suspended: peer.is_suspended,
+                // A restart may have left messages for it.
+                is_busy: known.as_ref().is_none_or(|known| known.is_busy),
+                waits_since: known.as_ref().and_then(|known| known.waits_since),
+                is_reachable: known.as_ref().is_some_and(|known| known.is_reachable),
+                last_turn: known.map_or(0, |known| known.last_turn),
+            });
+        }
+    }
+
+    /// Records the presence of a member; `None` if it is down.
+    pub(super) fn set_presence(
+        &mut self,
+        queues: &Queues,
+        name: &QueueManagerName,
+        presence: Option<Arc<Presence>>,
+    ) -> Vec<Changed> {
+        let before = match &presence {
+            Some(presence) => self.presences.insert(name.clone(), Arc::clone(presence)),
+            None => self.presences.remove(name),
+        };
+        let mut changed = Vec::new();
+        for queue in before.iter().flat_map(|before| before.offers.keys()) {
+            if presence
+                .as_ref()
+                .is_none_or(|p| !p.offers.contains_key(queue))
+                && let Some(offers) = self.offers.get_mut(queue)
+            {
+                offers.remove(name);
+                if offers.is_empty() {
+                    self.offers.remove(queue);
+                }
+                changed.push(Changed {
+                    queue: queue.clone(),
+                    has_grown: false,
+                });
+            }
+        }
+        let member = self.members.get(name);
+        let in_flight = member.and_then(|member| queues.get(member.transmission_queue));
+        let in_flight = u32::try_from(in_flight.map_or(0, QueueState::depth)).unwrap_or(u32::MAX);
+        for (queue, offer) in presence.iter().flat_map(|presence| &presence.offers) {
+            let offers = self.offers.entry(queue.clone()).or_default();
+            let known = offers.get(name);
+            if known.is_some_and(|known| known.offer == *offer) {
+                continue;
+            }
+            let has_grown = known.is_none_or(|known| {
+                let mut consumers = offer.consumers.iter();
+                consumers.any(|(filter, readiness)| {
+                    !filter.has_ids() && known.offer.consumers.get(filter) < Some(readiness)
+                })
+            });
+            let credit = Credit {
+                offer: offer.clone(),
+                used: match known {
+                    Some(known) if known.offer.grant == offer.grant => known.used,
+                    // The member did not count what is still on its way.
+                    Some(known) => known.used.min(in_flight),
+                    None => 0,
+                },
+                used_at: known.map_or(Timestamp::ZERO, |known| known.used_at),
+            };
+            offers.insert(name.clone(), credit);
+            let queue = queue.clone();
+            changed.push(Changed { queue, has_grown });
+        }
+        changed
+    }
+
+    /// The queues that some member offers.
+    pub(super) fn offered(&self) -> impl Iterator<Item = &QueueName> {
+        self.offers.keys()
+    }
+
+    /// The queues that suspended members need to empty.
+    pub(super) fn draining(&self) -> impl Iterator<Item = &QueueName> {
+        self.presences.values().flat_map(|p| &p.draining)
+    }
+
+    /// The offers of the members that can be sent to now.
+    fn usable(
+        &self,
+        queue: &QueueName,
+    ) -> impl Iterator<Item = (&QueueManagerName, &Member, &Credit)> {
+        let offers = self.offers.get(queue).into_iter().flatten();
+        offers.filter_map(|(name, credit)| {
+            let member = self.members.get(name)?;
+            (member.is_reachable && !member.is_suspended).then_some((name, member, credit))
+        })
+    }
+
+    pub(super) fn is_offered(&self, queue: &QueueName) -> bool {
+        self.usable(queue).next().is_some()
+    }
+
+    pub(super) fn consumers(
+        &self,
+        queue: &QueueName,
+    ) -> impl Iterator<Item = (&ConsumerFilter, &Readiness)> {
+        self.usable(queue)
+            .flat_map(|(_, _, credit)| &credit.offer.consumers)
+    }
+
+    /// Chooses among the members with the strongest claim, if that is stronger than `here`. With `must_leave` any member will do.
+    pub(super) fn choose(
+        &mut self,
+        queues: &Queues,
+        queue: &QueueName,
+        wish: &Wish<'_>,
+        here: Option<Claim>,
+        must_leave: bool,
+    ) -> Choice {
+        let descriptor = wish.message.descriptor;
+        let candidates = self.usable(queue).filter_map(|(name, member, credit)| {
+            let claim = ConsumerFilter::matching(&credit.offer.consumers, &wish.message)
+                .filter(|(filter, _)| !(wish.is_addressed && filter.is_any()))
+                .map(|(filter, readiness)| Claim::of(filter, *readiness))
+                .max();
+            if (claim <= here && !must_leave) || wish.length > member.length_max {
+                return None;
+            }
+            let depth = queues.get(member.transmission_queue)?.depth();
+            let has_room = depth < MOVE_WINDOW && credit.used < credit.offer.room;
+            let affinity = (descriptor.is_in_group()).then(|| affinity(descriptor.group_id, name));
+            let rank = (claim, affinity, has_room, Reverse(member.last_turn));
+            Some((rank, name, member.transmission_queue))
+        });
+        match candidates.max_by_key(|(rank, ..)| *rank) {
+            None => Choice::Stay,
+            Some(((_, _, false, _), ..)) => Choice::Wait,
+            Some((_, name, transmission_queue)) => {
+                let queue_manager = name.clone();
+                self.turn = self.turn.saturating_add(1);
+                if let Some(member) = self.members.get_mut(&queue_manager) {
+                    member.last_turn = self.turn;
+                }
+                Choice::Move(Target {
+                    queue_manager,
+                    transmission_queue,
+                })
+            }
+        }
+    }
+
+    pub(super) fn note_sent(&mut self, queue: &QueueName, target: &Target, now: Timestamp) {
+        let name = &target.queue_manager;
+        if let Some(credit) = self.offers.get_mut(queue).and_then(|o| o.get_mut(name)) {
+            (credit.used, credit.used_at) = (credit.used.saturating_add(1), now);
+        }
+        if let Some(member) = self.members.get_mut(name) {
+            member.is_busy = true;
+        }
+    }
+
+    /// Returns whether the transmission queue leads to a member.
+    pub(super) fn note_progress(&mut self, transmission_queue: ObjectId) -> bool {
+        let mut members = self.members.values_mut();
+        let found = members.find(|member| member.transmission_queue == transmission_queue);
+        found.map(|member| member.waits_since = None).is_some()
+    }
+
+    /// Finds out which members can be reached. Returns the queues that are offered by those for which that changed.
+    pub(super) fn review(
+        &mut self,
+        queues: &Queues,
+        routes: &Routes,
+        now: Timestamp,
+    ) -> Vec<Changed> {
+        let mut changed = Vec::new();
+        for (name, member) in &mut self.members {
+            let queue = queues.get(member.transmission_queue);
+            member.is_busy &= queue.is_some_and(|queue| queue.depth() > 0);
+            let since = member.waits_since.map_or(now, |since| since.min(now));
+            member.waits_since = member.is_busy.then_some(since);
+            let is_reachable = routes.health(&member.channel) == ChannelHealth::Ready
+                && !(member.is_busy && now.since(since) >= MOVE_STALL);
+            if std::mem::replace(&mut member.is_reachable, is_reachable) != is_reachable {
+                let offers = self.presences.get(name).into_iter().flat_map(|p| &p.offers);
+                changed.extend(offers.map(|(queue, _)| Changed {
+                    queue: queue.clone(),
+                    has_grown: is_reachable,
+                }));
+            }
+        }
+        changed
+    }
+
+    /// Gives back room that was used up for messages which never arrived, because they expired or were recalled.
+    pub(super) fn refund(&mut self, queue: &QueueName, now: Timestamp) {
+        for (name, credit) in self.offers.get_mut(queue).into_iter().flatten() {
+            credit.used_at = credit.used_at.min(now);
+            let is_idle = self.members.get(name).is_some_and(|m| !m.is_busy);
+            if is_idle && now.since(credit.used_at) >= MOVE_STALL {
+                credit.used = 0;
+            }
+        }
+    }
+
+    pub(super) fn is_busy(&self) -> bool {
+        self.members.values().any(|member| member.is_busy)
+    }
+
+    /// The transmission queues of the members that cannot be reached.
+    pub(super) fn blocked(&self) -> BTreeSet<ObjectId> {
+        let blocked = self.members.values().filter(|member| !member.is_reachable);
+        blocked.map(|member| member.transmission_queue).collect()
+    }
+}

@@ -1,0 +1,186 @@
+//! Follows changes of definitions, consumers and channels, and decides which queues need a scan.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use ferrymq_types::{ObjectId, QueueManagerName, Timestamp};
+
+use super::demand::Demand;
+use super::peers::{Changed, Peers};
+use super::scan::Purpose;
+use super::{Redistribution, takes_part};
+use crate::api::{Presence, Step};
+use crate::catalog::Catalog;
+use crate::connections::Connections;
+use crate::limits::{MOVE_REST, PRESENCE_INTERVAL};
+use crate::queues::{Queues, Wanted};
+use crate::requests::{Pending, Requests};
+use crate::routes::Routes;
+
+/// Why the messages of a queue may have to be judged again.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Cause {
+    /// No message that had to stay can move now.
+    Nothing,
+    /// A consumer here has gone.
+    WeakerClaim,
+    /// A member offers more, or a definition changed.
+    Anything,
+}
+
+impl Redistribution {
+    /// Follows the definitions.
+    pub(crate) fn adopt(
+        &mut self,
+        catalog: &Catalog,
+        queues: &Queues,
+        requests: &Requests,
+        now: Timestamp,
+    ) {
+        let attributes = &catalog.qmgr().attributes;
+        let cluster = attributes.uniform_cluster();
+        self.is_suspended = (cluster.as_ref()).is_some_and(|c| attributes.suspended.contains(c));
+        if cluster != self.cluster {
+            self.cluster = cluster;
+            (self.demand, self.peers) = (Demand::default(), Peers::default());
+            self.review_at = Some(now);
+            for (id, pending) in requests.iter() {
+                if let Pending::Get(get) = pending {
+                    self.note_get(get, now);
+                    self.note_miss(get, Some(*id), now);
+                }
+            }
+        }
+        self.peers.adopt(catalog);
+        self.counts.retain(|id, _| queues.get(*id).is_some());
+        let offered = self.peers.offered();
+        let offered = offered.filter_map(|name| catalog.local(name).ok());
+        let all: BTreeSet<ObjectId> = offered.chain(self.scans.queues()).collect();
+        for queue in all {
+            self.aim(catalog, queues, queue, Cause::Anything);
+        }
+        self.review_soon(now);
+    }
+
+    /// Notes the transmission queues that have lost their channel.
+    pub(crate) fn adopt_orphans(&mut self, catalog: &Catalog, now: Timestamp) {
+        self.orphans = catalog.queues_without_channel();
+        self.review_soon(now);
+    }
+
+    /// Records the presence of another member; `None` if it is down.
+    pub(crate) fn set_presence(
+        &mut self,
+        catalog: &Catalog,
+        queues: &Queues,
+        member: &QueueManagerName,
+        presence: Option<Arc<Presence>>,
+        now: Timestamp,
+    ) {
+        let presence = presence.filter(|p| Some(&p.cluster) == self.cluster.as_ref());
+        if presence.as_ref().is_some_and(|p| !p.draining.is_empty()) {
+            self.review_soon(now);
+        } else if self.peers.draining().next().is_some() {
+            self.review_within(now, PRESENCE_INTERVAL);
+        }
+        let changed = self.peers.set_presence(queues, member, presence);
+        self.follow_offers(catalog, queues, changed);
+    }
+
+    /// Forgets consumers that have gone, announces the others, and finds the members that cannot be reached.
+    pub(crate) fn review(
+        &mut self,
+        catalog: &Catalog,
+        queues: &Queues,
+        (routes, connections, requests): (&Routes, &Connections, &Requests),
+        step: &mut Step<'_>,
+    ) {
+        let now = step.now;
+        let latest = now.saturating_add(MOVE_REST);
+        self.rests
+            .retain(|_, until| now < *until && *until <= latest);
+        for (queue, is_weaker) in self.demand.review(connections, requests, now) {
+            let cause = if is_weaker {
+                Cause::WeakerClaim
+            } else {
+                Cause::Nothing
+            };
+            self.aim(catalog, queues, queue, cause);
+        }
+        let changed = self.peers.review(queues, routes, now);
+        self.follow_offers(catalog, queues, changed);
+
+        let mut blocked = self.peers.blocked();
+        blocked.extend(&self.orphans);
+        for queue in self.scans.review(&blocked, now) {
+            if let Some(queue) = queues.get(queue) {
+                self.peers.refund(queue.name(), now);
+            }
+        }
+        for queue in blocked {
+            if queues.get(queue).is_some_and(|q| q.available_len() > 0) {
+                let mut scan = self.scans.take(queue);
+                scan.aim(Purpose::Recall, false);
+                self.scans.put_back(queue, scan);
+            }
+        }
+
+        let is_unsettled = self.announce(catalog, queues, step)
+            || self.demand.is_unsettled()
+            || self.peers.is_busy()
+            || self.scans.need_review()
+            || !self.rests.is_empty();
+        self.review_at = is_unsettled.then(|| now.saturating_add(PRESENCE_INTERVAL));
+    }
+
+    fn follow_offers(&mut self, catalog: &Catalog, queues: &Queues, changed: Vec<Changed>) {
+        for Changed { queue, has_grown } in changed {
+            let cause = if has_grown {
+                Cause::Anything
+            } else {
+                Cause::Nothing
+            };
+            if let Ok(queue) = catalog.local(&queue) {
+                self.aim(catalog, queues, queue, cause);
+            }
+        }
+    }
+
+    /// Gives a queue the scan that it needs, or none.
+    fn aim(&mut self, catalog: &Catalog, queues: &Queues, id: ObjectId, cause: Cause) {
+        let mut scan = self.scans.take(id);
+        let Some(queue) = queues.get(id).filter(|q| takes_part(catalog, q)) else {
+            return;
+        };
+        let keeps_all = self.demand.keeps_all(id);
+        let (mut searches, mut lookups) = (false, Vec::new());
+        for (filter, readiness) in self.peers.consumers(queue.name()) {
+            if filter.has_ids() {
+                lookups.push(Wanted::new(filter.ids()));
+            } else {
+                searches |= Some(*readiness) > keeps_all;
+            }
+        }
+        let purpose = if self.is_suspended && self.peers.is_offered(queue.name()) {
+            Purpose::Drain
+        } else if searches {
+            Purpose::Search
+        } else if lookups.is_empty() {
+            return;
+        } else {
+            Purpose::Lookup
+        };
+        let again = cause == Cause::Anything || (cause == Cause::WeakerClaim && scan.has_kept());
+        scan.aim(purpose, again);
+        let found = lookups.iter().flat_map(|wanted| {
+            let next = |after| queue.find(wanted, after, &BTreeSet::new());
+            std::iter::successors(next(None), move |key| next(Some(*key)))
+        });
+        for key in found {
+            if !scan.mark(key) {
+                break;
+            }
+        }
+        self.scans.put_back(id, scan);
+    }
+}

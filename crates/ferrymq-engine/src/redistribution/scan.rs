@@ -1,0 +1,327 @@
+//! The search of a queue for messages that should move. A scan judges every message once, and again when something has changed.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Bound::{Excluded, Unbounded};
+
+use ferrymq_types::{MessageRow, ObjectId, Sequence, Timestamp};
+
+use super::transit;
+use crate::api::MatchIds;
+use crate::entry::Key;
+use crate::limits::{INCOMPLETE_GROUP_WAIT, SELECTION_BEHIND_MAX};
+use crate::queues::{QueueState, Wanted};
+
+#[derive(Debug, Default)]
+pub(super) struct Scans {
+    by_queue: BTreeMap<ObjectId, Scan>,
+    /// The scans that can go on, and the one whose turn it was last.
+    ready: BTreeSet<ObjectId>,
+    last: ObjectId,
+}
+
+/// What a scan looks for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub(super) enum Purpose {
+    /// Messages that other members ask for by id.
+    #[default]
+    Lookup,
+    /// Any message that another member has a stronger claim on.
+    Search,
+    /// All messages, delayed ones too.
+    Drain,
+    /// On a transmission queue: the messages of a move that have not been sent.
+    Recall,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Scan {
+    purpose: Purpose,
+    /// How far the pass over the whole queue has come.
+    pass: Option<Pass>,
+    /// Another pass follows. Starting over instead might never reach the end of a deep queue.
+    repeats: bool,
+    /// Messages to judge before the pass goes on.
+    marked: BTreeSet<Key>,
+    /// A consumer here has a claim on a message that was judged.
+    has_kept: bool,
+    /// Rows that were read; `None` for a damaged one.
+    rows: BTreeMap<Sequence, Option<Box<MessageRow>>>,
+    reading: BTreeSet<Sequence>,
+    is_paused: bool,
+    /// Messages up to this one have been here for [`INCOMPLETE_GROUP_WAIT`].
+    aged: Sequence,
+    /// The next value of `aged`, and since when its messages have been here.
+    aging: Option<(Sequence, Timestamp)>,
+}
+
+/// The last message that a pass has judged.
+#[derive(Debug, Clone, Copy)]
+enum Pass {
+    Available(Option<Key>),
+    Delayed(Option<(bool, Key)>),
+}
+
+/// A message to judge.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Found {
+    pub(crate) key: Key,
+    /// Where the pass is afterwards; `None` for a marked message.
+    pass: Option<Pass>,
+}
+
+impl Found {
+    pub(crate) const fn is_marked(&self) -> bool {
+        self.pass.is_none()
+    }
+}
+
+impl Scan {
+    pub(crate) fn is_recall(&self) -> bool {
+        self.purpose == Purpose::Recall
+    }
+
+    pub(crate) fn is_ready(&self) -> bool {
+        !self.is_paused && self.reading.is_empty() && !self.is_done()
+    }
+
+    fn is_done(&self) -> bool {
+        self.pass.is_none() && self.marked.is_empty()
+    }
+
+    pub(super) const fn needs_review(&self) -> bool {
+        self.is_paused || self.aging.is_some()
+    }
+
+    pub(super) const fn has_kept(&self) -> bool {
+        self.has_kept
+    }
+
+    pub(crate) const fn note_kept(&mut self) {
+        self.has_kept = true;
+    }
+
+    /// Stops until a member has room again, or until the next review.
+    pub(crate) const fn pause(&mut self) {
+        self.is_paused = true;
+    }
+
+    /// Sets what it looks for. It judges all messages again if that is new, or with `again`.
+    pub(super) fn aim(&mut self, purpose: Purpose, again: bool) {
+        let is_new = std::mem::replace(&mut self.purpose, purpose) != purpose;
+        self.is_paused = false;
+        if purpose != Purpose::Lookup && (is_new || again) {
+            self.restart();
+        } else if is_new {
+            (self.pass, self.repeats) = (None, false);
+        }
+    }
+
+    fn restart(&mut self) {
+        self.repeats = matches!(self.pass, Some(Pass::Available(Some(_)) | Pass::Delayed(_)));
+        if !self.repeats {
+            (self.pass, self.has_kept) = (Some(Pass::Available(None)), false);
+        }
+    }
+
+    /// Has a message judged. Returns `false` if there are so many that a pass takes their place.
+    pub(super) fn mark(&mut self, key: Key) -> bool {
+        self.marked.insert(key);
+        let fits = self.marked.len() <= SELECTION_BEHIND_MAX;
+        if !fits {
+            self.marked.clear();
+            self.restart();
+        }
+        fits
+    }
+
+    pub(crate) fn unmark(&mut self, key: Key) {
+        self.marked.remove(&key);
+    }
+
+    fn wanted(&self) -> Wanted {
+        Wanted::new(MatchIds {
+            correlation_id: self.is_recall().then_some(transit::MOVING),
+            ..MatchIds::default()
+        })
+    }
+
+    /// The next message to judge. It stays the next one until [`Self::advance`].
+    pub(crate) fn next(&mut self, queue: &QueueState) -> Option<Found> {
+        if let Some(&key) = self.marked.first() {
+            return Some(Found { key, pass: None });
+        }
+        while let Some(pass) = self.pass {
+            if let Some(found) = self.after(queue, pass) {
+                return Some(found);
+            }
+            self.pass = None;
+            if self.repeats {
+                self.restart();
+            }
+        }
+        self.rows.clear();
+        None
+    }
+
+    fn after(&self, queue: &QueueState, pass: Pass) -> Option<Found> {
+        let found = |key, pass| Found {
+            key,
+            pass: Some(pass),
+        };
+        match pass {
+            Pass::Available(after) => match queue.find(&self.wanted(), after, &BTreeSet::new()) {
+                Some(key) => Some(found(key, Pass::Available(Some(key)))),
+                None if self.purpose == Purpose::Drain => self.after(queue, Pass::Delayed(None)),
+                None => None,
+            },
+            Pass::Delayed(after) => {
+                let place = queue.next_delayed(after)?;
+                Some(found(place.1, Pass::Delayed(Some(place))))
+            }
+        }
+    }
+
+    /// The messages that it will judge next.
+    pub(crate) fn upcoming<'a>(&'a self, queue: &'a QueueState) -> impl Iterator<Item = Key> {
+        let first = self.pass.and_then(|pass| self.after(queue, pass));
+        let passed = std::iter::successors(first, |found| self.after(queue, found.pass?));
+        (self.marked.iter().copied()).chain(passed.map(|found| found.key))
+    }
+
+    pub(crate) fn advance(&mut self, found: Found) {
+        self.marked.remove(&found.key);
+        self.rows.remove(&found.key.sequence);
+        self.pass = found.pass.or(self.pass);
+    }
+
+    /// `None` if the row has not been read, `Some(None)` if it could not be.
+    pub(crate) fn row(&self, sequence: Sequence) -> Option<Option<&MessageRow>> {
+        self.rows.get(&sequence).map(Option::as_deref)
+    }
+
+    /// Forgets the rows that are not needed next.
+    pub(crate) fn keep_rows(&mut self, needed: &BTreeSet<Sequence>) {
+        self.rows.retain(|sequence, _| needed.contains(sequence));
+    }
+
+    /// Stops until the store has answered.
+    pub(crate) fn wait_for(&mut self, sequence: Sequence) {
+        self.reading.insert(sequence);
+    }
+
+    pub(crate) fn rows_read(&mut self, asked: &[Sequence], rows: Vec<(Sequence, Box<MessageRow>)>) {
+        for sequence in asked {
+            self.reading.remove(sequence);
+            self.rows.insert(*sequence, None);
+        }
+        let rows = rows.into_iter();
+        self.rows
+            .extend(rows.map(|(sequence, row)| (sequence, Some(row))));
+    }
+
+    pub(crate) fn body_read(&mut self, sequence: Sequence) {
+        self.reading.remove(&sequence);
+    }
+
+    /// Whether a message has been here for [`INCOMPLETE_GROUP_WAIT`]. If not, it is judged again later.
+    pub(crate) fn has_aged(
+        &mut self,
+        sequence: Sequence,
+        newest: Sequence,
+        now: Timestamp,
+    ) -> bool {
+        if sequence > self.aged {
+            self.aging.get_or_insert((newest, now));
+        }
+        sequence <= self.aged
+    }
+
+    fn review(&mut self, now: Timestamp) {
+        self.is_paused = false;
+        if let Some((sequence, since)) = self.aging {
+            self.aging = Some((sequence, since.min(now)));
+            if now.since(since) >= INCOMPLETE_GROUP_WAIT {
+                (self.aged, self.aging) = (sequence, None);
+                self.restart();
+            }
+        }
+    }
+}
+
+impl Scans {
+    pub(super) fn has_ready(&self) -> bool {
+        !self.ready.is_empty()
+    }
+
+    pub(super) fn queues(&self) -> impl Iterator<Item = ObjectId> {
+        self.by_queue.keys().copied()
+    }
+
+    pub(super) fn note_available(&mut self, queue: ObjectId, key: Key) {
+        self.update(queue, |scan| {
+            let is_ahead = matches!(scan.pass, Some(Pass::Available(after)) if after < Some(key));
+            if !is_ahead && !scan.is_recall() {
+                scan.mark(key);
+            }
+        });
+    }
+
+    pub(super) fn update(&mut self, queue: ObjectId, change: impl FnOnce(&mut Scan)) {
+        if let Some(scan) = self.by_queue.get_mut(&queue) {
+            change(scan);
+            if scan.is_ready() {
+                self.ready.insert(queue);
+            }
+        }
+    }
+
+    /// Takes out the scan of a queue, or a new one. The queue has none unless [`Self::put_back`] follows.
+    pub(super) fn take(&mut self, queue: ObjectId) -> Scan {
+        self.ready.remove(&queue);
+        self.by_queue.remove(&queue).unwrap_or_default()
+    }
+
+    pub(super) fn take_ready(&mut self) -> Option<(ObjectId, Scan)> {
+        let mut later = self.ready.range((Excluded(self.last), Unbounded));
+        self.last = *later.next().or_else(|| self.ready.first())?;
+        Some((self.last, self.take(self.last)))
+    }
+
+    pub(super) fn put_back(&mut self, queue: ObjectId, scan: Scan) {
+        if scan.is_ready() {
+            self.ready.insert(queue);
+        }
+        if !(scan.is_recall() && scan.is_done()) {
+            self.by_queue.insert(queue, scan);
+        }
+    }
+
+    /// Lets the paused scans try again.
+    pub(super) fn resume(&mut self) {
+        for (queue, scan) in &mut self.by_queue {
+            if std::mem::take(&mut scan.is_paused) && scan.is_ready() {
+                self.ready.insert(*queue);
+            }
+        }
+    }
+
+    /// Lets the paused scans try again, and returns their queues. Ends the recalls that are not of a `blocked` queue.
+    pub(super) fn review(&mut self, blocked: &BTreeSet<ObjectId>, now: Timestamp) -> Vec<ObjectId> {
+        let mut paused = Vec::new();
+        self.by_queue
+            .retain(|queue, scan| !scan.is_recall() || blocked.contains(queue));
+        self.ready.clear();
+        for (queue, scan) in &mut self.by_queue {
+            paused.extend(scan.is_paused.then_some(*queue));
+            scan.review(now);
+            if scan.is_ready() {
+                self.ready.insert(*queue);
+            }
+        }
+        paused
+    }
+
+    pub(super) fn need_review(&self) -> bool {
+        self.by_queue.values().any(Scan::needs_review)
+    }
+}

@@ -1,0 +1,117 @@
+//! Exchanges consumer presence between the members of a uniform cluster, through gossip. The engines move the messages.
+
+mod encoding;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use ferrymq_engine::{ClientReply, ClientRequest, Failure, Presence, Reply, Request};
+use ferrymq_metadata::gossip::{Entries, Gossip};
+use ferrymq_types::QueueManagerName;
+use tracing::debug;
+
+use crate::channels::ChannelInitiator;
+use crate::engine_thread::handle::{Connection, unexpected};
+
+/// The gossip topic. Its keys are the names of queue managers.
+const TOPIC: &str = "consumers";
+
+/// Runs until the queue manager of `channels` has stopped.
+pub(crate) async fn exchange(gossip: Gossip, channels: Arc<ChannelInitiator>) {
+    let handle = channels.handle().clone();
+    let mut exchange = Exchange {
+        connection: handle.connect(),
+        channels,
+        given: BTreeMap::new(),
+    };
+    let ended = handle.ended();
+    if let Some(Err(failure)) = ended.run_until_cancelled(exchange.run(&gossip)).await {
+        debug!(qmgr = %handle.name(), "consumer presence ends: {}", failure.reason);
+    }
+    gossip.publish(TOPIC, handle.name().as_str(), None);
+}
+
+struct Exchange {
+    connection: Connection,
+    channels: Arc<ChannelInitiator>,
+    /// The entries of other queue managers that the engine has.
+    given: BTreeMap<String, Bytes>,
+}
+
+impl Exchange {
+    async fn run(&mut self, gossip: &Gossip) -> Result<(), Failure> {
+        let handle = self.channels.handle().clone();
+        let mut entries = gossip.watch(TOPIC);
+        let mut own: Option<Arc<Presence>> = None;
+        loop {
+            let watch = Request::Client(ClientRequest::WatchPresence(own.clone()));
+            let (asked, mut answer) = self.connection.start(watch).await?;
+            let reply = loop {
+                tokio::select! {
+                    reply = &mut answer => break reply,
+                    Ok(()) = entries.changed(), if own.is_some() => {
+                        let current = entries.borrow_and_update().clone();
+                        self.follow(&current).await?;
+                    }
+                }
+            };
+            asked.answered();
+            let Reply::Client(ClientReply::Presence(presence)) =
+                reply.map_err(|_| unexpected())??
+            else {
+                return Err(unexpected());
+            };
+            if presence.as_ref().map(|p| &p.cluster) != own.as_ref().map(|p| &p.cluster) {
+                // The engine has forgotten the members of its previous cluster.
+                self.given.clear();
+                entries.mark_changed();
+            }
+            let value = (presence.as_ref()).map(|p| encoding::encode(p, handle.started()));
+            gossip.publish(TOPIC, handle.name().as_str(), value);
+            own = presence;
+        }
+    }
+
+    /// Gives the engine the entries that have changed.
+    async fn follow(&mut self, entries: &Entries) -> Result<(), Failure> {
+        let me = self.channels.queue_manager().as_str();
+        let gone = self.given.keys().filter(|key| !entries.contains_key(*key));
+        let mut changed: Vec<(String, Option<Bytes>)> = gone.map(|k| (k.clone(), None)).collect();
+        for (key, entry) in entries.iter() {
+            if key != me && self.given.get(key) != Some(&entry.value) {
+                changed.push((key.clone(), Some(entry.value.clone())));
+            }
+        }
+        for (key, value) in changed {
+            let presence = value.as_deref().and_then(encoding::decode);
+            if let Ok(member) = QueueManagerName::new(&key) {
+                let before = self.given.get(&key).and_then(|v| encoding::started(v));
+                if value.is_some() && before != value.as_deref().and_then(encoding::started) {
+                    self.retry_channels_to(&member);
+                }
+                let request = ClientRequest::SetPresence(member, presence.map(Arc::new));
+                // The engine applies requests in order, so nobody needs the answer.
+                let (asked, _) = self.connection.start(Request::Client(request)).await?;
+                asked.answered();
+            }
+            match value {
+                Some(value) => self.given.insert(key, value),
+                None => self.given.remove(&key),
+            };
+        }
+        Ok(())
+    }
+
+    /// A member has started, or can be heard again.
+    fn retry_channels_to(&self, member: &QueueManagerName) {
+        let objects = self.channels.handle().objects();
+        let ways = || {
+            objects
+                .uniform_peers()
+                .filter(|m| m.queue_manager == *member)
+        };
+        self.channels
+            .retry_now(|channel| ways().any(|way| way.channel_name() == channel));
+    }
+}

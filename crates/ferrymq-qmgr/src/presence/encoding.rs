@@ -1,0 +1,120 @@
+//! The value of a member's gossip entry: a protobuf message, so that later releases can add fields.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use ferrymq_engine::{ConsumerFilter, MatchIds, Offer, Presence, Readiness};
+use ferrymq_selector::Selector;
+use ferrymq_types::{ClusterName, CorrelationId, MessageId, QueueName, Timestamp};
+use prost::Message;
+
+#[derive(Message)]
+struct WirePresence {
+    /// When the queue manager started, in milliseconds.
+    #[prost(uint64, tag = "1")]
+    started: u64,
+    #[prost(string, tag = "2")]
+    cluster: String,
+    #[prost(message, repeated, tag = "3")]
+    offers: Vec<WireOffer>,
+    #[prost(string, repeated, tag = "4")]
+    draining: Vec<String>,
+}
+
+/// The first field of [`WirePresence`].
+#[derive(Message)]
+struct WireStart {
+    #[prost(uint64, tag = "1")]
+    started: u64,
+}
+
+#[derive(Message)]
+struct WireOffer {
+    #[prost(string, tag = "1")]
+    queue: String,
+    #[prost(uint32, tag = "2")]
+    room: u32,
+    #[prost(uint64, tag = "3")]
+    grant: u64,
+    #[prost(message, repeated, tag = "4")]
+    consumers: Vec<WireConsumer>,
+}
+
+#[derive(Message)]
+struct WireConsumer {
+    #[prost(bool, tag = "1")]
+    is_waiting: bool,
+    #[prost(bytes = "vec", optional, tag = "2")]
+    message_id: Option<Vec<u8>>,
+    #[prost(bytes = "vec", optional, tag = "3")]
+    correlation_id: Option<Vec<u8>>,
+    #[prost(bytes = "vec", optional, tag = "4")]
+    group_id: Option<Vec<u8>>,
+    #[prost(string, optional, tag = "5")]
+    selector: Option<String>,
+}
+
+pub(super) fn encode(presence: &Presence, started: Timestamp) -> Bytes {
+    let consumer = |(filter, readiness): (&ConsumerFilter, &Readiness)| {
+        let ids = filter.ids();
+        WireConsumer {
+            is_waiting: *readiness == Readiness::Waiting,
+            message_id: ids.message_id.map(|id| id.as_bytes().to_vec()),
+            correlation_id: ids.correlation_id.map(|id| id.as_bytes().to_vec()),
+            group_id: ids.group_id.map(|id| id.as_bytes().to_vec()),
+            selector: filter.selector().map(str::to_owned),
+        }
+    };
+    let offers = presence.offers.iter().map(|(queue, offer)| WireOffer {
+        queue: queue.to_string(),
+        room: offer.room,
+        grant: offer.grant,
+        consumers: offer.consumers.iter().map(consumer).collect(),
+    });
+    let wire = WirePresence {
+        started: started.as_millis(),
+        cluster: presence.cluster.to_string(),
+        offers: offers.collect(),
+        draining: presence.draining.iter().map(ToString::to_string).collect(),
+    };
+    wire.encode_to_vec().into()
+}
+
+/// When the queue manager of an entry started.
+pub(super) fn started(value: &[u8]) -> Option<u64> {
+    Some(WireStart::decode(value).ok()?.started)
+}
+
+/// Leaves out the consumers that this release does not understand: they attract nothing from here.
+pub(super) fn decode(value: &[u8]) -> Option<Presence> {
+    let wire = WirePresence::decode(value).ok()?;
+    let mut presence = Presence::new(ClusterName::new(&wire.cluster).ok()?);
+    for offered in wire.offers {
+        let mut offer = Offer::default();
+        (offer.room, offer.grant) = (offered.room, offered.grant);
+        offer.consumers = offered.consumers.into_iter().filter_map(consumer).collect();
+        let queue = QueueName::new(&offered.queue).ok()?;
+        presence.offers.insert(queue, offer);
+    }
+    let draining = wire.draining.iter().map(|name| QueueName::new(name).ok());
+    presence.draining = draining.collect::<Option<_>>()?;
+    Some(presence)
+}
+
+fn consumer(wire: WireConsumer) -> Option<(ConsumerFilter, Readiness)> {
+    let id = |bytes: Option<Vec<u8>>| bytes.map(<[u8; 24]>::try_from).transpose().ok();
+    let ids = MatchIds {
+        message_id: id(wire.message_id)?.map(MessageId::new),
+        correlation_id: id(wire.correlation_id)?.map(CorrelationId::new),
+        group_id: id(wire.group_id)?.map(CorrelationId::new),
+        ..MatchIds::default()
+    };
+    let selector = wire.selector.map(|text| Selector::parse(&text));
+    let selector = selector.transpose().ok()?.map(Arc::new);
+    let readiness = if wire.is_waiting {
+        Readiness::Waiting
+    } else {
+        Readiness::Polling
+    };
+    Some((ConsumerFilter::new(ids, selector), readiness))
+}
