@@ -5,7 +5,9 @@ use std::path::PathBuf;
 use prost::Message as _;
 
 const FILES: &[&str] = &[
+    "ferrymq/v1/balancing.proto",
     "ferrymq/v1/messaging.proto",
+    "ferrymq/gossip/v1/applications.proto",
     "ferrymq/admin/v1/admin.proto",
     "ferrymq/admin/v1/auth.proto",
     "ferrymq/admin/v1/cluster.proto",

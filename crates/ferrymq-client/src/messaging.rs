@@ -2,14 +2,17 @@
 
 use tonic::{Code, Response};
 
+use ferrymq_proto::v1::balancing_client::BalancingClient;
 use ferrymq_proto::v1::discovery_client::DiscoveryClient;
 use ferrymq_proto::v1::{
-    BrowseRequest, BrowseResponse, GetChannelTableRequest, GetRequest, GetUnitOfWorkRequest,
-    GetUnitOfWorkResponse, HandshakeRequest, HandshakeResponse, LocateRequest, Location, Message,
-    PutRequest, PutResponse, ResolveUnitOfWorkRequest, ResolveUnitOfWorkResponse, get_response,
+    AwaitMoveRequest, AwaitMoveResponse, BrowseRequest, BrowseResponse, ConfirmArrivalRequest,
+    GetChannelTableRequest, GetRequest, GetUnitOfWorkRequest, GetUnitOfWorkResponse,
+    HandshakeRequest, HandshakeResponse, LocateRequest, Location, Message, PutRequest, PutResponse,
+    ResolveUnitOfWorkRequest, ResolveUnitOfWorkResponse, get_response,
 };
 
 use crate::connect::call;
+use crate::error::is_unknown_call;
 use crate::{Client, ClientError, Responses};
 
 impl Client {
@@ -51,6 +54,30 @@ impl Client {
         let mut discovery = DiscoveryClient::new(self.service());
         let answer = Box::pin(self.answer(discovery.locate(self.request(request))));
         Ok(answer.await?.location)
+    }
+
+    /// `None` if the node is too old to balance applications.
+    pub(crate) async fn await_move(
+        &self,
+        request: AwaitMoveRequest,
+    ) -> Result<Option<AwaitMoveResponse>, ClientError> {
+        let mut balancing = BalancingClient::new(self.service());
+        let call = async {
+            match balancing.await_move(request).await {
+                Err(status) if is_unknown_call(&status) => Ok(Response::new(None)),
+                answer => answer.map(|answer| answer.map(Some)),
+            }
+        };
+        Box::pin(self.answer(call)).await
+    }
+
+    pub(crate) async fn confirm_arrival(
+        &self,
+        request: ConfirmArrivalRequest,
+    ) -> Result<bool, ClientError> {
+        let mut balancing = BalancingClient::new(self.service());
+        let answer = Box::pin(self.answer(balancing.confirm_arrival(request)));
+        Ok(answer.await?.confirmed)
     }
 
     /// The cluster's CCDT as JSON, built from its `CLNTCONN` definitions.

@@ -126,6 +126,7 @@ pub fn display(
         DisplayNoun::QueueManagerStatus => {
             vec![queue_manager_status(queue_manager, &status.queue_manager)]
         }
+        DisplayNoun::Connection if display.is_application_status() => Vec::new(),
         DisplayNoun::Connection => connections(display, &status.queue_manager),
         DisplayNoun::ConnectionHandles => connection_handles(display, &status.queue_manager),
         DisplayNoun::QueueHandles => queue_handles(display, queue_manager, &status.queue_manager),
@@ -494,6 +495,7 @@ impl Display {
             Requested::All => true,
             Requested::Unsaid => {
                 self.noun == DisplayNoun::QueueManager
+                    || self.is_application_status()
                     || (self.filter.is_none() && !self.name.is_generic())
             }
             Requested::These(_) => false,

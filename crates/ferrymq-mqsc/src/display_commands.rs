@@ -5,8 +5,9 @@ use ferrymq_objects::{
 };
 use ferrymq_types::QueueName;
 
+use crate::application_display::ApplicationView;
 use crate::channel_rule_commands::{profile, rule_type};
-use crate::display_table::{shown, shown_words};
+use crate::display_table::{Shown, shown, shown_words};
 use crate::lex::{Clause, Item};
 use crate::parse::{
     ChannelType, Clauses, bad_name, channel_name, channel_type, choice, no_value, noun_kind, once,
@@ -61,6 +62,8 @@ struct DisplayParts {
     effective: Option<String>,
     /// Where `CHLTYPE(AMQP)` ends, if it is given.
     amqp: Option<usize>,
+    /// Set for `APSTATUS`.
+    applications: Option<ApplicationView>,
 }
 
 /// `MATCH` of `DISPLAY CHLAUTH`.
@@ -104,7 +107,7 @@ pub(crate) fn display_noun(noun: &str) -> DisplayNoun {
         },
         "SBSTATUS" => DisplayNoun::SubscriptionStatus,
         "QMSTATUS" => DisplayNoun::QueueManagerStatus,
-        "CONN" => DisplayNoun::Connection,
+        "CONN" | "APSTATUS" => DisplayNoun::Connection,
         "LSSTATUS" => DisplayNoun::ListenerStatus,
         other => match noun_kind(other) {
             Some(ObjectKind::Kept(kind)) => DisplayNoun::Kept {
@@ -131,19 +134,21 @@ pub(crate) fn display(
         patterns(second)?
     } else if noun == "TPSTATUS" {
         topic_string(second).map(Pattern::Exact)?
-    } else if matches!(noun, "SUB" | "SBSTATUS") {
-        // A subscription has almost any name.
+    } else if matches!(noun, "SUB" | "SBSTATUS" | "APSTATUS") {
+        // A subscription or an application has almost any name.
         Pattern::new(&value(second)?.text)
     } else {
         pattern(second)?
     };
     let clauses: Vec<Clause> = rest.collect();
+    let applications = (noun == "APSTATUS").then(|| application_view(&clauses));
+    let applications = applications.transpose()?;
     let mut parts = DisplayParts {
         noun: of_handles(display_noun, &clauses).unwrap_or(display_noun),
         filter: None,
         all: None,
         requested: Vec::new(),
-        connection_name: None,
+        connection_name: applications.map(|view| view.word().to_owned()),
         transmission_queue: None,
         view: None,
         typed: None,
@@ -154,6 +159,7 @@ pub(crate) fn display(
         check: ChannelCheck::default(),
         effective: None,
         amqp: None,
+        applications,
     };
     for clause in &clauses {
         parts.read(noun, clause)?;
@@ -197,6 +203,15 @@ pub(crate) fn display(
     }))
 }
 
+/// `TYPE` of `DISPLAY APSTATUS`. It decides which attributes exist, so it is read first.
+fn application_view(clauses: &[Clause]) -> Result<ApplicationView, SyntaxError> {
+    let mut types = clauses.iter().filter(|c| c.keyword == "TYPE");
+    match types.find(|c| c.items.is_some()) {
+        Some(clause) => choice(clause, &ApplicationView::ALL, ApplicationView::word),
+        None => Ok(ApplicationView::Application),
+    }
+}
+
 /// What `TYPE(HANDLE)` makes of a noun: other attributes, so it is looked for first.
 fn of_handles(noun: DisplayNoun, clauses: &[Clause]) -> Option<DisplayNoun> {
     let handles = if noun == DisplayNoun::QueueStatus {
@@ -231,6 +246,20 @@ fn check_channel(second: &Clause, check: ChannelCheck) -> Result<Statement, Synt
 }
 
 impl DisplayParts {
+    fn shown(&self, keyword: &str) -> Result<Shown, AttributeProblem> {
+        match self.applications {
+            Some(view) => view.shown(keyword),
+            None => shown(self.noun, keyword),
+        }
+    }
+
+    fn shown_words(&self) -> Vec<&'static str> {
+        match self.applications {
+            Some(view) => [&["ALL", "TYPE", "WHERE"][..], view.keywords()].concat(),
+            None => shown_words(self.noun),
+        }
+    }
+
     fn read_rule(&mut self, clause: &Clause) -> Result<(), SyntaxError> {
         match clause.keyword.as_str() {
             "TYPE" => {
@@ -264,6 +293,9 @@ impl DisplayParts {
                 Err(wrong(clause, format!("{noun} takes no WHERE")))
             }
             (_, "WHERE") => self.read_filter(noun, clause),
+            (_, "TYPE") if valued && self.applications.is_some() => {
+                once(&mut self.typed, clause, ())
+            }
             (DisplayNoun::ChannelRule { .. }, _) if valued => self.read_rule(clause),
             (DisplayNoun::Redelivery { .. }, "EFFECTIVE") if valued => {
                 let queue = queue_name(clause)?.to_string();
@@ -436,7 +468,7 @@ impl DisplayParts {
             self.grouped.extend(members);
             return Ok(());
         }
-        match shown(self.noun, keyword) {
+        match self.shown(keyword) {
             Ok(found) => {
                 no_value(clause)?;
                 if self.requested.iter().any(|k| k == found.keyword) {
@@ -456,7 +488,7 @@ impl DisplayParts {
             }
             Err(problem) => {
                 let error = wrong(clause, format!("attribute {keyword} {problem}"));
-                Err(error.suggest(shown_words(self.noun)))
+                Err(error.suggest(self.shown_words()))
             }
         }
     }
@@ -468,7 +500,7 @@ impl DisplayParts {
         };
         let at = |item: &Item, message: String| SyntaxError::at(item.end, &item.text, message);
         let word = keyword.text.to_ascii_uppercase();
-        let found = match shown(self.noun, &word) {
+        let found = match self.shown(&word) {
             Ok(found) => found,
             Err(AttributeProblem::NotSupported) => {
                 let what = format!("attribute {word} of DISPLAY {noun}");
@@ -477,7 +509,7 @@ impl DisplayParts {
             }
             Err(problem) => {
                 let error = at(keyword, format!("attribute {word} {problem}"));
-                return Err(error.suggest(shown_words(self.noun)));
+                return Err(error.suggest(self.shown_words()));
             }
         };
         let given = operator.text.to_ascii_uppercase();

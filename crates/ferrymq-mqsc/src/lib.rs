@@ -12,6 +12,7 @@
     clippy::arithmetic_side_effects
 )]
 
+mod application_display;
 mod authority_commands;
 mod builder;
 mod channel_commands;
@@ -54,6 +55,9 @@ mod topic_display;
 mod value_checks;
 mod words;
 
+pub use application_display::{
+    ApplicationInstance, ApplicationMember, ApplicationStatus, display_applications,
+};
 pub use builder::{Command, InvalidCommand};
 pub use completion::{Candidate, Completion, complete};
 pub use display::{DisplayedObject, display, display_authorities, displayed_rule};

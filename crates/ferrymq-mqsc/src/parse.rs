@@ -127,7 +127,7 @@ fn statement(
         (
             "DISPLAY",
             "QUEUE" | "QCLUSTER" | "CLUSQMGR" | "QMGR" | "QSTATUS" | "CHSTATUS" | "CHLAUTH"
-            | "TPSTATUS" | "SBSTATUS" | "CONN" | "LSSTATUS" | "QMSTATUS",
+            | "TPSTATUS" | "SBSTATUS" | "CONN" | "LSSTATUS" | "QMSTATUS" | "APSTATUS",
         ) => display(noun, second, rest),
         ("DISPLAY", _) if is_object => display(noun, second, rest),
         ("SET", "AUTHREC") => set_authorities(second, rest),

@@ -360,11 +360,16 @@ impl fmt::Display for Display {
             }
             DisplayNoun::SubscriptionStatus => write!(f, "DISPLAY SBSTATUS({name})")?,
             DisplayNoun::QueueManagerStatus => f.write_str("DISPLAY QMSTATUS")?,
-            DisplayNoun::Connection => write!(f, "DISPLAY CONN({name})")?,
+            DisplayNoun::Connection => match self.application_view() {
+                Some(view) => write!(f, "DISPLAY APSTATUS({name}) TYPE({})", view.word())?,
+                None => write!(f, "DISPLAY CONN({name})")?,
+            },
             DisplayNoun::ConnectionHandles => write!(f, "DISPLAY CONN({name}) TYPE(HANDLE)")?,
             DisplayNoun::ListenerStatus => write!(f, "DISPLAY LSSTATUS({name})")?,
         }
-        if let Some(connection) = &self.connection_name {
+        if let Some(connection) = &self.connection_name
+            && !self.is_application_status()
+        {
             write!(f, " CONNAME({})", quote(connection))?;
         }
         if let Some(queue) = &self.transmission_queue {

@@ -46,7 +46,7 @@ const VERBS: &[Entry] = &[
 ];
 
 const NOUNS: &[Entry] = &[
-    whole("APSTATUS"),
+    entry("APSTATUS", 3),
     whole("ARCHIVE"),
     whole("AUTHINFO"),
     whole("AUTHREC"),

@@ -144,6 +144,7 @@ impl Server {
         let options = SessionOptions {
             strict_commit: true,
             peer: Some(peer.clone()),
+            ..SessionOptions::default()
         };
         let session = caller.into_session(options).await;
         let open = Command::Open {

@@ -19,6 +19,7 @@ use tracing::{info, warn};
 
 use crate::amqp;
 use crate::autoconfig;
+use crate::balancing;
 use crate::channel_tls;
 use crate::channels::FRAME_BYTES_MAX;
 use crate::clock::Clock;
@@ -41,6 +42,7 @@ use crate::replication::{Replication, placement};
 use crate::security::{self, Gateway, Security};
 use crate::services::admin::auth::AuthService;
 use crate::services::admin::{AdminService, Callers};
+use crate::services::balancing::BalancingService;
 use crate::services::channel::ChannelService;
 use crate::services::cluster::ClusterService;
 use crate::services::discovery::DiscoveryService;
@@ -291,6 +293,7 @@ pub(crate) async fn assemble(
     let (first_takeovers, taken_over) = mpsc::unbounded_channel();
     let replication = Arc::new(Replication::new(queue_managers.clone(), first_takeovers));
     let node = Node::start(security.clone(), replication.clone());
+    host.tasks().spawn(balancing::run(replication.clone()));
     let server = Arc::new(CommandServer::new(security, replication));
     host.tasks()
         .spawn(autoconfig::follow_takeovers(server.clone(), taken_over));
@@ -609,6 +612,7 @@ async fn mq_routes(
         .add_service(cluster);
     let routes = security::guard(security, routes)
         .add_service(health_service)
+        .add_service(BalancingService::server(server.queue_managers()))
         .add_service(DiscoveryService::server(replication));
     Ok((health, routes))
 }

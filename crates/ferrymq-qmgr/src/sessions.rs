@@ -1,6 +1,7 @@
-//! The sessions of applications with one queue manager, for `DISPLAY CONN` and `STOP CONN`.
+//! The sessions of applications with one queue manager, for `DISPLAY CONN`, `STOP CONN` and application balancing.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -9,6 +10,8 @@ use ferrymq_transport::PeerInfo;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
+use crate::movable::Mobility;
+
 /// How long a stopped session may take to end. A client that does not read blocks its stream, and then loses its whole connection.
 const STOP_GRACE: Duration = Duration::from_secs(2);
 
@@ -16,11 +19,16 @@ const STOP_GRACE: Duration = Duration::from_secs(2);
 #[derive(Debug, Default)]
 pub(crate) struct Sessions {
     running: Mutex<BTreeMap<u64, Arc<Entry>>>,
+    started: AtomicU64,
 }
 
+/// A running session.
 #[derive(Debug)]
-struct Entry {
+pub(crate) struct Entry {
     status: ConnectionStatus,
+    /// Its place in the order in which sessions were listed.
+    number: u64,
+    mobility: Mobility,
     peer: Option<PeerInfo>,
     stop: CancellationToken,
     ended: CancellationToken,
@@ -43,14 +51,18 @@ impl Sessions {
         self: &Arc<Self>,
         status: ConnectionStatus,
         peer: Option<PeerInfo>,
+        mobility: Mobility,
     ) -> Listed {
+        let mut running = self.running();
         let entry = Arc::new(Entry {
             status,
+            number: self.started.fetch_add(1, Ordering::Relaxed),
+            mobility,
             peer,
             stop: CancellationToken::new(),
             ended: CancellationToken::new(),
         });
-        self.running().insert(entry.status.id, entry.clone());
+        running.insert(entry.status.id, entry.clone());
         Listed {
             sessions: self.clone(),
             entry,
@@ -65,6 +77,28 @@ impl Sessions {
             .collect()
     }
 
+    pub(crate) fn entries(&self) -> Vec<Arc<Entry>> {
+        self.running().values().cloned().collect()
+    }
+
+    /// The movable session whose client has this secret.
+    pub(crate) fn with_secret(&self, secret: &str) -> Option<Arc<Entry>> {
+        let has_secret = |entry: &&Arc<Entry>| {
+            let movable = entry.mobility.movable();
+            movable.is_some_and(|movable| movable.has_secret(secret))
+        };
+        self.running().values().find(has_secret).cloned()
+    }
+
+    /// How many running sessions of the same application were listed before this one.
+    pub(crate) fn instances_before(&self, session: &Entry) -> usize {
+        let running = self.running();
+        let earlier = running.values().filter(|it| it.number < session.number);
+        earlier
+            .filter(|it| it.status.application == session.status.application)
+            .count()
+    }
+
     /// Ends a session. Returns false if there is none with this id.
     pub(crate) async fn stop(&self, id: u64) -> bool {
         let Some(entry) = self.running().get(&id).cloned() else {
@@ -77,6 +111,20 @@ impl Sessions {
             peer.disconnect();
         }
         true
+    }
+}
+
+impl Entry {
+    pub(crate) fn status(&self) -> &ConnectionStatus {
+        &self.status
+    }
+
+    pub(crate) fn mobility(&self) -> &Mobility {
+        &self.mobility
+    }
+
+    pub(crate) async fn ended(&self) {
+        self.ended.cancelled().await;
     }
 }
 

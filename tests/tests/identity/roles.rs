@@ -53,6 +53,9 @@ const TABLE: &[(&str, &str)] = &[
     ("Placement/PlanBalance", "ARDU"),
     ("Placement/DrainNode", "A"),
     ("Discovery/Locate", "ARDUN-"),
+    // Without the secret of a session, these change and reveal nothing.
+    ("Balancing/AwaitMove", "ARDUN-"),
+    ("Balancing/ConfirmArrival", "ARDUN-"),
     ("Dlq/ListGroups", "ARDU"),
     ("Dlq/ReadMessage", "ARD"),
     ("Dlq/BrowseMessages", "AR"),

@@ -1,4 +1,5 @@
 //! Uniform clusters, with real nodes.
 #![cfg(test)]
 
+mod balancing;
 mod definitions;

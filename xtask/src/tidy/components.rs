@@ -44,6 +44,7 @@ const RUNTIME_ORDER: &[&str] = &[
     // Queue-manager runtime.
     "conversion",
     "answers",
+    "movable",
     "sessions",
     "instances",
     "flusher",
@@ -70,6 +71,7 @@ const RUNTIME_ORDER: &[&str] = &[
     "replication",
     "backup",
     "planner",
+    "balancing",
     // Node.
     "node",
     // Commands.

@@ -77,6 +77,10 @@ pub(super) async fn list(visit: Visit) -> Result<Page> {
     );
     let body = ui::card_with(&format!("Connections to {qmgr}"), pager, table);
     Ok(Page::new("Clients", body)
+        .action(ui::button(
+            &visit.url("clients/applications"),
+            "Applications",
+        ))
         .action(ui::button("/console/clients/ccdt.json", "Download CCDT"))
         .action(visit.qmgr_switch())
         .live())

@@ -1,5 +1,6 @@
 //! The web console: server-rendered pages that htmx keeps up to date.
 
+mod applications;
 mod assets;
 mod attention;
 mod audit;
@@ -80,6 +81,8 @@ pub(crate) fn routes(app: &Arc<App>) -> Router {
         ("channels/channel", get(channels::show)),
         ("clients", get(clients::list).post(clients::disconnect)),
         ("clients/ccdt.json", get(clients::ccdt)),
+        ("clients/applications", get(applications::list)),
+        ("clients/application", get(applications::show)),
         ("cluster", get(cluster::show).post(cluster::transfer)),
         ("cluster/switch", post(replicas::switch)),
         ("security", get(security::users)),

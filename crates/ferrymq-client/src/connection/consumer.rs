@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use ferrymq_proto::v1::{ConsumeCall, GetRequest, Message};
 
+use super::gate::Work;
 use super::handle::Takeover;
 use super::link::{Fault, Link};
 use super::{Connection, QueueHandle, Transaction};
@@ -125,11 +126,15 @@ impl MessageConsumer {
                 ))
             }
         };
+        consumer.ready().await;
+        let ticket = link.gate().enter(Work::Transaction).await?;
         let delivered = consumer
             .next()
             .await
             .map_err(|error| link.classify(error))?;
-        let transaction = Transaction::joining(&self.connection, link, |id| {
+        let gate = link.gate();
+        gate.note(|exchanges| exchanges.got(&delivered.message));
+        let transaction = Transaction::joining(&self.connection, link, ticket, |id| {
             consumer.join_call(delivered.delivery, id)
         })?;
         Ok((delivered.message, transaction))

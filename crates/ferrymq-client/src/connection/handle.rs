@@ -4,17 +4,19 @@ use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 
 use futures::FutureExt as _;
+use futures::future::try_join_all;
 use tokio::time::Instant;
 
 use ferrymq_proto::v1::session_answer::Answer as Response;
 use ferrymq_proto::v1::session_call::Call;
 use ferrymq_proto::v1::{
-    BrowseCall, CloseCall, CloseOption, GetRequest, InquireAnswer, InquireCall, Message, OpenCall,
-    PutRequest, SubscribeCall,
+    Binding, BrowseCall, CloseCall, CloseOption, GetRequest, InputUse, InquireAnswer, InquireCall,
+    Message, Obstacle, OpenCall, PutRequest, SubscribeCall,
 };
 use ferrymq_types::ReasonCode;
 
 use super::backoff::Backoff;
+use super::gate::{Ticket, Work};
 use super::link::{Fault, Link};
 use super::transaction::message_of;
 use super::{Connection, MessageConsumer, Receipt};
@@ -72,6 +74,24 @@ pub(super) struct Opened {
 }
 
 impl Definition {
+    /// Why the object would not be the same on another queue manager.
+    fn obstacle(&self, opened: &Opened) -> Option<Obstacle> {
+        let Self::Queue(open) = self else {
+            return Some(Obstacle::Subscription);
+        };
+        // Without a `dynamic_queue`, a model queue makes one whose name starts so.
+        let has_default_name = opened.queue.starts_with("AMQ.") && opened.queue != open.queue;
+        if has_default_name || (!open.dynamic_queue.is_empty() && opened.queue != open.queue) {
+            Some(Obstacle::DynamicQueue)
+        } else if open.input() == InputUse::Exclusive {
+            Some(Obstacle::ExclusiveInput)
+        } else if open.browse {
+            Some(Obstacle::Browse)
+        } else {
+            (open.binding() == Binding::OnOpen).then_some(Obstacle::Binding)
+        }
+    }
+
     async fn open(&self, link: &Arc<Link>, previous: Option<&Opened>) -> Result<Opened, Fault> {
         let mut opened = Opened {
             link: Arc::downgrade(link),
@@ -171,20 +191,69 @@ impl Drop for Object {
 
 /// The open objects of a connection.
 #[derive(Debug, Default)]
-pub(super) struct Registry(Mutex<Vec<Weak<Object>>>);
+pub(super) struct Registry {
+    objects: Mutex<Vec<Weak<Object>>>,
+    /// Has a clone for each put or commit whose outcome is being asked for.
+    in_doubt: Arc<()>,
+}
 
 impl Registry {
+    /// The connection does not move until the result is dropped.
+    pub(super) fn resolving(&self) -> Arc<()> {
+        self.in_doubt.clone()
+    }
+
     fn add(&self, object: &Arc<Object>) {
-        let mut objects = lock(&self.0);
+        let mut objects = lock(&self.objects);
         objects.retain(|object| object.strong_count() > 0);
         objects.push(Arc::downgrade(object));
     }
 
+    fn open_objects(&self) -> Vec<Arc<Object>> {
+        let mut objects: Vec<_> = lock(&self.objects)
+            .iter()
+            .filter_map(Weak::upgrade)
+            .collect();
+        objects.retain(|object| !lock(&object.opened).closed);
+        objects
+    }
+
     /// Opens all objects on a new link. One that fails is tried again at its next use, which reports the error.
     pub(super) async fn restore(&self, link: &Arc<Link>) {
-        let objects: Vec<Arc<Object>> = lock(&self.0).iter().filter_map(Weak::upgrade).collect();
-        for object in objects {
+        for object in self.open_objects() {
             drop(object.on(link).await);
+        }
+    }
+
+    /// What keeps the connection with its queue manager.
+    pub(super) fn obstacle(&self) -> Option<Obstacle> {
+        let obstacle = |object: &Arc<Object>| object.definition.obstacle(&lock(&object.opened));
+        let in_doubt = (Arc::strong_count(&self.in_doubt) > 1).then_some(Obstacle::Transaction);
+        self.open_objects().iter().find_map(obstacle).or(in_doubt)
+    }
+
+    /// Opens all objects on the target of a move, and leaves them open on the current link.
+    pub(super) async fn reopen(&self, link: &Arc<Link>) -> Result<Reopened, ClientError> {
+        let open = |object: Arc<Object>| async move {
+            let opened = object.definition.open(link, None).await?;
+            Ok::<_, Fault>((object, opened))
+        };
+        match try_join_all(self.open_objects().into_iter().map(open)).await {
+            Ok(all) => Ok(Reopened(all)),
+            Err(Fault::Refused(error)) => Err(error),
+            Err(Fault::Lost) => Err(link.session().ended().await),
+        }
+    }
+}
+
+/// The objects of a connection, as they are open on the target of a move.
+#[derive(Debug)]
+pub(super) struct Reopened(Vec<(Arc<Object>, Opened)>);
+
+impl Reopened {
+    pub(super) fn adopt(self) {
+        for (object, opened) in self.0 {
+            *lock(&object.opened) = opened;
         }
     }
 }
@@ -212,10 +281,13 @@ impl Connection {
     }
 
     async fn open_object(&self, definition: Definition) -> Result<QueueHandle, ConnectionError> {
-        let opened = loop {
+        let (opened, _ticket) = loop {
             let link = self.link().await?;
+            let Ok(ticket) = link.gate().enter(Work::Call).await else {
+                continue;
+            };
             match definition.open(&link, None).boxed().await {
-                Ok(opened) => break Mutex::new(opened),
+                Ok(opened) => break (Mutex::new(opened), ticket),
                 Err(fault) => fault.retry_if_lost()?,
             }
         };
@@ -330,7 +402,7 @@ impl QueueHandle {
                 option: option.into(),
             })
         };
-        self.call(&close).await?;
+        let (_, _ticket) = self.call_with_ticket(&close).await?;
         let mut opened = lock(&self.object.opened);
         opened.closed = true;
         opened.subscription_handle = 0;
@@ -345,10 +417,20 @@ impl QueueHandle {
         &self,
         call: &(dyn Fn(&Opened) -> Call + Sync),
     ) -> Result<Response, ConnectionError> {
+        Ok(self.call_with_ticket(call).await?.0)
+    }
+
+    async fn call_with_ticket(
+        &self,
+        call: &(dyn Fn(&Opened) -> Call + Sync),
+    ) -> Result<(Response, Ticket), ConnectionError> {
         loop {
             let (link, opened) = self.current().await?;
+            let Ok(ticket) = link.gate().enter(Work::Call).await else {
+                continue;
+            };
             match link.call(call(&opened)).await {
-                Ok(response) => return Ok(response),
+                Ok(response) => return Ok((response, ticket)),
                 Err(fault) if self.reopens_after(&fault) => {}
                 Err(fault) => fault.retry_if_lost()?,
             }

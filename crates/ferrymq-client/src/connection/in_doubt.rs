@@ -236,6 +236,7 @@ impl Connection {
         doubt: &InDoubt,
         timeout: Duration,
     ) -> Result<Outcome, ConnectionError> {
+        let _resolving = self.handles.resolving();
         let mut cause = None;
         let asking = async {
             let mut resolver = doubt.origin.resolver.lock().await;

@@ -2,13 +2,15 @@
 
 use std::sync::Arc;
 
+use bytes::Bytes;
 use futures::FutureExt as _;
 
-use ferrymq_proto::v1::PutRequest;
 use ferrymq_proto::v1::session_answer::Answer as Response;
 use ferrymq_proto::v1::session_call::Call;
-use ferrymq_types::ReasonCode;
+use ferrymq_proto::v1::{BackCall, PutRequest};
+use ferrymq_types::{ReasonCode, UnitOfWorkId};
 
+use super::gate::Gate;
 use super::in_doubt::Origin;
 use crate::connector::{Admitted, refusal};
 use crate::{Answer, Client, ClientError, ConnectionError, Connector, Reconnect, Session};
@@ -43,6 +45,9 @@ pub(super) struct Link {
     client: Client,
     session: Session,
     origin: Arc<Origin>,
+    /// The secret of a session that can be moved.
+    instance: Option<String>,
+    gate: Gate,
 }
 
 impl Link {
@@ -67,7 +72,7 @@ impl Link {
         connector.first(lost.map(Origin::candidate), &open).await
     }
 
-    async fn open(
+    pub(super) async fn open(
         connector: &Connector,
         admitted: Admitted,
         same: Option<&Origin>,
@@ -77,6 +82,7 @@ impl Link {
             client,
             identity,
         } = admitted;
+        let is_movable = connector.is_movable(&candidate);
         let origin = Arc::new(Origin::new(connector.clone(), candidate, identity));
         if same.is_some_and(|same| !same.is_same_queue_manager(&origin)) {
             let name = origin.queue_manager();
@@ -84,13 +90,36 @@ impl Link {
             return Err(refusal(ReasonCode::RECONNECT_QMID_MISMATCH, text));
         }
         let limit = connector.options().connect_timeout;
-        let session = tokio::time::timeout(limit, client.session()).await;
+        let instance = is_movable.then(|| format!("{:032x}", rand::random::<u128>()));
+        let session = client.session_as(Some(instance.as_deref().unwrap_or("fixed")));
+        let session = tokio::time::timeout(limit, session).await;
         let session = session.map_err(|_| ClientError::TimedOut(limit))??;
         Ok(Arc::new(Self {
             client,
             session,
             origin,
+            instance,
+            gate: is_movable.then(Gate::movable).unwrap_or_default(),
         }))
+    }
+
+    pub(super) fn instance(&self) -> Option<&str> {
+        self.instance.as_deref()
+    }
+
+    pub(super) fn gate(&self) -> &Gate {
+        &self.gate
+    }
+
+    /// Ends the empty units of work of a retired link. A message that one of their gets has just taken keeps its backout count.
+    pub(super) fn release(&self, units: impl IntoIterator<Item = UnitOfWorkId>) {
+        for unit in units {
+            drop(self.session.post(Call::Back(BackCall {
+                unit_of_work_id: Bytes::copy_from_slice(unit.as_bytes()),
+                release: true,
+                ..BackCall::default()
+            })));
+        }
     }
 
     pub(super) fn client(&self) -> &Client {
@@ -110,7 +139,7 @@ impl Link {
     }
 
     pub(super) fn is_lost(&self) -> bool {
-        self.session.has_ended()
+        self.session.has_ended() || self.gate.is_retired()
     }
 
     /// Queues a call. After an error it was not sent.
@@ -120,7 +149,9 @@ impl Link {
         {
             self.check_length(put)?;
         }
-        self.session.post(call).map_err(|error| self.lose(&error))
+        let posted = self.gate.unless_retired(|| self.session.post(call));
+        let posted = posted.ok_or(Fault::Lost)?;
+        posted.map_err(|error| self.lose(&error))
     }
 
     pub(super) async fn receive(&self, answer: Answer<Response>) -> Result<Response, Fault> {
@@ -137,6 +168,8 @@ impl Link {
     /// A queue manager that stops may still answer, but such an answer does not tell whether the call took effect.
     pub(super) fn classify(&self, error: ClientError) -> Fault {
         match error.reason() {
+            // Its waiting gets fail, and are repeated on the next link.
+            _ if self.gate.is_retired() => Fault::Lost,
             ReasonCode::CONNECTION_BROKEN
             | ReasonCode::Q_MGR_NOT_AVAILABLE
             | ReasonCode::Q_MGR_STOPPING
@@ -148,7 +181,10 @@ impl Link {
     }
 
     fn lose(&self, cause: &ClientError) -> Fault {
-        self.session.abort(cause);
+        // A retired link ends in good order, after its units of work are released.
+        if !self.gate.is_retired() {
+            self.session.abort(cause);
+        }
         Fault::Lost
     }
 

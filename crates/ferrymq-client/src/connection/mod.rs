@@ -2,10 +2,14 @@
 //!
 //! A `Link` is one session with one queue manager. A background task replaces a lost link and reopens the handles; calls wait
 //! for it. A call that changes nothing durable is simply repeated. A put or commit is repeated only after its own queue manager
-//! has confirmed that it did not take effect, and never will.
+//! has confirmed that it did not take effect, and never will. A uniform cluster can ask for a link to be replaced while it
+//! works; `balancing` and `gate` do that between transactions.
 
 mod backoff;
+mod balancing;
 mod consumer;
+mod exchanges;
+mod gate;
 mod handle;
 mod in_doubt;
 mod link;
@@ -39,6 +43,8 @@ type State = Result<Arc<Link>, ConnectionError>;
 /// A reconnecting connection to a queue manager. Clones and handles share it, and it closes when the last of them is dropped.
 ///
 /// Calls wait while the client reconnects. A put, get or commit whose future is dropped may still take effect.
+///
+/// A connection to a group (`*NAME`) of a uniform cluster may be moved to another member between transactions.
 ///
 /// ```no_run
 /// # async fn example() -> Result<(), Box<dyn std::error::Error>> {

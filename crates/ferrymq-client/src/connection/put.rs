@@ -10,6 +10,7 @@ use ferrymq_proto::v1::session_call::Call;
 use ferrymq_proto::v1::{PutCall, PutRequest, PutResponse};
 use ferrymq_types::{CorrelationId, UnitOfWorkId};
 
+use super::gate::Work;
 use super::link::{Fault, Link};
 use super::{Connection, InDoubt, Outcome, QueueHandle};
 use crate::session::descriptor_of;
@@ -111,6 +112,9 @@ impl Connection {
         puts: Vec<(usize, PutRequest)>,
         report: &mut Report<'_>,
     ) -> Vec<(usize, PutRequest)> {
+        let Ok(_ticket) = link.gate().enter(Work::Call).await else {
+            return puts;
+        };
         let receipt = |response| Receipt {
             queue_manager: link.queue_manager().to_owned(),
             response,
@@ -134,7 +138,10 @@ impl Connection {
         }
         for (index, put, doubt, answer) in sent {
             match link.receive(answer).await {
-                Ok(Response::Put(response)) => report(index, Ok(receipt(response))),
+                Ok(Response::Put(response)) => {
+                    link.gate().note(|exchanges| exchanges.put(&put, &response));
+                    report(index, Ok(receipt(response)));
+                }
                 Err(fault) if queue.is_some_and(|queue| queue.reopens_after(&fault)) => {
                     again.push((index, put))
                 }

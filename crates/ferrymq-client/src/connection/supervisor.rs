@@ -1,4 +1,4 @@
-//! The task that replaces a lost link. It ends when the connection is dropped, closed or given up.
+//! The task that replaces a lost link, or one that is asked to move. It ends when the connection is dropped, closed or given up.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -7,7 +7,7 @@ use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
 
 use super::backoff::Backoff;
-use super::{Link, Registry, State, watchdog};
+use super::{Link, Registry, State, balancing, watchdog};
 use crate::{ClientError, ConnectionError, Connector, Event};
 
 /// The longest pause between two rounds of attempts.
@@ -15,6 +15,9 @@ const DELAY_MAX: Duration = Duration::from_secs(5);
 
 /// A link that is lost sooner than this does not reset the backoff.
 const STABLE_AFTER: Duration = Duration::from_secs(1);
+
+/// How long the session that a move has left may take to end.
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// `MQRC_CONNECTION_QUIESCING` and `MQRC_CONNECTION_STOPPING`: an operator ended this connection.
 const STOPPED_BY_OPERATOR: [u32; 2] = [2202, 2203];
@@ -37,11 +40,26 @@ pub(super) async fn run(
     let mut backoff = Backoff::up_to(DELAY_MAX);
     loop {
         let since = Instant::now();
-        let cause = tokio::select! {
-            cause = link.session().ended() => cause,
+        let next = tokio::select! {
+            cause = link.session().ended() => Err(cause),
             cause = watchdog::superseded(&connector, &link) => {
                 link.session().abort(&cause);
-                cause
+                Err(cause)
+            }
+            prepared = balancing::next_move(&connector, &link, &handles) => Ok(prepared),
+        };
+        let cause = match next {
+            Err(cause) => cause,
+            Ok(prepared) => {
+                let new = prepared.complete(&link);
+                let old = std::mem::replace(&mut link, new);
+                publish(Ok(link.clone()));
+                options.report(&Event::Moved {
+                    queue_manager: link.queue_manager().to_owned(),
+                    address: link.client().address(),
+                });
+                drop(timeout(CLOSE_TIMEOUT, old.session().finish()).await);
+                continue;
             }
         };
         let enabled = connector

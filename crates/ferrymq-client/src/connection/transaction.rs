@@ -13,6 +13,7 @@ use ferrymq_proto::v1::{
 };
 use ferrymq_types::{ReasonCode, UnitOfWorkId};
 
+use super::gate::{Ticket, Work};
 use super::link::{Fault, Link};
 use super::put::ATTEMPTS_MAX;
 use super::{Connection, InDoubt, Outcome, QueueHandle};
@@ -54,22 +55,27 @@ pub(super) struct Unit {
     /// A call was cancelled or the setup failed, so its contents are not what the application believes.
     spoiled: bool,
     ended: bool,
+    /// Held while it has work.
+    ticket: Option<Ticket>,
 }
 
 impl Unit {
     fn begin(link: Arc<Link>) -> Result<Self, Fault> {
         let id = UnitOfWorkId::new(rand::random());
-        let begun = link.send(Call::Begin(BeginCall {
-            unit_of_work_id: Bytes::copy_from_slice(id.as_bytes()),
-        }))?;
-        Ok(Self {
+        link.gate().unit_begins(id);
+        let mut unit = Self {
             link,
             id,
-            setup: vec![begun],
+            setup: Vec::new(),
             has_work: false,
             spoiled: false,
             ended: false,
-        })
+            ticket: None,
+        };
+        let unit_of_work_id = unit.id();
+        let begun = unit.link.send(Call::Begin(BeginCall { unit_of_work_id }))?;
+        unit.setup.push(begun);
+        Ok(unit)
     }
 
     fn id(&self) -> Bytes {
@@ -98,9 +104,54 @@ impl Unit {
     async fn call(&mut self, call: Call) -> Result<Response, Fault> {
         self.check().await?;
         self.spoiled = true;
-        let response = self.link.call(call).await;
+        let response = match call {
+            Call::Put(put) => self.put(put).await,
+            call => self.get(call).await,
+        };
         self.spoiled = false;
         response
+    }
+
+    /// A ticket for the first work, which keeps the connection from moving.
+    async fn enter(&self, work: Work) -> Result<Option<Ticket>, Fault> {
+        match self.ticket {
+            Some(_) => Ok(None),
+            None => self.link.gate().enter(work).await.map(Some),
+        }
+    }
+
+    async fn put(&mut self, call: PutCall) -> Result<Response, Fault> {
+        let ticket = self.enter(Work::Transaction).await?;
+        let gate = self.link.gate();
+        let put = self.link.instance().and_then(|_| call.put.clone());
+        let response = self.link.call(Call::Put(call)).await?;
+        if let (Some(put), Response::Put(response)) = (&put, &response) {
+            gate.note(|exchanges| exchanges.put(put, response));
+        }
+        self.ticket = self.ticket.take().or(ticket);
+        Ok(response)
+    }
+
+    /// While the unit is empty, the connection can move although the get waits, unless that is for one particular message.
+    async fn get(&mut self, call: Call) -> Result<Response, Fault> {
+        let is_particular = matches!(&call, Call::Get(GetCall { get: Some(get), .. })
+            if !get.correlation_id.is_empty() || !get.message_id.is_empty());
+        let _awaited = if is_particular {
+            self.enter(Work::Reply).await?
+        } else {
+            None
+        };
+        let response = self.link.call(call).await?;
+        if let Response::Get(got) = &response
+            && let Some(get_response::Result::Message(message)) = &got.result
+        {
+            let ticket = self.enter(Work::Transaction).await?;
+            self.ticket = self.ticket.take().or(ticket);
+            self.link.gate().note(|exchanges| exchanges.got(message));
+        } else if self.link.gate().is_retired() {
+            return Err(Fault::Lost);
+        }
+        Ok(response)
     }
 }
 
@@ -115,6 +166,7 @@ impl Drop for Unit {
             };
             drop(self.link.send(Call::Back(back)));
         }
+        self.link.gate().unit_ended(self.id);
     }
 }
 
@@ -173,11 +225,13 @@ impl Transaction {
     pub(super) fn joining(
         connection: &Connection,
         link: &Arc<Link>,
+        ticket: Ticket,
         join: impl FnOnce(UnitOfWorkId) -> Call,
     ) -> Result<Self, Fault> {
         let mut unit = Unit::begin(link.clone())?;
         unit.setup.push(link.send(join(unit.id))?);
         unit.has_work = true;
+        unit.ticket = Some(ticket);
         Ok(Self {
             connection: connection.clone(),
             unit: Some(unit),

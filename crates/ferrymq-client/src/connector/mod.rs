@@ -1,6 +1,7 @@
 //! Finding a queue manager: the addresses of a route are tried until one admits the client.
 
 mod error;
+mod members;
 mod options;
 mod replicas;
 
@@ -22,7 +23,7 @@ use ferrymq_types::{ChannelName, ReasonCode};
 
 use crate::ccdt::{Entry, LoadedCcdt};
 use crate::connect::Introduction;
-use crate::{Client, ClientError, ServerUrl, lock};
+use crate::{Client, ClientError, QueueManagerSelector, ServerUrl, lock};
 
 pub(crate) use error::refusal;
 pub use error::{Attempt, Attempts, ConnectionError};
@@ -44,6 +45,8 @@ pub struct Candidate {
     siblings: Arc<[Target]>,
     /// Whether the route has other addresses.
     has_alternatives: bool,
+    /// The queue manager at an address that the route lacks, which a uniform cluster has moved the client to.
+    member: Option<String>,
 }
 
 impl Candidate {
@@ -72,7 +75,7 @@ enum Addresses<'a> {
 }
 
 impl Addresses<'_> {
-    fn candidates(&self, options: &ConnectionOptions) -> Result<Candidates<'_>, ConnectionError> {
+    fn candidates(&self, wanted: &QueueManagerSelector) -> Result<Candidates<'_>, ConnectionError> {
         let split = |url: &ServerUrl, entry: Option<(usize, &Entry)>, several_entries: bool| {
             let has_alternatives = several_entries || url.targets().len() > 1;
             let entry = entry.map(|(index, entry)| (index, entry.clone()));
@@ -82,15 +85,14 @@ impl Addresses<'_> {
                 entry: entry.clone(),
                 siblings: siblings.clone(),
                 has_alternatives,
+                member: None,
             })
         };
         let (source, loaded) = match self {
             Self::Url(url) => return Ok(Box::new(split(url, None, false))),
             Self::Ccdt(source, loaded) => (source, loaded),
         };
-        let mut order = loaded
-            .select(&options.queue_manager)
-            .map_err(|error| source.error(error))?;
+        let mut order = loaded.select(wanted).map_err(|error| source.error(error))?;
         let first: Vec<usize> = order.by_ref().take(2).collect();
         let several_entries = first.len() > 1;
         Ok(Box::new(first.into_iter().chain(order).flat_map(
@@ -127,6 +129,8 @@ pub struct Connector {
     options: Arc<ConnectionOptions>,
     /// The last CCDT warning, so that it is reported once.
     warning: Arc<Mutex<Option<String>>>,
+    /// Members of a uniform cluster that the route lacks, the latest first. They are tried after the route.
+    learned: Arc<Mutex<Vec<Candidate>>>,
 }
 
 impl Connector {
@@ -136,6 +140,7 @@ impl Connector {
         Self {
             options: Arc::new(options),
             warning: Arc::default(),
+            learned: Arc::default(),
         }
     }
 
@@ -144,7 +149,8 @@ impl Connector {
     /// # Errors
     /// [`ConnectionError::Ccdt`].
     pub async fn candidates(&self) -> Result<Vec<Candidate>, ConnectionError> {
-        Ok(self.addresses().await?.candidates(&self.options)?.collect())
+        let addresses = self.addresses().await?;
+        Ok(addresses.candidates(&self.options.queue_manager)?.collect())
     }
 
     /// Connects to one candidate as an application would, and returns the queue manager's answer.
@@ -290,7 +296,9 @@ impl Connector {
             credentials.authorization()?;
         }
         let addresses = self.addresses().await?;
-        let mut candidates = addresses.candidates(&self.options)?;
+        let learned = lock(&self.learned).clone();
+        let listed = addresses.candidates(&self.options.queue_manager)?;
+        let mut candidates = listed.chain(learned);
         let mut running = FuturesUnordered::new();
         let (mut tried, mut failures) = (Vec::new(), Vec::new());
         let mut deferred = std::collections::VecDeque::new();

@@ -85,6 +85,20 @@ pub enum Event {
     },
     /// The CCDT could not be refreshed or cached.
     CcdtWarning(String),
+    /// The connection has moved to another member of its uniform cluster. No call was affected.
+    Moved {
+        /// The queue manager that serves it now.
+        queue_manager: String,
+        /// Its address.
+        address: String,
+    },
+    /// The connection was asked to move and stays, because it cannot use the target.
+    MoveFailed {
+        /// The target.
+        queue_manager: String,
+        /// Why it cannot be used.
+        cause: ClientError,
+    },
 }
 
 impl fmt::Display for Event {
@@ -99,6 +113,14 @@ impl fmt::Display for Event {
                 address,
             } => write!(f, "reconnected to {queue_manager} at {address}"),
             Self::CcdtWarning(text) => f.write_str(text),
+            Self::Moved {
+                queue_manager,
+                address,
+            } => write!(f, "moved to {queue_manager} at {address}"),
+            Self::MoveFailed {
+                queue_manager,
+                cause,
+            } => write!(f, "cannot move to {queue_manager}: {}", cause.with_causes()),
         }
     }
 }

@@ -94,6 +94,8 @@ impl Connector {
         name: &str,
     ) -> Result<Admitted, ClientError> {
         let started = Instant::now();
+        let member = candidate.member.as_deref().filter(|_| name.is_empty());
+        let name = member.unwrap_or(name);
         let client = self
             .dial(&candidate, name, self.heartbeat_timeout(&candidate))
             .await?;

@@ -44,6 +44,8 @@ pub struct Consumer {
     call_id: u64,
     mode: ConsumeMode,
     deliveries: mpsc::UnboundedReceiver<Sent>,
+    /// Received by [`Consumer::ready`], and not taken yet.
+    first: Option<Sent>,
     deadline: Option<Deadline>,
     /// Messages that may be under way or unsettled at once.
     window: u32,
@@ -110,6 +112,7 @@ impl Session {
             call_id,
             mode,
             deliveries,
+            first: None,
             deadline: self.deadline,
             window,
             taken: 0,
@@ -127,13 +130,25 @@ impl Consumer {
     /// What the queue manager said, such as 2016 when the queue is inhibited; nothing comes after that, but what was
     /// delivered can be settled. [`ClientError::TimedOut`] at the client's deadline.
     pub async fn next(&mut self) -> Result<Delivered, ClientError> {
+        let next = self.receive().await;
+        self.take(next)
+    }
+
+    /// Waits until [`Consumer::next`] returns at once. The message does not count as given to the application yet.
+    pub(crate) async fn ready(&mut self) {
+        self.first = Some(self.receive().await);
+    }
+
+    async fn receive(&mut self) -> Sent {
+        if let Some(first) = self.first.take() {
+            return first;
+        }
         let deliveries = &mut self.deliveries;
         let next = Deadline::apply_to_result(self.deadline, async {
             let gone = || Err(ClientError::Broken("the session has ended".to_owned()));
             deliveries.recv().await.unwrap_or_else(gone)
         });
-        let next = next.await;
-        self.take(next)
+        next.await
     }
 
     /// The next message that is here already; `None` if none is.

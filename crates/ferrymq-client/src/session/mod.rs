@@ -141,11 +141,19 @@ impl Client {
     /// # Errors
     /// [`ClientError::Refused`], such as 2035, or [`ClientError::Broken`].
     pub async fn session(&self) -> Result<Session, ClientError> {
+        self.session_as(None).await
+    }
+
+    /// Opens a session with the metadata `ferrymq-instance`.
+    pub(crate) async fn session_as(&self, instance: Option<&str>) -> Result<Session, ClientError> {
         let line = Arc::<Line>::default();
         let mut messaging = self.messaging();
         let mut calls = tonic::Request::new(calls::Frames::new(line.clone()));
         let strict = tonic::metadata::AsciiMetadataValue::from_static("true");
         calls.metadata_mut().insert("ferrymq-strict-commit", strict);
+        if let Some(Ok(instance)) = instance.map(str::parse) {
+            calls.metadata_mut().insert("ferrymq-instance", instance);
+        }
         let answers = self.answer(messaging.session(calls)).await?;
         let reader = Reader(tokio::spawn(answers::hand_out(answers, line.clone())));
         Ok(Session {

@@ -6,6 +6,7 @@
 )]
 
 mod amqp_channels;
+mod applications;
 mod channel_rules;
 mod clusters;
 mod commands_of_scripts;

@@ -21,6 +21,7 @@ use super::{Call, Caller};
 use crate::answers::{Answers, CallTag, CallUnit, Kind};
 use crate::engine_thread::handle::{AnswerTo, Asking, stopping};
 use crate::memory::put_bytes;
+use crate::movable::Mobility;
 use crate::sessions::Listed;
 use consumers::Consumer;
 use requests::Asked;
@@ -44,6 +45,7 @@ pub(crate) struct SessionOptions {
     pub(crate) strict_commit: bool,
     /// The connection that `DISPLAY CONN` shows and `STOP CONN` may cut.
     pub(crate) peer: Option<PeerInfo>,
+    pub(crate) mobility: Mobility,
 }
 
 /// What both directions of a session know. What is open is backed out when both have let go of it.
@@ -98,8 +100,13 @@ impl Caller {
             channel: self.client.channel().cloned(),
             address: address.unwrap_or_default(),
         };
+        let mobility = match &options.peer {
+            Some(peer) if peer.os_credentials.is_some() => Mobility::Bindings,
+            Some(_) | None => options.mobility,
+        };
+        let sessions = self.queue_manager().sessions();
         let session = Arc::new(Session {
-            listed: self.queue_manager().sessions().list(status, options.peer),
+            listed: sessions.list(status, options.peer, mobility),
             caller: self,
             answers: Arc::default(),
             permits: Semaphore::new(CALLS_MAX),

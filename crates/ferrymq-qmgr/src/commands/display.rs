@@ -16,11 +16,18 @@ use super::channel_status::{
 };
 use super::{Executor, rights, topics};
 use crate::authorities::Asker;
+use crate::balancing;
 use crate::engine_thread::handle::unexpected;
 
 impl Executor<'_> {
     /// `DISPLAY`: of the definitions, and of what runs.
     pub(super) async fn display(&self, display: &Display) -> Result<Answer, Failure> {
+        if display.is_application_status() {
+            let status =
+                balancing::application_status(self.server.host(), &self.local.handle).await;
+            let found = ferrymq_mqsc::display_applications(display, &status);
+            return Ok(Answer::displayed(display, found));
+        }
         let mut status = self.status(display).await?;
         status.queue_manager = self.queue_manager_status();
         if matches!(

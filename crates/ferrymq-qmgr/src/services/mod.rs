@@ -2,6 +2,7 @@
 
 pub(crate) mod admin;
 mod attributes;
+pub(crate) mod balancing;
 pub(crate) mod channel;
 pub(crate) mod cluster;
 pub(crate) mod discovery;

@@ -100,7 +100,7 @@ impl Rig {
     pub(super) async fn session(&self, channel: &str, strict_commit: bool) -> Session {
         let options = SessionOptions {
             strict_commit,
-            peer: None,
+            ..SessionOptions::default()
         };
         let caller = self.connect(channel).await.unwrap();
         let (sink, source) = caller.into_session(options).await;

@@ -16,6 +16,7 @@ use super::receive_limit::ReceiveLimit;
 use super::routes::describe;
 use super::{QUEUE_MANAGER_KEY, arrival, calls, channel_table, responses, session, validation};
 use crate::application::{Admitted, Applications, Browser, Caller, SessionOptions, Wait};
+use crate::movable::Mobility;
 use crate::replication::Replication;
 use crate::security::{self, Security};
 use crate::services::{discovery, status};
@@ -87,7 +88,9 @@ impl MessagingService {
         rest: Streaming<v1::SessionRequest>,
     ) -> Result<Responses<v1::SessionResponse>, Status> {
         let strict_commit = validation::flag(request.metadata(), "ferrymq-strict-commit");
+        let instance = request.metadata().get("ferrymq-instance");
         let options = SessionOptions {
+            mobility: Mobility::of_instance(instance.and_then(|value| value.to_str().ok())),
             strict_commit: strict_commit.map_err(refusal)? == Some(true),
             peer: request.extensions().get().cloned(),
         };

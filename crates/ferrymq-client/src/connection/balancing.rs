@@ -1,0 +1,150 @@
+//! Follows the requests of a uniform cluster to move to another member.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::FutureExt as _;
+use tokio::time::{Instant, sleep, timeout, timeout_at};
+
+use ferrymq_proto::v1::{AwaitMoveRequest, ConfirmArrivalRequest, Move, Obstacle};
+
+use super::gate::Armed;
+use super::handle::Reopened;
+use super::{Link, Registry};
+use crate::connector::Admitted;
+use crate::{ClientError, Connector};
+
+/// A connection that ends sooner is never asked to move.
+const FIRST_CALL_AFTER: Duration = Duration::from_secs(1);
+
+/// How often the open handles are checked for a change that the queue manager should know.
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
+const PAUSE_AFTER_ERROR: Duration = Duration::from_secs(5);
+
+/// How long a move waits for a transaction to end, before the queue manager may ask another instance.
+const TRANSACTION_WAIT: Duration = Duration::from_secs(10);
+
+/// How long new work is delayed while other work ends.
+const DRAIN_TIME_MAX: Duration = Duration::from_secs(2);
+
+/// How long new work is delayed while the session and the handles are opened on the target.
+const ARRIVAL_TIME_MAX: Duration = Duration::from_secs(3);
+
+/// A move that can no longer fail. The old link is idle, and its gate is closed.
+pub(super) struct Prepared {
+    gate: Armed,
+    link: Arc<Link>,
+    handles: Reopened,
+}
+
+impl Prepared {
+    /// Retires the old link and returns the new one.
+    pub(super) fn complete(self, old: &Link) -> Arc<Link> {
+        old.release(self.gate.retire());
+        self.handles.adopt();
+        self.link
+    }
+}
+
+/// Returns when the link is ready to be replaced. If the future is dropped, the connection stays.
+pub(super) async fn next_move(connector: &Connector, link: &Link, handles: &Registry) -> Prepared {
+    let Some(instance) = link.instance() else {
+        return std::future::pending().await;
+    };
+    let mut report = AwaitMoveRequest {
+        queue_manager: link.queue_manager().to_owned(),
+        instance: instance.to_owned(),
+        ..AwaitMoveRequest::default()
+    };
+    sleep(FIRST_CALL_AFTER).await;
+    loop {
+        let obstacle = handles.obstacle();
+        report.set_obstacle(obstacle.unwrap_or_default());
+        let changed = async {
+            while handles.obstacle() == obstacle {
+                sleep(CHECK_INTERVAL).await;
+            }
+        };
+        let answer = tokio::select! {
+            answer = link.client().await_move(report.clone()) => answer,
+            () = changed => continue,
+        };
+        let request = match answer {
+            Ok(Some(answer)) => {
+                sleep(Duration::from_millis(answer.pause_ms.into())).await;
+                answer.r#move
+            }
+            // The node is too old.
+            Ok(None) => return std::future::pending().await,
+            Err(_) => {
+                sleep(PAUSE_AFTER_ERROR).await;
+                None
+            }
+        };
+        let Some(request) = request else { continue };
+        match prepare(connector, link, handles, &request).boxed().await {
+            Ok(prepared) => return prepared,
+            Err(obstacle) => {
+                report.declined = request.id;
+                report.set_declined_because(obstacle);
+            }
+        }
+    }
+}
+
+async fn prepare(
+    connector: &Connector,
+    link: &Link,
+    handles: &Registry,
+    request: &Move,
+) -> Result<Prepared, Obstacle> {
+    let check_handles = || handles.obstacle().map_or(Ok(()), Err);
+    let unusable = |error: ClientError| {
+        connector.report_failed_move(request, &error);
+        Obstacle::TargetUnusable
+    };
+    check_handles()?;
+    let via = link.origin().candidate();
+    let admitted = connector.member(via, request).await.map_err(unusable)?;
+    let gate = link.gate().arm().ok_or(Obstacle::TargetUnusable)?;
+    let deadline = Instant::now() + TRANSACTION_WAIT;
+    loop {
+        if Instant::now() >= deadline || timeout_at(deadline, gate.closed()).await.is_err() {
+            return Err(gate.obstacle());
+        }
+        let drained = timeout(DRAIN_TIME_MAX, gate.drained()).await;
+        if drained.map_err(|_| Obstacle::ConcurrentWork)? {
+            break;
+        }
+    }
+    check_handles()?;
+    let arrival = arrive(connector, admitted, handles, request);
+    let arrived = timeout(ARRIVAL_TIME_MAX, arrival).await;
+    let arrived = arrived.unwrap_or(Err(ClientError::TimedOut(ARRIVAL_TIME_MAX)));
+    let (link, handles) = arrived.map_err(unusable)?.ok_or(Obstacle::TargetFull)?;
+    Ok(Prepared {
+        gate,
+        link,
+        handles,
+    })
+}
+
+/// Opens a session and the handles on the target; `None` if it has enough instances.
+async fn arrive(
+    connector: &Connector,
+    admitted: Admitted,
+    handles: &Registry,
+    request: &Move,
+) -> Result<Option<(Arc<Link>, Reopened)>, ClientError> {
+    let link = Link::open(connector, admitted, None).await?;
+    let arrival = ConfirmArrivalRequest {
+        instance: link.instance().unwrap_or_default().to_owned(),
+        r#move: Some(request.clone()),
+    };
+    if !link.client().confirm_arrival(arrival).await? {
+        return Ok(None);
+    }
+    let reopened = handles.reopen(&link).await?;
+    Ok(Some((link, reopened)))
+}

@@ -1,0 +1,282 @@
+//! `DISPLAY APSTATUS`: the instances of each application, and how evenly they are spread over a uniform cluster.
+//!
+//! Source: IBM MQ, "DISPLAY APSTATUS".
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use ferrymq_objects::{AttributeProblem, AttributeValue};
+use ferrymq_types::{ClusterName, Timestamp};
+
+use crate::display::{DisplayedObject, Found, selected, text, word};
+use crate::display_table::{Shown, date, plain, time};
+use crate::statement::{Display, DisplayNoun};
+
+/// The applications of a queue manager and of the other members of its uniform cluster.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+#[non_exhaustive]
+pub struct ApplicationStatus {
+    /// The uniform cluster.
+    pub cluster: Option<ClusterName>,
+    /// Its members by name; outside a uniform cluster, only the queue manager itself.
+    pub members: Vec<ApplicationMember>,
+    /// The sessions with this queue manager.
+    pub instances: Vec<ApplicationInstance>,
+}
+
+/// The applications of one queue manager.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+#[non_exhaustive]
+pub struct ApplicationMember {
+    /// `QMNAME`.
+    pub name: String,
+    /// `QMID`.
+    pub id: String,
+    /// Whether it is to have no instances.
+    pub is_suspended: bool,
+    /// `LMSGDATE` and `LMSGTIME`; `None` if it is not `ACTIVE`.
+    pub reported: Option<Timestamp>,
+    /// `COUNT` and `MOVCOUNT`, by application name.
+    pub counts: BTreeMap<String, (u32, u32)>,
+}
+
+/// One session.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+#[non_exhaustive]
+pub struct ApplicationInstance {
+    /// `APPLNAME`.
+    pub application: String,
+    /// `CONNTAG`: the id that `DISPLAY CONN` shows.
+    pub connection: u64,
+    /// `IMMREASN`; `None` if it can move.
+    pub immovable: Option<&'static str>,
+    /// `IMMCOUNT`.
+    pub failed_moves: u32,
+    /// `IMMDATE` and `IMMTIME`.
+    pub next_attempt: Option<Timestamp>,
+}
+
+/// `TYPE`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum ApplicationView {
+    Application,
+    QueueManager,
+    Local,
+}
+
+impl ApplicationView {
+    pub(crate) const ALL: [Self; 3] = [Self::Application, Self::QueueManager, Self::Local];
+
+    pub(crate) const fn word(self) -> &'static str {
+        match self {
+            Self::Application => "APPL",
+            Self::QueueManager => "QMGR",
+            Self::Local => "LOCAL",
+        }
+    }
+
+    /// Its attributes besides `APPLNAME` and `TYPE`.
+    pub(crate) const fn keywords(self) -> &'static [&'static str] {
+        match self {
+            Self::Application => &["BALANCED", "CLUSTER", "COUNT", "MOVCOUNT"],
+            Self::QueueManager => &[
+                "ACTIVE", "BALSTATE", "COUNT", "LMSGDATE", "LMSGTIME", "MOVCOUNT", "QMID", "QMNAME",
+            ],
+            Self::Local => &[
+                "CONNS", "CONNTAG", "IMMCOUNT", "IMMDATE", "IMMREASN", "IMMTIME", "MOVABLE",
+            ],
+        }
+    }
+
+    pub(crate) fn shown(self, keyword: &str) -> Result<Shown, AttributeProblem> {
+        let mut known = self.keywords().iter().chain(&["APPLNAME", "TYPE"]);
+        match known.find(|known| **known == keyword) {
+            Some(known) => Ok(plain(known, known.ends_with("COUNT") || *known == "CONNS")),
+            None if self == Self::Local
+                && matches!(keyword, "BALOPTS" | "BALTMOUT" | "BALTYPE") =>
+            {
+                Err(AttributeProblem::NotSupported)
+            }
+            None => Err(AttributeProblem::Unknown),
+        }
+    }
+}
+
+impl Display {
+    /// Whether this is `DISPLAY APSTATUS`, which [`display_applications`] evaluates.
+    ///
+    /// [`DisplayNoun`] is released and cannot gain a variant. The command is therefore a [`DisplayNoun::Connection`] with its
+    /// `TYPE` in `connection_name`, which `DISPLAY CONN` never sets.
+    #[must_use]
+    pub fn is_application_status(&self) -> bool {
+        self.application_view().is_some()
+    }
+
+    pub(crate) fn application_view(&self) -> Option<ApplicationView> {
+        let of_type = self.connection_name.as_deref()?;
+        let mut views = ApplicationView::ALL.into_iter();
+        views.find(|view| self.noun == DisplayNoun::Connection && view.word() == of_type)
+    }
+}
+
+/// Evaluates a `DISPLAY APSTATUS`. An asterisk anywhere in the name stands for any characters.
+#[must_use]
+pub fn display_applications(display: &Display, status: &ApplicationStatus) -> Vec<DisplayedObject> {
+    let Some(view) = display.application_view() else {
+        return Vec::new();
+    };
+    let pattern = display.name.to_string();
+    let names = status.members.iter().flat_map(|m| m.counts.keys());
+    let names: BTreeSet<&String> = names.filter(|name| matches(&pattern, name)).collect();
+    let mut found = Vec::new();
+    for name in names {
+        let spread = Spread::of(name, status);
+        match view {
+            ApplicationView::Application => found.push(spread.summary()),
+            ApplicationView::QueueManager => {
+                found.extend(status.members.iter().map(|member| spread.member(member)));
+            }
+            ApplicationView::Local => {
+                let instances = status.instances.iter();
+                found.extend(instances.filter(|it| it.application == *name).map(local));
+            }
+        }
+    }
+    selected(display, found)
+}
+
+fn matches(pattern: &str, name: &str) -> bool {
+    let Some((first, others)) = pattern.split_once('*') else {
+        return pattern == name;
+    };
+    let (middle, last) = others.rsplit_once('*').unwrap_or(("", others));
+    let rest = name
+        .strip_prefix(first)
+        .and_then(|it| it.strip_suffix(last));
+    rest.and_then(|rest| {
+        let mut parts = middle.split('*');
+        parts.try_fold(rest, |rest, part| Some(rest.split_once(part)?.1))
+    })
+    .is_some()
+}
+
+type Pairs = Vec<(&'static str, AttributeValue)>;
+
+/// `key` identifies the block, and is always shown.
+fn block(view: ApplicationView, name: &str, key: Pairs, rest: Pairs) -> Found {
+    let mut keys = vec![("APPLNAME", text(name)), ("TYPE", word(view.word()))];
+    keys.extend(key);
+    Found {
+        heading: "AMQ8932I: Display application status details.",
+        keys,
+        rest,
+    }
+}
+
+fn yes_no(is_so: bool) -> AttributeValue {
+    word(if is_so { "YES" } else { "NO" })
+}
+
+fn moment([of_date, of_time]: [&'static str; 2], at: Option<Timestamp>) -> Pairs {
+    let both = [(of_date, date(at)), (of_time, time(at))].into_iter();
+    both.filter_map(|(keyword, value)| Some((keyword, value?)))
+        .collect()
+}
+
+fn local(instance: &ApplicationInstance) -> Found {
+    let mut rest = moment(["IMMDATE", "IMMTIME"], instance.next_attempt);
+    rest.extend([
+        ("CONNS", AttributeValue::Number(1)),
+        (
+            "IMMCOUNT",
+            AttributeValue::Number(instance.failed_moves.into()),
+        ),
+        ("IMMREASN", word(instance.immovable.unwrap_or("NONE"))),
+        ("MOVABLE", yes_no(instance.immovable.is_none())),
+    ]);
+    let key = vec![("CONNTAG", text(&format!("{:016X}", instance.connection)))];
+    block(ApplicationView::Local, &instance.application, key, rest)
+}
+
+/// One application in the whole uniform cluster.
+struct Spread<'a> {
+    name: &'a str,
+    status: &'a ApplicationStatus,
+    instances: u64,
+    movable: u64,
+    /// The members that are active and not suspended.
+    targets: u64,
+}
+
+impl<'a> Spread<'a> {
+    fn of(name: &'a str, status: &'a ApplicationStatus) -> Self {
+        let counts = || status.members.iter().filter_map(|m| m.counts.get(name));
+        let members = status.members.iter();
+        let targets = members.filter(|m| m.reported.is_some() && !m.is_suspended);
+        Self {
+            name,
+            status,
+            instances: counts().map(|(all, _)| u64::from(*all)).sum(),
+            movable: counts().map(|(_, movable)| u64::from(*movable)).sum(),
+            targets: targets.count() as u64,
+        }
+    }
+
+    fn is_balanced_by_cluster(&self) -> bool {
+        self.status.cluster.is_some() && self.movable > 0
+    }
+
+    fn counts(&self, member: &ApplicationMember) -> (u64, u64) {
+        let (all, movable) = member.counts.get(self.name).copied().unwrap_or_default();
+        (all.into(), movable.into())
+    }
+
+    /// `BALSTATE`: how a member's count compares with the mean, rounded either way.
+    fn state(&self, member: &ApplicationMember) -> &'static str {
+        let (count, _) = self.counts(member);
+        let mean = self.instances.checked_div(self.targets);
+        let share = mean.filter(|_| !member.is_suspended);
+        let (least, most) = share.map_or((0, 0), |it| (it, self.instances.div_ceil(self.targets)));
+        if !self.is_balanced_by_cluster() {
+            "NOTAPPLIC"
+        } else if member.reported.is_none() {
+            "UNKNOWN"
+        } else if count > most {
+            "HIGH"
+        } else if count < least {
+            "LOW"
+        } else {
+            "OK"
+        }
+    }
+
+    fn summary(&self) -> Found {
+        let mut states = self.status.members.iter().map(|member| self.state(member));
+        let balanced = if self.is_balanced_by_cluster() {
+            yes_no(!states.any(|state| matches!(state, "HIGH" | "LOW")))
+        } else {
+            word("NOTAPPLIC")
+        };
+        let cluster = self.status.cluster.as_ref();
+        let rest = vec![
+            ("BALANCED", balanced),
+            ("CLUSTER", text(cluster.map_or("", ClusterName::as_str))),
+            ("COUNT", AttributeValue::Number(self.instances)),
+            ("MOVCOUNT", AttributeValue::Number(self.movable)),
+        ];
+        block(ApplicationView::Application, self.name, Vec::new(), rest)
+    }
+
+    fn member(&self, member: &ApplicationMember) -> Found {
+        let (count, movable) = self.counts(member);
+        let mut rest = moment(["LMSGDATE", "LMSGTIME"], member.reported);
+        rest.extend([
+            ("ACTIVE", yes_no(member.reported.is_some())),
+            ("BALSTATE", word(self.state(member))),
+            ("COUNT", AttributeValue::Number(count)),
+            ("MOVCOUNT", AttributeValue::Number(movable)),
+            ("QMID", text(&member.id)),
+        ]);
+        let key = vec![("QMNAME", text(&member.name))];
+        block(ApplicationView::QueueManager, self.name, key, rest)
+    }
+}
