@@ -106,14 +106,15 @@ class Cluster:
         assert done.returncode in (0, no_message), (arguments, done.stdout[-2000:], done.stderr)
         return done.stdout.decode(errors="replace")
 
-    def _connection(self, qmgr: str) -> list[str]:
-        return ["--url", f"https://{self._nodes[qmgr]['address']}", "-m", qmgr]
+    def _connection(self, qmgr: str, asks_for: str = "") -> list[str]:
+        return ["--url", f"https://{self._nodes[qmgr]['address']}", "-m", asks_for or qmgr]
 
     def cli(self, qmgr: str, *arguments: str, stdin: bytes = b"") -> str:
         return self.run(*self._connection(qmgr), *arguments, stdin=stdin)
 
-    def spawn(self, qmgr: str, *arguments: str) -> subprocess.Popen[bytes]:
-        return subprocess.Popen([self.binary, *self._connection(qmgr), *arguments], env=self._env)
+    def spawn(self, qmgr: str, *arguments: str, asks_for: str = "") -> subprocess.Popen[bytes]:
+        command = [self.binary, *self._connection(qmgr, asks_for), *arguments]
+        return subprocess.Popen(command, env=self._env)
 
     def mqsc(self, qmgr: str, *commands: str) -> str:
         return self.cli(qmgr, "mqsc", stdin="\n".join(commands).encode())

@@ -132,10 +132,11 @@ class Node:
 
 
 class Cluster:
-    def __init__(self, directory, nodes):
+    def __init__(self, directory, nodes, *, uniform=False):
         assert BINARY, "set FERRYMQ_BIN to the ferrymq executable, or run `cargo xtask test`"
         self.directory = directory
         command = [BINARY, "init", directory, "--nodes", str(nodes), "--port", "0", "-o", "json"]
+        command += ["--uniform"] if uniform else []
         layout = json.loads(subprocess.check_output(command))
         self.nodes = [Node(self, n["qmgr"], n["address"], n["config"]) for n in layout["nodes"]]
         certs = directory / "certs"

@@ -21,7 +21,8 @@ METADATA = [("ferrymq-channel", "APP.SVRCONN")]
 def generated(tmp_path_factory):
     out = tmp_path_factory.mktemp("generated")
     outputs = [f"--{kind}_out={out}" for kind in ("python", "pyi", "grpc_python")]
-    assert protoc.main(["protoc", f"-I{ROOT}/proto", *outputs, "ferrymq/v1/messaging.proto"]) == 0
+    files = ["ferrymq/v1/messaging.proto", "ferrymq/v1/balancing.proto"]
+    assert protoc.main(["protoc", f"-I{ROOT}/proto", *outputs, *files]) == 0
     return out / "ferrymq/v1"
 
 
@@ -63,8 +64,10 @@ def put(stub, queue, data, **fields):
     return stub.Put(pb.PutRequest(queue=queue, message={"data": data}, **fields), metadata=METADATA)
 
 
-@pytest.mark.parametrize("name", ["messaging_pb2.py", "messaging_pb2.pyi"])
-def test_the_packaged_stubs_match_the_proto_file(generated, name):
+@pytest.mark.parametrize("suffix", ["py", "pyi"])
+@pytest.mark.parametrize("module", ["messaging_pb2", "balancing_pb2"])
+def test_the_packaged_stubs_match_the_proto_file(generated, module, suffix):
+    name = f"{module}.{suffix}"
     packaged = ROOT / "clients/python/src/ferrymq/v1" / name
     is_current = packaged.read_text() == (generated / name).read_text()
     assert is_current, "regenerate the stubs as clients/python/README.md describes"

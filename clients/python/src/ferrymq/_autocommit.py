@@ -49,9 +49,13 @@ class Autocommit:
 
     async def put(self, put: Put, *, cleanup: bool = False) -> bytes:
         async def put_on(session: Session) -> pb.PutResponse:
-            call = await put.call(session)
-            unit_id = call.put.put.unit_of_work_id = new_unit_id()
-            return await self._link.make_final(session, call, unit_id, persistent=put.persistent)
+            link = self._link
+            with await session.gate.enter("call"):
+                call = await put.call(session)
+                unit_id = call.put.put.unit_of_work_id = new_unit_id()
+                answer = await link.make_final(session, call, unit_id, persistent=put.persistent)
+                session.gate.note_put(call.put.put.message.descriptor, answer)
+            return answer
 
         return put_result(self._link, await self._link.run(put_on, cleanup=cleanup))
 

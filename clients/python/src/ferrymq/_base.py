@@ -87,7 +87,7 @@ class BaseOperations:
 class BaseConnection(BaseOperations):
     @property
     def queue_manager(self) -> str:
-        """The queue manager last connected to. In a group it can change at a reconnect."""
+        """The queue manager last connected to. In a group it can change at a reconnect or move."""
         return self._link.core.identity.queue_manager
 
     @property

@@ -6,12 +6,14 @@ import contextlib
 import itertools
 import os
 from collections.abc import Iterator
+from dataclasses import replace
 
 from ._endpoint import (
     Address,
     Channel,
     Reconnect,
     UnixAddress,
+    parse_addresses,
     parse_connection_name,
     parse_mqserver,
     parse_url,
@@ -25,11 +27,14 @@ from ._transport import Transport
 from .ccdt.selection import required_name
 from .ccdt.source import Source, shared_source
 from .errors import ConnectError, MQError, Reason
+from .v1 import balancing_pb2 as balancing
 from .v1 import messaging_pb2 as pb
 
 _FAILOVER_SILENCE_SECONDS = 2.0
 _PINNED_SILENCE_SECONDS = 20.0
 _MAY_HAVE_MOVED = (Reason.STANDBY_Q_MGR, Reason.Q_MGR_NOT_AVAILABLE, Reason.Q_MGR_QUIESCING)
+_REPORTED_ADDRESSES_MAX = 10
+_LEARNED_MAX = 16
 _DEV_URL = "http://127.0.0.1:1414"
 
 
@@ -62,6 +67,13 @@ def reconnect_mode(settings: Settings, channel: Channel) -> Reconnect:
     )
 
 
+def is_movable(settings: Settings, channel: Channel) -> bool:
+    """Whether the client asked for a group, and may reconnect to any of its members."""
+    is_group = settings.queue_manager.startswith("*") and settings.queue_manager != "*"
+    is_remote = all(isinstance(address, Address) for address in channel.addresses)
+    return is_group and is_remote and reconnect_mode(settings, channel) == "yes"
+
+
 async def _admit_or_locate(transport: Transport, timeout: float) -> pb.Location | None:
     """Return None if the client is admitted, or the location that a standby reports."""
     try:
@@ -79,9 +91,64 @@ class Connector:
         self._host = host
         self.settings = settings
         self._definitions = definitions
+        self._learned: dict[str, Channel] = {}
+        """Members of a uniform cluster that the definitions lack. They are tried last."""
 
     def on(self, host: Host) -> Connector:
-        return Connector(host, self.settings, self._definitions)
+        connector = Connector(host, self.settings, self._definitions)
+        connector._learned = self._learned
+        return connector
+
+    async def member(self, via: Channel, move: balancing.Move) -> Transport:
+        """Connect to the target of a move. `via` is the definition of the current connection."""
+        name, deadline = move.queue_manager, Deadline(self.settings.connect_timeout)
+        text = f"no usable address for {self.settings.queue_manager}; update the client's CCDT"
+        failure = MQError(Reason.Q_MGR_NAME_ERROR, text, name)
+        for channel, address in await self._routes_to(via, move):
+            if not (timeout := deadline.remaining()):
+                break
+            try:
+                transport = await self._open(channel, address, name, timeout, self._short_silence())
+            except MQError as error:
+                failure = error
+                continue
+            if channel.member:
+                others = [item for item in self._learned.items() if item[0] != name]
+                self._learned.clear()
+                self._learned.update([(name, channel), *others][:_LEARNED_MAX])
+            return transport
+        raise failure
+
+    async def _routes_to(
+        self, via: Channel, move: balancing.Move
+    ) -> list[tuple[Channel, Address | UnixAddress]]:
+        """The request supplies only a name and addresses; the TLS settings are the client's own.
+
+        The group's own entries come first. Without one, a client of the uniform cluster's own
+        name uses the entries that name the target, or else the reported addresses. Another group
+        may stand for a part of the cluster, and is never left.
+        """
+        group, named = await self._movable(self.settings.queue_manager), []
+        if isinstance(self._definitions, Source):
+            named = await self._movable(move.queue_manager)
+        reported = parse_addresses(",".join(move.addresses[:_REPORTED_ADDRESSES_MAX]))
+        known = dict.fromkeys([*reported, *(a for channel in named for a in channel.addresses)])
+        listed = [(c, address) for address in known for c in group if address in c.addresses]
+        if listed or self.settings.queue_manager != f"*{move.cluster}":
+            return listed
+        found = [channel for channel in named if channel.cipher_spec or not via.cipher_spec]
+        # Without TLS nothing proves who listens at an address.
+        if not found and (via.cipher_spec or not self.settings.credentials.is_set):
+            found = [replace(via, addresses=reported)]
+        learned = [replace(channel, member=move.queue_manager) for channel in found]
+        return [(channel, address) for channel in learned for address in channel.addresses]
+
+    async def _movable(self, name: str) -> list[Channel]:
+        try:
+            channels = await self._channels(name)
+        except MQError:
+            return []
+        return [c for c in channels if not c.unusable and is_movable(self.settings, c)]
 
     async def connect(
         self, deadline: Deadline, lost: Transport | None = None, *, same: bool = False
@@ -94,7 +161,8 @@ class Connector:
         if lost and lost.is_replicated and (successor := await self._successor(lost, deadline)):
             return successor
         wanted = lost.identity if lost and same else None
-        candidates = _candidates(await self._channels(), lost, same)
+        listed = await self._channels(self.settings.queue_manager)
+        candidates = _candidates(itertools.chain(listed, [*self._learned.values()]), lost, same)
         first_two = list(itertools.islice(candidates, 2))
         attempts: dict[Task[Transport], str] = {}
         try:
@@ -131,6 +199,7 @@ class Connector:
         silence_max: float,
     ) -> Transport:
         name = wanted.queue_manager if wanted else required_name(self.settings.queue_manager)
+        name = name or channel.member
         try:
             if address is None:
                 raise MQError(Reason.CLIENT_CONN_ERROR, channel.unusable)
@@ -232,11 +301,11 @@ class Connector:
                 found.close()
         return None
 
-    async def _channels(self) -> Iterator[Channel]:
+    async def _channels(self, name: str) -> Iterator[Channel]:
         definitions = self._definitions
         if isinstance(definitions, Channel):
             return iter([definitions])
-        return await self._host.in_thread(lambda: definitions.order(self.settings.queue_manager))
+        return await self._host.in_thread(lambda: definitions.order(name))
 
 
 def _candidates(

@@ -47,6 +47,8 @@ class Channel:
     max_message_length: int = 0
     unusable: str = ""
     """Why no connection is made through this definition, if that is so."""
+    member: str = ""
+    """The queue manager, if the table lacks it and a uniform cluster has moved the client there."""
 
 
 def is_host(host: str) -> bool:

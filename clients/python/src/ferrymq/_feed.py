@@ -217,7 +217,10 @@ class Feed:
                 self._stream = _Stream(self._link, session, self._request, handle, credit)
             stream = self._stream
             if await stream.has_message(credit, deadline):
-                return stream
+                if not session.gate.is_closed:
+                    return stream
+                await session.gate.passable()
+                continue
             if not deadline.remaining():
                 self.give_back()
                 await self._link.settle()
@@ -290,6 +293,7 @@ class _Stream:
         call = pb.SessionCall()
         call.credit.consumer, call.credit.shown = holder.consumer, self._shown
         self.session.notify(call)
+        self.session.gate.note_got(delivery)
         number = delivery.delivery
         return Unit(self._link, self.session, unseen=True, holder=holder, delivery=number), delivery
 

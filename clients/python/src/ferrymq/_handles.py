@@ -9,9 +9,10 @@ from typing import Generic, TypeVar
 from ._link import STALE_SESSION_SECONDS, Link
 from ._retry import Backoff
 from ._session import Session
-from ._tasks import Future, Scope, Task, wait
+from ._tasks import Callback, Future, Scope, Task, wait
 from .errors import ConnectionLostError, MQError, Reason
 from .message import Message, PropertyValue, from_wire, oneof_value
+from .v1 import balancing_pb2 as balancing
 from .v1 import messaging_pb2 as pb
 
 _State = TypeVar("_State")
@@ -31,19 +32,31 @@ async def _close_handle(
     await session.call(pb.SessionCall(close=pb.CloseCall(handle=handle, option=option)))
 
 
+def _obstacle(call: pb.OpenCall) -> balancing.Obstacle | None:
+    if call.dynamic_queue:
+        return balancing.OBSTACLE_DYNAMIC_QUEUE
+    if call.input == pb.INPUT_USE_EXCLUSIVE:
+        return balancing.OBSTACLE_EXCLUSIVE_INPUT
+    return balancing.OBSTACLE_BROWSE if call.browse else None
+
+
 class Handle(ABC, Generic[_State]):
     """An object at the queue manager that is opened again on each new session."""
 
     pins_queue_manager = False
 
-    def __init__(self, link: Link) -> None:
+    def __init__(self, link: Link, obstacle: balancing.Obstacle | None) -> None:
+        """`obstacle` is why the object would not be the same on another queue manager."""
         self.link = link
+        self._obstacle = obstacle
         self.calls = Scope()
         # The open is a task of its own, so that an interrupted caller cannot leak the handle.
         self._opening: tuple[Session, Task[_State]] | None = None
         self._closing: Future[None] | None = None
 
     async def open(self) -> None:
+        if self._obstacle and not self._closing:
+            self.link.obstacles[self] = self._obstacle
         try:
             await self.link.settle()
             await self.link.run(self.restore)
@@ -52,6 +65,8 @@ class Handle(ABC, Generic[_State]):
             self.close()
             raise
         self.link.register(self)
+        if not self._closing:
+            self.link.handles[self] = self._reopen
 
     async def restore(self, session: Session) -> _State:
         if self._closing:
@@ -63,6 +78,19 @@ class Handle(ABC, Generic[_State]):
         task = self._opening[1]
         await wait(task)
         return task.result()
+
+    async def _reopen(self, target: Session) -> Callback:
+        task = self.link.host.spawn(self._open(target))
+        await wait(task)
+        state = task.result()
+
+        def adopt() -> None:
+            if self._closing:
+                self.link.clean_up(self._release(target, state))
+            else:
+                self._opening = target, task
+
+        return adopt
 
     async def on(self, session: Session) -> _State:
         """Return the state on `session`, waiting for the old session to release the object."""
@@ -85,6 +113,8 @@ class Handle(ABC, Generic[_State]):
     def close(self) -> Future[None]:
         if not self._closing:
             self.link.unregister(self)
+            self.link.handles.pop(self, None)
+            self.link.obstacles.pop(self, None)
             self.link.end_calls(self.calls, _closed_error)
             self._closing = self.link.clean_up(self._close())
         return self._closing
@@ -108,7 +138,7 @@ class QueueHandle(Handle[pb.OpenAnswer]):
     """An open queue. A dynamic queue keeps its name when it is restored."""
 
     def __init__(self, link: Link, call: pb.OpenCall, *, delete_dynamic: bool = False) -> None:
-        super().__init__(link)
+        super().__init__(link, _obstacle(call))
         self._call = call
         self._delete_dynamic = delete_dynamic
         self._definition_type = 0
@@ -142,6 +172,10 @@ class QueueHandle(Handle[pb.OpenAnswer]):
             call = pb.SessionCall(open=self._call)
             call.open.queue = self.name
             return (await session.call(call)).open
+        # Without a `dynamic_queue`, a model queue makes one whose name starts so.
+        is_unnamed = opened.resolved_queue.startswith("AMQ.") and opened.resolved_queue != self.name
+        if is_unnamed and not self._closing:
+            self.link.obstacles[self] = balancing.OBSTACLE_DYNAMIC_QUEUE
         if self._call.dynamic_queue:
             inquire = pb.InquireCall(handle=opened.handle, names=["DefinitionType"])
             answer = await session.call(pb.SessionCall(inquire=inquire))
@@ -188,7 +222,7 @@ class SubscriptionHandle(Handle[pb.SubscribeAnswer]):
     """A subscription with a managed queue."""
 
     def __init__(self, link: Link, call: pb.SubscribeCall) -> None:
-        super().__init__(link)
+        super().__init__(link, balancing.OBSTACLE_SUBSCRIPTION)
         self._call = call
         # Its publications wait at one queue manager: moving on would abandon them.
         self.pins_queue_manager = call.durable

@@ -10,16 +10,19 @@ import time
 from collections.abc import Callable
 from typing import Any, Protocol
 
-from ._connector import Connector, locate, reconnect_mode
+from ._balancing import Balancer, Reopen
+from ._connector import Connector, is_movable, locate, reconnect_mode
 from ._endpoint import Reconnect
 from ._outcome import Inquiry
 from ._retry import Backoff, Deadline, is_transient, uptime
 from ._session import NotSentError, Session
 from ._settings import Settings
 from ._tasks import Future, Host, Interrupted, Scope, T, Task, Work, wait
+from ._transport import Transport
 from ._wire import check_usable
 from .ccdt.selection import required_name
 from .errors import ConnectError, ConnectionLostError, MQError, Reason, TimeLimitError
+from .v1 import balancing_pb2 as balancing
 from .v1 import messaging_pb2 as pb
 
 STALE_SESSION_SECONDS = 60.0
@@ -64,6 +67,10 @@ class Link:
         definitions = locate(url, ccdt, arguments["channel"], settings.tls)
         self.calls = Scope()
         self.closed = False
+        self.handles: dict[object, Reopen] = {}
+        """The open handles, which a move opens on its target."""
+        self.obstacles: dict[object, balancing.Obstacle] = {}
+        """What keeps the connection from being moved, by its cause."""
         self._connector = Connector(host, settings, definitions)
         self._pid = os.getpid()
         self._resources: dict[Resource, None] = {}
@@ -71,6 +78,7 @@ class Link:
         self._closing: Task[None] | None = None
         self._session: Session | None = None
         self._connected_at = 0.0
+        self._balancer: Task[None] | None = None
         self._recovery: Task[None] | None = None
         self._recover_until = Deadline(0)
         self._pauses = Backoff(None)
@@ -98,7 +106,7 @@ class Link:
             while self._session is None:
                 try:
                     transport = await self._connector.connect(Deadline(None))
-                    self._adopt(Session(self.host, transport, self.settings.call_timeout))
+                    self._adopt(self.new_session(transport))
                 except ConnectError as error:
                     if not is_transient(error) or not await backoff.pause():
                         raise
@@ -119,7 +127,11 @@ class Link:
             start = time.monotonic()
             try:
                 return await operation(session)
-            except ConnectionLostError as error:
+            except MQError as error:
+                if session.gate.is_retired:
+                    continue
+                if not isinstance(error, ConnectionLostError):
+                    raise
                 if backoff is None or time.monotonic() - start > STALE_SESSION_SECONDS:
                     backoff = Backoff(self.settings.reconnect_timeout)
                 elif not is_transient(error) or not await backoff.pause():
@@ -136,16 +148,38 @@ class Link:
             return Inquiry(self._connector, session.transport, unit_id, sent_at, persistent)
 
         try:
-            return (await session.result(session.submit(call))).put
+            with session.gate.ticket("call"):
+                return (await session.result(session.submit(call))).put
         except NotSentError:
             raise
         except Interrupted as interruption:
             raise inquiry().unanswered() from interruption.error
         except ConnectionLostError:
-            outcome = await inquiry().resolve(self.host, self._in_doubt_timeout())
+            self.obstacles[unit_id] = balancing.OBSTACLE_TRANSACTION
+            try:
+                outcome = await inquiry().resolve(self.host, self._in_doubt_timeout())
+            finally:
+                del self.obstacles[unit_id]
             if outcome.state != pb.UNIT_OF_WORK_STATE_COMMITTED:
                 raise
             return pb.PutResponse(message_id=outcome.message_id)
+
+    def new_session(self, transport: Transport) -> Session:
+        movable = is_movable(self.settings, transport.channel)
+        return Session(self.host, transport, self.settings.call_timeout, movable)
+
+    def obstacle(self) -> balancing.Obstacle:
+        return next(iter(self.obstacles.values()), balancing.OBSTACLE_UNSPECIFIED)
+
+    def move(self, target: Session) -> None:
+        """Replace the current session, whose gate is drained."""
+        old = self.session
+        for unit in list(old.units.values()):
+            unit.release_empty()
+        old.gate.retire()
+        self._adopt(target)
+        self.clean_up(old.close(_CLOSE_SECONDS))
+        self.host.notify(_log.info, "moved to %s", self.identity.queue_manager)
 
     def check_open(self) -> None:
         if self.closed:
@@ -206,8 +240,9 @@ class Link:
 
     async def _shut_down(self, failed: bool) -> None:
         deadline = Deadline(_CLOSE_SECONDS)
-        if self._recovery:
-            self._recovery.cancel(_closed_error())
+        for task in (self._recovery, self._balancer):
+            if task:
+                task.cancel(_closed_error())
         self.calls.stop(_closed_error)
         if session := self._session:
             for unit in list(session.units.values()):
@@ -243,6 +278,9 @@ class Link:
         self._session, self._connected_at = session, time.monotonic()
         self._last_attempt = None
         session.ended.on_done(lambda: self.host.soon(lambda: self._lost(session)))
+        if session.movable and not self.closed:
+            self._balancer = self.host.spawn(Balancer(self, self._connector, session).run())
+            session.ended.on_done(self._balancer.cancel)
 
     def _refusal(self, failure: MQError) -> ConnectionLostError | None:
         """The error for all further calls, if there is to be no reconnect."""
@@ -254,7 +292,7 @@ class Link:
 
     def _lost(self, session: Session) -> None:
         failure = session.failure
-        if self.closed or not failure:
+        if self.closed or not failure or session.gate.is_retired:
             return
         refusal, name = self._refusal(failure), session.transport.identity.queue_manager
         self.warn("lost %s: %s" if refusal else "lost %s, reconnecting: %s", name, failure)
@@ -316,7 +354,7 @@ class Link:
                     raise
                 await self._pause()
             else:
-                await self._restore(Session(self.host, transport, self.settings.call_timeout))
+                await self._restore(self.new_session(transport))
                 return
 
     async def _pause(self) -> None:

@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import itertools
+import os
 import weakref
 from collections import deque
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
+from ._gate import Gate
 from ._tasks import Future, Host, wait
 from ._transport import Transport
 from .errors import BackedOutError, ConnectionLostError, MQError, Reason
@@ -45,8 +47,14 @@ class Pending(Future[pb.SessionAnswer]):
 class Session:
     """Owns its transport."""
 
-    def __init__(self, host: Host, transport: Transport, call_timeout: float) -> None:
+    def __init__(
+        self, host: Host, transport: Transport, call_timeout: float, movable: bool
+    ) -> None:
         self.transport = transport
+        self.movable = movable
+        self.instance = os.urandom(16).hex() if movable else "fixed"
+        """The secret by which a uniform cluster knows a session that it can move."""
+        self.gate = Gate(movable=movable)
         self.failure: MQError | None = None
         """Why the session ended; None while it is open."""
         self.ended: Future[None] = Future()
@@ -60,7 +68,7 @@ class Session:
         self._waiting_gets: set[int] = set()
         self._vacancies: deque[Future[None]] = deque()
         self._outgoing: list[tuple[pb.SessionCall, int]] = []
-        self._stream = transport.stream(self._receive)
+        self._stream = transport.stream(self.instance, self._receive)
         self._stream.on_done(self._stream_ended)
 
     @property

@@ -47,6 +47,10 @@ class Credentials:
             raise ValueError("a user name cannot contain a colon")
         self._user, self._password, self._token = user, password, token
 
+    @property
+    def is_set(self) -> bool:
+        return bool(self._password) or self._token is not None
+
     def authorization(self) -> str:
         if self._token is not None:
             token = read_secret(self._token).strip()

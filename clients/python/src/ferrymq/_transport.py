@@ -146,8 +146,9 @@ class Transport:
             raise self.explain(answer.error)
         return response.FromString(answer.result())
 
-    def stream(self, receive: Callable[[bytes], None]) -> Future[None]:
-        return self.wire.stream(_SERVICE + "Session", self._headers(), receive)
+    def stream(self, instance: str, receive: Callable[[bytes], None]) -> Future[None]:
+        headers = (*self._headers(), ("ferrymq-instance", instance))
+        return self.wire.stream(_SERVICE + "Session", headers, receive)
 
     def explain(self, error: BaseException) -> MQError:
         """Translate a gRPC status, using the queue manager's reason code if it has one."""

@@ -5,14 +5,15 @@ from __future__ import annotations
 import contextlib
 import math
 import os
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 
+from ._gate import Ticket
 from ._handles import received
 from ._link import Link
 from ._requests import Get, Put, put_result
 from ._retry import Deadline, uptime
 from ._session import Pending, Session
-from ._tasks import Future, Host, Interrupted, Timer
+from ._tasks import Future, Host, Interrupted, T, Timer, Work
 from .errors import BackedOutError, ConnectionLostError, MQError, Reason
 from .message import Message, milliseconds
 from .v1 import messaging_pb2 as pb
@@ -98,7 +99,10 @@ class Unit:
         self._delivery = delivery
         self._opening: list[Pending] = []
         """The begin call, and the join of its delivery."""
+        self._has_work = False
+        """Until then the connection can move, and the unit of work follows it."""
         if holder:
+            self._keep(session.gate.ticket("transaction"))
             holder.add(self)
         else:
             self._begin()
@@ -145,36 +149,94 @@ class Unit:
         joined.on_done(answered)
 
     async def put(self, put: Put) -> bytes:
+        async def put_on(session: Session) -> pb.PutResponse:
+            if not self._has_work:
+                self._keep(await session.gate.enter("transaction"))
+            call = await put.call(session)
+            call.put.syncpoint = self.id
+            answer = (await session.call(call)).put
+            session.gate.note_put(call.put.put.message.descriptor, answer)
+            return answer
+
         with self._active():
             await self._joined()
-            call = await put.call(self.session)
-            call.put.syncpoint = self.id
-            return put_result(self._link, (await self.session.call(call)).put)
+            return put_result(self._link, await self._following(put_on))
 
     async def get(self, get: Get) -> Message | None:
+        async def get_on(session: Session) -> pb.GetResponse | None:
+            call = await get.call(session)
+            session.gate.check_current()
+            return await self.take(call, get.deadline)
+
         with self._active():
             await self._joined()
             await self._link.settle()
-            get.taken = await self.take(await get.call(self.session), get.deadline)
+            get.taken = await self._following(get_on)
         return received(self._link, get.taken) if get.taken else None
 
     async def take(self, call: pb.GetCall, deadline: Deadline) -> pb.GetResponse | None:
         """Lock a message to this unit of work, or return None if there is none at `deadline`."""
+        session = self.session
+        if self._has_work or not (call.get.correlation_id or call.get.message_id):
+            return await self._take(session, call, deadline)
+        with await session.gate.enter("reply"):
+            return await self._take(session, call, deadline)
+
+    def release_empty(self) -> None:
+        """The connection moves. A message that a get has just taken keeps its backout count."""
+        if self.is_open:
+            for pending in self._gets:
+                self.session.cancel(pending)
+            self._gets.clear()
+            self._notify_back(pb.BackCall(release=True))
+
+    async def _following(self, operation: Callable[[Session], Work[T]]) -> T:
+        """Run a put or get, again on the new session if the connection moves before it has work."""
+        while True:
+            if self.session.gate.is_retired:
+                await self._link.run(self._begin_again)
+            session = self.session
+            try:
+                return await operation(session)
+            except MQError:
+                if not session.gate.is_retired:
+                    raise
+
+    async def _begin_again(self, session: Session) -> None:
+        if not self.is_open:
+            raise _backed_out(self._doom or "it was ended while a get waited")
+        if self.session.gate.is_retired:
+            session.check_open()
+            self.id, self.session, self._opening = new_unit_id(), session, []
+            self._begin()
+            session.units[self.id] = self
+
+    def _keep(self, ticket: Ticket) -> None:
+        self._has_work = True
+        self.over.on_done(ticket.release)
+
+    async def _take(
+        self, session: Session, call: pb.GetCall, deadline: Deadline
+    ) -> pb.GetResponse | None:
         call.syncpoint = self.id
         while True:
             self.check_usable()
-            waits = 0.0 if self.session.crowded else deadline.remaining()
+            waits = 0.0 if session.crowded else deadline.remaining()
             call.get.wait_ms = milliseconds("timeout", waits)
-            pending = self.session.submit(pb.SessionCall(get=call))
+            pending = session.submit(pb.SessionCall(get=call))
             self._gets.add(pending)
             try:
-                answer = (await self.session.result(pending, waits)).get
+                answer = (await session.result(pending, waits)).get
+                session.gate.check_current()
+                if answer.HasField("message") and not self._has_work:
+                    self._keep(await session.gate.enter("transaction"))
             except Interrupted:
-                self.session.cancel(pending)
+                session.cancel(pending)
                 pending.on_done(lambda: self._abandoned(pending))  # noqa: B023
                 raise
             except MQError:
                 self._gets.discard(pending)
+                session.gate.check_current()
                 await self.begun()
                 self.check_usable()
                 raise
@@ -183,11 +245,12 @@ class Unit:
                 self._abandoned(pending)
                 self.check_usable()
             if answer.HasField("message"):
+                session.gate.note_got(answer)
                 return answer
             if not deadline.remaining():
                 return None
             if not waits:
-                await self.session.wait_for_vacancy(deadline.remaining(_POLL_SECONDS))
+                await session.wait_for_vacancy(deadline.remaining(_POLL_SECONDS))
 
     async def commit(self) -> None:
         self._check_not_ended()
@@ -201,6 +264,8 @@ class Unit:
             self.discard()
             self.check_usable()
         self.over.set(None)
+        if self.session.gate.is_retired:
+            return
         if holder := self._leave_holder():
             call = self._settle(pb.SETTLEMENT_COMMIT, self.id)
         else:

@@ -1,0 +1,149 @@
+"""Follows the requests of a uniform cluster to move to another member."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Callable
+from typing import TYPE_CHECKING
+
+from ._connector import Connector
+from ._gate import Gate
+from ._retry import Deadline
+from ._session import Session
+from ._tasks import Callback, Work, wait
+from .errors import MQError, Reason
+from .v1 import balancing_pb2 as balancing
+from .v1 import messaging_pb2 as pb
+
+if TYPE_CHECKING:
+    from ._link import Link
+
+_SERVICE = "/ferrymq.v1.Balancing/"
+_FIRST_CALL_SECONDS = 1.0
+"""A connection that ends sooner is never asked to move."""
+_CHECK_SECONDS = 1.0
+"""How often the open handles are checked for a change that the queue manager should know."""
+_CALL_SECONDS = 90.0
+"""A node holds `AwaitMove` for 60 s."""
+_ERROR_PAUSE_SECONDS = 5.0
+_TRANSACTION_SECONDS = 10.0
+"""How long a move waits for a commit, before the queue manager may ask another instance."""
+_DRAIN_SECONDS = 2.0
+"""How long new work is delayed while other work ends."""
+_ARRIVAL_SECONDS = 3.0
+"""How long new work is delayed while the session and the handles are opened on the target."""
+
+Reopen = Callable[[Session], Work[Callback]]
+"""Opens a handle on the target of a move. The result makes the handle use it."""
+
+
+class _DeclinedError(Exception):
+    def __init__(self, obstacle: balancing.Obstacle) -> None:
+        self.obstacle = obstacle
+
+
+class Balancer:
+    """Runs as long as one session is the connection's current one."""
+
+    def __init__(self, link: Link, connector: Connector, session: Session) -> None:
+        self._link = link
+        self._connector = connector
+        self._session = session
+
+    async def run(self) -> None:
+        name = self._session.transport.identity.queue_manager
+        report = balancing.AwaitMoveRequest(queue_manager=name, instance=self._session.instance)
+        await wait(timeout=_FIRST_CALL_SECONDS)
+        while True:
+            try:
+                answer = await self._await_move(report)
+            except MQError as error:
+                if error.reason == Reason.UNEXPECTED_ERROR:  # The node is too old.
+                    return
+                await wait(timeout=_ERROR_PAUSE_SECONDS)
+                continue
+            await wait(timeout=answer.pause_ms / 1000)
+            if not answer.HasField("move"):
+                continue
+            try:
+                await self._move(answer.move)
+                return
+            except _DeclinedError as declined:
+                report.declined_because = declined.obstacle
+            except Exception as error:  # Also of a function that supplies the password.
+                self._link.warn("cannot move to %s: %s", answer.move.queue_manager, error)
+                report.declined_because = balancing.OBSTACLE_TARGET_UNUSABLE
+            report.declined = answer.move.id
+
+    async def _await_move(self, report: balancing.AwaitMoveRequest) -> balancing.AwaitMoveResponse:
+        """The answer is empty if the report has become outdated. The next call ends this one."""
+        report.obstacle = self._link.obstacle()
+        response, transport = balancing.AwaitMoveResponse, self._session.transport
+        call = self._link.host.spawn(
+            transport.call("AwaitMove", report, response, _CALL_SECONDS, _SERVICE)
+        )
+        try:
+            while not await wait(call, timeout=_CHECK_SECONDS):
+                if self._link.obstacle() != report.obstacle:
+                    return response()
+            return call.result()
+        finally:
+            call.cancel()
+
+    async def _move(self, move: balancing.Move) -> None:
+        self._check_handles()
+        gate = self._session.gate
+        with contextlib.ExitStack() as stay:
+            transport = await self._connector.member(self._session.transport.channel, move)
+            stay.callback(transport.close)
+            stay.callback(gate.disarm)
+            await _drain(gate)
+            self._check_handles()
+            target = self._link.new_session(transport)
+            arrival = self._link.host.spawn(self._arrive(target, move))
+            stay.callback(arrival.cancel)
+            if not await wait(arrival, timeout=_ARRIVAL_SECONDS):
+                raise MQError(Reason.HOST_NOT_AVAILABLE, f"no answer in {_ARRIVAL_SECONDS:g} s")
+            adoptions = arrival.result()
+            target.check_open()
+            self._check_handles()
+            stay.pop_all()
+        self._link.move(target)
+        for adopt in adoptions:
+            adopt()
+
+    async def _arrive(self, target: Session, move: balancing.Move) -> list[Callback]:
+        # Any answer shows that the session has started.
+        await wait(target.submit(pb.SessionCall(unlock=pb.UnlockCall())))
+        target.check_open()
+        request = balancing.ConfirmArrivalRequest(instance=target.instance, move=move)
+        response = balancing.ConfirmArrivalResponse
+        answer = await target.transport.call(
+            "ConfirmArrival", request, response, _ARRIVAL_SECONDS, _SERVICE
+        )
+        if not answer.confirmed:
+            raise _DeclinedError(balancing.OBSTACLE_TARGET_FULL)
+        opening = [self._link.host.spawn(reopen(target)) for reopen in self._link.handles.values()]
+        for task in opening:
+            await wait(task)
+        return [task.result() for task in opening]
+
+    def _check_handles(self) -> None:
+        if obstacle := self._link.obstacle():
+            raise _DeclinedError(obstacle)
+
+
+async def _drain(gate: Gate) -> None:
+    """Close the gate between transactions, and wait until all work has ended."""
+    gate.arm()
+    patience = Deadline(_TRANSACTION_SECONDS)
+    while not gate.is_drained:
+        if not patience.remaining():
+            raise _DeclinedError(gate.unfinished() or balancing.OBSTACLE_TRANSACTION)
+        if not gate.is_closed:
+            await gate.changed(patience.remaining())
+        delay = Deadline(_DRAIN_SECONDS)
+        while gate.is_closed and not gate.is_drained:
+            if not delay.remaining():
+                raise _DeclinedError(balancing.OBSTACLE_CONCURRENT_WORK)
+            await gate.changed(delay.remaining())
