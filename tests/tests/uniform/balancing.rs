@@ -28,21 +28,16 @@ impl Site {
             nodes.wait_up(number).await;
         }
         for number in 1..=count {
-            let receiver = format!(
-                "DEFINE CHANNEL(TO.QM{number}) CHLTYPE(CLUSRCVR) CLUSTER(G) CONNAME('{}') SSLCIPH(ANY_TLS12_OR_HIGHER)",
-                nodes.connection_name(number)
-            );
-            for command in [
-                "DEFINE CHANNEL(APP.SVRCONN) CHLTYPE(SVRCONN) REPLACE SSLCIPH(ANY_TLS12_OR_HIGHER)",
-                "DEFINE QLOCAL(WORK) REPLACE DEFPSIST(YES)",
-                "DEFINE QLOCAL(AHEAD) REPLACE DEFPSIST(YES)",
-                "DEFINE QLOCAL(REPLIES) REPLACE",
-                "DEFINE QLOCAL(SINGLE) REPLACE NOSHARE",
-                &receiver,
-                "ALTER QMGR UNICLUS(G)",
-            ] {
-                nodes.define(number, command).await;
-            }
+            nodes.define(number, "ALTER QMGR UNICLUS(G)").await;
+        }
+        for command in [
+            "DEFINE CHANNEL(APP.SVRCONN) CHLTYPE(SVRCONN) SSLCIPH(ANY_TLS12_OR_HIGHER)",
+            "DEFINE QLOCAL(WORK) DEFPSIST(YES)",
+            "DEFINE QLOCAL(AHEAD) DEFPSIST(YES)",
+            "DEFINE QLOCAL(REPLIES)",
+            "DEFINE QLOCAL(SINGLE) NOSHARE",
+        ] {
+            nodes.define(1, command).await;
         }
         let directory = tempfile::tempdir().unwrap();
         let site = Self { nodes, directory };
@@ -117,6 +112,14 @@ fn for_input(queue: &str, input: wire::InputUse) -> wire::OpenCall {
     wire::OpenCall {
         input: input.into(),
         ..open(queue)
+    }
+}
+
+/// A message that stays on `QM1` although that is suspended.
+fn bound_to_first(queue: &str) -> wire::PutRequest {
+    wire::PutRequest {
+        object_queue_manager: "QM1".into(),
+        ..Put::queue(queue).persistent().into()
     }
 }
 
@@ -272,7 +275,7 @@ async fn an_instance_stays_with_its_reason_until_nothing_ties_it_to_its_member()
     grouper.put(part(8)).await.unwrap();
     let free = site.connect("free").await;
     for _ in 0..4 {
-        free.put(Put::queue("AHEAD")).await.unwrap();
+        free.put(bound_to_first("AHEAD")).await.unwrap();
     }
     let mut consumer = free.consume(Get::queue("AHEAD"), 10);
     consumer.next().await.unwrap().1.commit().await.unwrap();
@@ -302,7 +305,7 @@ async fn an_instance_stays_with_its_reason_until_nothing_ties_it_to_its_member()
     drop(handles);
     transaction.commit().await.unwrap();
     grouper.put(part(16)).await.unwrap();
-    let mut reply = wire::PutRequest::from(Put::queue("REPLIES").persistent());
+    let mut reply = bound_to_first("REPLIES");
     let descriptor = reply.message.as_mut().unwrap().descriptor.as_mut();
     descriptor.unwrap().correlation_id = request_id;
     plain.put(reply).await.unwrap();
