@@ -28,17 +28,17 @@ def test_a_queue_and_its_dead_letters_are_one_with_the_instances_beneath(
 ) -> None:
     name = cluster.queue("QM1").name
     for qmgr, bodies in [("QM2", ["a"]), ("QM3", ["b", "c"])]:
-        instance = Queue(cluster, qmgr, f"{name}@{qmgr}")
-        instance.put(*bodies)
+        Queue(cluster, qmgr, f"{name}@{qmgr}").put(*bodies)
         Queue(cluster, qmgr, name).fail("HTTP 503", len(bodies))
     for qmgr in ["QM1", "QM3"]:
         cluster.cli(qmgr, "put", "ORDERS", "waiting")
 
-    page.goto("/console/queues?search=ORDERS&type=local")
-    expect(row(page, "ORDERS")).to_have_count(1)
-    expect(row(page, "ORDERS").get_by_role("cell").nth(3)).to_have_text("2")
-    expect(row(page, "ORDERS")).to_contain_text("UNIFORM3 members")
-    follow(row(page, "ORDERS"), "ORDERS")
+    orders = row(page, "ORDERS").filter(has_not_text="BACKOUT")
+    page.goto("/console/queues?search=ORDERS")
+    expect(orders).to_have_count(1)
+    expect(orders.get_by_role("cell").nth(3)).to_have_text("2")
+    expect(orders).to_contain_text("UNIFORM3 members")
+    follow(orders, "ORDERS")
     for qmgr, depth in [("QM1", "1"), ("QM2", "0"), ("QM3", "1")]:
         expect(row(page, qmgr).get_by_role("cell").nth(1)).to_have_text(depth)
     check_accessibility(page)
@@ -50,7 +50,7 @@ def test_a_queue_and_its_dead_letters_are_one_with_the_instances_beneath(
     check_accessibility(page)
 
     cluster.kill("QM3")
-    page.goto("/console/queues?search=ORDERS&type=local")
-    expect(row(page, "ORDERS")).to_contain_text("2 of 3 members")
-    follow(row(page, "ORDERS"), "ORDERS")
+    page.goto("/console/queues?search=ORDERS")
+    expect(orders).to_contain_text("2 of 3 members")
+    follow(orders, "ORDERS")
     expect(row(page, "QM3")).to_contain_text("not available")

@@ -1,0 +1,21 @@
+# The creation of a uniform cluster, and the conversion of an ordinary one.
+
+# A loopback address of this process, so that the default ports are free.
+host=127.$((128 | $$ >> 16)).$(($$ >> 8 & 255)).$(($$ & 255))
+doc uniform-clusters/create-one.1 '--nodes 3' "--hosts $host,$host,$host"
+for n in 1 2 3; do eventually "grep FMQ9100I shop/node$n.log"; done
+doc uniform-clusters/create-one.2
+printed 'invoice 1'
+eventually 'ferrymq ccdt export >exported.json && [ $(grep -c SVRCONN exported.json) = 9 ]'
+diff <(ferrymq ccdt show --ccdt exported.json | sort) <(ferrymq ccdt show --ccdt shop/ccdt.json | sort)
+kill $(jobs -p)
+wait
+
+create_cluster 3
+for n in 1 2 3; do ferrymq serve --config cluster/node$n/ferrymq.toml >$n.log 2>&1 & done
+for n in 1 2 3; do eventually "grep FMQ9100I $n.log && grep /console/ $n.log"; done
+ferrymq put ORDERS before -m QM2
+doc uniform-clusters/convert-an-existing-cluster.1
+. cluster/app.env
+ferrymq ccdt test --ccdt ccdt.json -m '*SHOP'
+[ "$(ferrymq get ORDERS --ccdt ccdt.json -m QM3 --wait 60s)" = before ]
