@@ -131,7 +131,7 @@ pub(super) async fn show(visit: Visit) -> Result<Page> {
     let groups = dead_letters::merged(&snapshot, groups);
     let dead = dead_letters::table(&visit, &groups).or_empty(
         "No dead letters",
-        "No member has a dead letter of this queue.",
+        "No member that answers has one of this queue.",
     );
     let body = stats
         + ui::card("Instances", Html::from(instances) + note)
