@@ -19,6 +19,7 @@ const FILES: &[&str] = &[
     "ferrymq/channel/v1/channel_service.proto",
     "ferrymq/gossip/v1/gossip_service.proto",
     "ferrymq/raft/v1/raft_service.proto",
+    "ferrymq/replica/v1/batch_service.proto",
     "ferrymq/replica/v1/replica_service.proto",
     "ferrymq/storage/v1/write_set.proto",
     "ferrymq/storage/v1/definitions.proto",

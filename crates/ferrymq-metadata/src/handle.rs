@@ -28,6 +28,7 @@ use crate::error::{
 };
 use crate::files;
 use crate::identity::Identity;
+use crate::idle;
 use crate::join::Tokens;
 use crate::log::{LogThread, LogView, ReadLog};
 use crate::network::Network;
@@ -231,7 +232,7 @@ impl Metadata {
         let raft = Raft::new(
             config.node,
             Arc::new(raft_config),
-            Network::new(Arc::clone(&peers)),
+            Network::new(Arc::clone(&peers), config.election_timeout),
             storage.log,
             storage.machine,
         )
@@ -285,6 +286,8 @@ impl Metadata {
         let inner = &self.inner;
         let mut tasks = inner.tasks.lock().await;
         tasks.spawn(relieve_when_crowded(inner.raft.clone(), crowding));
+        tasks.spawn(idle::close_unused_connections(Arc::clone(inner)));
+        tasks.spawn(idle::follow_learners(Arc::clone(inner)));
         tasks.spawn(yield_during_shortage(Arc::clone(inner)));
         tasks.spawn(yield_when_stalled(Arc::clone(inner)));
         tasks.spawn(Arc::clone(inner).recover_voter());

@@ -15,6 +15,7 @@ mod forced_recovery;
 pub mod gossip;
 mod handle;
 mod identity;
+mod idle;
 mod join;
 mod log;
 mod membership;

@@ -83,7 +83,7 @@ impl Inner {
     /// The nodes of the cluster as this node knows them: by its log, or as others told it while it lagged. Until its log reaches its own
     /// admission, those that it was configured or joined with: the members of earlier entries may all be gone.
     pub(crate) fn nodes(&self) -> BTreeMap<u64, PeerNode> {
-        let own = self.metrics().membership_config;
+        let own = Arc::clone(&self.raft.metrics().borrow_watched().membership_config);
         let told = lock(&self.told_members).clone();
         let newest = told.filter(|told| told.log_id() > own.log_id());
         let newest = newest.as_ref().unwrap_or(&own);
@@ -106,8 +106,8 @@ impl Inner {
 
     /// Whether a node was part of the cluster and surely is no more: every number up to the highest was some node's.
     pub(crate) fn was_removed(&self, id: u64) -> bool {
-        let metrics = self.metrics();
-        let members = &metrics.committed_membership_config;
+        let metrics = self.raft.metrics();
+        let members = Arc::clone(&metrics.borrow_watched().committed_membership_config);
         members.voter_ids().next().is_some()
             && members.get_node(&id).is_none()
             && id <= self.applied.borrow().highest_node

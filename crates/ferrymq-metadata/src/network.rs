@@ -1,9 +1,9 @@
 //! The calling half of what nodes say to each other.
 
 use std::future::Future;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::Duration;
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use futures::{FutureExt as _, Stream, StreamExt as _, stream};
@@ -29,7 +29,7 @@ use ferrymq_proto::raft_v1 as wire;
 use ferrymq_proto::storage_v1 as pb;
 
 use crate::config::{Member, SNAPSHOT_CHUNK_BYTES};
-use crate::peers::{PeerClient, Peers};
+use crate::peers::{PeerClient, Peers, lock};
 use crate::raft;
 use crate::state::SnapshotFile;
 use crate::types::{
@@ -53,11 +53,17 @@ pub(crate) const APPEND_RETRY_DELAY: Duration = Duration::from_millis(50);
 #[derive(Debug, Clone)]
 pub(crate) struct Network {
     peers: Arc<Peers>,
+    /// The least time between two heartbeats to a learner.
+    learner_interval: Duration,
 }
 
 impl Network {
-    pub(crate) fn new(peers: Arc<Peers>) -> Self {
-        Self { peers }
+    pub(crate) fn new(peers: Arc<Peers>, election_timeout: Duration) -> Self {
+        Self {
+            peers,
+            // A learner has no election timer. It and its leader only judge each other by two election timeouts of silence.
+            learner_interval: election_timeout * 2 / 3,
+        }
     }
 }
 
@@ -69,6 +75,18 @@ impl RaftNetworkFactory<TypeConfig> for Network {
             peers: Arc::clone(&self.peers),
             member: node.member(target),
             exclusion: node.exclusion(),
+            heartbeats: None,
+        }
+    }
+
+    async fn new_heartbeat_client(&mut self, target: u64, node: &PeerNode) -> Connection {
+        let heartbeats = Heartbeats {
+            learner_interval: self.learner_interval,
+            answered_at: None,
+        };
+        Connection {
+            heartbeats: Some(heartbeats.into()),
+            ..self.new_client(target, node).await
         }
     }
 }
@@ -80,6 +98,14 @@ pub(crate) struct Connection {
     member: Member,
     /// Why the node must not be contacted.
     exclusion: Option<String>,
+    /// `None` on a connection for entries.
+    heartbeats: Option<Mutex<Heartbeats>>,
+}
+
+#[derive(Debug)]
+struct Heartbeats {
+    learner_interval: Duration,
+    answered_at: Option<Instant>,
 }
 
 fn unreachable(problem: impl ToString) -> RpcError {
@@ -114,6 +140,15 @@ pub(crate) fn was_refused(status: &Status) -> bool {
 }
 
 impl Connection {
+    /// Whether this is a heartbeat to a learner that has just answered one. The leader of a large cluster has hundreds of learners.
+    fn is_spare_heartbeat(&self) -> bool {
+        self.heartbeats.as_ref().is_some_and(|heartbeats| {
+            let heartbeats = lock(heartbeats);
+            let is_recent = |at: Instant| at.elapsed() < heartbeats.learner_interval;
+            heartbeats.answered_at.is_some_and(is_recent) && self.peers.is_learner(self.member.id)
+        })
+    }
+
     /// A client, if there is a connection in time.
     async fn client(&self, time: Duration) -> Result<PeerClient, RpcError> {
         let client = match &self.exclusion {
@@ -312,6 +347,9 @@ impl NetStreamAppend<TypeConfig> for Connection {
     {
         let this = &*self;
         async move {
+            if this.is_spare_heartbeat() {
+                return Ok(stream::empty().boxed());
+            }
             let patience = APPEND_PATIENCE.max(option.soft_ttl());
             let sent = Arc::new(AtomicU64::new(0));
             let counted = Arc::clone(&sent);
@@ -341,6 +379,9 @@ impl NetStreamAppend<TypeConfig> for Connection {
                                 let goes_on = matches!(result, Ok(Ok(_)));
                                 if result.is_ok() {
                                     this.peers.note(this.member.id, None);
+                                    if let Some(heartbeats) = &this.heartbeats {
+                                        lock(heartbeats).answered_at = Some(Instant::now());
+                                    }
                                 }
                                 let next = (answers, received.saturating_add(1));
                                 return Some((result, goes_on.then_some(next)));

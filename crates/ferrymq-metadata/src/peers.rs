@@ -1,6 +1,6 @@
 //! The other nodes: gRPC channels to them, who they are, and when they were last heard of.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -91,6 +91,7 @@ pub(crate) struct Contact {
 #[derive(Debug, Clone)]
 struct Connection {
     member: Member,
+    used_at: Instant,
     opened: watch::Receiver<Option<Result<Channel, String>>>,
 }
 
@@ -101,6 +102,8 @@ pub(crate) struct Peers {
     network: Arc<dyn PeerNetwork>,
     connections: Mutex<BTreeMap<u64, Connection>>,
     contacts: Mutex<BTreeMap<u64, Contact>>,
+    /// The members without a vote.
+    learners: Mutex<BTreeSet<u64>>,
     /// When a leader last sent something.
     heard_leader: Mutex<Option<Instant>>,
     /// Cancelled once another node has said that this one is no longer part of the cluster.
@@ -118,6 +121,7 @@ impl Peers {
             network,
             connections: Mutex::new(BTreeMap::new()),
             contacts: Mutex::new(BTreeMap::new()),
+            learners: Mutex::default(),
             heard_leader: Mutex::new(None),
             removed: CancellationToken::new(),
         }
@@ -147,10 +151,11 @@ impl Peers {
     /// Uses the connection to `member`, or starts to open one. Opening ends by itself.
     fn connection(&self, member: &Member) -> Connection {
         let mut connections = lock(&self.connections);
-        if let Some(found) = connections.get(&member.id) {
+        if let Some(found) = connections.get_mut(&member.id) {
             let failed = matches!(*found.opened.borrow(), Some(Err(_)));
             let given_up = found.opened.has_changed().is_err() && found.opened.borrow().is_none();
             if found.member == *member && !failed && !given_up {
+                found.used_at = Instant::now();
                 return found.clone();
             }
         }
@@ -163,10 +168,24 @@ impl Peers {
         });
         let connection = Connection {
             member: member.clone(),
+            used_at: Instant::now(),
             opened,
         };
         connections.insert(member.id, connection.clone());
         connection
+    }
+
+    /// Closes the connections that no call has asked for within `time`, as soon as their calls have ended.
+    pub(crate) fn close_unused(&self, time: Duration) {
+        lock(&self.connections).retain(|_, connection| connection.used_at.elapsed() < time);
+    }
+
+    pub(crate) fn set_learners(&self, learners: BTreeSet<u64>) {
+        *lock(&self.learners) = learners;
+    }
+
+    pub(crate) fn is_learner(&self, node: u64) -> bool {
+        lock(&self.learners).contains(&node)
     }
 
     /// Describes a failed call. If the connection is the problem, it is given up, so that the next call opens another. The other

@@ -668,7 +668,7 @@ impl EngineThread {
         let now = Instant::now();
         self.checkpoint_wait.review(&room, now);
         if changed || self.review_at <= now {
-            self.review_at = now + REVIEW_INTERVAL;
+            self.review_at = ferrymq_replica::next_beat(REVIEW_INTERVAL);
             commit.report(&self.parts.condition);
             self.parts.clock.shifts().save();
             let is_replicated = matches!(commit, Commit::Group(_));

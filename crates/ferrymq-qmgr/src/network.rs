@@ -1,7 +1,8 @@
 //! How nodes reach and recognise each other: mutual TLS, and the certificate that a node joined with or that `cluster.peers` says.
 
+use std::collections::BTreeMap;
 use std::fmt;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use ferrymq_authority::{PATTERN_LENGTH_MAX, PeerPattern};
@@ -9,7 +10,9 @@ use ferrymq_metadata::{BoxError, Connecting, Member, PeerNetwork};
 use ferrymq_tls::{ClientTls, PeerCertificate, Purpose, ServerRule};
 use ferrymq_transport::{PeerInfo, Target};
 use futures::FutureExt as _;
+use futures::future::{BoxFuture, Shared};
 use tonic::Extensions;
+use tonic::transport::Channel;
 
 use crate::config::ClusterConfig;
 use crate::connections::Connections;
@@ -17,11 +20,18 @@ use crate::connections::Connections;
 /// How long connecting to another node and the TLS handshake may take.
 pub(crate) const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
+/// How long the connection of [`Network::shared_connection`] takes further calls.
+const SHARED_FOR: Duration = Duration::from_secs(2);
+
+type SharedConnection = Shared<BoxFuture<'static, Result<Channel, String>>>;
+
 /// The network between nodes.
 pub(crate) struct Network {
     connections: Arc<Connections>,
     /// `ssl_peer` of the configuration, by node id.
     patterns: Vec<(u64, PeerPattern)>,
+    /// By node id.
+    shared: Mutex<BTreeMap<u64, SharedConnection>>,
 }
 
 /// Which certificate is a node's. An authority signs for applications too, so its signature alone makes no node.
@@ -73,7 +83,30 @@ impl Network {
         Ok(Self {
             connections,
             patterns,
+            shared: Mutex::default(),
         })
+    }
+
+    fn shared(&self) -> MutexGuard<'_, BTreeMap<u64, SharedConnection>> {
+        self.shared.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// One connection for a burst of calls to a node. It may have been lost since it was opened.
+    pub(crate) fn shared_connection(self: &Arc<Self>, member: &Member) -> SharedConnection {
+        let open = || {
+            let connecting = self.connect(member);
+            let opening = connecting.map(|result| result.map_err(|error| error.to_string()));
+            let opening = opening.boxed().shared();
+            let (network, opened, id) = (self.clone(), opening.clone(), member.id);
+            tokio::spawn(async move {
+                if opened.await.is_ok() {
+                    tokio::time::sleep(SHARED_FOR).await;
+                }
+                network.shared().remove(&id);
+            });
+            opening
+        };
+        self.shared().entry(member.id).or_insert_with(open).clone()
     }
 
     fn known(&self, member: &Member) -> Result<Known<'_>, String> {

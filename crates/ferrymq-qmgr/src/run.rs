@@ -558,6 +558,7 @@ fn peer_routes(server: &Arc<CommandServer>) -> Routes {
         .add_service(server.host().metadata().service())
         .add_service(server.host().gossip().service())
         .add_service(replication.replicas().service())
+        .add_service(replication.replicas().batch_service())
         .add_service(MemberService::server(server))
         .add_service(MonitorService::server(&admin))
         .add_service(ReplicationService::server(&admin))

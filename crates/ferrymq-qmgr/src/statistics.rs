@@ -32,7 +32,7 @@ pub(crate) async fn run(channels: Arc<ChannelInitiator>, shutdown: CancellationT
     loop {
         tokio::select! {
             () = shutdown.cancelled() => return,
-            () = tokio::time::sleep(LOOK_INTERVAL) => {}
+            () = tokio::time::sleep_until(ferrymq_replica::next_beat(LOOK_INTERVAL)) => {}
         }
         let objects = handle.objects();
         let ends = now();

@@ -16,7 +16,7 @@ pub use fence::{AppliedState, Fence, Verdict};
 pub use group::{
     CopyStatus, ELECTION_TIMEOUT, ELECTION_TIMEOUT_RANGE, Ended, Event, GroupStatus, Leadership,
     MemberStatus, PeerService, Proposer, Replica, ReplicaConfig, ReplicaError, ReplicaServer,
-    Replicas, Role, Start, Survey, Transport,
+    Replicas, Role, Start, Survey, Transport, next_beat,
 };
 #[doc(hidden)]
 pub use storage::sim;

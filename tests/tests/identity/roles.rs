@@ -104,6 +104,7 @@ const TABLE: &[(&str, &str)] = &[
     ("RaftService/Join", ""),
     ("RaftService/GetVoterReport", ""),
     ("RaftService/ReportLostEntry", ""),
+    ("BatchService/RunBatch", ""),
     ("ReplicaService/Append", ""),
     ("ReplicaService/Heartbeat", ""),
     ("ReplicaService/Vote", ""),

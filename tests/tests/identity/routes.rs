@@ -119,8 +119,8 @@ const NO_ROUTE: &str = "Messaging/Handshake Messaging/GetChannelTable Messaging/
     SessionCall/close SessionCall/unlock SessionCall/inquire SessionCall/set";
 
 /// Services of operators and nodes that handle no single messages.
-const OTHER_SERVICES: &str =
-    "Auth Balancing Cluster Discovery GossipService Monitor RaftService ReplicaService Replication";
+const OTHER_SERVICES: &str = "Auth Balancing BatchService Cluster Discovery GossipService Monitor RaftService ReplicaService \
+    Replication";
 
 #[test]
 fn every_call_belongs_to_a_route_or_carries_no_message() {

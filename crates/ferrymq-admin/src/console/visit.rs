@@ -253,6 +253,7 @@ pub(super) async fn serve(
         .to_owned();
     let params = Params::parse(request.uri().query().unwrap_or_default().as_bytes());
     let response = if let Some(session) = app.sessions.find(request.headers(), Interface::Console) {
+        Box::pin(app.monitor.visit()).await;
         let visit = Visit {
             app,
             session,

@@ -30,6 +30,12 @@ const PAUSE_FACTOR: u32 = 100;
 const SAMPLE_TIMEOUT: Duration = Duration::from_secs(8);
 /// How long a page waits for new samples before it uses the previous ones.
 const PAGE_WAIT: Duration = Duration::from_millis(50);
+/// In a cluster of more nodes than this, a node samples only while its console is in use. Sampling calls every other node.
+const ALWAYS_SAMPLED_NODES_MAX: usize = 9;
+/// How long a console counts as in use after a visit: the length of its charts.
+const IN_USE: Duration = Duration::from_secs(60 * 60);
+/// How long the first page after a pause in sampling waits for samples.
+const RESUME_WAIT: Duration = Duration::from_secs(3);
 
 /// The latest sample of each queue manager, or why there is none; and the uniform clusters.
 #[derive(Debug)]
@@ -121,6 +127,7 @@ pub(crate) struct Monitor {
     uniform_clusters: Mutex<Arc<[pb::UniformCluster]>>,
     trackers: Mutex<BTreeMap<String, Arc<Tracker>>>,
     watched: Mutex<Instant>,
+    visited: Mutex<Option<Instant>>,
     pub(crate) events: Events,
 }
 
@@ -134,6 +141,7 @@ impl Monitor {
             uniform_clusters: Mutex::default(),
             trackers: Mutex::new([(local.to_owned(), Tracker::new(local))].into()),
             watched: Mutex::new(Instant::now()),
+            visited: Mutex::default(),
             events: Events::new(),
         });
         monitor.tasks.spawn(Arc::clone(&monitor).follow_members());
@@ -143,19 +151,41 @@ impl Monitor {
         monitor
     }
 
+    fn is_paused(&self) -> bool {
+        let nodes = lock(&self.members).as_ref().map(|it| it.members.len());
+        nodes > Some(ALWAYS_SAMPLED_NODES_MAX)
+            && lock(&self.visited).is_none_or(|at| at.elapsed() >= IN_USE)
+    }
+
+    /// Notes that the console is in use. If sampling was paused, waits briefly for new samples.
+    pub(crate) async fn visit(self: &Arc<Self>) {
+        let was_paused = self.is_paused();
+        *lock(&self.visited) = Some(Instant::now());
+        if was_paused {
+            self.read_members().await;
+            drop(timeout(RESUME_WAIT, join_all(self.sample_due(Duration::ZERO))).await);
+        }
+    }
+
     async fn follow_members(self: Arc<Self>) {
         loop {
-            // The local node answers these, and fails only while it stops.
-            if let Ok(sets) = self.client.replica_sets().await {
-                *lock(&self.replica_sets) = sets;
-            }
-            if let Ok(clusters) = self.client.uniform_clusters().await {
-                *lock(&self.uniform_clusters) = clusters.into();
-            }
-            if let Ok(members) = self.client.members().await {
-                self.set_members(members);
+            if !self.is_paused() {
+                self.read_members().await;
             }
             sleep(LIVE_INTERVAL).await;
+        }
+    }
+
+    async fn read_members(&self) {
+        // The local node answers these, and fails only while it stops.
+        if let Ok(sets) = self.client.replica_sets().await {
+            *lock(&self.replica_sets) = sets;
+        }
+        if let Ok(clusters) = self.client.uniform_clusters().await {
+            *lock(&self.uniform_clusters) = clusters.into();
+        }
+        if let Ok(members) = self.client.members().await {
+            self.set_members(members);
         }
     }
 
@@ -180,12 +210,14 @@ impl Monitor {
 
     async fn follow_queue_managers(self: Arc<Self>) {
         loop {
-            let is_watched = lock(&self.watched).elapsed() < IDLE_INTERVAL;
-            self.sample_due(if is_watched {
-                LIVE_INTERVAL
-            } else {
-                IDLE_INTERVAL
-            });
+            if !self.is_paused() {
+                let is_watched = lock(&self.watched).elapsed() < IDLE_INTERVAL;
+                self.sample_due(if is_watched {
+                    LIVE_INTERVAL
+                } else {
+                    IDLE_INTERVAL
+                });
+            }
             sleep(LIVE_INTERVAL / 4).await;
         }
     }
@@ -239,6 +271,7 @@ impl Monitor {
     /// Keeps the short sampling interval for a while.
     pub(crate) fn watch(&self) {
         *lock(&self.watched) = Instant::now();
+        *lock(&self.visited) = Some(Instant::now());
     }
 
     /// Brings the samples up to date, as far as that is quick.

@@ -52,6 +52,8 @@ struct Value {
     bytes: Bytes,
     sequence: u64,
     stamp: u64,
+    /// Of an entry of this node: the stamp of its last publication, which is not sent if it only repeated the value.
+    repeated: u64,
 }
 
 fn size((topic, key): &Name, value: &Bytes) -> usize {
@@ -125,13 +127,14 @@ impl Table {
         name: Name,
         value: Option<Bytes>,
     ) -> Result<(), TooLarge> {
-        let old = self.records[&self.node].entries.get(&name);
-        let is_unchanged = match (old, &value) {
-            (None, None) => true,
-            (Some(old), Some(new)) => old.bytes == *new && self.has_latest(&name),
-            (None, Some(_)) | (Some(_), None) => false,
-        };
-        if is_unchanged {
+        let stamp = now_micros.max(self.highest_stamp.saturating_add(1));
+        self.highest_stamp = stamp;
+        let has_latest = self.has_latest(&name);
+        if let Some(old) = self.own().entries.get_mut(&name)
+            && has_latest
+            && value.as_ref() == Some(&old.bytes)
+        {
+            old.repeated = stamp;
             return Ok(());
         }
         if let Some(old) = self.own().entries.remove(&name) {
@@ -145,14 +148,13 @@ impl Table {
         }
         self.own_bytes += size(&name, &bytes);
         self.changed_topics.insert(name.0.clone());
-        let stamp = now_micros.max(self.highest_stamp.saturating_add(1));
-        self.highest_stamp = stamp;
         let own = self.own();
         own.version.sequence += 1;
         let value = Value {
             bytes,
             sequence: own.version.sequence,
             stamp,
+            repeated: stamp,
         };
         own.entries.insert(name, value);
         Ok(())
@@ -163,6 +165,17 @@ impl Table {
         let records = self.records.iter();
         let stamps = records.filter_map(|(node, it)| Some((it.entries.get(name)?.stamp, *node)));
         stamps.max().is_some_and(|(_, node)| node == self.node)
+    }
+
+    /// Sends the repetition of a value after all, if another node's publication of that key came between the two.
+    fn answer_publication(&mut self, name: &Name, stamp: u64) {
+        let own = self.own();
+        if let Some(value) = own.entries.get_mut(name)
+            && (value.stamp..value.repeated).contains(&stamp)
+        {
+            own.version.sequence += 1;
+            (value.sequence, value.stamp) = (own.version.sequence, value.repeated);
+        }
     }
 
     pub(super) fn set_neighbours(&mut self, neighbours: BTreeSet<u64>) {
@@ -260,6 +273,9 @@ impl Table {
         }
         let neighbours: BTreeSet<u64> = update.neighbours.into_iter().collect();
         let has_new_links = old.is_none_or(|old| old.neighbours != neighbours);
+        for (name, value) in &added {
+            self.answer_publication(name, value.stamp);
+        }
         let record = self.records.entry(update.node).or_default();
         (record.version, record.neighbours) = (version, neighbours);
         record.entries.retain(|(topic, _), value| {
@@ -322,6 +338,7 @@ fn entry_from_proto(entry: pb::Entry) -> (Name, Value) {
         bytes: Bytes::copy_from_slice(&entry.value),
         sequence: entry.sequence,
         stamp: entry.stamp,
+        repeated: entry.stamp,
     };
     ((entry.topic, entry.key), value)
 }

@@ -65,7 +65,10 @@ fn entries_that_raft_would_stumble_over_are_refused() {
 async fn an_unreachable_node_is_not_retried_in_a_busy_loop() {
     let directory = tempfile::tempdir().unwrap();
     let identity = Identity::open(&config(directory.path()), true).unwrap();
-    let mut network = Network::new(Arc::new(Peers::new(identity, Arc::new(NoNetwork))));
+    let mut network = Network::new(
+        Arc::new(Peers::new(identity, Arc::new(NoNetwork))),
+        std::time::Duration::from_secs(1),
+    );
     let mut connection = network.new_client(2, &PeerNode::default()).await;
     let start = Instant::now();
     let opened = connection.stream_append(futures::stream::empty(), RPCOption::new(LONG));

@@ -7,7 +7,7 @@ use ferrymq_replica::{Replica, ReplicaStore};
 use ferrymq_types::QueueManagerName;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::{POLL_INTERVAL, copies};
+use super::{POLL_INTERVAL, copies, next_poll};
 use crate::engine_thread::Note;
 use crate::replication::Replication;
 
@@ -56,7 +56,7 @@ pub(super) async fn report_lag(
                     .then(|| behind(replication.host().applied(), needed)),
             );
         }
-        sleep(POLL_INTERVAL).await;
+        next_poll().await;
     }
 }
 

@@ -6,6 +6,7 @@ mod definitions;
 mod directory;
 mod failover_wait;
 pub(crate) mod hosting;
+mod other_groups;
 pub(crate) mod placement;
 mod registry;
 mod replica_task;
@@ -35,6 +36,11 @@ pub(crate) use status::{ReplicaRole, ReplicaStatus, ReplicationStatus};
 
 /// How often a state is looked at that sends no notification.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
+
+/// Waits for at most [`POLL_INTERVAL`]. The loops of all replicas wake together.
+fn next_poll() -> tokio::time::Sleep {
+    tokio::time::sleep_until(ferrymq_replica::next_beat(POLL_INTERVAL))
+}
 
 /// The node that leads a majority of the replicas, as the nodes answer now.
 async fn leader(replication: &Replication, name: &QueueManagerName) -> Option<u64> {

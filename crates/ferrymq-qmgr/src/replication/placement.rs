@@ -8,7 +8,7 @@ use tracing::info;
 
 use super::hosting::Hosting;
 use super::replica_task::ReplicaTask;
-use super::{POLL_INTERVAL, ReplicationStatus};
+use super::{POLL_INTERVAL, other_groups};
 use crate::error::RunError;
 use crate::replication::Replication;
 use crate::store_files;
@@ -41,7 +41,7 @@ pub(crate) async fn follow(replication: Arc<Replication>, hosting: Hosting) {
         biased;
         () = replication.host().cancelled() => {}
         () = start_replicas(&replication, hosting) => {}
-        () = poll_other_groups(&replication) => {}
+        () = other_groups::follow(&replication) => {}
     }
 }
 
@@ -74,28 +74,6 @@ async fn start_replicas(replication: &Arc<Replication>, mut hosting: Hosting) {
             Ok(()) = definitions.changed() => {}
             () = tokio::time::sleep(POLL_INTERVAL) => {}
         }
-    }
-}
-
-/// A node without a running replica must know the active one too, to redirect clients and forward commands.
-async fn poll_other_groups(replication: &Replication) {
-    let registry = replication.registry();
-    loop {
-        let others = replicated_in_cluster(replication)
-            .into_iter()
-            .filter(|name| !registry.is_open(name));
-        let polls = others.map(|name| async move {
-            let group = replication
-                .replicas()
-                .status_of(name.as_str(), &wanted(replication, &name))
-                .await;
-            if !registry.is_open(&name) {
-                let status = group.map(|group| ReplicationStatus::of(replication, &group));
-                registry.set_status(&name, status.unwrap_or_default());
-            }
-        });
-        futures::future::join_all(polls).await;
-        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }
 

@@ -4,19 +4,21 @@ use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use ferrymq_replica::{Ended, Leadership, MemberStatus, Replica, ReplicaStore, Role};
+use ferrymq_replica::{Ended, Leadership, MemberStatus, Replica, ReplicaStore, Role, next_beat};
 use ferrymq_types::{Epoch, QueueManagerId, QueueManagerName};
 use tokio::sync::{Notify, mpsc, oneshot};
-use tokio::time::{sleep, timeout};
+use tokio::time::{sleep_until, timeout};
 use tracing::{error, info, warn};
 
 use super::damage::DamageHistory;
+use super::other_groups::SharedView;
 use super::placement::wanted;
 use super::registry::{Fault, Order};
 use super::sick_leader::{Peer, SickLeaderPolicy};
 use super::status::node_name;
 use super::{
     POLL_INTERVAL, ReplicationStatus, check_empty_recovery, check_no_majority, definitions, leader,
+    next_poll,
 };
 use crate::engine_thread::{GroupCommit, Note};
 use crate::queue_manager::Takeover;
@@ -150,7 +152,7 @@ impl Roles<'_> {
         let (qmgr, own) = (self.name, host.config().node_id());
         let mut policy = SickLeaderPolicy::new(host.config().replication.election_timeout.0);
         loop {
-            sleep(POLL_INTERVAL).await;
+            next_poll().await;
             let members = self.replica.status().members;
             let voters = members
                 .iter()
@@ -181,7 +183,7 @@ impl Roles<'_> {
     async fn publish(&self) -> Infallible {
         let host = self.replication.host();
         let (mut group, mut definitions) = (self.replica.watch(), host.metadata().watch());
-        let mut told = Vec::new();
+        let (mut told, mut shared) = (Vec::new(), SharedView::new(host, self.name));
         loop {
             let nodes = wanted(self.replication, self.name);
             // While a node rejoins, its name is missing for a moment. The group must not shrink for that.
@@ -190,6 +192,8 @@ impl Roles<'_> {
                 told = nodes;
             }
             let mut seen = group.borrow_and_update().clone();
+            shared.update(seen.clone());
+            let interval = POLL_INTERVAL * if seen.quorum { 4 } else { 1 };
             // A replica whose disk hangs cannot store its vote, so Raft does not tell it of a new leader.
             if !seen.quorum && self.store.health().slow.is_some() {
                 let asked = self
@@ -205,7 +209,7 @@ impl Roles<'_> {
             tokio::select! {
                 Ok(()) = group.changed() => {}
                 Ok(()) = definitions.changed() => {}
-                () = sleep(POLL_INTERVAL) => {}
+                () = sleep_until(next_beat(interval)) => {}
             }
         }
     }
@@ -404,7 +408,7 @@ impl Roles<'_> {
     /// Resolves when this node is no longer in `REPLICAS`, and one that is can take over.
     async fn wanted_successor(&self) -> String {
         loop {
-            sleep(POLL_INTERVAL).await;
+            next_poll().await;
             let nodes = wanted(self.replication, self.name);
             if !nodes.contains(&self.replication.host().config().node_id())
                 && let Some(member) = self
@@ -438,7 +442,7 @@ impl Roles<'_> {
                     return damage;
                 }
             }
-            sleep(POLL_INTERVAL).await;
+            next_poll().await;
         }
     }
 

@@ -219,19 +219,24 @@ impl AdminService {
         member: &Member,
     ) -> Result<tonic::transport::Channel, Status> {
         use ferrymq_metadata::PeerNetwork as _;
-        self.server
-            .host()
-            .network()
-            .connect(member)
-            .await
-            .map_err(|error| {
-                let text = format!(
-                    "node {} hosts it and cannot be reached: {error}",
-                    member.name
-                );
-                let reason = ReasonCode::Q_MGR_NOT_AVAILABLE;
-                call_error_with(reason, text).to_status()
-            })
+        let channel = self.server.host().network().connect(member).await;
+        channel.map_err(|error| unreachable_node(member, &error))
+    }
+
+    /// Forwards a call that changes nothing. The console makes several for each queue manager, so they share a connection.
+    pub(crate) async fn read_from<T, F: Future<Output = Result<T, Status>>>(
+        &self,
+        member: &Member,
+        call: impl Fn(tonic::transport::Channel) -> F,
+    ) -> Result<T, Status> {
+        let shared = self.server.host().network().shared_connection(member).await;
+        let shared = shared.map_err(|error| unreachable_node(member, &error))?;
+        match Box::pin(call(shared)).await {
+            // Only a status that the connection caused has a source.
+            Err(status) if std::error::Error::source(&status).is_some() => {}
+            answer => return answer,
+        }
+        Box::pin(call(self.channel_to(member).await?)).await
     }
 
     /// A client to what is for dead messages on another node.
@@ -240,8 +245,22 @@ impl AdminService {
         member: &Member,
     ) -> Result<pb::dlq_client::DlqClient<tonic::transport::Channel>, Status> {
         let channel = self.channel_to(member).await?;
-        Ok(pb::dlq_client::DlqClient::new(channel).max_decoding_message_size(ANSWER_LENGTH_MAX))
+        Ok(dlq_client(channel))
     }
+}
+
+pub(crate) fn dlq_client(
+    channel: tonic::transport::Channel,
+) -> pb::dlq_client::DlqClient<tonic::transport::Channel> {
+    pb::dlq_client::DlqClient::new(channel).max_decoding_message_size(ANSWER_LENGTH_MAX)
+}
+
+fn unreachable_node(member: &Member, error: &impl std::fmt::Display) -> Status {
+    let text = format!(
+        "node {} hosts it and cannot be reached: {error}",
+        member.name
+    );
+    call_error_with(ReasonCode::Q_MGR_NOT_AVAILABLE, text).to_status()
 }
 
 /// The single-copy queue managers of a node.

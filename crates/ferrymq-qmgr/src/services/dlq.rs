@@ -22,7 +22,7 @@ use crate::application::call_error;
 use crate::engine_thread::dead_letters::{ask, statistics};
 use crate::engine_thread::handle::{Connection, unexpected};
 use crate::security::FoundMessage;
-use crate::services::admin::{AdminService, Place, passed_on};
+use crate::services::admin::{AdminService, Place, dlq_client, passed_on};
 use crate::services::status;
 use pages::{Browsing, Moving, Pages};
 
@@ -56,7 +56,22 @@ type BrowseStream = Pin<Box<dyn Stream<Item = Result<pb::BrowseMessagesResponse,
 type MoveStream = Pin<Box<dyn Stream<Item = Result<pb::MoveMessagesResponse, Status>> + Send>>;
 
 /// Who calls, what for, and the queue manager. A call for one of another node is passed on, and ends with what that answers.
+/// `read` marks a call that changes nothing.
 macro_rules! here {
+    (read $service:expr, $request:expr, $call:ident, $answer:expr) => {{
+        let who = $service.0.admit(&$request)?;
+        let mut request = $request.into_inner();
+        match $service.0.route(&mut request.queue_manager).await? {
+            Place::Here(local) => (who, request, local),
+            Place::There(member) => {
+                let call = |channel| {
+                    let request = passed_on(request.clone(), &who);
+                    async move { dlq_client(channel).$call(request).await }
+                };
+                return Ok($service.0.read_from(&member, call).await?.map($answer));
+            }
+        }
+    }};
     ($service:expr, $request:expr, $call:ident, $answer:expr) => {{
         let who = $service.0.admit(&$request)?;
         let mut request = $request.into_inner();
@@ -93,7 +108,7 @@ impl pb::dlq_server::Dlq for DlqService {
         &self,
         request: Request<pb::ListGroupsRequest>,
     ) -> Result<Response<Self::ListGroupsStream>, Status> {
-        let (_, _, local) = here!(self, request, list_groups, |stream| Box::pin(stream) as _);
+        let (_, _, local) = here!(read self, request, list_groups, |stream| Box::pin(stream) as _);
         let state = (local.handle.connect(), None);
         let stream = futures::stream::try_unfold(state, next_groups);
         Ok(Response::new(Box::pin(stream)))
@@ -182,7 +197,7 @@ impl pb::dlq_server::Dlq for DlqService {
         &self,
         request: Request<pb::ListJobsRequest>,
     ) -> Result<Response<pb::ListJobsResponse>, Status> {
-        let (_, _, local) = here!(self, request, list_jobs, identity);
+        let (_, _, local) = here!(read self, request, list_jobs, identity);
         let jobs = jobs::list(&local.handle.connect()).await;
         let jobs = jobs.map_err(|failure| *status(failure, local.handle.name()))?;
         Ok(Response::new(pb::ListJobsResponse { jobs }))
@@ -249,7 +264,7 @@ impl pb::dlq_server::Dlq for DlqService {
         &self,
         request: Request<pb::ListAlertsRequest>,
     ) -> Result<Response<pb::ListAlertsResponse>, Status> {
-        let (_, _, local) = here!(self, request, list_alerts, identity);
+        let (_, _, local) = here!(read self, request, list_alerts, identity);
         let fail = |failure| *status(failure, local.handle.name());
         let reply = local.handle.connect().ask(Ask::Alerts).await;
         let Reply::Alerts(alerts) = reply.map_err(fail)? else {

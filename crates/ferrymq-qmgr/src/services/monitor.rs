@@ -38,7 +38,13 @@ impl MonitorService {
     ) -> Result<Response<pb::GetStatusResponse>, Status> {
         let local = match self.0.route(&mut request.queue_manager).await? {
             Place::Here(local) => local,
-            Place::There(member) => return self.of_node(&member).await?.get_status(request).await,
+            Place::There(member) => {
+                let call = |channel| {
+                    let request = request.clone();
+                    async move { client(channel).get_status(request).await }
+                };
+                return self.0.read_from(&member, call).await;
+            }
         };
         let (connection, objects) = (local.handle.connect(), local.handle.objects());
         let fail = |failure| *status(failure, local.handle.name());
@@ -53,9 +59,12 @@ impl MonitorService {
     }
 
     async fn of_node(&self, member: &Member) -> Result<MonitorClient<Channel>, Status> {
-        Ok(MonitorClient::new(self.0.channel_to(member).await?)
-            .max_decoding_message_size(MESSAGE_LENGTH_MAX as usize))
+        Ok(client(self.0.channel_to(member).await?))
     }
+}
+
+fn client(channel: Channel) -> MonitorClient<Channel> {
+    MonitorClient::new(channel).max_decoding_message_size(MESSAGE_LENGTH_MAX as usize)
 }
 
 #[tonic::async_trait]

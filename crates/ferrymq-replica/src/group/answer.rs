@@ -13,7 +13,7 @@ use crate::storage::Checksum;
 use crate::types::log_id_to_proto;
 
 /// The answer of another node.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, PartialEq)]
 pub(super) struct Answer {
     pub(super) description: pb::DescribeResponse,
     /// `None` from a release that has only the description.
@@ -33,6 +33,15 @@ impl Answer {
         MemberStatus {
             electable: self.description.electable,
             ..status.member(status.node).cloned().unwrap_or_default()
+        }
+    }
+}
+
+impl From<pb::InspectResponse> for Answer {
+    fn from(response: pb::InspectResponse) -> Self {
+        Self {
+            description: response.description.unwrap_or_default(),
+            state: response.state,
         }
     }
 }

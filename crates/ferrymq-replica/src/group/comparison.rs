@@ -9,19 +9,20 @@ use std::io;
 use std::time::Duration;
 
 use futures::future::join_all;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
 use tracing::{debug, error, info};
 
 use ferrymq_proto::replica_v1 as pb;
 use ferrymq_store::{RowDigests, RowKey, StoreError, Table};
 use ferrymq_types::Position;
 
+use super::beat::next_beat;
 use super::network::Peer;
 use super::replica::Replica;
 use super::snapshot::blocking;
 use super::status::Role;
 
-/// The pause after each range, and before a pass that a change in the group has made due.
+/// The pause after each range, and between checks whether a change in the group has made a pass due.
 const STEP_PAUSE: Duration = Duration::from_secs(1);
 const PASS_PAUSE: Duration = Duration::from_secs(24 * 60 * 60);
 
@@ -39,7 +40,7 @@ pub(super) async fn run(replica: &Replica) -> Infallible {
     // By replica id, the interruptions that it had before the last pass.
     let (mut compared, mut due) = (BTreeMap::<u64, u64>::new(), Instant::now());
     loop {
-        sleep(STEP_PAUSE).await;
+        sleep_until(next_beat(STEP_PAUSE)).await;
         let (now, contacts) = (followers(replica), &replica.local().contacts);
         let counts = now.keys().map(|id| (*id, contacts.interruptions(*id)));
         let mut counts: BTreeMap<u64, u64> = counts.collect();

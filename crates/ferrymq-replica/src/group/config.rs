@@ -47,6 +47,11 @@ impl ReplicaConfig {
         }
     }
 
+    /// The time between a leader's heartbeats.
+    pub(super) fn heartbeat_interval(&self) -> Duration {
+        self.election_timeout / 4
+    }
+
     /// How long after a majority's last acknowledgement openraft accepts proposals.
     pub(super) fn lease(&self) -> Duration {
         self.election_timeout * 3 / 2
@@ -71,7 +76,8 @@ impl ReplicaConfig {
             cluster_name: self.qmgr.clone(),
             election_timeout_min: millis(self.election_timeout),
             election_timeout_max: millis(self.lease()),
-            heartbeat_interval: millis(self.election_timeout / 4),
+            // `heartbeat::run` sets the pace. This is how long an answer may take, including the rest of its beat's work.
+            heartbeat_interval: millis(self.heartbeat_interval() * 2),
             quorum_loss_probe_interval: Some(millis(self.silence_max())),
             enable_pre_vote: Some(true),
             enable_leader_restore: Some(false),

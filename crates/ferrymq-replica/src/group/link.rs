@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use futures::FutureExt as _;
 use futures::future::{BoxFuture, Shared};
+use tokio::time::Instant;
 use tonic::metadata::MetadataMap;
 use tonic::transport::Channel;
 use tonic::{Code, Extensions, Request, Response, Status};
@@ -17,6 +18,8 @@ use ferrymq_proto::replica_v1 as pb;
 use ferrymq_proto::replica_v1::replica_service_client::ReplicaServiceClient;
 
 use super::answer::Answer;
+use super::batch::Control;
+use super::heartbeat::LastTime;
 use super::lock;
 use super::wire::{Address, MESSAGE_BYTES_MAX};
 
@@ -72,6 +75,7 @@ pub(super) struct Link {
     transport: Arc<dyn Transport>,
     node: u64,
     connection: Mutex<Option<Opening>>,
+    last_call: LastTime,
 }
 
 impl Link {
@@ -94,7 +98,13 @@ impl Link {
         *lock(&self.connection) = None;
     }
 
-    /// Makes one call. The error is a sentence for operators.
+    pub(super) fn close_if_unused_for(&self, time: Duration) {
+        if !self.last_call.is_within(time) {
+            self.reset();
+        }
+    }
+
+    /// Makes one call to a replica. The error is a sentence for operators.
     pub(super) async fn call<M, R, F>(
         &self,
         address: &Address,
@@ -105,21 +115,35 @@ impl Link {
     where
         F: Future<Output = Result<Response<R>, Status>>,
     {
-        let call = async {
-            let channel = self.open().await.inspect_err(|_| self.reset())?;
+        let call = self.call_node(message, |channel, request| async move {
             let client =
                 ReplicaServiceClient::new(channel).max_decoding_message_size(MESSAGE_BYTES_MAX);
-            let headers = self.transport.headers(self.node);
-            let headers = headers.and_then(|headers| address.add_to(headers));
-            let headers = headers.map_err(|status| self.failed(&status))?;
-            let request = Request::from_parts(headers, Extensions::new(), message);
-            match method(client, request).await {
-                Ok(response) => Ok(response.into_inner()),
-                Err(status) => Err(self.failed(&status)),
-            }
-        };
+            let (headers, extensions, message) = request.into_parts();
+            let request = Request::from_parts(address.add_to(headers)?, extensions, message);
+            method(client, request).await
+        });
         let result = tokio::time::timeout(timeout, call).await;
         result.unwrap_or_else(|_| Err(self.timed_out(timeout)))
+    }
+
+    /// Makes one call to the node, without a time limit.
+    pub(super) async fn call_node<M, R, F>(
+        &self,
+        message: M,
+        method: impl FnOnce(Channel, Request<M>) -> F,
+    ) -> Result<R, String>
+    where
+        F: Future<Output = Result<Response<R>, Status>>,
+    {
+        self.last_call.set(Instant::now());
+        let channel = self.open().await.inspect_err(|_| self.reset())?;
+        let headers = self.transport.headers(self.node);
+        let headers = headers.map_err(|status| self.failed(&status))?;
+        let request = Request::from_parts(headers, Extensions::new(), message);
+        match method(channel, request).await {
+            Ok(response) => Ok(response.into_inner()),
+            Err(status) => Err(self.failed(&status)),
+        }
     }
 
     /// Describes a failed call, and drops the connection if that is the cause.
@@ -145,8 +169,8 @@ impl Link {
 
 /// Calls `$method` of a peer's replica over one of its links: `call!(peer.bulk, write_snapshot(chunk), timeout)`.
 macro_rules! call {
-    ($peer:ident.$link:ident, $method:ident($message:expr), $timeout:expr) => {
-        $peer.$link.call(
+    ($peer:ident.$($link:ident).+, $method:ident($message:expr), $timeout:expr) => {
+        $peer.$($link).+.call(
             &$peer.address,
             $timeout,
             $message,
@@ -161,7 +185,7 @@ pub(super) use call;
 #[derive(Debug)]
 pub(super) struct Links {
     transport: Arc<dyn Transport>,
-    control: Mutex<BTreeMap<u64, Arc<Link>>>,
+    control: Mutex<BTreeMap<u64, Arc<Control>>>,
 }
 
 impl Links {
@@ -182,14 +206,14 @@ impl Links {
             transport: Arc::clone(&self.transport),
             node,
             connection: Mutex::default(),
+            last_call: LastTime::default(),
         }
     }
 
-    /// The connection that all groups share for votes, heartbeats and status.
-    pub(super) fn control(&self, node: u64) -> Arc<Link> {
+    pub(super) fn control(&self, node: u64) -> Arc<Control> {
         let mut control = lock(&self.control);
-        let link = control.entry(node);
-        Arc::clone(link.or_insert_with(|| Arc::new(self.dedicated(node))))
+        let start = || Arc::new(Control::start(self.dedicated(node)));
+        Arc::clone(control.entry(node).or_insert_with(start))
     }
 
     /// Asks `node` about its replica of `qmgr`, and for its checksum of the entries below `end`.
@@ -199,10 +223,14 @@ impl Links {
         node: u64,
         end: Option<u64>,
     ) -> Result<Answer, String> {
-        let (link, address) = (self.control(node), Address::any_replica(qmgr));
+        let (control, address) = (self.control(node), Address::any_replica(qmgr));
         let request = pb::InspectRequest { end };
-        link.call(&address, DESCRIBE_TIMEOUT, request, inspect)
-            .await
+        let call = pb::batch_call::Request::Inspect(request);
+        match control.batched(&address, DESCRIBE_TIMEOUT, call).await? {
+            Some(pb::batch_answer::Response::Inspect(response)) => Ok(response.into()),
+            Some(_) => Err("the response has no description".to_owned()),
+            None => Box::pin(control.link.call(&address, DESCRIBE_TIMEOUT, request, inspect)).await,
+        }
     }
 }
 
@@ -220,9 +248,6 @@ async fn inspect(
                 state: None,
             }))
         }
-        response => Ok(response?.map(|response| Answer {
-            description: response.description.unwrap_or_default(),
-            state: response.state,
-        })),
+        response => Ok(response?.map(Answer::from)),
     }
 }

@@ -9,11 +9,14 @@
 mod agreement;
 mod answer;
 mod append;
+mod batch;
+mod beat;
 mod comparison;
 mod config;
 mod contacts;
 mod error;
 mod founding;
+mod heartbeat;
 mod link;
 mod membership;
 mod monitor;
@@ -32,6 +35,7 @@ mod wire;
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
+pub use beat::next_beat;
 pub use config::{ELECTION_TIMEOUT, ELECTION_TIMEOUT_RANGE, ReplicaConfig};
 pub use error::{Ended, ReplicaError};
 pub use founding::Start;

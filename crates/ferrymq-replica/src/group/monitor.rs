@@ -8,22 +8,26 @@ use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
 use futures::{FutureExt as _, StreamExt as _};
 use openraft::async_runtime::WatchReceiver as _;
-use openraft::{ChangeMembers, LogIdOptionExt as _};
+use openraft::{ChangeMembers, Instant as _, LogIdOptionExt as _};
 use tokio::time::{Instant, MissedTickBehavior};
 
 use ferrymq_proto::replica_v1 as pb;
 
 use super::answer::Answer;
+use super::beat::next_beat;
 use super::error::Ended;
 use super::membership::Change;
 use super::recovery::{Recovery, raise_term};
 use super::replica::Replica;
-use super::status::GroupStatus;
+use super::status::{GroupStatus, MemberStatus};
 use super::view::{Polled, View};
 use super::{Metrics, comparison};
 use crate::types::{LogId, ReplicaNode};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
+/// A sound group in which nothing has changed for [`IDLE_AFTER`] is polled at this interval instead.
+const IDLE_POLL_INTERVAL: Duration = Duration::from_secs(1);
+const IDLE_AFTER: Duration = Duration::from_secs(2);
 /// A replica is in sync if it has what was committed this long ago.
 const LAG_MAX: Duration = Duration::from_secs(1);
 
@@ -43,6 +47,9 @@ pub(super) async fn run(replica: &Replica) -> Ended {
         recovery: Recovery::default(),
         reviewed_at: Instant::now(),
         leader_seen_at: Instant::now(),
+        progress: (None, None),
+        active_at: Instant::now(),
+        idle_poll_due: Instant::now(),
     };
     let ended = tokio::select! {
         biased;
@@ -73,32 +80,78 @@ struct Monitor<'a> {
     recovery: Recovery,
     reviewed_at: Instant,
     leader_seen_at: Instant,
+    /// The last index of the log and the last applied entry, at the last tick.
+    progress: (Option<u64>, Option<LogId>),
+    /// When the group last changed or had a problem.
+    active_at: Instant,
+    idle_poll_due: Instant,
 }
 
 impl Monitor<'_> {
     async fn run(mut self) -> Ended {
         let mut server = self.replica.raft().server_metrics();
-        let mut ticks = tokio::time::interval(POLL_INTERVAL);
-        ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let mut ticks = tokio::time::interval_at(next_beat(POLL_INTERVAL), POLL_INTERVAL);
+        ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
+        let mut poll = true;
         loop {
-            let poll = tokio::select! {
-                _ = ticks.tick() => true,
-                Ok(()) = server.changed() => true,
-                () = self.replica.changed() => true,
-                Some(()) = self.change.next() => false,
-                Some((node, result)) = self.polls.next() => {
-                    self.polling.remove(&node);
-                    if let Ok(answer) = &result {
-                        compare_checksums(self.replica, node, answer);
-                    }
-                    self.polled.insert(node, result);
-                    false
-                }
-            };
             if let Err(ended) = self.review(poll) {
                 return ended;
             }
+            poll = loop {
+                tokio::select! {
+                    _ = ticks.tick() => if self.is_poll_due() {
+                        break true;
+                    },
+                    Ok(()) = server.changed() => break true,
+                    () = self.replica.changed() => break true,
+                    Some(()) = self.change.next() => break false,
+                    Some((node, result)) = self.polls.next() => if self.record_poll(node, result) {
+                        break false;
+                    },
+                }
+            };
         }
+    }
+
+    /// Returns whether the result differs from the node's previous one.
+    fn record_poll(&mut self, node: u64, result: Result<Answer, String>) -> bool {
+        self.polling.remove(&node);
+        if let Ok(answer) = &result {
+            compare_checksums(self.replica, node, answer);
+        }
+        let is_new = self.polled.get(&node) != Some(&result);
+        if is_new {
+            self.polled.insert(node, result);
+            self.active_at = Instant::now();
+        }
+        is_new
+    }
+
+    /// Every tick polls, unless the group is idle. A write or a missing heartbeat ends that at the next tick.
+    fn is_poll_due(&mut self) -> bool {
+        let (replica, now) = (self.replica, Instant::now());
+        let (progress, committed, has_contact) = {
+            let metrics = replica.raft().metrics();
+            let metrics = metrics.borrow_watched();
+            let recent = replica.local().config.heartbeat_interval() * 2;
+            let has_contact = match &metrics.heartbeat {
+                Some(followers) => followers.iter().all(|(id, at)| {
+                    *id == metrics.id || at.as_ref().is_some_and(|at| at.elapsed() < recent)
+                }),
+                None => replica.has_recent_heartbeat(),
+            };
+            let progress = (metrics.last_log_index, metrics.last_applied);
+            (progress, metrics.local_committed, has_contact)
+        };
+        if std::mem::replace(&mut self.progress, progress) != progress || !has_contact {
+            self.active_at = now;
+        }
+        if now < self.active_at + IDLE_AFTER || now >= self.idle_poll_due {
+            self.idle_poll_due = next_beat(IDLE_POLL_INTERVAL);
+            return true;
+        }
+        self.sync_mark(committed);
+        false
     }
 
     fn review(&mut self, poll: bool) -> Result<(), Ended> {
@@ -119,7 +172,7 @@ impl Monitor<'_> {
         if let Some(term) = term.filter(|_| self.change.is_empty()) {
             self.change.push(raise_term(replica, term).boxed());
         }
-        let sync_mark = self.sync_mark(&metrics);
+        let sync_mark = self.sync_mark(metrics.local_committed);
         let view = View::new(replica, &metrics, &self.polled, sync_mark);
         if let Some(cause) = view.divergence() {
             local.store.report_divergence(cause);
@@ -145,6 +198,10 @@ impl Monitor<'_> {
         }
         if status.quorum {
             self.leader_seen_at = Instant::now();
+        }
+        let is_sound = |member: &MemberStatus| member.in_sync && member.problem.is_none();
+        if status != previous || !status.settled || !status.members.iter().all(is_sound) {
+            self.active_at = Instant::now();
         }
         let defers = self.leader_seen_at.elapsed() < local.config.silence_max() * 2
             && view.has_better_candidate();
@@ -173,10 +230,9 @@ impl Monitor<'_> {
         Ok(())
     }
 
-    fn sync_mark(&mut self, metrics: &Metrics) -> Option<LogId> {
+    fn sync_mark(&mut self, committed: Option<LogId>) -> Option<LogId> {
         self.commits.retain(|(at, _)| at.elapsed() <= LAG_MAX);
-        self.commits
-            .push_back((Instant::now(), metrics.local_committed));
+        self.commits.push_back((Instant::now(), committed));
         self.commits.front()?.1
     }
 }

@@ -19,6 +19,7 @@ use ferrymq_metadata::raft;
 use ferrymq_proto::replica_v1 as pb;
 
 use super::append::AppendStream;
+use super::batch::Control;
 use super::link::{Link, call};
 use super::replica::Local;
 use super::snapshot;
@@ -31,6 +32,8 @@ type RpcError = RPCError<TypeConfig>;
 /// openraft backs off only while it produces a request, so it would retry a failed connection in a busy loop.
 const APPEND_RETRY_DELAY: Duration = Duration::from_millis(100);
 const SNAPSHOT_RETRY_DELAY: Duration = Duration::from_millis(500);
+/// A group counts as busy for this long after a proof of leadership.
+const BUSY_AFTER_PROOF: Duration = Duration::from_secs(1);
 
 fn unreachable(problem: impl ToString) -> RpcError {
     RPCError::Unreachable(Unreachable::from_string(problem))
@@ -59,7 +62,7 @@ pub(super) struct Peer {
     pub(super) node: u64,
     pub(super) address: Address,
     pub(super) bulk: Link,
-    control: Arc<Link>,
+    control: Arc<Control>,
     sends_heartbeats: bool,
 }
 
@@ -98,8 +101,22 @@ impl Peer {
             request: Some(append_to_proto(&request)),
         };
         let timeout = self.local.config.stall_max();
-        let call = call!(self.control, heartbeat(message), timeout);
-        let result = appended_from_proto(call.await?.response)?;
+        // Replies wait for the heartbeats of a busy group, so those do not wait for a batch.
+        let batched = if self.local.last_proof.is_within(BUSY_AFTER_PROOF) {
+            None
+        } else {
+            let call = pb::batch_call::Request::Heartbeat(message.clone());
+            self.control.batched(&self.address, timeout, call).await?
+        };
+        let response = match batched {
+            Some(pb::batch_answer::Response::Heartbeat(response)) => response.response,
+            Some(_) => None,
+            None => {
+                let call = call!(self.control.link, heartbeat(message), timeout);
+                call.await?.response
+            }
+        };
+        let result = appended_from_proto(response)?;
         self.check(request.vote.leader_id.term, result)
     }
 
@@ -113,7 +130,7 @@ impl Peer {
             pre_vote,
         };
         let timeout = self.local.config.stall_max();
-        let call = call!(self.control, vote(message), timeout);
+        let call = call!(self.control.link, vote(message), timeout);
         let response = call.await.map_err(unreachable)?.response;
         let response = response.and_then(raft::vote_response_from_proto);
         response.ok_or_else(|| unreachable(invalid("vote")))
@@ -247,7 +264,7 @@ impl NetTransferLeader<TypeConfig> for Peer {
             last: request.last_log_id().map(log_id_to_proto),
         };
         let timeout = self.local.config.stall_max();
-        let call = call!(self.control, transfer_leader(message), timeout);
+        let call = call!(self.control.link, transfer_leader(message), timeout);
         call.await.map(|_| Ok(())).map_err(unreachable)
     }
 }

@@ -20,6 +20,7 @@ use ferrymq_store::StoreError;
 use ferrymq_types::{Epoch, Position, WriteSet};
 
 use super::Metrics;
+use super::beat::next_beat;
 use super::replica::Replica;
 use super::view::quorum_age;
 use crate::types::{Reply, TypeConfig, Vote};
@@ -161,6 +162,7 @@ impl Leader {
         loop {
             tickets.changed().await.map_err(|_| Deposed::Stopped)?;
             let ticket = *tickets.borrow_and_update();
+            self.replica.local().last_proof.set(Instant::now());
             let option = LinearizerOption::from(ReadPolicy::ReadIndex)
                 .with_wait_timeout(self.replica.local().config.stall_max());
             let proof = self.replica.raft().get_read_linearizer(option).await;
@@ -191,7 +193,7 @@ impl Leader {
             }
             tokio::select! {
                 changed = server.changed() => changed.map_err(|_| Deposed::Stopped)?,
-                () = sleep(config.election_timeout / 4) => {}
+                () = sleep_until(next_beat(config.heartbeat_interval())) => {}
             }
         }
     }

@@ -7,6 +7,7 @@ use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 
 use ferrymq_metadata::Metadata;
+use ferrymq_proto::replica_v1::batch_service_server::BatchServiceServer;
 
 use super::agreement::Agreement;
 use super::answer::Answer;
@@ -14,9 +15,10 @@ use super::config::ReplicaConfig;
 use super::contacts::Contacts;
 use super::error::ReplicaError;
 use super::founding::{self, Start};
+use super::heartbeat::{self, LastTime};
 use super::link::{Links, Transport};
 use super::replica::{Local, Replica};
-use super::service::{self, ReplicaServer};
+use super::service::{self, PeerService, ReplicaServer};
 use super::status::GroupStatus;
 use super::{lock, monitor};
 use crate::ReplicaStore;
@@ -81,6 +83,12 @@ impl Replicas {
         service::server(self.clone())
     }
 
+    /// A second service for the peer listener. Without it, other nodes send each heartbeat and poll as a call of its own.
+    #[must_use]
+    pub fn batch_service(&self) -> BatchServiceServer<PeerService> {
+        service::batch_server(self.clone())
+    }
+
     /// Starts a replica. It runs until [`Replica::ended`]; then the caller closes the store.
     ///
     /// # Errors
@@ -113,10 +121,13 @@ impl Replicas {
             names: self.names.clone(),
             contacts: Contacts::default(),
             agreement: Agreement::default(),
+            last_heartbeat: LastTime::default(),
+            last_proof: LastTime::default(),
         };
         let replica = Box::pin(Replica::new(local, raft_config)).await?;
         lock(&self.unusable).remove(&qmgr);
         lock(&self.running).insert(qmgr.clone(), replica.clone());
+        tokio::spawn(heartbeat::run(replica.clone()));
         let (running, monitored) = (Arc::clone(&self.running), replica.clone());
         tokio::spawn(async move {
             let ended = Box::pin(monitor::run(&monitored)).await;

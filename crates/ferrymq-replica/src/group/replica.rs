@@ -22,6 +22,7 @@ use super::config::ReplicaConfig;
 use super::contacts::Contacts;
 use super::error::{Ended, ReplicaError};
 use super::founding::GroupId;
+use super::heartbeat::LastTime;
 use super::link::Links;
 use super::network::{Network, Peer};
 use super::proposer::Leadership;
@@ -42,6 +43,10 @@ pub(super) struct Local {
     pub(super) names: NodeNames,
     pub(super) contacts: Contacts,
     pub(super) agreement: Agreement,
+    /// When the last heartbeat arrived that Raft accepted.
+    pub(super) last_heartbeat: LastTime,
+    /// When a reply last asked for proof of leadership.
+    pub(super) last_proof: LastTime,
 }
 
 impl Local {

@@ -1,29 +1,30 @@
 //! The server side of the replica protocol.
 
 use std::io;
-use std::pin::pin;
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures::stream::BoxStream;
+use futures::stream::{BoxStream, FuturesUnordered};
 use futures::{StreamExt as _, stream};
 use tonic::{Request, Response, Status, Streaming};
 
 use ferrymq_metadata::{raft, with_cause};
 use ferrymq_proto::replica_v1 as pb;
+use ferrymq_proto::replica_v1::batch_service_server::{BatchService, BatchServiceServer};
 use ferrymq_proto::replica_v1::replica_service_server::{ReplicaService, ReplicaServiceServer};
 use ferrymq_store::Pressure;
 use ferrymq_types::BodyId;
 
+use super::batch::BATCH_CALLS_MAX;
 use super::comparison;
 use super::registry::Replicas;
 use super::replica::Replica;
 use super::snapshot::blocking;
 use super::wire::{
-    Address, Append, CHUNK_BYTES, MESSAGE_BYTES_MAX, UNUSABLE, append_from_proto, invalid,
-    required_vote,
+    Address, Append, CHUNK_BYTES, MESSAGE_BYTES_MAX, UNUSABLE, append_from_proto, invalid, log_ids,
+    required_vote, stopped,
 };
-use crate::types::{LogId, Vote, log_id_from_proto, vote_to_proto};
+use crate::types::{Vote, log_id_from_proto, vote_to_proto};
 
 /// Routes calls from other nodes to this node's replicas.
 #[derive(Debug)]
@@ -38,41 +39,110 @@ pub(super) fn server(replicas: Replicas) -> ReplicaServer {
     ReplicaServiceServer::new(PeerService { replicas }).max_decoding_message_size(MESSAGE_BYTES_MAX)
 }
 
-fn stopped(error: impl std::fmt::Display) -> Status {
-    Status::unavailable(format!("the replica has stopped: {error}"))
+pub(super) fn batch_server(replicas: Replicas) -> BatchServiceServer<PeerService> {
+    BatchServiceServer::new(PeerService { replicas })
 }
 
 impl PeerService {
-    /// Authenticates the caller and finds the queue manager's replica.
-    async fn find<T>(&self, request: Request<T>) -> Result<(Replica, Address, T), Status> {
+    /// Authenticates the caller.
+    async fn read<T>(&self, request: Request<T>) -> Result<(Address, T), Status> {
         let (headers, extensions, message) = request.into_parts();
         self.replicas
             .transport()
             .admit(&headers, &extensions)
             .await?;
-        let address = Address::read(&headers)?;
-        let replica = self.replicas.get(&address.qmgr).ok_or_else(|| {
-            Status::not_found(if self.replicas.is_unusable(&address.qmgr) {
-                UNUSABLE
-            } else {
-                "the node does not run a replica of this queue manager: see its log"
-            })
-        })?;
-        Ok((replica, address, message))
+        Ok((Address::read(&headers)?, message))
     }
 
-    /// Also checks replica and group id, so that an empty store never acts as the voter that it replaces.
+    async fn find<T>(&self, request: Request<T>) -> Result<(Replica, T), Status> {
+        let (address, message) = self.read(request).await?;
+        Ok((any_replica(&self.replicas, &address.qmgr)?, message))
+    }
+
     async fn admit<T>(&self, request: Request<T>) -> Result<(Replica, T), Status> {
-        let (replica, address, message) = self.find(request).await?;
-        if address.replica != replica.id() {
-            return Err(Status::failed_precondition("its node has a new replica"));
+        let (address, message) = self.read(request).await?;
+        Ok((addressed_replica(&self.replicas, &address)?, message))
+    }
+}
+
+fn any_replica(replicas: &Replicas, qmgr: &str) -> Result<Replica, Status> {
+    replicas.get(qmgr).ok_or_else(|| {
+        Status::not_found(if replicas.is_unusable(qmgr) {
+            UNUSABLE
+        } else {
+            "the node does not run a replica of this queue manager: see its log"
+        })
+    })
+}
+
+/// Also checks replica and group id, so that an empty store never acts as the voter that it replaces.
+fn addressed_replica(replicas: &Replicas, address: &Address) -> Result<Replica, Status> {
+    let replica = any_replica(replicas, &address.qmgr)?;
+    if address.replica != replica.id() {
+        return Err(Status::failed_precondition("its node has a new replica"));
+    }
+    if !replica.local().group.join(address.group) {
+        return Err(Status::failed_precondition(
+            "it belongs to another group since a forced recovery",
+        ));
+    }
+    Ok(replica)
+}
+
+async fn run_call(
+    replicas: &Replicas,
+    call: pb::BatchCall,
+) -> Result<pb::batch_answer::Response, Status> {
+    let address = Address {
+        qmgr: call.qmgr,
+        replica: call.replica,
+        group: call.group,
+    };
+    Ok(match call.request.ok_or_else(|| invalid("request"))? {
+        pb::batch_call::Request::Heartbeat(request) => {
+            let replica = addressed_replica(replicas, &address)?;
+            pb::batch_answer::Response::Heartbeat(replica.heartbeat(request).await?)
         }
-        if !replica.local().group.join(address.group) {
-            return Err(Status::failed_precondition(
-                "it belongs to another group since a forced recovery",
-            ));
+        pb::batch_call::Request::Inspect(request) => {
+            let replica = any_replica(replicas, &address.qmgr)?;
+            pb::batch_answer::Response::Inspect(replica.answer(request.end))
         }
-        Ok((replica, message))
+    })
+}
+
+#[tonic::async_trait]
+impl BatchService for PeerService {
+    type RunBatchStream = BoxStream<'static, Result<pb::RunBatchResponse, Status>>;
+
+    async fn run_batch(
+        &self,
+        request: Request<pb::RunBatchRequest>,
+    ) -> Result<Response<Self::RunBatchStream>, Status> {
+        let (headers, extensions, batch) = request.into_parts();
+        self.replicas
+            .transport()
+            .admit(&headers, &extensions)
+            .await?;
+        if batch.calls.len() > BATCH_CALLS_MAX {
+            let text = format!("a batch has at most {BATCH_CALLS_MAX} calls");
+            return Err(Status::invalid_argument(text));
+        }
+        let answers = FuturesUnordered::new();
+        for (index, call) in (0..).zip(batch.calls) {
+            let replicas = self.replicas.clone();
+            answers.push(async move {
+                let response = run_call(&replicas, call).await.unwrap_or_else(|status| {
+                    pb::batch_answer::Response::Refusal(status.message().to_owned())
+                });
+                pb::BatchAnswer {
+                    call: index,
+                    response: Some(response),
+                }
+            });
+        }
+        let ready = answers.ready_chunks(BATCH_CALLS_MAX);
+        let responses = ready.map(|answers| pb::RunBatchResponse { answers });
+        Ok(Response::new(responses.map(Ok).boxed()))
     }
 }
 
@@ -84,14 +154,6 @@ const SLOWEST_RATE: f64 = 4.0 * 1024.0 * 1024.0;
 fn append_delay(pressure: Pressure, bytes: usize) -> Option<Duration> {
     let seconds = pressure.slowdown().clamp(0.0, 1.0) * bytes as f64 / SLOWEST_RATE;
     (seconds >= 0.001).then(|| Duration::from_secs_f64(seconds.min(1.0)))
-}
-
-/// The entries of the leader's log that a request names.
-fn log_ids(request: &Append) -> impl Iterator<Item = LogId> {
-    let entries = request.entries.iter().map(|entry| entry.log_id);
-    entries
-        .chain(request.prev_log_id)
-        .chain(request.leader_commit)
 }
 
 /// The next request of a stream, once the store has room for it: any storage error would stop Raft.
@@ -184,14 +246,7 @@ impl ReplicaService for PeerService {
         request: Request<pb::HeartbeatRequest>,
     ) -> Result<Response<pb::HeartbeatResponse>, Status> {
         let (replica, message) = self.admit(request).await?;
-        let request = message.request.filter(|request| request.entries.is_empty());
-        let request = append_from_proto(request.ok_or_else(|| invalid("request"))?)?;
-        replica.check_leader(&request.vote, log_ids(&request))?;
-        replica.note_leader_contact(&request.vote);
-        let mut results = pin!(replica.raft().stream_append(stream::iter([request])));
-        let result = results.next().await.ok_or_else(|| stopped("shut down"))?;
-        let response = Some(raft::appended_to_proto(result.map_err(stopped)?));
-        Ok(Response::new(pb::HeartbeatResponse { response }))
+        replica.heartbeat(message).await.map(Response::new)
     }
 
     async fn vote(
@@ -276,7 +331,7 @@ impl ReplicaService for PeerService {
         &self,
         request: Request<pb::DescribeRequest>,
     ) -> Result<Response<pb::DescribeResponse>, Status> {
-        let (replica, ..) = self.find(request).await?;
+        let (replica, _) = self.find(request).await?;
         Ok(Response::new(
             replica.answer(None).description.unwrap_or_default(),
         ))
@@ -286,7 +341,7 @@ impl ReplicaService for PeerService {
         &self,
         request: Request<pb::InspectRequest>,
     ) -> Result<Response<pb::InspectResponse>, Status> {
-        let (replica, _, message) = self.find(request).await?;
+        let (replica, message) = self.find(request).await?;
         Ok(Response::new(replica.answer(message.end)))
     }
 

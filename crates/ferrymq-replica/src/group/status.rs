@@ -1,6 +1,11 @@
 //! The state of a group as operators see it.
 
+use bytes::Bytes;
+use prost::Message as _;
+
 use ferrymq_proto::replica_v1 as pb;
+
+use super::answer::Answer;
 
 /// The state of a group. Followers show what the leader last reported.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -129,6 +134,30 @@ impl GroupStatus {
     #[must_use]
     pub fn member(&self, node: u64) -> Option<&MemberStatus> {
         self.members.iter().find(|member| member.node == node)
+    }
+
+    /// The status as bytes for another node, in the encoding of a poll's answer.
+    #[must_use]
+    pub fn encode(self) -> Bytes {
+        let state = pb::ReplicaState {
+            members: self.members.iter().map(MemberStatus::details).collect(),
+            ..pb::ReplicaState::default()
+        };
+        let description = pb::DescribeResponse {
+            status: Some(self.into_proto()),
+            ..pb::DescribeResponse::default()
+        };
+        let response = pb::InspectResponse {
+            description: Some(description),
+            state: Some(state),
+        };
+        response.encode_to_vec().into()
+    }
+
+    /// Reads the result of [`Self::encode`]. `None` if it is malformed.
+    #[must_use]
+    pub fn decode(bytes: &[u8]) -> Option<Self> {
+        Some(Answer::from(pb::InspectResponse::decode(bytes).ok()?).status())
     }
 
     /// Whether this is the view of a leader with a quorum.

@@ -8,7 +8,7 @@ use ferrymq_metadata::{raft, with_cause};
 use ferrymq_proto::{raft_v1, replica_v1 as pb, storage_v1};
 
 use crate::types::{
-    TypeConfig, Vote, decode_entry, encode_entry, log_id_from_proto, log_id_to_proto,
+    LogId, TypeConfig, Vote, decode_entry, encode_entry, log_id_from_proto, log_id_to_proto,
     vote_from_proto, vote_to_proto,
 };
 
@@ -68,6 +68,18 @@ impl Address {
 
 pub(super) fn invalid(field: &str) -> Status {
     Status::invalid_argument(format!("{field} is missing or invalid"))
+}
+
+pub(super) fn stopped(error: impl std::fmt::Display) -> Status {
+    Status::unavailable(format!("the replica has stopped: {error}"))
+}
+
+/// The entries of the leader's log that a request names.
+pub(super) fn log_ids(request: &Append) -> impl Iterator<Item = LogId> {
+    let entries = request.entries.iter().map(|entry| entry.log_id);
+    entries
+        .chain(request.prev_log_id)
+        .chain(request.leader_commit)
 }
 
 pub(super) fn required_vote(vote: Option<storage_v1::RaftVote>) -> Result<Vote, Status> {

@@ -1,7 +1,7 @@
 //! The thread that schedules all work on a replica's row store: checkpoints, compactions, snapshots and the scrub.
 
 use std::sync::mpsc::Receiver;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use tokio::sync::oneshot;
 use tracing::info;
@@ -16,6 +16,8 @@ use crate::types::{LogId, log_point};
 
 /// The journal and the disk are measured at least this often.
 const REVIEW_INTERVAL: Duration = Duration::from_millis(100);
+/// The same while nothing is applied and the store has no problem.
+const IDLE_REVIEW_INTERVAL: Duration = Duration::from_secs(1);
 
 type ReplyTo<T> = oneshot::Sender<Result<T, StoreError>>;
 
@@ -39,10 +41,22 @@ pub(super) fn run(shared: &Shared, requests: &Receiver<Request>) {
         install: None,
         scrub: Scrub::new(),
     };
+    let (mut position, mut active_at) = (None, Instant::now());
     let error = loop {
-        let request = requests
-            .recv_timeout(REVIEW_INTERVAL)
-            .unwrap_or(Request::Review);
+        let applied = Some(lock(&shared.state).position);
+        if std::mem::replace(&mut position, applied) != applied
+            || !maintenance.waiting.is_empty()
+            || maintenance.install.is_some()
+            || shared.health.borrow().problem.is_some()
+        {
+            active_at = Instant::now();
+        }
+        let wait = if active_at.elapsed() < IDLE_REVIEW_INTERVAL {
+            REVIEW_INTERVAL
+        } else {
+            IDLE_REVIEW_INTERVAL
+        };
+        let request = requests.recv_timeout(wait).unwrap_or(Request::Review);
         if let Err(error) = maintenance.step(request) {
             break error;
         }

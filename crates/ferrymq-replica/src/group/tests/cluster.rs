@@ -28,6 +28,8 @@ use crate::{
 };
 
 const PATIENCE: Duration = Duration::from_secs(90);
+/// This node takes only single calls, as one of an older release does.
+const WITHOUT_BATCHES: u64 = 4;
 const BODY_BYTES: usize = 64 << 10;
 
 #[derive(Debug, Clone)]
@@ -158,7 +160,9 @@ impl Cluster {
                 addresses: addresses.clone(),
                 isolated: isolated.subscribe(),
             }));
-            let server = Server::builder().add_service(replicas.service());
+            let server = Server::builder()
+                .add_service(replicas.service())
+                .add_optional_service((node != WITHOUT_BATCHES).then(|| replicas.batch_service()));
             tokio::spawn(server.serve_with_incoming(listener.with_nodelay(Some(true))));
             nodes.insert(node, replicas);
         }
