@@ -3,3 +3,4 @@
 
 mod balancing;
 mod definitions;
+mod mesh;

@@ -229,7 +229,14 @@ impl Links {
         match control.batched(&address, DESCRIBE_TIMEOUT, call).await? {
             Some(pb::batch_answer::Response::Inspect(response)) => Ok(response.into()),
             Some(_) => Err("the response has no description".to_owned()),
-            None => Box::pin(control.link.call(&address, DESCRIBE_TIMEOUT, request, inspect)).await,
+            None => {
+                Box::pin(
+                    control
+                        .link
+                        .call(&address, DESCRIBE_TIMEOUT, request, inspect),
+                )
+                .await
+            }
         }
     }
 }
