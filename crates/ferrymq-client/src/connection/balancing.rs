@@ -106,7 +106,8 @@ async fn prepare(
     };
     check_handles()?;
     let via = link.origin().candidate();
-    let admitted = connector.member(via, request).await.map_err(unusable)?;
+    let admitted = connector.member(via, request).boxed().await;
+    let admitted = admitted.map_err(unusable)?;
     let gate = link.gate().arm().ok_or(Obstacle::TargetUnusable)?;
     let deadline = Instant::now() + TRANSACTION_WAIT;
     loop {
@@ -137,7 +138,7 @@ async fn arrive(
     handles: &Registry,
     request: &Move,
 ) -> Result<Option<(Arc<Link>, Reopened)>, ClientError> {
-    let link = Link::open(connector, admitted, None).await?;
+    let link = Link::open(connector, admitted, None).boxed().await?;
     let arrival = ConfirmArrivalRequest {
         instance: link.instance().unwrap_or_default().to_owned(),
         r#move: Some(request.clone()),

@@ -105,7 +105,7 @@ impl Shared {
 }
 
 /// The gate of one link. That of a link that never moves does nothing.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(super) struct Gate(Option<Arc<Shared>>);
 
 /// Keeps the link from being retired.
@@ -124,8 +124,8 @@ impl Drop for Ticket {
 }
 
 impl Gate {
-    pub(super) fn movable() -> Self {
-        Self(Some(Arc::default()))
+    pub(super) fn new(is_movable: bool) -> Self {
+        Self(is_movable.then(Arc::default))
     }
 
     /// Waits while the gate is closed. [`Fault::Lost`] means that the work belongs on the next link.

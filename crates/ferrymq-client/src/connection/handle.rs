@@ -235,7 +235,7 @@ impl Registry {
     /// Opens all objects on the target of a move, and leaves them open on the current link.
     pub(super) async fn reopen(&self, link: &Arc<Link>) -> Result<Reopened, ClientError> {
         let open = |object: Arc<Object>| async move {
-            let opened = object.definition.open(link, None).await?;
+            let opened = object.definition.open(link, None).boxed().await?;
             Ok::<_, Fault>((object, opened))
         };
         match try_join_all(self.open_objects().into_iter().map(open)).await {

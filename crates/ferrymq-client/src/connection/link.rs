@@ -99,7 +99,7 @@ impl Link {
             session,
             origin,
             instance,
-            gate: is_movable.then(Gate::movable).unwrap_or_default(),
+            gate: Gate::new(is_movable),
         }))
     }
 
