@@ -42,7 +42,7 @@ pub(crate) async fn run(replication: Arc<Replication>) {
                     return;
                 }
             }
-            tokio::time::sleep(ROUND_INTERVAL).await;
+            tokio::time::sleep_until(ferrymq_replica::next_beat(ROUND_INTERVAL)).await;
             let mut previous = std::mem::take(&mut balancers);
             for local in replication.queue_managers().all_local() {
                 let (handle, name) = (&local.handle, local.handle.name());
