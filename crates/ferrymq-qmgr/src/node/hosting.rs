@@ -22,11 +22,14 @@ impl Node {
             .queue_managers()
             .map_err(RunError::Config)?;
         let host = self.host();
-        let mut started = Vec::new();
-        for name in names {
-            if !host.is_removed() && !self.is_created_elsewhere(&name) {
-                self.become_host(&name).await?;
+        for name in &names {
+            if !host.is_removed() && !self.is_created_elsewhere(name) {
+                self.become_host(name).await?;
             }
+        }
+        let (mut hosting, mut started) = (Hosting::default(), Vec::new());
+        hosting.remove_deleted(&self.replication).await;
+        for name in names {
             if !host.is_configured(&name) {
                 warn!(
                     id = "FMQ9636W", qmgr = %name,
@@ -47,7 +50,6 @@ impl Node {
                 .into_iter()
                 .try_for_each(|(.., result)| result.map(drop));
         }
-        let mut hosting = Hosting::default();
         for (name, id, result) in started {
             hosting.supervise(&self.replication, name, id, result);
         }

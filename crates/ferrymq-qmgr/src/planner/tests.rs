@@ -7,12 +7,12 @@ use super::*;
 /// Up to 9 nodes, in up to 4 zones or none, of which some accept nothing.
 fn sites() -> impl Strategy<Value = Layout> {
     let site = (
-        prop::option::weighted(0.8, 0..4),
+        prop::option::weighted(0.8, 0..4_u8),
         prop::bool::weighted(0.85),
     );
     prop::collection::vec(site, 1..10).prop_map(|sites| {
         let sites = sites.into_iter().enumerate().map(|(n, (zone, accepts))| {
-            let zone = zone.map(|zone: u8| format!("z{zone}"));
+            let zone = zone.map(|zone| format!("z{zone}"));
             (format!("n{n}"), Site { zone, accepts })
         });
         Layout {

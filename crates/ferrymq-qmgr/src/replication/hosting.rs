@@ -67,11 +67,7 @@ impl Hosting {
         let host = replication.host();
         let (definitions, placements) =
             (host.metadata().definitions(), host.metadata().placements());
-        for (id, name) in placements.deleted() {
-            if !self.removed.contains(&id) {
-                self.remove(replication, name, id).await;
-            }
-        }
+        self.remove_deleted(replication).await;
         for (name, defined) in &definitions.queue_managers {
             let id = defined.attributes.id;
             if defined.node == host.config().node_id()
@@ -85,6 +81,16 @@ impl Hosting {
         }
         self.reopen_abandoned(replication, &definitions);
         definitions
+    }
+
+    /// Stops the deleted queue managers and removes their data. It must precede the start of a new one of the same name.
+    pub(crate) async fn remove_deleted(&mut self, replication: &Replication) {
+        let placements = replication.host().metadata().placements();
+        for (id, name) in placements.deleted() {
+            if !self.removed.contains(&id) {
+                self.remove(replication, name, id).await;
+            }
+        }
     }
 
     async fn start(

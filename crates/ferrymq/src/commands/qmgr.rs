@@ -105,6 +105,12 @@ pub(super) async fn relocate(
             "warning: CONNAME of {channels} has no address of the nodes of {name}; check that it still leads there"
         ));
     }
+    if !moved.refusing_channels.is_empty() {
+        let channels = moved.refusing_channels.join(", ");
+        invocation.output.remark(&format!(
+            "warning: SSLPEER of {channels} refuses a new node of {name}; alter it to match all its nodes"
+        ));
+    }
     Ok(moved.queue_manager.unwrap_or_default())
 }
 

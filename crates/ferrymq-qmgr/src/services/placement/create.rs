@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use ferrymq_mqsc::Command;
-use ferrymq_objects::{AuthorityChecks, CommandError, Definitions, QueueManager, UNICLUS};
+use ferrymq_objects::{CommandError, Definitions, QueueManager, UNICLUS};
 use ferrymq_proto::admin_v1 as pb;
 use ferrymq_proto::storage_v1::PlannedCreation;
 use ferrymq_proto::storage_v1::placement_proposal::Change;
@@ -189,27 +189,14 @@ impl PlacementService {
     }
 
     async fn join(&self, name: &QueueManagerName, cluster: &str, who: &str) -> Result<(), Status> {
-        let alter = || Command::starting("ALTER QMGR");
         if self
             .defined(name.as_str())?
             .attributes
             .uniform_cluster()
             .is_none()
         {
-            self.mqsc(name, alter().set(UNICLUS, cluster), who).await?;
-        }
-        // It has refused all applications so far. From now on it checks authority if any other member does.
-        let definitions = self.host().metadata().definitions();
-        let others = members(&definitions, cluster).filter(|q| q.attributes.name != *name);
-        let checks = Vec::from_iter(others.map(|q| q.attributes.authority_checks));
-        let own = self.defined(name.as_str())?.attributes.authority_checks;
-        if !checks.contains(&own) && !checks.contains(&AuthorityChecks::Enabled) {
-            let checks = checks.first().copied().unwrap_or_default();
-            let setting = match checks {
-                AuthorityChecks::Disabled => "AUTHREC(DISABLED)",
-                AuthorityChecks::Automatic | AuthorityChecks::Enabled => "AUTHREC(AUTO)",
-            };
-            self.mqsc(name, alter().flag(setting), who).await?;
+            let join = Command::starting("ALTER QMGR").set(UNICLUS, cluster);
+            self.mqsc(name, join, who).await?;
         }
         let is_reachable = || {
             let known = self.host().metadata().definitions().known_by(name);

@@ -52,7 +52,8 @@ pub(super) fn to(definitions: &Definitions, target: &QueueManager) -> Vec<Link> 
         };
         for (called, channel) in defined.channels.iter().filter(|(_, c)| !c.is_template()) {
             let is_link = if owner == name {
-                matches!(channel, Channel::ClusterReceiver(_))
+                // The node keeps the receiver of a uniform cluster current.
+                matches!(channel, Channel::ClusterReceiver(_)) && !channel.base().is_automatic()
             } else {
                 target.channels.get(called).is_some_and(|end| {
                     (sends(channel) && receives(end)) || (receives(channel) && sends(end))
@@ -68,10 +69,11 @@ pub(super) fn to(definitions: &Definitions, target: &QueueManager) -> Vec<Link> 
             let Some(entry) = object.client_connection() else {
                 continue;
             };
-            // The entry of a group leads to the queue manager that defines it.
+            // The entry of a group leads to the queue manager that defines it, unless a uniform cluster shares it.
             let named = QueueManagerName::new(entry.queue_manager).ok();
             let named = named.filter(|named| definitions.queue_managers.contains_key(named));
-            if named.as_ref().unwrap_or(owner) == name {
+            let own = Some(owner).filter(|_| defined.attributes.uniform_cluster().is_none());
+            if named.as_ref().or(own) == Some(name) {
                 let kind = ObjectKind::Kept(KeptKind::ClientConnection);
                 add(
                     kind,

@@ -97,6 +97,7 @@ impl PlacementService {
         let stale = links().into_iter().filter(|link| link.misses(&new));
         Ok(pb::MoveQueueManagerResponse {
             queue_manager: Some(self.describe(self.defined(name.as_str())?.as_ref(), |_| true)),
+            refusing_channels: refusing,
             changed_channels: changed.into_iter().collect(),
             unchanged_channels: stale.map(|link| link.to_string()).collect(),
         })
