@@ -2,12 +2,30 @@
 image: ""
 imagePullSecrets: []
 
-# 1 to 7, fixed at installation. Pod RELEASE-0 is node1 and hosts QM1, and so on.
+# 1 to 7 at installation, and up to 100 later. Pod RELEASE-0 is node1 and hosts QM1, and so on. See docs/scaling.md.
 nodes: 3
+
+# The nodes of the installation, which form the cluster; further ones join it. 0: as installed. Without access to the installed
+# release, as in `helm template`, set it before you raise `nodes`.
+initialNodes: 0
+
+# The nodes that have left the cluster, such as [node4, node5]. `nodes` can be lowered only by these.
+removedNodes: []
+
+join:
+  # Give the pods an init container, in which a new pod joins the cluster.
+  enabled: true
+  # A Secret with tls.crt and tls.key of an administrator. Only the init container mounts it, and only a new pod needs it.
+  # Default: RELEASE-admin.
+  secret: ""
 
 # Copies of each queue manager: 1, 3 or 5, at most `nodes`, fixed at installation. Give `ferrymq init --replicas` the same value.
 # With more than one, each pod needs its own Kubernetes node.
 replicas: 1
+
+# Make the queue managers one uniform cluster: true for the name UNIFORM, or another name. Give `ferrymq init --uniform` the same name.
+# All pods then use QM1.mqsc. It applies to each queue manager at its first start; see docs/uniform-clusters.md for existing ones.
+uniform: false
 
 tls:
   # A Secret with ca.crt, and nodeN.crt and nodeN.key for each node. Default: RELEASE-tls.

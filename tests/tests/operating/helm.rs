@@ -129,6 +129,64 @@ END
     }
 }
 
+/// Runs each pod's init container and node as the chart renders them, with the pods' names and paths replaced by local ones.
+const SCALING: &str = r#"
+    net=127.$((128 | $$ >> 16)).$(($$ & 255))
+    ferrymq init c --hosts $net.10,$net.11 --uniform >/dev/null
+    ferrymq cert server CN=QM3,OU=Nodes,O=FerryMQ --san $net.12 --dir c/certs --out c/node3 >/dev/null
+    mkdir tls mqsc admin config
+    for n in 1 2; do cp -p c/node$n/node.crt tls/node$n.crt; cp -p c/node$n/node.key tls/node$n.key; done
+    cp -p c/node3.* c/certs/ca.crt tls; cp c/node1/objects.mqsc mqsc/QM1.mqsc
+    render() {
+        helm template mq "$chart" --set image=ferrymq,uniform=true,initialNodes=2 --set "$1" \
+            --set extraConfig=$'[storage]\nmax_message = "1MiB"\nsegment = "2MiB"\njournal = "16MiB"' >all.yaml
+    }
+    pod() { sed "s/\$(POD_NAME)/mq-$1/g; s/mq-\([0-9]\)\.mq\.default\.svc/$net.1\1/g; s/0\.0\.0\.0/$net.1$1/; s,/etc/ferrymq,$PWD,g; s,/var/lib/ferrymq,$PWD/pod$1,"; }
+    file() { awk -v key="$1:" '/^  [^ ]/ || /^---/ { on = $1 == key; next } on' all.yaml; }
+    join() {
+        file uniform.mqsc >config/uniform.mqsc
+        file mq-$1.toml | pod $1 >config/mq-$1.toml
+        ferrymq cluster join --unattended --config config/mq-$1.toml $(sed -n 's/^ *- --/--/p' all.yaml | pod $1) 2>&1
+    }
+    start() { join $1; ferrymq serve --config config/mq-$1.toml >pod$1.log 2>&1 & }
+    members() { [ "$(ferrymq qmgr list | grep -c 'running.*UNIFORM')" = $1 ]; }
+
+    render nodes=2; checksum=$(grep checksum/config all.yaml)
+    start 0; start 1
+    . c/admin.env
+    eventually 'members 2'
+    ferrymq mqsc -qe 'DEFINE QLOCAL(LATER)'
+    render nodes=3; grep -F "$checksum" all.yaml
+    if join 2; then exit 1; fi
+    cp -p c/certs/admin.crt admin/tls.crt; cp -p c/certs/admin.key admin/tls.key
+    start 2
+    eventually 'members 3'
+    ferrymq mqsc QM3 -e 'DISPLAY QLOCAL(LATER)'
+    join 2
+
+    ferrymq qmgr delete QM3 --hand-over; ferrymq cluster drain node3; ferrymq cluster leave node3 --yes
+    kill -9 $!; wait $! || true; rm -r pod2
+    if render 'nodes=3,removedNodes={node3}' 2>&1; then exit 1; fi
+    render nodes=3; start 2
+    eventually 'members 3'
+    kill -9 $!; wait $! || true; rm -r pod2
+    if join 2; then exit 1; fi
+"#;
+
+#[test]
+fn an_added_pod_joins_by_itself_but_one_that_lost_its_volume_does_not() {
+    if let Some(out) = run_with("helm", &Home::new(), SCALING) {
+        for part in [
+            "QUEUE(LATER)",
+            "node3 need not join",
+            "removedNodes lists node3",
+            "cluster token --replace node3",
+        ] {
+            assert!(out.contains(part), "{part}: {out}");
+        }
+    }
+}
+
 #[test]
 fn the_alert_rules_pass_their_tests() {
     let tests = repository("deploy/prometheus/rules_test.yml");

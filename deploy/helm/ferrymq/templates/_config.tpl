@@ -40,15 +40,17 @@ It works on lines, because older versions of Helm cannot parse TOML. Each genera
 {{- concat $lines $extra.end | join "\n" -}}
 {{- end }}
 
-{{/* The generated configuration of pod number `pod`. */}}
+{{/* The generated configuration of pod number `pod`. It does not depend on the pods that are added after `initial`. */}}
 {{- define "ferrymq.config" -}}
 {{- $n := add1 .pod -}}
-{{- $pods := until (int .Values.nodes) -}}
+{{- $pods := until .initial -}}
 {{- $console := .Values.console | default dict -}}
 {{- $external := .Values.external | default dict -}}
 [node]
 name = "node{{ $n }}"
+{{- if lt .pod .initial }}
 id = {{ $n }}
+{{- end }}
 data_dir = "/var/lib/ferrymq/data"
 qmgrs = ["QM{{ $n }}"]
 
@@ -96,11 +98,16 @@ admin_peers = {{ toJson .Values.tls.adminPeers }}
 peers = {{ toJson .Values.tls.metricsPeers }}
 
 [autoconfig]
+{{- if .Values.uniform }}
+first_start = ["/etc/ferrymq/mqsc/QM1.mqsc", "/etc/ferrymq/config/uniform.mqsc"]
+{{- else }}
 first_start = ["/etc/ferrymq/mqsc/QM{{ $n }}.mqsc"]
+{{- end }}
 {{- if gt (int .Values.replicas) 1 }}
 {{- $names := list }}
 {{- range until (int .Values.replicas) }}
-  {{- $names = append $names (printf "node%d" (add1 (mod (add $n . -1) (len $pods)))) }}
+  {{- /* An initial pod's replicas are on the next pods, and an added pod's on those before it. */}}
+  {{- $names = append $names (printf "node%d" (ternary (add1 (mod (add $n . -1) $.initial)) (sub $n .) (lt $.pod $.initial))) }}
 {{- end }}
 
 [replication]
@@ -117,4 +124,9 @@ name = "node{{ add1 . }}"
 peer = "{{ $.Release.Name }}-{{ . }}.{{ $.Release.Name }}.{{ $.Release.Namespace }}.svc:9414"
 ssl_peer = {{ $.Values.tls.nodePeer | replace "%d" (toString (add1 .)) | toJson }}
 {{- end }}
+{{- end }}
+
+{{/* The configuration file of pod number `pod`. */}}
+{{- define "ferrymq.configFile" -}}
+{{- include "ferrymq.mergeConfig" (dict "generated" (include "ferrymq.config" .) "extra" (.Values.extraConfig | default "")) -}}
 {{- end }}

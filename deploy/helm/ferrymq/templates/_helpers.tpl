@@ -4,6 +4,15 @@
 {app.kubernetes.io/name: ferrymq, app.kubernetes.io/instance: {{ .Release.Name | quote }}}
 {{- end }}
 
+{{/* The number of pods in cluster.peers. It never rises, so that a pod that is added joins, even under the name of an initial one. */}}
+{{- define "ferrymq.initialNodes" -}}
+{{- $count := .Values.nodes -}}
+{{- with lookup "v1" "ConfigMap" .Release.Namespace (printf "%s-config" .Release.Name) -}}
+  {{- $count = min $count (dig "annotations" "ferrymq.dev/initial-nodes" (len .data) .metadata) -}}
+{{- end -}}
+{{- min $count (.Values.initialNodes | default $count) -}}
+{{- end }}
+
 {{/* The settings that the nodes' pods and the maintenance pod share. */}}
 {{- define "ferrymq.pod" -}}
 automountServiceAccountToken: false

@@ -1,7 +1,8 @@
 {{- /* For `helm template`: runs one command, such as a restore, on the volumes of a stopped pod. */}}
 {{- $maintenance := .Values.maintenance | default dict }}
 {{- with $maintenance.pod }}
-{{- if not (regexMatch (printf "^%s-[0-%d]$" $.Release.Name (sub (int $.Values.nodes) 1)) .) }}
+{{- $number := trimPrefix (printf "%s-" $.Release.Name) . }}
+{{- if or (eq $number .) (not (has $number (until (int $.Values.nodes) | toStrings))) }}
   {{- fail (printf "maintenance.pod must be a pod of this release, such as %s-0" $.Release.Name) }}
 {{- end }}
 {{- if not $maintenance.args }}

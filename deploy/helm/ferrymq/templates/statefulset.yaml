@@ -1,14 +1,31 @@
+{{- $nodes := int .Values.nodes }}
+{{- $initial := include "ferrymq.initialNodes" . | int }}
+{{- $removed := .Values.removedNodes | default list }}
+{{- $join := .Values.join | default dict }}
+{{- if gt $initial 7 }}
+  {{- fail "a new cluster has at most 7 nodes: install it with 7, or set initialNodes" }}
+{{- end }}
+{{- if and (gt $nodes $initial) (not $join.enabled) }}
+  {{- fail "set join.enabled=true to add nodes; it restarts the pods once" }}
+{{- end }}
+{{- range until $nodes }}
+  {{- if has (printf "node%d" (add1 .)) $removed }}
+    {{- fail (printf "removedNodes lists node%d: lower nodes to %d, or take it off the list to add it again" (add1 .) .) }}
+  {{- end }}
+{{- end }}
 {{- with lookup "v1" "ConfigMap" .Release.Namespace (printf "%s-config" .Release.Name) }}
-  {{- if ne (len .data) (int $.Values.nodes) }}
-    {{- fail (printf "nodes must stay %d (--reuse-values keeps it): the chart cannot change the members of an installed cluster" (len .data)) }}
+  {{- range untilStep $nodes (dig "annotations" "ferrymq.dev/nodes" (len .data) .metadata | int) 1 }}
+    {{- if not (has (printf "node%d" (add1 .)) $removed) }}
+      {{- fail (printf "nodes=%d would stop node%d (--reuse-values keeps the number): drain it, let it leave the cluster, and list it in removedNodes; see docs/scaling.md" $nodes (add1 .)) }}
+    {{- end }}
   {{- end }}
   {{- $installed := dig "annotations" "ferrymq.dev/replicas" "1" .metadata }}
   {{- if ne (int $installed) (int $.Values.replicas) }}
     {{- fail (printf "replicas must stay %s (--reuse-values keeps it): change an installed queue manager with ALTER QMGR REPLICAS" $installed) }}
   {{- end }}
 {{- end }}
-{{- if gt (int .Values.replicas) (int .Values.nodes) }}
-  {{- fail "replicas must not exceed nodes" }}
+{{- if gt (int .Values.replicas) $initial }}
+  {{- fail "replicas must not exceed nodes and initialNodes" }}
 {{- end }}
 apiVersion: apps/v1
 kind: StatefulSet
@@ -27,7 +44,14 @@ spec:
     metadata:
       labels: {{ include "ferrymq.labels" . }}
       annotations:
-        checksum/config: {{ include (print .Template.BasePath "/configmap.yaml") . | sha256sum }}
+        {{- /* Of the initial pods only, so that adding a pod restarts no other. */}}
+        {{- $files := list }}
+        {{- $urls := list }}
+        {{- range until $initial }}
+          {{- $files = append $files (include "ferrymq.configFile" (dict "pod" . "initial" $initial "Values" $.Values "Release" $.Release)) }}
+          {{- $urls = append $urls (printf "%s-%d.%s.%s.svc:1414" $.Release.Name . $.Release.Name $.Release.Namespace) }}
+        {{- end }}
+        checksum/config: {{ join "\n" $files | sha256sum }}
         {{- range $key, $value := .Values.podAnnotations }}
         {{ quote $key }}: {{ quote $value }}
         {{- end }}
@@ -52,6 +76,24 @@ spec:
           whenUnsatisfiable: ScheduleAnyway
           labelSelector:
             matchLabels: {{ include "ferrymq.labels" . }}
+      {{- if $join.enabled }}
+      initContainers:
+        - name: join
+          {{- include "ferrymq.container" . | nindent 10 }}
+            - {name: admin, mountPath: /etc/ferrymq/admin, readOnly: true}
+          command: [ferrymq, cluster, join, --unattended, --config, "/etc/ferrymq/config/$(POD_NAME).toml"]
+          args:
+            - --token-file=/etc/ferrymq/join/$(POD_NAME)
+            - --address=$(POD_NAME).{{ .Release.Name }}.{{ .Release.Namespace }}.svc:9414
+            - --url=https://{{ join "," $urls }}
+            - --ca=/etc/ferrymq/tls/ca.crt
+            - --cert=/etc/ferrymq/admin/tls.crt
+            - --key=/etc/ferrymq/admin/tls.key
+          env:
+            - name: POD_NAME
+              valueFrom:
+                fieldRef: {fieldPath: metadata.name}
+      {{- end }}
       containers:
         - name: ferrymq
           {{- include "ferrymq.container" . | nindent 10 }}
@@ -85,6 +127,13 @@ spec:
             timeoutSeconds: 5
       volumes:
         {{- include "ferrymq.volumes" . | nindent 8 }}
+        {{- if $join.enabled }}
+        - name: admin
+          secret:
+            secretName: {{ $join.secret | default (printf "%s-admin" .Release.Name) | quote }}
+            optional: true
+            defaultMode: 0440
+        {{- end }}
   volumeClaimTemplates:
     - metadata:
         name: data
