@@ -27,7 +27,8 @@ const COMMANDS: &[(&str, &str)] = &[
     (
         "demo",
         "build and demonstrate a three-node cluster [--keep]; demo deadletter: redelivery and \
-         dead letters; demo console: a cluster to explore in a browser",
+         dead letters; demo console: a cluster to explore in a browser; demo scale: a uniform \
+         cluster grows and shrinks under load; [--binary FILE] builds nothing",
     ),
     (
         "test",
@@ -132,6 +133,7 @@ fn parse(command: &str, arguments: &[String]) -> Result<Options, String> {
             ("demo", "--keep") => options.keep = true,
             ("demo", "deadletter") => options.story = demo::Story::DeadLetters,
             ("demo", "console") => options.story = demo::Story::Console,
+            ("demo", "scale") => options.story = demo::Story::Scale,
             ("sim", "--release") => options.release = true,
             ("sim", "--storage") => options.storage = true,
             ("sim", "--seeds") => options.seeds = Some(number()?),
@@ -163,7 +165,7 @@ fn parse(command: &str, arguments: &[String]) -> Result<Options, String> {
             ("bench", "--baseline") => {
                 options.baseline = Some(binary_path(argument, arguments.next())?)
             }
-            ("bench" | "chaos", "--binary") => {
+            ("bench" | "chaos" | "demo", "--binary") => {
                 options.binary = Some(binary_path(argument, arguments.next())?)
             }
             ("upgrade", "--from") => options.from = Some(binary_path(argument, arguments.next())?),
@@ -182,7 +184,7 @@ fn parse(command: &str, arguments: &[String]) -> Result<Options, String> {
 fn execute(command: &str, options: &Options) -> Result<ExitCode, Outcome> {
     let builds = match command {
         "tidy" => false,
-        "bench" => options.binary.is_none(),
+        "bench" | "demo" => options.binary.is_none(),
         "upgrade" => options.from.is_some() && options.to.is_none(),
         _ => COMMANDS.iter().any(|(name, _)| *name == command),
     };
@@ -201,7 +203,10 @@ fn execute(command: &str, options: &Options) -> Result<ExitCode, Outcome> {
     match command {
         "setup" => {}
         "demo" => {
-            let binary = suites::build_demo_binary(&workspace)?;
+            let binary = match &options.binary {
+                Some(binary) => binary.clone(),
+                None => suites::build_demo_binary(&workspace)?,
+            };
             return Ok(demo::run(&binary, options.story, options.keep));
         }
         "test" => {

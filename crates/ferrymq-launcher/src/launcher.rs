@@ -71,7 +71,8 @@ impl Launcher {
         self.directory.join(format!("{name}.log"))
     }
 
-    pub(crate) fn open_log(&self, name: &str) -> Result<File, String> {
+    /// Opens the log of `name` for appending.
+    pub fn open_log(&self, name: &str) -> Result<File, String> {
         let file = File::options()
             .create(true)
             .append(true)

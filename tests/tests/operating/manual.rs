@@ -114,6 +114,11 @@ fn the_uniform_cluster_examples_work_as_printed() {
 }
 
 #[test]
+fn the_scaling_procedures_work_as_printed() {
+    run_scenario("scaling");
+}
+
+#[test]
 fn every_block_of_commands_is_run_or_listed_with_a_reason() {
     let directory = repository(SCENARIOS);
     let scripts: String = files(&directory, "sh").iter().map(read).collect();

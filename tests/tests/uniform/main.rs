@@ -3,4 +3,5 @@
 
 mod balancing;
 mod definitions;
+mod grow;
 mod mesh;

@@ -36,8 +36,17 @@ impl Cluster {
 
     /// Makes certificates and configuration in a new directory, starts the nodes and waits until they are a cluster.
     pub(crate) fn start(binary: &Path) -> Result<Self, String> {
+        Self::start_three(binary, &[], "*ANY")
+    }
+
+    /// As [`Self::start`], with a uniform cluster of replicated queue managers.
+    pub(crate) fn start_uniform(binary: &Path) -> Result<Self, String> {
+        Self::start_three(binary, &["--replicas", "3", "--uniform"], "*UNIFORM")
+    }
+
+    fn start_three(binary: &Path, options: &[&str], group: &str) -> Result<Self, String> {
         let mut cluster = Self::new(binary)?;
-        cluster.configuration()?;
+        cluster.configuration(options, group)?;
         for number in 1..=3 {
             cluster.start_node(number)?;
         }
@@ -73,17 +82,11 @@ impl Cluster {
         Ok(cluster)
     }
 
-    /// Runs `ferrymq init`, and adds a context for each way to connect.
-    fn configuration(&self) -> Result<(), String> {
-        let init = [
-            "init",
-            &text(self.launcher.directory()),
-            "--nodes",
-            "3",
-            "--port",
-            "0",
-        ];
-        println!("$ ferrymq {}", quote(init));
+    /// Runs `ferrymq init`, and adds a context for each way to connect. The context `any` asks for `group`.
+    fn configuration(&self, options: &[&str], group: &str) -> Result<(), String> {
+        let directory = text(self.launcher.directory());
+        let init = [&["init", &directory, "--nodes", "3", "--port", "0"], options].concat();
+        println!("$ ferrymq {}", quote(&init));
         let written = self.json(&init)?.pop().unwrap_or_default();
         let add = |name: &str, user: &str, how: &[&str]| {
             let [ca, cert, key] = ["ca.crt", &format!("{user}.crt"), &format!("{user}.key")]
@@ -115,7 +118,7 @@ impl Cluster {
                 &["--ccdt", &ccdt, "-m", &name],
             )?;
         }
-        add("any", "app", &["--ccdt", &ccdt, "-m", "*ANY"]).map(drop)
+        add("any", "app", &["--ccdt", &ccdt, "-m", group]).map(drop)
     }
 
     /// Starts node `number` and goes on; it is up when it answers.
@@ -140,7 +143,7 @@ impl Cluster {
             .nodes
             .remove(&number)
             .ok_or("that node is not running")?;
-        println!("$ kill -9 {}    # QM{number}", node.id());
+        println!("$ kill -9 {}    # node{number}", node.id());
         node.kill();
         Ok(())
     }
@@ -184,6 +187,16 @@ impl Cluster {
     ) -> Result<(Process, ChildStdin, BufReader<ChildStdout>), String> {
         println!("$ ferrymq {} &", quote(arguments));
         Process::piped(&mut self.launcher.command(arguments))
+    }
+
+    /// As [`Self::spawn_piped`], quietly, with its remarks appended to `NAME.log`.
+    pub(crate) fn spawn_logged(
+        &self,
+        name: &str,
+        arguments: &[&str],
+    ) -> Result<(Process, ChildStdin, BufReader<ChildStdout>), String> {
+        let log = self.launcher.open_log(name)?;
+        Process::piped(self.launcher.command(arguments).stderr(log))
     }
 
     /// Runs a command quietly; its output, or what went wrong.

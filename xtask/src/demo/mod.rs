@@ -6,8 +6,10 @@ mod cluster;
 mod console;
 mod dead_letters;
 mod failover;
+mod load;
 mod points;
 mod replication;
+mod scale;
 
 use std::path::Path;
 use std::process::ExitCode;
@@ -30,6 +32,8 @@ pub(crate) enum Story {
     DeadLetters,
     /// A cluster with traffic and failures, to explore in the console.
     Console,
+    /// A uniform cluster that grows and shrinks under load.
+    Scale,
 }
 
 /// Runs the demo with `binary`, the `ferrymq` executable; `keep` leaves the cluster running.
@@ -41,6 +45,7 @@ pub(crate) fn run(binary: &Path, story: Story, keep: bool) -> ExitCode {
             return ExitCode::FAILURE;
         }
         Story::Cluster => (Cluster::start(binary), points::POINTS.as_slice()),
+        Story::Scale => (Cluster::start_uniform(binary), scale::POINTS.as_slice()),
         Story::DeadLetters => (Cluster::start_one(binary), dead_letters::POINTS.as_slice()),
     };
     let mut cluster = match started {
