@@ -6,6 +6,8 @@ use std::io;
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 
+use crate::segment::write_zeros_synced;
+
 /// A directory.
 pub trait Disk: Clone + Debug + Send + Sync + 'static {
     /// An open file.
@@ -107,6 +109,30 @@ pub trait DiskFile: Debug + Send + Sync + 'static {
     /// # Errors
     /// What the operating system says. What is on the disk is then not known, and trying again tells nothing.
     fn sync(&self) -> io::Result<()>;
+
+    /// Makes a shorter file `length` bytes long. The new bytes read as zeros, and take no space where the file system has holes.
+    ///
+    /// # Errors
+    /// What the operating system says.
+    fn extend(&self, length: u64) -> io::Result<()> {
+        self.write_at(&[0], length.saturating_sub(1))
+    }
+
+    /// The offset of its first hole; its length if it has none.
+    ///
+    /// # Errors
+    /// What the operating system says.
+    fn first_hole(&self) -> io::Result<u64> {
+        self.length()
+    }
+
+    /// Makes an empty file hold `length` bytes of disk space.
+    ///
+    /// # Errors
+    /// What the operating system says.
+    fn allocate(&self, length: u64) -> io::Result<()> {
+        write_zeros_synced(self, length)
+    }
 }
 
 /// Creates a directory and its missing parents, and syncs each directory that gained an entry.
@@ -266,5 +292,36 @@ impl DiskFile for OsFile {
 
     fn sync(&self) -> io::Result<()> {
         self.0.sync_data()
+    }
+
+    // Elsewhere `first_hole` cannot tell, so the file must not have one.
+    #[cfg(not(target_os = "linux"))]
+    fn extend(&self, length: u64) -> io::Result<()> {
+        crate::segment::write_zeros(self, self.length()?..length)
+    }
+
+    #[cfg(target_os = "linux")]
+    fn extend(&self, length: u64) -> io::Result<()> {
+        self.0.set_len(length)
+    }
+
+    #[cfg(target_os = "linux")]
+    fn first_hole(&self) -> io::Result<u64> {
+        use nix::unistd::{Whence, lseek};
+
+        // A file system that does not know holes may refuse the question.
+        lseek(&self.0, 0, Whence::SeekHole)
+            .map_or_else(|_| self.length(), |offset| Ok(offset.cast_unsigned()))
+    }
+
+    #[cfg(target_os = "linux")]
+    fn allocate(&self, length: u64) -> io::Result<()> {
+        use nix::errno::Errno;
+        use nix::fcntl::{FallocateFlags, fallocate};
+
+        match fallocate(&self.0, FallocateFlags::empty(), 0, length.cast_signed()) {
+            Err(Errno::EOPNOTSUPP | Errno::EINVAL) => write_zeros_synced(self, length),
+            allocated => Ok(allocated?),
+        }
     }
 }

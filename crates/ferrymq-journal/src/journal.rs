@@ -1,9 +1,8 @@
 //! The journal's owner: opens, appends, rotates, recycles.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
-use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
@@ -18,16 +17,12 @@ use crate::{
     guard::{self, Block, Named},
     inspect::{self, Live},
     meta::{self, Meta},
+    pool::Pool,
     record::{HEADER_BYTES, Header, Kind, blocks_bytes},
+    reserve,
     segment::{self, BLOCK, BLOCK_BYTES},
     shared::{JournalRead, JournalSync, Readable, Serial, Shared, State, lock},
 };
-
-/// The file in a journal's directory that may be removed to make room on a full disk.
-pub const RESERVE_FILE: &str = "reserve.bin";
-
-/// Free bytes that must remain after the reserve is taken: it must not cause the shortage that it is for.
-const FREE_BESIDE_RESERVE: u64 = 64 * 1024 * 1024;
 
 /// Bytes of the blocks of one part, at most. Default segments hold sixteen.
 const PART_BLOCKS_BYTES: u64 = 4 * 1024 * 1024;
@@ -41,9 +36,10 @@ pub struct JournalOptions {
     /// Bytes of a segment; a record fits in one, and what is larger goes in parts. Default 64 MiB, at least 64 KiB, at most 1 GiB, in whole blocks. An existing
     /// journal keeps the size that it was created with.
     pub segment_bytes: u64,
-    /// Segments that the journal may have: its size is fixed (rule U19). Default 16, at least 3, at most 200.
+    /// Segments that the journal may have: its size is limited (rule U19). Default 16, at least 3, at most 200.
     pub segments_max: u32,
-    /// Bytes of the file that is given back when the disk is full (rule U18). Default 64 MiB; 0 is none.
+    /// Bytes of the file that is given back when the disk is full (rule U18). It is smaller while the journal is small.
+    /// Default 64 MiB; 0 is none.
     pub reserve_bytes: u64,
     /// How old the guard may become under load (rule U12). Default one second.
     pub guard_interval: Duration,
@@ -84,9 +80,9 @@ struct Active<F> {
     named: Named,
     file: Arc<F>,
     offset: u64,
+    /// Its first record is durable once a later position than this is.
+    begins_after: Position,
 }
-
-type Segment<F> = (u32, Arc<F>);
 
 /// A journal in a directory. See the [crate's](crate) page; used through [`RecordLog`].
 #[derive(Debug)]
@@ -97,13 +93,10 @@ pub struct Journal<D: Disk = OsDisk> {
     options: JournalOptions,
     recovered: Recovered,
     started: bool,
-    may_grow: bool,
     active: Option<Active<D::File>>,
-    free: VecDeque<Segment<D::File>>,
-    spare: Option<JoinHandle<Result<Segment<D::File>, StoreError>>>,
-    /// Segment files that there are or that are being made.
-    files: u32,
-    next_number: u32,
+    pool: Pool<D>,
+    /// The size that the reserve was last given, or was to be given.
+    reserve_bytes: u64,
     next_incarnation: u64,
     predecessor: u128,
     /// Reused for each record.
@@ -158,31 +151,24 @@ impl<D: Disk> Journal<D> {
                 finding.what
             );
         }
-        let open = |number: u32| -> Result<Segment<D::File>, StoreError> {
-            let name = segment::name(number);
-            disk.open(&name)
-                .map(|file| (number, Arc::new(file)))
-                .map_err(|e| StoreError::io("open", disk.path(&name), e))
-        };
+        let mut pool = Pool::new(disk.clone(), meta.segment_bytes, options);
         let mut segments = BTreeMap::new();
         let mut active = None;
         for live in &found.live {
-            let (number, file) = open(live.named.segment)?;
+            let number = live.named.segment;
+            let file = pool.open(number, live.end)?;
             active = Some(Active {
                 named: live.named,
                 file: Arc::clone(&file),
                 offset: live.end,
+                begins_after: found.last,
             });
             let incarnation = Some(live.named.incarnation);
             segments.insert(number, Readable { file, incarnation });
         }
-        let free = found
-            .free
-            .iter()
-            .map(|n| open(*n))
-            .collect::<Result<VecDeque<_>, _>>()?;
-        for (number, file) in &free {
-            let file = Arc::clone(file);
+        for number in &found.free {
+            let file = pool.open(*number, 0)?;
+            pool.give_back((*number, Arc::clone(&file)));
             segments.insert(
                 *number,
                 Readable {
@@ -198,10 +184,7 @@ impl<D: Disk> Journal<D> {
             generation: found.block.generation,
             written: Instant::now(),
         };
-        let numbers = segments.keys().copied();
         Ok(Self {
-            files: u32::try_from(segments.len()).unwrap_or(u32::MAX),
-            next_number: numbers.max().unwrap_or(0).saturating_add(1),
             next_incarnation: found.incarnation,
             predecessor: found.predecessor,
             recovered: found.recovered(),
@@ -227,10 +210,9 @@ impl<D: Disk> Journal<D> {
             lock,
             options,
             started: false,
-            may_grow: true,
             active,
-            free,
-            spare: None,
+            pool,
+            reserve_bytes: 0,
             buffer: Vec::new(),
         })
     }
@@ -291,11 +273,7 @@ impl<D: Disk> Journal<D> {
                 max,
             })?;
         let bytes = blocks_bytes(payload);
-        let fits =
-            |a: &Active<D::File>| a.offset.saturating_add(bytes) <= self.shared.segment_bytes;
-        if !self.active.as_ref().is_some_and(fits) {
-            self.rotate()?;
-        }
+        self.make_room(bytes)?;
         let Some(active) = &mut self.active else {
             return Err(StoreError::Failed {
                 cause: "no segment is in use".to_owned(),
@@ -361,10 +339,53 @@ impl<D: Disk> Journal<D> {
         })
     }
 
-    /// Takes the next segment into use. The guard names it before a record is in it (rule U12).
-    fn rotate(&mut self) -> Result<(), StoreError> {
+    /// Sees to it that the active segment has `bytes` of filled blocks behind its last record.
+    fn make_room(&mut self, bytes: u64) -> Result<(), StoreError> {
+        let segment_bytes = self.shared.segment_bytes;
+        let fits = |a: &&Active<D::File>| a.offset.saturating_add(bytes) <= segment_bytes;
+        let Some(active) = self.active.as_ref().filter(fits) else {
+            return self.rotate(bytes);
+        };
+        let (number, start) = (active.named.segment, active.offset);
+        let refusal = match self.pool.fill(number, &active.file, start + bytes) {
+            Ok(true) => {
+                if (start..start + bytes).contains(&(segment_bytes / 2)) {
+                    self.prepare(number);
+                }
+                return Ok(());
+            }
+            Ok(false) => self.full(),
+            Err(error) if error.is_no_space() => error,
+            Err(error) => return Err(error),
+        };
+        // The segment ends early. It must not stay empty: recovery takes an empty segment for the end of the chain.
+        self.pool.wait_for_spare();
+        if start > 0 && self.pool.has_free(bytes) {
+            return self.rotate(bytes);
+        }
+        Err(refusal)
+    }
+
+    fn full(&self) -> StoreError {
+        let LogUsage { used, limit } = self.usage();
+        StoreError::LogFull { used, limit }
+    }
+
+    /// Takes the next segment into use, for a record of `bytes`. The guard names it before a record is in it (rule U12).
+    fn rotate(&mut self, bytes: u64) -> Result<(), StoreError> {
         crash_point("journal.before_rotate");
-        let (number, file) = self.take_free()?;
+        if self.pool.segments_left() == 0 {
+            // A copy may have kept what a checkpoint has given up.
+            let checkpoint = self.state().checkpoint;
+            self.recycle(checkpoint)?;
+        }
+        // Once its predecessors are recycled, the chain begins in the active segment. If a power cut left it empty and kept records
+        // in the next one, recovery would report lost records.
+        let durable = self.state().durable;
+        if self.active.as_ref().is_some_and(|a| durable <= a.begins_after) {
+            self.shared.sync(&mut lock(&self.shared.serial))?;
+        }
+        let (number, file) = self.pool.take(bytes)?.ok_or_else(|| self.full())?;
         let named = Named {
             segment: number,
             incarnation: self.next_incarnation,
@@ -393,9 +414,10 @@ impl<D: Disk> Journal<D> {
             named,
             file,
             offset: 0,
+            begins_after: self.last(),
         });
         crash_point("journal.after_rotate");
-        self.prepare();
+        self.prepare(number);
         Ok(())
     }
 
@@ -406,83 +428,38 @@ impl<D: Disk> Journal<D> {
             .unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Segment files that may still be created.
-    fn segments_to_create(&self) -> u32 {
-        if self.may_grow {
-            self.options.segments_max.saturating_sub(self.files)
-        } else {
-            0
-        }
-    }
-
-    fn take_free(&mut self) -> Result<Segment<D::File>, StoreError> {
-        if let Some(free) = self.free.pop_front() {
-            return Ok(free);
-        }
-        if let Some(spare) = self.spare.take() {
-            let made = spare.join().map_err(|_| StoreError::Failed {
-                cause: "the thread that prepares a segment panicked".to_owned(),
-            })?;
-            if made.is_err() {
-                self.files = self.files.saturating_sub(1);
-            }
-            return made;
-        }
-        if self.segments_to_create() == 0 {
-            // A copy may have kept what a checkpoint has given up.
-            let checkpoint = self.state().checkpoint;
-            self.recycle(checkpoint)?;
-            if let Some(free) = self.free.pop_front() {
-                return Ok(free);
-            }
-            let LogUsage { used, limit } = self.usage();
-            return Err(StoreError::LogFull { used, limit });
-        }
-        let number = self.next_number;
-        let file = segment::create(&self.shared.disk, number, self.shared.segment_bytes)?;
-        self.next_number = number.saturating_add(1);
-        self.files = self.files.saturating_add(1);
-        Ok((number, file))
-    }
-
-    /// Lets the next segment be written while this one is filled.
-    fn prepare(&mut self) {
-        let room = self.segments_to_create() > 0;
-        if !self.options.prepare_in_background
-            || !room
-            || !self.free.is_empty()
-            || self.spare.is_some()
+    /// Lets the segment that follows `active` be written while that is in use. The reserve grows with the journal.
+    fn prepare(&mut self, active: u32) {
+        self.pool.prepare_after(active);
+        if self.pool.reserve_bytes(self.options.reserve_bytes) > self.reserve_bytes
+            && let Err(error) = self.restore_reserve()
         {
-            return;
-        }
-        let (disk, number) = (self.shared.disk.clone(), self.next_number);
-        let bytes = self.shared.segment_bytes;
-        let thread = std::thread::Builder::new()
-            .name("journal-segment".to_owned())
-            .spawn(move || Ok((number, segment::create(&disk, number, bytes)?)));
-        match thread {
-            Ok(thread) => {
-                self.spare = Some(thread);
-                self.next_number = number.saturating_add(1);
-                self.files = self.files.saturating_add(1);
-            }
-            // Then it is written when it is needed.
-            Err(error) => tracing::debug!(%error, "start a thread that prepares a segment"),
+            tracing::debug!(%error, "grow the reserve");
         }
     }
 
-    fn create_reserve(&self) -> Result<(), StoreError> {
-        let bytes = self.options.reserve_bytes;
-        segment::create_file(&self.shared.disk, RESERVE_FILE, bytes, |_| Ok(()))?;
-        Ok(())
+    fn shrink_reserve(&mut self) -> Result<(), StoreError> {
+        self.reserve_bytes = self.pool.reserve_bytes(self.options.reserve_bytes);
+        reserve::shrink(&self.shared.disk, self.reserve_bytes)
     }
 
-    fn has_reserve(&self) -> Result<bool, StoreError> {
-        let disk = &self.shared.disk;
-        let names = disk
-            .list()
-            .map_err(|e| StoreError::io("list", disk.path(""), e))?;
-        Ok(names.iter().any(|n| n == RESERVE_FILE))
+    /// Replaces the free segments by one small one.
+    fn trim(&mut self) -> Result<(), StoreError> {
+        // Recovery refuses a guard that names a missing file, and may have to use either block (rule U12).
+        for _ in 0..2 {
+            self.shared.write_guard(&mut lock(&self.shared.serial))?;
+        }
+        let segments = &self.shared.segments;
+        self.pool.trim(&mut |number| {
+            let mut segments = segments.write().unwrap_or_else(PoisonError::into_inner);
+            segments.remove(&number);
+        })
+    }
+
+    /// Makes short segments start small too, with `bytes` filled.
+    #[cfg(test)]
+    pub(crate) fn set_small_bytes(&mut self, bytes: u64) {
+        self.pool.set_small_bytes(bytes);
     }
 }
 
@@ -496,9 +473,7 @@ impl<D: Disk> Drop for Journal<D> {
                 .get_or_insert_with(|| "the journal is closed".to_owned());
         }
         // The directory is not unlocked while a thread still writes in it.
-        if let Some(Err(_)) = self.spare.take().map(JoinHandle::join) {
-            tracing::debug!("the thread that prepares a segment panicked");
-        }
+        self.pool.wait_for_spare();
         self.shared.disk.unlock(&self.lock);
     }
 }
@@ -602,8 +577,12 @@ impl<D: Disk> RecordLog for Journal<D> {
             .as_ref()
             .is_some_and(|a| a.offset >= segment_bytes);
         // A full journal has no tail to cut, and the guard records the epoch. It must start, or nothing could drain it.
-        if !(is_full && self.free.is_empty()) {
-            self.write(Kind::Epoch, 0, &[])?;
+        if !is_full || self.pool.has_free(BLOCK_BYTES) {
+            match self.write(Kind::Epoch, 0, &[]) {
+                // The same holds on a full disk. Records behind the hole cannot continue the chain of the new epoch.
+                Err(error) if error.is_no_space() && self.active.is_some() => {}
+                written => drop(written?),
+            }
         }
         {
             let mut serial = lock(&self.shared.serial);
@@ -612,7 +591,12 @@ impl<D: Disk> RecordLog for Journal<D> {
         }
         let checkpoint = self.state().checkpoint;
         self.recycle(checkpoint)?;
-        if self.options.reserve_bytes > 0 && !self.restore_reserve()? {
+        self.pool.prepare_small();
+        // A crash may have interrupted shrinking.
+        if let Err(error) = self.shrink_reserve() {
+            tracing::debug!(%error, "shrink the reserve");
+        }
+        if !self.restore_reserve()? {
             tracing::warn!(
                 directory = self.shared.disk.path(""),
                 "no space for the reserve file"
@@ -647,10 +631,7 @@ impl<D: Disk> RecordLog for Journal<D> {
         let here = self.active.as_ref().map_or(0, |a| {
             self.shared.segment_bytes.saturating_sub(a.offset) / bytes
         });
-        let more = self.segments_to_create();
-        let segments = (self.free.len() as u64)
-            .saturating_add(u64::from(more))
-            .saturating_add(u64::from(self.spare.is_some()));
+        let segments = self.pool.segments_left();
         here.saturating_add(segments.saturating_mul(in_segment)) > parts
     }
 
@@ -709,7 +690,7 @@ impl<D: Disk> RecordLog for Journal<D> {
                 segment.incarnation = None;
                 let file = Arc::clone(&segment.file);
                 drop(segments);
-                self.free.push_back((live.named.segment, file));
+                self.pool.give_back((live.named.segment, file));
             }
         }
         crash_point("journal.after_recycle");
@@ -727,40 +708,44 @@ impl<D: Disk> RecordLog for Journal<D> {
     }
 
     fn allow_growth(&mut self, allowed: bool) {
-        self.may_grow = allowed;
+        self.pool.allow_growth(allowed);
+    }
+
+    fn unclaimed_bytes(&self) -> u64 {
+        self.pool.unclaimed_bytes()
+    }
+
+    fn is_oversized(&self) -> bool {
+        self.pool.is_oversized()
+    }
+
+    fn shrink(&mut self) -> Result<(), StoreError> {
+        let Some(active) = self.active.as_ref().filter(|_| self.started) else {
+            return Ok(());
+        };
+        let is_small = self.pool.is_small(active.named.segment);
+        let checkpoint = self.state().checkpoint;
+        self.recycle(checkpoint)?;
+        self.trim()?;
+        let is_obsolete = {
+            let state = self.state();
+            state.copies == 0 && state.appended == checkpoint
+        };
+        if is_obsolete && !is_small {
+            self.rotate(BLOCK_BYTES)?;
+            self.recycle(checkpoint)?;
+            self.trim()?;
+        }
+        self.shrink_reserve()
     }
 
     fn release_reserve(&mut self) -> Result<(), StoreError> {
-        if !self.has_reserve()? {
-            return Ok(());
-        }
-        self.shared
-            .disk
-            .remove(RESERVE_FILE)
-            .and_then(|()| self.shared.disk.sync_directory())
-            .map_err(|e| StoreError::io("remove", self.shared.disk.path(RESERVE_FILE), e))
+        reserve::release(&self.shared.disk)
     }
 
     fn restore_reserve(&mut self) -> Result<bool, StoreError> {
-        if self.options.reserve_bytes == 0 || self.has_reserve()? {
-            return Ok(true);
-        }
-        let needed = self
-            .options
-            .reserve_bytes
-            .saturating_add(FREE_BESIDE_RESERVE);
-        if self
-            .shared
-            .disk
-            .free_bytes()
-            .is_some_and(|free| free < needed)
-        {
-            return Ok(false);
-        }
-        match self.create_reserve() {
-            Ok(()) => Ok(true),
-            Err(error) if error.is_no_space() => Ok(false),
-            Err(error) => Err(error),
-        }
+        self.reserve_bytes = self.pool.reserve_bytes(self.options.reserve_bytes);
+        let pending = self.pool.pending_bytes();
+        reserve::restore(&self.shared.disk, self.reserve_bytes, pending)
     }
 }

@@ -7,7 +7,7 @@
 //! | `LOCK` | locked while a process has the journal open |
 //! | `journal.meta` | format version, size of segments, the secret that keys all checksums |
 //! | `guard.bin` | two blocks written in turn: what was acknowledged, the checkpoint, the segments in use (rule U12) |
-//! | `segment-00000001.journal` ... | records, each on blocks of its own; a file is written in full before it is used and used again later |
+//! | `segment-00000001.journal` ... | records, each on blocks of its own; all files have one length, and blocks are filled with zeros before they are used |
 //! | `reserve.bin` | space that is given back when the disk is full (rule U18) |
 //!
 //! A record's checksum is keyed with the secret and covers epoch, incarnation and place of the segment, positions and the
@@ -23,9 +23,11 @@ mod guard;
 mod inspect;
 mod journal;
 mod meta;
+mod pool;
 mod record;
 mod replace;
 mod replica;
+mod reserve;
 mod segment;
 mod shared;
 pub mod sim;
@@ -34,10 +36,11 @@ pub use check::{Examination, check, check_on};
 pub use copy::JournalCopy;
 pub use disk::{Disk, DiskFile, OsDisk, OsFile, create_directory};
 pub use guard::SEGMENTS_MAX;
-pub use journal::{Journal, JournalOptions, RESERVE_FILE};
+pub use journal::{Journal, JournalOptions};
 pub use record::HEADER_BYTES;
 pub use replace::{UNFINISHED, Writers, replace_file, sync_parent};
 pub use replica::{create_at_checkpoint, is_replica};
+pub use reserve::RESERVE_FILE;
 pub use segment::BLOCK_BYTES;
 pub use shared::{JournalRead, JournalSync};
 

@@ -1,5 +1,6 @@
-//! Segment files: written in full before they are used.
+//! Segment files: their blocks are filled with zeros before they are used.
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use ferrymq_store::StoreError;
@@ -13,7 +14,9 @@ pub const BLOCK_BYTES: u64 = BLOCK as u64;
 pub(crate) const BLOCK: usize = 4096;
 
 /// Bytes of one write of zeros. Linux caches the file in folios of this size, and each later sync walks a whole folio.
-const ZEROS_BYTES: usize = 64 * 1024;
+pub(crate) const ZEROS_BYTES: u64 = ZEROS.len() as u64;
+
+static ZEROS: [u8; 64 * 1024] = [0; 64 * 1024];
 
 /// A new file is synced in steps of this many bytes: a sync of the active segment waits behind what the device was given.
 const SYNC_STEP_BYTES: u64 = 1024 * 1024;
@@ -32,14 +35,20 @@ pub(crate) fn number(name: &str) -> Option<u32> {
     (self::name(number) == name).then_some(number)
 }
 
-/// Creates a segment file: filled with zeros, synced, and only then under its name. A file that grows, or is merely allocated,
-/// costs 1.4 to 2 times as much per sync (measured).
+/// Creates a segment file of `length` bytes: its first `filled` bytes written, synced, and only then under its name. Blocks that
+/// are new, or merely allocated, cost 1.4 to 2 times as much per sync (measured).
 pub(crate) fn create<D: Disk>(
     disk: &D,
     number: u32,
-    bytes: u64,
+    filled: u64,
+    length: u64,
 ) -> Result<Arc<D::File>, StoreError> {
-    let file = create_file(disk, &name(number), bytes, |_| Ok(()))?;
+    let file = create_file(disk, &name(number), filled, |file| {
+        if filled < length {
+            file.extend(length)?;
+        }
+        Ok(())
+    })?;
     Ok(Arc::new(file))
 }
 
@@ -54,7 +63,7 @@ pub(crate) fn create_file<D: Disk>(
     let error = |operation, source| StoreError::io(operation, disk.path(name), source);
     let write = || -> std::io::Result<D::File> {
         let file = disk.create(&new)?;
-        write_zeros(&file, bytes)?;
+        write_zeros_synced(&file, bytes)?;
         fill(&file)?;
         file.sync()?;
         Ok(file)
@@ -72,14 +81,28 @@ pub(crate) fn create_file<D: Disk>(
     Ok(file)
 }
 
-fn write_zeros(file: &impl DiskFile, bytes: u64) -> std::io::Result<()> {
-    let zeros = vec![0; ZEROS_BYTES];
-    for offset in (0..bytes).step_by(ZEROS_BYTES) {
-        if offset > 0 && offset.is_multiple_of(SYNC_STEP_BYTES) {
+/// Writes zeros, and syncs after each step but the last.
+pub(crate) fn write_zeros_synced(
+    file: &(impl DiskFile + ?Sized),
+    bytes: u64,
+) -> std::io::Result<()> {
+    for step in 0..bytes.div_ceil(SYNC_STEP_BYTES) {
+        if step > 0 {
             file.sync()?;
         }
-        let left = usize::try_from(bytes - offset).unwrap_or(usize::MAX);
-        file.write_at(&zeros[..ZEROS_BYTES.min(left)], offset)?;
+        let start = step * SYNC_STEP_BYTES;
+        write_zeros(file, start..bytes.min(start + SYNC_STEP_BYTES))?;
+    }
+    Ok(())
+}
+
+pub(crate) fn write_zeros(
+    file: &(impl DiskFile + ?Sized),
+    range: Range<u64>,
+) -> std::io::Result<()> {
+    for offset in range.clone().step_by(ZEROS.len()) {
+        let left = usize::try_from(range.end - offset).unwrap_or(usize::MAX);
+        file.write_at(&ZEROS[..ZEROS.len().min(left)], offset)?;
     }
     Ok(())
 }
@@ -105,9 +128,9 @@ mod tests {
         let file = disk.create("zeros").unwrap();
         let bytes = 2 * SYNC_STEP_BYTES + BLOCK_BYTES;
         disk.fail_next_sync();
-        write_zeros(&file, bytes).unwrap_err();
+        write_zeros_synced(&file, bytes).unwrap_err();
         assert_eq!(file.length().unwrap(), SYNC_STEP_BYTES);
-        write_zeros(&file, bytes).unwrap();
+        write_zeros_synced(&file, bytes).unwrap();
         assert_eq!(file.length().unwrap(), bytes);
     }
 }

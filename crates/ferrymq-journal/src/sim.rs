@@ -17,6 +17,9 @@ struct Content {
     now: Vec<u8>,
     /// Blocks of `now` that were written since the last sync.
     dirty: BTreeSet<usize>,
+    /// Blocks of `now` and of `synced` that take no space.
+    holes: BTreeSet<usize>,
+    synced_holes: BTreeSet<usize>,
 }
 
 impl core::fmt::Debug for Content {
@@ -38,6 +41,19 @@ struct State {
     room: Option<u64>,
     /// Writes until one fails with EIO.
     fail_write_in: Option<u64>,
+    /// Changes and syncs that succeed before all fail.
+    operations_left: Option<u64>,
+}
+
+impl State {
+    fn count_operation(&mut self) -> io::Result<()> {
+        if let Some(left) = &mut self.operations_left {
+            *left = left
+                .checked_sub(1)
+                .ok_or_else(|| io::Error::other("the process is dead"))?;
+        }
+        Ok(())
+    }
 }
 
 /// A directory in memory. Clones are the same directory.
@@ -67,6 +83,7 @@ impl SimDisk {
             state.fail_next_sync = false;
             state.room = None;
             state.fail_write_in = None;
+            state.operations_left = None;
             if random.below(2) == 0 {
                 state.names = state.synced_names.clone();
             }
@@ -77,6 +94,7 @@ impl SimDisk {
                     if random.below(2) == 0 {
                         continue;
                     }
+                    content.synced_holes.remove(&block);
                     let start = block * BLOCK;
                     let end = (start + BLOCK).min(content.now.len());
                     if after.len() < end {
@@ -84,6 +102,7 @@ impl SimDisk {
                     }
                     after[start..end].copy_from_slice(&content.now[start..end]);
                 }
+                content.holes = content.synced_holes.clone();
                 content.now = after.clone();
                 content.synced = after;
             }
@@ -96,7 +115,23 @@ impl SimDisk {
         self.with(|state| {
             state.run += 1;
             state.locked = false;
+            state.operations_left = None;
         });
+    }
+
+    /// After `operations` changes and syncs all others fail, until a crash or a kill.
+    #[cfg(test)]
+    pub(crate) fn stop_after(&self, operations: u64) {
+        self.with(|state| state.operations_left = Some(operations));
+    }
+
+    /// Bytes that the files take, without their holes.
+    #[cfg(test)]
+    pub(crate) fn used_bytes(&self) -> usize {
+        self.with(|state| {
+            let files = state.names.values().map(|id| &state.files[id]);
+            files.map(|f| f.now.len() - f.holes.len() * BLOCK).sum()
+        })
     }
 
     /// The next sync of a file fails, once.
@@ -150,7 +185,7 @@ impl SimDisk {
             *content = Content {
                 synced: bytes.to_vec(),
                 now: bytes.to_vec(),
-                dirty: BTreeSet::new(),
+                ..Content::default()
             };
             Ok(())
         })
@@ -231,6 +266,7 @@ impl Disk for SimDisk {
     }
 
     fn create(&self, name: &str) -> io::Result<SimFile> {
+        self.with(State::count_operation)?;
         self.with(|state| {
             let id = state.next;
             state.next += 1;
@@ -241,6 +277,7 @@ impl Disk for SimDisk {
     }
 
     fn rename(&self, from: &str, to: &str) -> io::Result<()> {
+        self.with(State::count_operation)?;
         self.with(|state| {
             let id = state
                 .names
@@ -252,6 +289,7 @@ impl Disk for SimDisk {
     }
 
     fn remove(&self, name: &str) -> io::Result<()> {
+        self.with(State::count_operation)?;
         self.with(|state| {
             state
                 .names
@@ -262,6 +300,7 @@ impl Disk for SimDisk {
     }
 
     fn sync_directory(&self) -> io::Result<()> {
+        self.with(State::count_operation)?;
         self.with(|state| state.synced_names = state.names.clone());
         Ok(())
     }
@@ -314,6 +353,7 @@ impl DiskFile for SimFile {
 
     fn write_at(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
         self.with(|state, id| {
+            state.count_operation()?;
             if let Some(left) = state.fail_write_in {
                 state.fail_write_in = left.checked_sub(1).filter(|l| *l > 0);
                 if left <= 1 {
@@ -325,15 +365,18 @@ impl DiskFile for SimFile {
             let end = start.saturating_add(bytes.len());
             let content = state.files.get_mut(&id).ok_or_else(gone)?;
             let growth = end.saturating_sub(content.now.len());
-            if growth > 0 {
-                if let Some(room) = &mut state.room {
-                    *room = room
-                        .checked_sub(growth as u64)
-                        .ok_or_else(|| io::Error::from(io::ErrorKind::StorageFull))?;
-                }
-                // `resize` is many times slower in an unoptimised build.
-                content.now.extend_from_slice(&vec![0; growth]);
+            let blocks = start / BLOCK..end.div_ceil(BLOCK);
+            let holes = Vec::from_iter(content.holes.range(blocks).copied());
+            if let Some(room) = &mut state.room {
+                *room = room
+                    .checked_sub((growth + holes.len() * BLOCK) as u64)
+                    .ok_or_else(|| io::Error::from(io::ErrorKind::StorageFull))?;
             }
+            for hole in holes {
+                content.holes.remove(&hole);
+            }
+            // `resize` is many times slower in an unoptimised build.
+            content.now.extend_from_slice(&vec![0; growth]);
             content.now[start..end].copy_from_slice(bytes);
             content.dirty.extend(start / BLOCK..end.div_ceil(BLOCK));
             Ok(())
@@ -342,6 +385,7 @@ impl DiskFile for SimFile {
 
     fn sync(&self) -> io::Result<()> {
         self.with(|state, id| {
+            state.count_operation()?;
             let content = state.files.get_mut(&id).ok_or_else(gone)?;
             if core::mem::take(&mut state.fail_next_sync) {
                 // As Linux does: the pages count as clean and are lost with the power.
@@ -349,8 +393,33 @@ impl DiskFile for SimFile {
                 return Err(io::Error::other("the test asked for it"));
             }
             content.synced.clone_from(&content.now);
+            content.synced_holes.clone_from(&content.holes);
             content.dirty.clear();
             Ok(())
+        })
+    }
+
+    fn extend(&self, length: u64) -> io::Result<()> {
+        self.with(|state, id| {
+            state.count_operation()?;
+            let content = state.files.get_mut(&id).ok_or_else(gone)?;
+            let (old, new) = (
+                content.now.len(),
+                usize::try_from(length).map_err(io::Error::other)?,
+            );
+            content.holes.extend(old.div_ceil(BLOCK)..new / BLOCK);
+            content
+                .now
+                .extend_from_slice(&vec![0; new.saturating_sub(old)]);
+            Ok(())
+        })
+    }
+
+    fn first_hole(&self) -> io::Result<u64> {
+        self.with(|state, id| {
+            let content = state.files.get(&id).ok_or_else(gone)?;
+            let hole = content.holes.first().map(|block| block * BLOCK);
+            Ok(hole.unwrap_or(content.now.len()) as u64)
         })
     }
 }

@@ -154,8 +154,26 @@ pub trait RecordLog: Send + 'static {
     /// How full it is.
     fn usage(&self) -> LogUsage;
 
-    /// Sets whether the log may take more disk space. While it may not, it is full once its existing segments are in use.
+    /// Sets whether the log may take more disk space. While it may not, it is full once the space that it holds is in use.
     fn allow_growth(&mut self, _allowed: bool) {}
+
+    /// Disk space that the log counts on and has not taken yet, in bytes. A log that starts small takes it under load.
+    fn unclaimed_bytes(&self) -> u64 {
+        0
+    }
+
+    /// Whether it holds more disk space than an idle log needs.
+    fn is_oversized(&self) -> bool {
+        false
+    }
+
+    /// Returns the disk space of records before the last checkpoint to the file system, as far as it can.
+    ///
+    /// # Errors
+    /// What the disk says. The log stays usable, unless a sync has failed.
+    fn shrink(&mut self) -> Result<(), StoreError> {
+        Ok(())
+    }
 
     /// Gives the reserve back to the file system, so that a checkpoint finds room on a full disk (rule U18).
     ///

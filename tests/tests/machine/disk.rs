@@ -85,6 +85,79 @@ async fn u18_a_node_starts_and_drains_on_a_disk_that_another_program_filled() {
     put_all(&client, "R", 0..1, 10).await;
 }
 
+/// Default storage settings, with which the journal starts small.
+fn with_small_journal(mebibytes: u32, storage: &str) -> Option<(Node, SmallDisk)> {
+    let mut node = Node::new();
+    node.configure(
+        "max_message = '1MiB'\nsegment = '1MiB'\njournal = '8MiB'",
+        storage,
+    );
+    let disk = SmallDisk::mount(node.path("data"), mebibytes)?;
+    node.start();
+    node.mqsc("DEFINE QLOCAL(Q) MAXDEPTH(100000)");
+    Some((node, disk))
+}
+
+/// The disk space of `QM1`, rounded up.
+fn store_mebibytes(node: &Node) -> u32 {
+    let du = Command::new("du")
+        .arg("-sm")
+        .arg(node.path("data/qmgrs/QM1"))
+        .output();
+    let text = String::from_utf8(du.expect("run du").stdout).expect("text");
+    let size = text.split_whitespace().next().expect("a size");
+    size.parse().expect("a number")
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn an_idle_queue_manager_takes_16_mib_before_and_after_a_load() {
+    let Some((mut node, _disk)) = with_small_journal(500, "") else {
+        return;
+    };
+    assert!(store_mebibytes(&node) <= 16);
+    let client = node.client().await;
+    put_all(&client, "Q", 0..70, 1_000_000).await;
+    assert!(store_mebibytes(&node) > 128);
+    assert_eq!(drain(&client, "Q").await, Vec::from_iter(0..70));
+    put_all(&client, "Q", 70..72, 10).await;
+    eventually("the store shrinks", async || store_mebibytes(&node) <= 16).await;
+    node.kill();
+    node.start();
+    assert_eq!(drain(&node.client().await, "Q").await, [70, 71]);
+    assert!(store_mebibytes(&node) <= 16);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn u18_a_small_journal_drains_on_a_disk_that_another_program_filled() {
+    let Some((mut node, disk)) = with_small_journal(300, "") else {
+        return;
+    };
+    let put = "bench put --queue Q --messages 3000 --size 100 --syncpoint 100";
+    node.run(&Vec::from_iter(put.split(' ')), 0);
+    node.kill();
+    let _filler = disk.fill();
+    node.start();
+    let client = node.client().await;
+    let refused = client.put(put_to("Q", "more")).await.unwrap_err();
+    assert_eq!(refused.reason(), ReasonCode::STORAGE_MEDIUM_FULL);
+    // The gets take three times the space that the journal holds.
+    assert_eq!(drain(&client, "Q").await.len(), 3000);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn u18_a_small_journal_has_room_for_each_large_message_that_is_accepted() {
+    let Some((node, _disk)) = with_small_journal(200, "max_message = '60MiB'") else {
+        return;
+    };
+    node.mqsc("ALTER QMGR MAXMSGL(62914560)");
+    node.mqsc("ALTER QLOCAL(Q) MAXMSGL(62914560)");
+    let client = node.client().await;
+    put_all(&client, "Q", 0..1, 50_000_000).await;
+    node.wait_problem("storage", Some(503)).await;
+    assert_eq!(drain(&client, "Q").await, [0]);
+    node.wait_problem("storage", None).await;
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn u18_definitions_wait_out_a_full_disk() {
     let Some((node, disk)) = on_small_disk(100) else {

@@ -147,8 +147,12 @@ fn u10_recovery_syncs_every_segment_that_it_read() {
     for seed in 0..20 {
         let disk = SimDisk::new();
         let mut journal = started(&disk);
-        for _ in 0..6 {
+        for number in 0..6 {
             append_blocks(&mut journal, 7).unwrap();
+            // Only the first record of each segment is durable.
+            if number % 2 == 0 {
+                journal.syncer().sync().unwrap();
+            }
         }
         assert_eq!(segment_files(&disk).len(), 3);
         disk.kill();

@@ -1,5 +1,6 @@
 mod conformance;
 mod damage;
+mod growth;
 mod life;
 mod limits;
 mod replace;

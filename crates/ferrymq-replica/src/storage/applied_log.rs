@@ -264,6 +264,20 @@ impl<D: Disk> RecordLog for AppliedLog<D> {
         self.log.allow_growth(allowed);
     }
 
+    fn unclaimed_bytes(&self) -> u64 {
+        self.log.unclaimed_bytes()
+    }
+
+    fn is_oversized(&self) -> bool {
+        self.log.is_oversized()
+    }
+
+    /// Only the thread that writes the Raft log may purge it. That does so within a second.
+    fn shrink(&mut self) -> Result<(), StoreError> {
+        self.log.request_shrink();
+        Ok(())
+    }
+
     fn release_reserve(&mut self) -> Result<(), StoreError> {
         self.log.with_journal(RecordLog::release_reserve)
     }

@@ -163,6 +163,17 @@ impl LogIndex {
         self.purge(old.map(|slot| slot.log_id));
     }
 
+    /// Purges all released entries.
+    pub(super) fn purge_released(&mut self) {
+        let last = self.slots.range(..self.released_end).next_back();
+        self.purge(last.map(|(_, slot)| slot.log_id));
+    }
+
+    /// Notes that the journal has moved on to an empty segment.
+    pub(super) fn set_end_empty(&mut self) {
+        self.end.1 = 0;
+    }
+
     fn segments_behind(&self, slot: &Slot) -> u64 {
         slot.extents.first().map_or(0, |extent| {
             self.end.0.saturating_sub(extent.place.incarnation)

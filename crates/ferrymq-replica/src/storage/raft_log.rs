@@ -36,6 +36,10 @@ pub(super) struct RaftLog<D: Disk> {
     record_bytes: usize,
     limit: u64,
     may_grow: AtomicBool,
+    /// Copies that are read without waiting for a write to the journal.
+    unclaimed_bytes: AtomicU64,
+    is_oversized: AtomicBool,
+    is_shrink_requested: AtomicBool,
     /// Entries below this index are written and committed. It is saved with the next record.
     committed_end: AtomicU64,
 }
@@ -69,6 +73,9 @@ impl<D: Disk> RaftLog<D> {
             record_bytes: usize::try_from(journal.part_bytes_max()).unwrap_or(usize::MAX),
             limit: journal.usage().limit,
             may_grow: AtomicBool::new(true),
+            unclaimed_bytes: AtomicU64::new(journal.unclaimed_bytes()),
+            is_oversized: AtomicBool::new(journal.is_oversized()),
+            is_shrink_requested: AtomicBool::new(false),
             committed_end: AtomicU64::new(committed_end),
             journal: Mutex::new(Some(journal)),
         })
@@ -105,7 +112,14 @@ impl<D: Disk> RaftLog<D> {
         &self,
         work: impl FnOnce(&mut Journal<D>) -> Result<T, StoreError>,
     ) -> Result<T, StoreError> {
-        work(lock(&self.journal).as_mut().ok_or_else(closed)?)
+        let mut journal = lock(&self.journal);
+        let journal = journal.as_mut().ok_or_else(closed)?;
+        let result = work(journal);
+        self.unclaimed_bytes
+            .store(journal.unclaimed_bytes(), Ordering::Relaxed);
+        self.is_oversized
+            .store(journal.is_oversized(), Ordering::Relaxed);
+        result
     }
 
     pub(super) fn syncer(&self) -> &JournalSync<D> {
@@ -134,6 +148,39 @@ impl<D: Disk> RaftLog<D> {
 
     pub(super) fn allow_growth(&self, allowed: bool) {
         self.may_grow.store(allowed, Ordering::Relaxed);
+    }
+
+    pub(super) fn unclaimed_bytes(&self) -> u64 {
+        self.unclaimed_bytes.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn is_oversized(&self) -> bool {
+        self.is_oversized.load(Ordering::Relaxed)
+    }
+
+    /// Asks the thread that writes to shrink the journal.
+    pub(super) fn request_shrink(&self) {
+        self.is_shrink_requested.store(true, Ordering::Relaxed);
+    }
+
+    /// Purges all checkpointed entries and gives their disk space back, if that was requested.
+    pub(super) fn shrink_if_requested(&self) -> Result<(), StoreError> {
+        if !self.is_shrink_requested.swap(false, Ordering::Relaxed) {
+            return Ok(());
+        }
+        self.index().purge_released();
+        self.compact(u64::MAX)?;
+        let used = self.with_journal(|journal| {
+            if let Err(error) = journal.shrink() {
+                // If the journal has failed, its next use reports that.
+                tracing::debug!(%error, "shrink the journal");
+            }
+            Ok(journal.usage().used)
+        })?;
+        if used == 0 {
+            self.index().set_end_empty();
+        }
+        Ok(())
     }
 
     pub(super) fn committed_end(&self) -> u64 {

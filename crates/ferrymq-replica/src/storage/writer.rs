@@ -185,6 +185,7 @@ impl Writer<'_> {
             log.compact(log.segments_max() * thirds / 3)?;
             self.segments = measure();
         }
+        log.shrink_if_requested()?;
         self.shared.publish_purged();
         Ok(())
     }

@@ -16,12 +16,15 @@ const HEADROOM_GROWTH_MAX: u64 = 256 * MIB;
 /// Puts resume with this much more space than they were refused at, and the reserve grows in steps of it.
 const STEP: u64 = 8 * MIB;
 
+/// The reserve of an idle store whose messages take less than a mebibyte.
+const IDLE_RESERVE: u64 = 4 * MIB;
+
 /// How much space there is, from least to most.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Level {
     /// Persistent puts are refused.
     Full,
-    /// The journal must not grow.
+    /// The journal must not grow beyond the space that it counts on.
     Tight,
     /// Checkpoints come early, so that they stay small.
     Low,
@@ -37,6 +40,9 @@ pub(super) struct DiskSpace {
     /// Free bytes, the reserve included, and the bytes at which puts resume.
     available: u64,
     needed: u64,
+    /// Bytes that a small journal counts on and does not hold yet.
+    unclaimed: u64,
+    is_idle: bool,
 }
 
 impl DiskSpace {
@@ -48,6 +54,8 @@ impl DiskSpace {
             level: Level::Ample,
             available: 0,
             needed: 0,
+            unclaimed: 0,
+            is_idle: false,
         }
     }
 
@@ -57,6 +65,16 @@ impl DiskSpace {
 
     pub(super) fn available(&self) -> u64 {
         self.available
+    }
+
+    /// Whether the journal may take more space.
+    pub(super) fn allows_growth(&self) -> bool {
+        self.level > Level::Tight || (self.level == Level::Tight && self.unclaimed > 0)
+    }
+
+    /// Tells the next measurements about the journal.
+    pub(super) fn set_journal(&mut self, unclaimed: u64, is_idle: bool) {
+        (self.unclaimed, self.is_idle) = (unclaimed, is_idle);
     }
 
     /// Why puts are refused, if they are.
@@ -77,7 +95,10 @@ impl DiskSpace {
         let held = self.reserve.bytes();
         let free = self.disk.free_bytes().unwrap_or(u64::MAX);
         self.available = free.saturating_add(held);
-        let least = backlog + HEADROOM_MIN + ((stored + backlog) / 4).min(HEADROOM_GROWTH_MAX);
+        let messages = stored + backlog;
+        let headroom = HEADROOM_MIN + (messages / 4).min(HEADROOM_GROWTH_MAX);
+        // A large message that was accepted must fit in the journal, or the gets behind it would wait too.
+        let least = backlog + headroom + self.unclaimed;
         self.needed = least + STEP;
         let to_grow = self.needed + STEP + self.segment_bytes;
         self.level = match self.available {
@@ -87,7 +108,13 @@ impl DiskSpace {
             bytes if bytes < to_grow + backlog => Level::Low,
             _ => Level::Ample,
         };
-        let wanted = (backlog + STEP / 2).next_multiple_of(STEP);
+        // The more there is to drain, the more of the journal's unclaimed space is held against other programs.
+        let to_hold = backlog + messages.min(self.unclaimed);
+        let wanted = if messages < MIB && (self.is_idle || held <= IDLE_RESERVE) {
+            IDLE_RESERVE
+        } else {
+            (to_hold + STEP / 2).next_multiple_of(STEP)
+        };
         if is_writing && self.available < least + wanted.max(held) {
             self.reserve.resize(0);
         } else if held < wanted {
@@ -97,7 +124,7 @@ impl DiskSpace {
                     .min(self.available.saturating_sub(STEP / 2))
                     .max(held),
             );
-        } else if held > 2 * wanted {
+        } else if held > 2 * wanted || self.is_idle {
             self.reserve.resize(wanted);
         }
     }

@@ -1,17 +1,19 @@
 //! The store of a running queue manager, with the rules for a journal or a disk that fills up (rules U18, U19).
 
 mod disk_space;
+mod idle;
 mod reserve;
 mod upkeep;
 
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use ferrymq_store::{QueueManagerStore, RecordLog, StoreError};
+use ferrymq_store::{LogSync as _, QueueManagerStore, RecordLog, RowStore as _, StoreError};
 use ferrymq_types::{QueueManagerName, WriteSet};
 use tracing::{debug, error, info, warn};
 
 use self::disk_space::{DiskSpace, Level, MIB};
+use self::idle::Idle;
 use self::upkeep::{Background, Upkeep};
 use crate::RocksRows;
 
@@ -43,6 +45,7 @@ pub struct ManagedStore<L: RecordLog> {
     store: Store<L>,
     space: DiskSpace,
     upkeep: Upkeep,
+    idle: Idle,
     segment_bytes: u64,
     /// Space is measured again at this time, or at this backlog.
     next_measure: (Instant, u64),
@@ -67,6 +70,7 @@ impl<L: RecordLog> ManagedStore<L> {
         Self {
             space: DiskSpace::new(directory, segment_bytes),
             upkeep: Upkeep::new(name.clone(), Background(Box::new(spawn)), &store),
+            idle: Idle::new(Instant::now(), store.position()),
             name,
             store,
             segment_bytes,
@@ -91,6 +95,11 @@ impl<L: RecordLog> ManagedStore<L> {
     /// Never drops damaged bodies from the row store: a replica gets them back from its peers.
     pub fn disable_rebuild(&mut self) {
         self.upkeep.disable_rebuild();
+    }
+
+    /// Sets how long the store must be idle before it gives disk space back. Default 20 s.
+    pub fn set_idle_after(&mut self, after: Duration) {
+        self.idle.set_after(after);
     }
 
     /// Whether a background task is running.
@@ -201,13 +210,13 @@ impl<L: RecordLog> ManagedStore<L> {
     /// A failure after which the store must be opened again.
     pub fn review(&mut self, uncommitted: u64) -> Result<f64, StoreError> {
         self.store.set_reserved(uncommitted);
-        self.measure(self.store.backlog().bytes + uncommitted);
+        self.measure(self.store.backlog().bytes + uncommitted)?;
         let (pressure, level) = (self.store.pressure(), self.space.level());
         let fraction = pressure.fraction();
         let is_urgent = std::mem::take(&mut self.is_checkpoint_requested)
             || self.stall.is_some()
             || (level <= Level::Low && pressure.used > self.segment_bytes);
-        self.store.log_mut().allow_growth(level > Level::Tight);
+        self.store.log_mut().allow_growth(self.space.allows_growth());
         self.upkeep
             .set_hurry(is_urgent || fraction > CHECKPOINT_HURRIES_ABOVE);
         self.upkeep
@@ -221,12 +230,16 @@ impl<L: RecordLog> ManagedStore<L> {
         Ok(pressure.slowdown())
     }
 
-    fn measure(&mut self, backlog: u64) {
+    /// Measures free space if that is due, and takes or returns some.
+    fn measure(&mut self, backlog: u64) -> Result<(), StoreError> {
         let now = Instant::now();
         if now < self.next_measure.0 && backlog < self.next_measure.1 {
-            return;
+            return Ok(());
         }
         self.next_measure = (now + MEASURE_INTERVAL, backlog + MIB);
+        let is_idle = self.idle.observe(now, self.store.position());
+        let unclaimed = self.store.log().unclaimed_bytes();
+        self.space.set_journal(unclaimed, is_idle);
         let is_writing = self.upkeep.is_running() || self.stall.is_some();
         self.space
             .measure(backlog, self.upkeep.stored_bytes(), is_writing);
@@ -235,6 +248,44 @@ impl<L: RecordLog> ManagedStore<L> {
         } else if self.was_short {
             self.was_short = !self.store.log_mut().restore_reserve().unwrap_or(false);
         }
+        if is_idle {
+            self.shrink_if_due(backlog)?;
+        }
+        Ok(())
+    }
+
+    /// Checkpoints an idle store and shrinks its journal.
+    ///
+    /// The journal stays while messages take more than a segment, or a mebibyte on a full disk. It is then needed to drain them,
+    /// and saves a lagging replica a large snapshot.
+    fn shrink_if_due(&mut self, backlog: u64) -> Result<(), StoreError> {
+        let now = Instant::now();
+        let messages_max = match self.space.level() {
+            Level::Full => MIB,
+            _ => self.segment_bytes,
+        };
+        if !self.idle.may_shrink(now)
+            || self.upkeep.is_running()
+            || self.upkeep.failure().is_some()
+            || self.upkeep.stored_bytes() + backlog > messages_max
+            || !self.store.log().is_oversized()
+        {
+            return Ok(());
+        }
+        if !self.store.is_checkpointed() {
+            self.request_checkpoint();
+            return Ok(());
+        }
+        self.idle.note_shrink(now);
+        // A replica's entries without write sets are released only by this.
+        let (position, counts) = (self.store.position(), self.store.rows().state()?.counts);
+        self.store.syncer().checkpoint(position, &counts)?;
+        let log = self.store.log_mut();
+        if let Err(error) = log.recycle(position).and_then(|()| log.shrink()) {
+            // If the journal has failed, its next use reports that.
+            debug!(%error, "shrink the journal");
+        }
+        Ok(())
     }
 
     fn set_refusal(&mut self, refusal: Option<Refusal>) {

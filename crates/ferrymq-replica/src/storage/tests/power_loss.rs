@@ -171,6 +171,35 @@ fn power_loss_at_each_write_of_a_checkpoint_and_purge_loses_nothing() {
 }
 
 #[test]
+fn power_loss_at_each_write_of_shrinking_loses_nothing() {
+    for failing_write in 1..20_u64 {
+        let mut disks = Disks::of_replica();
+        let mut store = disks.open();
+        for number in 1..=6 {
+            Disks::append(&mut store, &[put(number, 30_000)]).unwrap();
+        }
+        let done = store.begin_checkpoint().unwrap().unwrap().run(&mut |_| {});
+        store.finish_checkpoint(done).unwrap();
+        let log = store.log().raft_log().clone();
+        // An entry that is not committed must stay.
+        let tail = failing_write % 2;
+        if tail == 1 {
+            write(&store, 1, put_command(7, 8)).unwrap();
+            log.syncer().sync().unwrap();
+        }
+        assert!(log.is_oversized());
+        disks.journal.fail_write_in(failing_write.div_ceil(2));
+        log.request_shrink();
+        let has_shrunk = log.shrink_if_requested().is_ok() && !log.is_oversized();
+        assert!(has_shrunk || failing_write < 18, "{failing_write}");
+        disks.crash(failing_write);
+        let store = disks.open();
+        assert_eq!(messages(&store.reader()), 6);
+        assert_eq!(store.log().raft_log().index().next_index(), 6 + tail);
+    }
+}
+
+#[test]
 fn power_loss_at_each_write_of_a_conversion_loses_nothing() {
     for failing_write in 1.. {
         let mut disks = Disks::default();

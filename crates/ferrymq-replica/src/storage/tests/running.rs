@@ -107,6 +107,33 @@ async fn the_log_is_purged_without_raft_and_the_vote_stays() {
 }
 
 #[tokio::test]
+async fn an_idle_replica_purges_its_log_and_shrinks_its_journal() {
+    let directory = tempdir().unwrap();
+    let options = ReplicaOptions {
+        journal: JournalOptions::DEFAULTS,
+        ..OPTIONS
+    };
+    let store = open_with(directory.path(), options);
+    commit_puts(&store, 20, 400_000).await;
+    // An entry without a write set is the last.
+    commit(&store, vec![Command::takeover(1)]).await;
+    assert!(store.shared.log.is_oversized());
+    let set_idle = store.shared.with_store(|store| {
+        store.set_idle_after(Duration::ZERO);
+        Ok(())
+    });
+    set_idle.unwrap();
+    let mut purged = store.watch_purged();
+    purged.wait_for(|index| *index == Some(20)).await.unwrap();
+    assert!(!store.shared.log.is_oversized());
+    assert_eq!(store.pressure(0).used, 0);
+    commit_puts(&store, 1, 800).await;
+    store.close();
+    let store = open_with(directory.path(), options);
+    assert_eq!(messages(&store.reader()), 21);
+}
+
+#[tokio::test]
 async fn a_checkpoint_and_a_restart_between_two_parts_lose_nothing() {
     let directory = tempdir().unwrap();
     let store = open_with(directory.path(), LARGE);
