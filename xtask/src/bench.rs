@@ -4,10 +4,15 @@
 
 mod authority;
 mod channel;
+mod footprint;
+mod journal;
 mod limits;
+mod nodes;
 mod replicas;
 mod replication;
 mod server;
+mod sizing;
+mod uniform;
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -31,7 +36,7 @@ pub(crate) struct Plan {
     pub(crate) failovers: u64,
     /// Names from [`PARTS`]; all parts run if it is empty.
     pub(crate) parts: Vec<String>,
-    /// The binary that `workloads` compares with instead of the floor.
+    /// The binary that `workloads` compares with instead of the floor, and that `journal` compares with.
     pub(crate) baseline: Option<PathBuf>,
 }
 
@@ -51,6 +56,10 @@ const PARTS: &[(&str, Measure)] = &[
     ("replicated", replication::throughput),
     ("failover", replication::failover),
     ("follower", replication::follower),
+    ("journal", journal::measure),
+    ("uniform", uniform::measure),
+    ("costs", sizing::costs),
+    ("scale", sizing::scale),
 ];
 
 /// Parses the value of `--only`.
@@ -209,8 +218,8 @@ fn queues(prefix: &str) -> String {
 pub(crate) fn run(binary: &Path, target: &Path, plan: &Plan) -> Result<(), String> {
     let is_selected =
         |name: &str| plan.parts.is_empty() || plan.parts.iter().any(|part| part == name);
-    if plan.baseline.is_some() && !is_selected("workloads") {
-        return Err("--baseline needs the part `workloads` in --only".to_owned());
+    if plan.baseline.is_some() && !is_selected("workloads") && !is_selected("journal") {
+        return Err("--baseline needs the part `workloads` or `journal` in --only".to_owned());
     }
     let directory = target.join(format!("bench-{}", std::process::id()));
     let mut document = json!({});

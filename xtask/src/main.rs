@@ -65,7 +65,7 @@ const COMMANDS: &[(&str, &str)] = &[
     ),
     (
         "bench",
-        "measure throughput and failover: [--only PART,...] [--runs N] [--shorter N] [--deep N, such as 5000000] [--failovers N] [--binary PATH] [--baseline PATH]",
+        "measure throughput, failover and scale: [--only PART,...] [--runs N] [--shorter N] [--deep N, such as 5000000] [--failovers N] [--binary PATH] [--baseline PATH]",
     ),
     (
         "upgrade",

@@ -1,87 +1,56 @@
 //! Three nodes on this machine with one replicated queue manager and default settings.
 
-use std::io::{self, BufRead as _, BufReader, Write as _};
-use std::net::{SocketAddr, TcpListener};
+use std::io::{BufRead as _, BufReader, Write as _};
 use std::path::Path;
 use std::process::{ChildStdin, ChildStdout, Command};
 
-use ferrymq_launcher::{Launcher, PATIENCE, Process, client_options, retry, run, tls_config};
+use ferrymq_launcher::{PATIENCE, Process, client_options, retry, run};
 
-use super::server::{QMGR, Server, channel, json, with_certificates};
-
-const NODES: [&str; 3] = ["n1", "n2", "n3"];
+use super::nodes::{FOUNDERS, Nodes, name};
+use super::server::{QMGR, Server, channel, json};
 
 /// Nodes are numbered from 0.
 pub(super) struct Replicas {
-    launcher: Launcher,
-    /// The client addresses, separated by commas.
-    addresses: String,
-    nodes: Vec<Server>,
+    nodes: Nodes,
 }
 
 impl Replicas {
     pub(super) fn start(binary: &Path, directory: &Path) -> Result<Self, String> {
-        let launcher = with_certificates(binary, directory)?;
-        let addresses =
-            free_addresses(2 * NODES.len()).map_err(|e| format!("find free ports: {e}"))?;
-        let (clients, peers) = addresses.split_at(NODES.len());
-        for (node, name) in NODES.iter().enumerate() {
-            launcher.write(&format!("{name}.toml"), &config(node, clients[node], peers))?;
-        }
-        let clients: Vec<String> = clients.iter().map(ToString::to_string).collect();
-        let mut replicas = Self {
-            launcher,
-            addresses: clients.join(","),
-            nodes: Vec::new(),
-        };
-        // A new node reports its address only once the others are up.
-        replicas.nodes = std::thread::scope(|scope| {
-            let replicas = &replicas;
-            let starts: Vec<_> = (0..NODES.len())
-                .map(|node| scope.spawn(move || replicas.start_node(node)))
-                .collect();
-            starts
-                .into_iter()
-                .map(|start| start.join().map_err(|_| "a benchmark thread panicked")?)
-                .collect::<Result<_, String>>()
-        })?;
+        let names = Vec::from_iter((0..FOUNDERS).map(name));
+        let replication = format!("[replication]\nnodes = {names:?}\n");
+        let nodes = Nodes::start(binary, directory, |_| vec![QMGR.to_owned()], &replication)?;
+        let replicas = Self { nodes };
         replicas.node(replicas.wait_in_sync()?).mqsc(&channel())?;
         Ok(replicas)
     }
 
-    fn start_node(&self, node: usize) -> Result<Server, String> {
-        let arguments = format!("serve --config {}.toml", NODES[node]);
-        ferrymq_launcher::Server::start(&self.launcher, NODES[node], &arguments, true)
-            .map(Server::from)
-    }
-
     /// Starts a standalone node with the same certificates.
     pub(super) fn start_single_copy(&self) -> Result<Server, String> {
-        Server::with_tls(&self.launcher)
+        Server::with_tls(self.nodes.launcher())
     }
 
     pub(super) fn node(&self, node: usize) -> &Server {
-        &self.nodes[node]
+        &self.nodes.servers()[node]
     }
 
     pub(super) fn follower_of(active: usize) -> usize {
-        (active + 1) % NODES.len()
+        (active + 1) % FOUNDERS
     }
 
     pub(super) fn signal(&mut self, node: usize, signal: &str) -> Result<(), String> {
-        self.nodes[node].process().signal(signal)
+        self.nodes.server_mut(node).process().signal(signal)
     }
 
     pub(super) fn restart(&mut self, node: usize) -> Result<(), String> {
-        self.nodes[node].process().kill();
-        self.nodes[node] = self.start_node(node)?;
-        Ok(())
+        self.nodes.restart(node)
     }
 
     /// `arguments` are separated by spaces.
     fn command(&self, arguments: &str) -> Command {
-        let options = client_options(&self.addresses, true);
-        self.launcher
+        let addresses = Vec::from_iter(self.nodes.servers().iter().map(Server::address));
+        let options = client_options(&addresses.join(","), true);
+        self.nodes
+            .launcher()
             .command(format!("{options} -m {QMGR} {arguments}").split(' '))
     }
 
@@ -89,9 +58,7 @@ impl Replicas {
     pub(super) fn wait_in_sync(&self) -> Result<usize, String> {
         let arguments = "-o json --timeout 30s replica status --wait";
         let status = retry(PATIENCE, || json(&mut self.command(arguments)))?;
-        let active = NODES
-            .iter()
-            .position(|name| status["qmgrs"][0]["active"] == *name);
+        let active = (0..FOUNDERS).find(|node| status["qmgrs"][0]["active"] == name(*node));
         active.ok_or_else(|| format!("no active replica in {status}"))
     }
 
@@ -127,25 +94,4 @@ impl Producer {
             Err(error) => Err(format!("the producer has failed: {error}")),
         }
     }
-}
-
-fn free_addresses(count: usize) -> io::Result<Vec<SocketAddr>> {
-    let listeners: io::Result<Vec<_>> = (0..count)
-        .map(|_| TcpListener::bind("127.0.0.1:0"))
-        .collect();
-    listeners?.iter().map(TcpListener::local_addr).collect()
-}
-
-fn config(node: usize, client: SocketAddr, peers: &[SocketAddr]) -> String {
-    let (id, name, peer) = (node + 1, NODES[node], peers[node]);
-    let tls = tls_config(QMGR);
-    let mut config = format!(
-        "[node]\nname = \"{name}\"\nid = {id}\ndata_dir = \"{name}\"\nqmgrs = [\"QM1\"]\n\
-         [listen]\nmq = \"{client}\"\npeer = \"{peer}\"\n{tls}\
-         [replication]\nnodes = {NODES:?}\n[cluster]\nname = \"bench\"\n"
-    );
-    for ((id, name), peer) in (1..).zip(NODES).zip(peers) {
-        config += &format!("[[cluster.peers]]\nid = {id}\nname = \"{name}\"\npeer = \"{peer}\"\n");
-    }
-    config
 }

@@ -19,6 +19,7 @@ pub(super) struct Sample {
     pub(super) rate: f64,
     pub(super) p50: f64,
     pub(super) p99: f64,
+    pub(super) p999: f64,
     pub(super) client_us: f64,
     pub(super) server_us: f64,
 }
@@ -91,7 +92,20 @@ impl Server {
     }
 
     pub(super) fn mqsc(&self, script: &str) -> Result<(), String> {
-        self.server.mqsc(QMGR, script)
+        self.mqsc_at(QMGR, script)
+    }
+
+    pub(super) fn mqsc_at(&self, qmgr: &str, script: &str) -> Result<(), String> {
+        self.server.mqsc(qmgr, script)
+    }
+
+    pub(super) fn address(&self) -> &str {
+        &self.server.address
+    }
+
+    /// Its process id.
+    pub(super) fn id(&self) -> u32 {
+        self.server.process.id()
     }
 
     pub(super) fn command(&self, arguments: &[&str]) -> Command {
@@ -103,7 +117,7 @@ impl Server {
     }
 
     /// User and system time so far, in seconds.
-    fn cpu(&self) -> f64 {
+    pub(super) fn cpu(&self) -> f64 {
         self.server.process.cpu_seconds()
     }
 
@@ -130,6 +144,7 @@ impl Server {
             rate: number(&report["rate"]),
             p50: number(&report["latency_us"]["p50"]),
             p99: number(&report["latency_us"]["p99"]),
+            p999: number(&report["latency_us"]["p999"]),
             client_us: number(&report["cpu_us_per_message"]),
             server_us: (self.cpu() - before) / count * 1e6,
         })

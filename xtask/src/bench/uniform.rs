@@ -1,0 +1,169 @@
+//! A uniform cluster of three members, against three queue managers that are not in one.
+
+use std::path::Path;
+use std::process::Stdio;
+use std::time::{Duration, Instant};
+
+use ferrymq_launcher::{Process, run};
+use serde_json::{Value, json};
+
+use super::footprint::real;
+use super::nodes::{FOUNDERS, Nodes, in_parallel, numbered};
+use super::server::{Server, channel};
+use super::{Plan, middle};
+
+const BACKLOG: u64 = 200_000;
+
+/// Messages that each member puts and gets in the comparison of CPU.
+const LOCAL_MESSAGES: u64 = 100_000;
+
+/// The other members know within this time that a consumer has come or gone.
+const ANNOUNCEMENT: Duration = Duration::from_secs(4);
+
+const DEPTH: &str = "REPLACE MAXDEPTH(999999999)";
+const TLS: &str = "SSLCIPH(ANY_TLS12_OR_HIGHER) SSLPEER('O=FerryMQ')";
+
+pub(super) fn measure(binary: &Path, directory: &Path, plan: &Plan) -> Result<Value, String> {
+    let uniform = start(
+        binary,
+        &directory.join("uniform"),
+        "ALTER QMGR UNICLUS(BENCH)\n",
+    )?;
+    let plain = start(binary, &directory.join("plain"), "")?;
+    Ok(json!({
+        "consumer_waits": delay("to a consumer that waits", plan, || to_waiting_consumer(&uniform))?,
+        "message_waits": delay("to a consumer that comes later", plan, || to_new_consumer(&uniform))?,
+        "backlog": backlog(&uniform, &plain, plan)?,
+        "cpu": cpu(&uniform, &plain, plan)?,
+    }))
+}
+
+fn start(binary: &Path, directory: &Path, more: &str) -> Result<Nodes, String> {
+    let nodes = Nodes::start(binary, directory, numbered(1), "")?;
+    let queues =
+        ["SINGLE", "BACKLOG", "LOCAL"].map(|name| format!("DEFINE QLOCAL({name}) {DEPTH}\n"));
+    for (node, server) in nodes.servers().iter().enumerate() {
+        let script = format!("{}{}{more}", channel(), queues.concat());
+        server.mqsc_at(&nodes.qmgrs(node)[0], &script)?;
+    }
+    Ok(nodes)
+}
+
+/// The nodes of `QM1` and `QM2`.
+fn ends(nodes: &Nodes) -> (&Server, &Server) {
+    (&nodes.servers()[0], &nodes.servers()[1])
+}
+
+/// The times include the start of a command and its TLS handshake, and the first also the start of the channel.
+fn delay(
+    name: &str,
+    plan: &Plan,
+    once: impl Fn() -> Result<Duration, String>,
+) -> Result<Value, String> {
+    let seconds = (0..plan.runs).map(|_| Ok(once()?.as_secs_f64()));
+    let seconds = seconds.collect::<Result<Vec<_>, String>>()?;
+    let worst = seconds.iter().copied().fold(0.0, f64::max);
+    let median = middle(seconds);
+    println!(
+        "a message from another member {name}: median {median:.3} s, worst {worst:.3} s (wanted <=1)"
+    );
+    Ok(json!({ "median_seconds": median, "worst_seconds": worst }))
+}
+
+const PUT: [&str; 4] = ["put", "SINGLE", "hello", "--persistent"];
+const GET: [&str; 4] = ["get", "SINGLE", "--wait", "30s"];
+
+fn to_waiting_consumer(nodes: &Nodes) -> Result<Duration, String> {
+    let (from, to) = ends(nodes);
+    let mut consumer = Process::spawn(to.command(&GET).stdout(Stdio::null()))?;
+    std::thread::sleep(ANNOUNCEMENT);
+    let start = Instant::now();
+    run(&mut from.command(&PUT), "")?;
+    let has_message = consumer.wait()?.success();
+    has_message
+        .then(|| start.elapsed())
+        .ok_or_else(|| "the consumer got no message".to_owned())
+}
+
+fn to_new_consumer(nodes: &Nodes) -> Result<Duration, String> {
+    let (from, to) = ends(nodes);
+    wait_until_unannounced();
+    run(&mut from.command(&PUT), "")?;
+    let start = Instant::now();
+    run(&mut to.command(&GET), "")?;
+    Ok(start.elapsed())
+}
+
+fn wait_until_unannounced() {
+    std::thread::sleep(ANNOUNCEMENT);
+}
+
+/// A consumer at `QM2` gets what lies at `QM1`: on the queue itself, or on the transmission queue of a stopped channel.
+fn backlog(uniform: &Nodes, plain: &Nodes, plan: &Plan) -> Result<Value, String> {
+    let (sender, receiver) = ends(plain);
+    let address = receiver.address().replace(':', "(");
+    receiver.mqsc_at(
+        "QM2",
+        &format!("DEFINE CHANNEL(PLAIN) CHLTYPE(RCVR) REPLACE {TLS}\n"),
+    )?;
+    sender.mqsc(&format!(
+        "DEFINE QLOCAL(QM2) USAGE(XMITQ) {DEPTH}\n\
+         DEFINE QREMOTE(REMOTE) REPLACE RNAME(BACKLOG) RQMNAME(QM2)\n\
+         DEFINE CHANNEL(PLAIN) CHLTYPE(SDR) REPLACE XMITQ(QM2) CONNAME('{address})') {TLS}\n\
+         START CHANNEL(PLAIN)\n"
+    ))?;
+    let messages = (BACKLOG / plan.shorter).max(10);
+    let rate = |nodes: &Nodes, queue: &str, release: &dyn Fn() -> Result<(), String>| {
+        let (from, to) = ends(nodes);
+        wait_until_unannounced();
+        from.bench(queue, messages, &["put", "--window", "1024"])?;
+        from.wait_until_idle();
+        let start = Instant::now();
+        release()?;
+        to.bench(
+            "BACKLOG",
+            messages,
+            &["get", "--verify", "--window", "1000"],
+        )?;
+        Ok::<_, String>(real(messages) / start.elapsed().as_secs_f64())
+    };
+    let (mut moved, mut sent) = (Vec::new(), Vec::new());
+    for _ in 0..plan.runs {
+        moved.push(rate(uniform, "BACKLOG", &|| Ok(()))?);
+        sender.mqsc("STOP CHANNEL(PLAIN)\n")?;
+        sent.push(rate(plain, "REMOTE", &|| {
+            sender.mqsc("START CHANNEL(PLAIN)\n")
+        })?);
+    }
+    let (moved, sent) = (middle(moved), middle(sent));
+    let ratio = moved / sent;
+    println!(
+        "a backlog of {messages} moves at {moved:.0}/s, over a plain channel at {sent:.0}/s: {ratio:.2} (wanted >=0.50)"
+    );
+    Ok(json!({ "messages": messages, "rate": moved, "channel_rate": sent, "ratio": ratio }))
+}
+
+/// Every queue manager has a producer and a consumer.
+fn cpu(uniform: &Nodes, plain: &Nodes, plan: &Plan) -> Result<Value, String> {
+    let messages = (LOCAL_MESSAGES / plan.shorter).max(10);
+    let server_us = |nodes: &Nodes| {
+        let cpu = || nodes.servers().iter().map(Server::cpu).sum::<f64>();
+        nodes.servers().iter().for_each(Server::wait_until_idle);
+        let before = cpu();
+        in_parallel(nodes.servers(), |server| {
+            server.bench("LOCAL", messages, &["putget"])
+        })?;
+        Ok::<_, String>((cpu() - before) * 1e6 / real(messages) / real(FOUNDERS))
+    };
+    let (mut members, mut singles) = (Vec::new(), Vec::new());
+    for _ in 0..plan.runs {
+        members.push(server_us(uniform)?);
+        singles.push(server_us(plain)?);
+    }
+    let (member, single) = (middle(members), middle(singles));
+    let ratio = member / single;
+    println!(
+        "server CPU a message with consumers on every member: {member:.1} us, outside a uniform cluster {single:.1} us: {ratio:.2} (wanted <=1.10)"
+    );
+    Ok(json!({ "server_us": member, "single_server_us": single, "ratio": ratio }))
+}
