@@ -52,7 +52,7 @@ impl Exchange {
                     reply = &mut answer => break reply,
                     Ok(()) = entries.changed(), if own.is_some() => {
                         let current = entries.borrow_and_update().clone();
-                        self.follow(&current).await?;
+                        self.follow(&current);
                     }
                 }
             };
@@ -74,7 +74,7 @@ impl Exchange {
     }
 
     /// Gives the engine the entries that have changed.
-    async fn follow(&mut self, entries: &Entries) -> Result<(), Failure> {
+    fn follow(&mut self, entries: &Entries) {
         let me = self.channels.queue_manager().as_str();
         let gone = self.given.keys().filter(|key| !entries.contains_key(*key));
         let mut changed: Vec<(String, Option<Bytes>)> = gone.map(|k| (k.clone(), None)).collect();
@@ -91,16 +91,13 @@ impl Exchange {
                     self.retry_channels_to(&member);
                 }
                 let request = ClientRequest::SetPresence(member, presence.map(Arc::new));
-                // The engine applies requests in order, so nobody needs the answer.
-                let (asked, _) = self.connection.start(Request::Client(request)).await?;
-                asked.answered();
+                self.connection.tell(Request::Client(request));
             }
             match value {
                 Some(value) => self.given.insert(key, value),
                 None => self.given.remove(&key),
             };
         }
-        Ok(())
     }
 
     /// A member has started, or can be heard again.

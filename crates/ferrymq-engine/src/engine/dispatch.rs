@@ -165,7 +165,7 @@ impl Engine {
                 selector,
             ),
             Request::Close { handle, option } => {
-                self.redistribution.review_soon(step.now);
+                self.redistribution.note_close(connection, step.now);
                 match subscription_handler!(self).close_topic(step, connection, handle, option) {
                     Some(answer) => answer,
                     None => queue_admin_handler!(self).close(step, connection, handle, option),
@@ -392,8 +392,9 @@ impl Engine {
             if let Some(to) = redistribute_handler!(self).destination(connection, &put) {
                 return redistribute_handler!(self).receive(step, connection, to, put, &delivery);
             }
-            // Only a member of the cluster is believed.
+            // This queue manager has left the uniform cluster, or the sender is no member: an ordinary put.
             put.descriptor.failure = None;
+            put.options.deliver_at = delivery.due;
         }
         if let Some(to) = self.topics.published_to(&self.catalog, connection, &put)? {
             return publish_handler!(self).publish(step, connection, put, to);
@@ -635,7 +636,7 @@ impl Engine {
         subscription_handler!(self).close_topics(step, connection);
         queue_admin_handler!(self).close_all(step, connection);
         sender_handler!(self).disconnect_channels(connection);
-        self.redistribution.review_soon(step.now);
+        self.redistribution.note_close(connection, step.now);
         self.connections.forget(connection);
         self.transactions.forget(connection);
     }

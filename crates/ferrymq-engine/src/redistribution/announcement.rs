@@ -1,5 +1,6 @@
 //! The presence of this member: which of its queues accept messages, how many, and for which consumers.
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -144,7 +145,9 @@ impl Redistribution {
             offers.insert(id, Offer::default());
         }
         let mut bytes: usize = 0;
-        for (id, filter, readiness) in self.demand.announced(now) {
+        let mut announced: Vec<_> = self.demand.announced(now).collect();
+        announced.sort_by_key(|(.., readiness)| Reverse(*readiness));
+        for (id, filter, readiness) in announced {
             let length = FILTER_BYTES.saturating_add(filter.selector().map_or(0, str::len));
             let with = bytes.saturating_add(if filter.is_any() { 0 } else { length });
             let is_read = |q| takes_part(catalog, q) && can_be_read(q);

@@ -84,7 +84,7 @@ fn filter_of(get: &PendingGet, ids: MatchIds) -> ConsumerFilter {
 }
 
 impl Demand {
-    /// Returns whether the get is from a new consumer.
+    /// Returns whether the other members should hear of it at once.
     pub(super) fn note_get(&mut self, get: &PendingGet, now: Timestamp) -> bool {
         // In logical order the engine adds the group id.
         if !is_consumer(get) || has_ids(&Wanted::new(get.get.matching)) {
@@ -104,7 +104,7 @@ impl Demand {
         };
         interest.holders = interest.holders.saturating_add(1);
         self.handles.insert(handle, (get.queue, filter));
-        true
+        get.walk.is_none()
     }
 
     /// Returns whether the other members should hear of it at once.
@@ -124,7 +124,7 @@ impl Demand {
         let Some(interest) = self.interest(get.queue, &filter, now) else {
             return false;
         };
-        let is_new = !by_id && interest.announces(now).is_none();
+        let is_new = filter.is_any() && interest.announces(now).is_none();
         // A requester that gets its reply asks for that id no more.
         if !by_id || waiting.is_none() {
             interest.missed = Some(now);
@@ -206,10 +206,16 @@ impl Demand {
         changed
     }
 
+    pub(super) fn has_handles(&self, connection: ConnectionId) -> bool {
+        let all = (connection, HandleId(0))..=(connection, HandleId(u64::MAX));
+        self.handles.range(all).next().is_some()
+    }
+
     /// Whether it can change without a get, a close or a disconnect.
-    pub(super) fn is_unsettled(&self) -> bool {
+    pub(super) fn is_unsettled(&self, now: Timestamp) -> bool {
         let mut all = self.interests.values().flat_map(BTreeMap::values);
-        !self.waits.is_empty() || all.any(|interest| interest.holders == 0)
+        !self.waits.is_empty()
+            || all.any(|i| i.holders == 0 || now.since(i.since) < PRESENCE_INTERVAL)
     }
 
     /// The strongest claim of a consumer on a message.
@@ -228,14 +234,14 @@ impl Demand {
         Some(interest.keeps)
     }
 
-    /// The consumers that other members are to know of. Most gets by id end before that is worth it.
+    /// The consumers that other members are to know of. Most requesters have their reply before that is worth it.
     pub(super) fn announced(
         &self,
         now: Timestamp,
     ) -> impl Iterator<Item = (ObjectId, &ConsumerFilter, Readiness)> {
         self.interests.iter().flat_map(move |(queue, interests)| {
             interests.iter().filter_map(move |(filter, interest)| {
-                let is_young = filter.has_ids() && now.since(interest.since) < PRESENCE_INTERVAL;
+                let is_young = !filter.is_any() && now.since(interest.since) < PRESENCE_INTERVAL;
                 let readiness = interest.announces(now).filter(|_| !is_young)?;
                 Some((*queue, filter, readiness))
             })

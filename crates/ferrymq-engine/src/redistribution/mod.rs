@@ -19,9 +19,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use ferrymq_objects::{DefinitionType, Usage};
-use ferrymq_types::{ClusterName, ObjectId, QueueName, Timestamp};
+use ferrymq_types::{ClusterName, CorrelationId, ObjectId, QueueName, Sequence, Timestamp};
 
-use crate::api::{ConsumerFilter, MoveCounts, Readiness, RequestId};
+use crate::api::{ConnectionId, ConsumerFilter, MoveCounts, Readiness, RequestId};
 use crate::catalog::Catalog;
 use crate::limits::{MOVE_REST, MOVE_WINDOW, PRESENCE_DELAY, PRESENCE_INTERVAL};
 use crate::queues::{QueueState, Queues, Woken};
@@ -113,7 +113,14 @@ impl Redistribution {
         self.review_at = Some(self.review_at.map_or(at, |before| before.min(at)));
     }
 
-    /// A consumer may have gone, or a channel or the disk is in another state.
+    /// A connection closes a queue, or ends.
+    pub(crate) fn note_close(&mut self, connection: ConnectionId, now: Timestamp) {
+        if self.demand.has_handles(connection) {
+            self.review_soon(now);
+        }
+    }
+
+    /// A channel, the disk or the queue manager is in another state.
     pub(crate) fn review_soon(&mut self, now: Timestamp) {
         if self.is_member() || !self.orphans.is_empty() {
             self.review_within(now, PRESENCE_DELAY);
@@ -196,11 +203,7 @@ impl Redistribution {
     }
 
     /// Whether another member asks for messages of `queue` by this group id.
-    pub(crate) fn is_group_wanted(
-        &self,
-        queue: &QueueName,
-        group: ferrymq_types::CorrelationId,
-    ) -> bool {
+    pub(crate) fn is_group_wanted(&self, queue: &QueueName, group: CorrelationId) -> bool {
         let mut consumers = self.peers.consumers(queue);
         consumers.any(|(filter, _)| filter.ids().group_id == Some(group))
     }
@@ -224,6 +227,16 @@ impl Redistribution {
         counts
             .filter_map(|(id, counts)| Some((queues.get(*id)?.name().clone(), *counts)))
             .collect()
+    }
+
+    /// Whether a message of an incomplete group has waited long enough for the rest.
+    pub(crate) fn has_aged(
+        &mut self,
+        sequence: Sequence,
+        newest: Sequence,
+        now: Timestamp,
+    ) -> bool {
+        self.scans.has_aged(sequence, newest, now)
     }
 
     pub(crate) fn is_orphan(&self, queue: ObjectId) -> bool {

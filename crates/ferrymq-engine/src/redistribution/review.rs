@@ -126,7 +126,7 @@ impl Redistribution {
         }
 
         let is_unsettled = self.announce(catalog, queues, step)
-            || self.demand.is_unsettled()
+            || self.demand.is_unsettled(now)
             || self.peers.is_busy()
             || self.scans.need_review()
             || !self.rests.is_empty();

@@ -17,6 +17,10 @@ pub(super) struct Scans {
     /// The scans that can go on, and the one whose turn it was last.
     ready: BTreeSet<ObjectId>,
     last: ObjectId,
+    /// Messages up to this one have been here for [`INCOMPLETE_GROUP_WAIT`].
+    aged: Sequence,
+    /// The next value of `aged`, and since when its messages have been here.
+    aging: Option<(Sequence, Timestamp)>,
 }
 
 /// What a scan looks for.
@@ -48,10 +52,7 @@ pub(crate) struct Scan {
     rows: BTreeMap<Sequence, Option<Box<MessageRow>>>,
     reading: BTreeSet<Sequence>,
     is_paused: bool,
-    /// Messages up to this one have been here for [`INCOMPLETE_GROUP_WAIT`].
-    aged: Sequence,
-    /// The next value of `aged`, and since when its messages have been here.
-    aging: Option<(Sequence, Timestamp)>,
+    has_young_group: bool,
 }
 
 /// The last message that a pass has judged.
@@ -89,7 +90,7 @@ impl Scan {
     }
 
     pub(super) const fn needs_review(&self) -> bool {
-        self.is_paused || self.aging.is_some()
+        self.is_paused || self.has_young_group
     }
 
     pub(super) const fn has_kept(&self) -> bool {
@@ -223,28 +224,9 @@ impl Scan {
         self.reading.remove(&sequence);
     }
 
-    /// Whether a message has been here for [`INCOMPLETE_GROUP_WAIT`]. If not, it is judged again later.
-    pub(crate) fn has_aged(
-        &mut self,
-        sequence: Sequence,
-        newest: Sequence,
-        now: Timestamp,
-    ) -> bool {
-        if sequence > self.aged {
-            self.aging.get_or_insert((newest, now));
-        }
-        sequence <= self.aged
-    }
-
-    fn review(&mut self, now: Timestamp) {
-        self.is_paused = false;
-        if let Some((sequence, since)) = self.aging {
-            self.aging = Some((sequence, since.min(now)));
-            if now.since(since) >= INCOMPLETE_GROUP_WAIT {
-                (self.aged, self.aging) = (sequence, None);
-                self.restart();
-            }
-        }
+    /// An incomplete group is to be judged again when it has aged.
+    pub(crate) const fn note_young_group(&mut self) {
+        self.has_young_group = true;
     }
 }
 
@@ -308,17 +290,37 @@ impl Scans {
     /// Lets the paused scans try again, and returns their queues. Ends the recalls that are not of a `blocked` queue.
     pub(super) fn review(&mut self, blocked: &BTreeSet<ObjectId>, now: Timestamp) -> Vec<ObjectId> {
         let mut paused = Vec::new();
+        let aging = self.aging.map(|(newest, since)| (newest, since.min(now)));
+        let over = aging.filter(|(_, since)| now.since(*since) >= INCOMPLETE_GROUP_WAIT);
+        self.aging = aging.filter(|_| over.is_none());
+        self.aged = over.map_or(self.aged, |(newest, _)| newest);
         self.by_queue
             .retain(|queue, scan| !scan.is_recall() || blocked.contains(queue));
         self.ready.clear();
         for (queue, scan) in &mut self.by_queue {
             paused.extend(scan.is_paused.then_some(*queue));
-            scan.review(now);
+            scan.is_paused = false;
+            if over.is_some() && std::mem::take(&mut scan.has_young_group) {
+                scan.restart();
+            }
             if scan.is_ready() {
                 self.ready.insert(*queue);
             }
         }
         paused
+    }
+
+    /// Whether a message has been here for [`INCOMPLETE_GROUP_WAIT`]. If not, the messages up to `newest` begin to age.
+    pub(super) fn has_aged(
+        &mut self,
+        sequence: Sequence,
+        newest: Sequence,
+        now: Timestamp,
+    ) -> bool {
+        if sequence > self.aged {
+            self.aging.get_or_insert((newest, now));
+        }
+        sequence <= self.aged
     }
 
     pub(super) fn need_review(&self) -> bool {

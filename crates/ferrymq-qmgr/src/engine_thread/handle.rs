@@ -549,6 +549,16 @@ impl Connection {
         drop(self.handle.shared.jobs.send(Job::Input(input)));
     }
 
+    /// Sends a request whose answer nobody needs. Unlike an answer, it makes no replica confirm its lead.
+    pub(crate) fn tell(&self, request: Request) {
+        let input = Input::Requests {
+            connection: self.id,
+            requests: vec![(self.request_ids(1), request)],
+        };
+        // A failure means that the engine has stopped.
+        drop(self.handle.shared.jobs.send(Job::Input(input)));
+    }
+
     /// Cancels a request that waits: it takes nothing, and is not answered any more.
     pub(crate) fn cancel(&self, id: RequestId) {
         // A failure means that the engine has stopped.

@@ -3,6 +3,9 @@
 //! This is not a put: the cluster has accepted the message before. `MAXDEPTH`, `PUT`, `CAPEXPRY` and the length limits do not
 //! apply again, and its arrival is not reported again.
 
+use std::sync::Arc;
+
+use ferrymq_objects::ClusterMember;
 use ferrymq_selector::MessageFields;
 use ferrymq_types::{
     DeliveryCount, Message, ObjectId, Persistence, Position, ReasonCode, Sequence, UnitOfWorkId,
@@ -16,7 +19,7 @@ use crate::handlers::commit::commit_handler;
 use crate::redistribution::Wish;
 
 impl RedistributeHandler<'_> {
-    /// The batch and the queue of a moved message; `None` if it does not come from a member of a cluster, or has no queue here.
+    /// The batch and the queue of a moved message; `None` unless a member has sent it over the receiver of the uniform cluster.
     pub(crate) fn destination(
         &self,
         connection: ConnectionId,
@@ -28,7 +31,13 @@ impl RedistributeHandler<'_> {
         let Object::Named(name) = &put.object else {
             return None;
         };
+        let cluster = qmgr.attributes.uniform_cluster()?;
+
+        let is_uniform = |m: &Arc<ClusterMember>| {
+            m.is_local && m.cluster == cluster && *m.channel_name() == receiver.row.channel
+        };
         let is_move = name.queue_manager.as_ref() == Some(&qmgr.attributes.name)
+            && qmgr.clusters.members.iter().any(is_uniform)
             && qmgr.clusters.ways.contains_key(&receiver.row.sender_name);
         let queue = self.catalog.local(&name.queue).ok().filter(|_| is_move)?;
         Some((put.syncpoint?, queue))

@@ -114,7 +114,7 @@ impl RedistributeHandler<'_> {
             let Some(found) = round.scan.next(queue) else {
                 return;
             };
-            let parcel = self.parcel(round, found, step.now);
+            let parcel = self.parcel(round, found, step.now).unwrap_or_default();
             judged = judged.saturating_add(parcel.len().max(1));
             if !parcel.is_empty() && self.has_rows(step, round, &parcel) {
                 if round.scan.is_recall() {

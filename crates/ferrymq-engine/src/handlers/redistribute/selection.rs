@@ -9,22 +9,13 @@ use crate::api::{MatchIds, State, Step};
 use crate::entry::{Entry, Key};
 use crate::limits::{MOVE_GROUP_MAX, SELECTION_ROWS_MAX};
 use crate::queues::Wanted;
-use crate::redistribution::Found;
+use crate::redistribution::{Found, Scan};
 use crate::requests::{FetchedFor, RowsFor};
 
 impl RedistributeHandler<'_> {
-    /// The message with the rest of its group; nothing if it cannot move now.
+    /// The message with the rest of its group; `None` if it cannot move now.
     pub(super) fn parcel(
-        &self,
-        round: &mut Round,
-        found: Found,
-        now: Timestamp,
-    ) -> Vec<(Key, Entry)> {
-        self.whole_parcel(round, found, now).unwrap_or_default()
-    }
-
-    fn whole_parcel(
-        &self,
+        &mut self,
         round: &mut Round,
         found: Found,
         now: Timestamp,
@@ -53,8 +44,17 @@ impl RedistributeHandler<'_> {
             || self.redistribution.is_orphan(round.queue)
             || (self.redistribution).is_group_wanted(queue.name(), member.group);
         let newest = Sequence::new(self.journal.last_sequence());
-        let mut has_waited =
-            |key: Key| may_go || (!is_recall && round.scan.has_aged(key.sequence, newest, now));
+        let redistribution = &mut *self.redistribution;
+        let mut has_waited = |key: Key| {
+            if may_go || is_recall {
+                return may_go;
+            }
+            let has_aged = redistribution.has_aged(key.sequence, newest, now);
+            if !has_aged {
+                round.scan.note_young_group();
+            }
+            has_aged
+        };
         if !has_waited(found.key) {
             return None;
         }
@@ -82,7 +82,7 @@ impl RedistributeHandler<'_> {
         round: &mut Round,
         parcel: &Parcel,
     ) -> bool {
-        let is_missing = |scan: &crate::redistribution::Scan, sequence: Sequence| {
+        let is_missing = |scan: &Scan, sequence: Sequence| {
             self.bodies.get(sequence).is_none() && scan.row(sequence).is_none()
         };
         let own = || parcel.iter().map(|(key, _)| key.sequence);
