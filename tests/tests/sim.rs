@@ -8,4 +8,5 @@ mod sim {
     mod seeds;
     mod storage;
     mod support;
+    mod uniform;
 }

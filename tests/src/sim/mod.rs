@@ -29,6 +29,7 @@ mod spoil;
 pub mod storage;
 mod trace;
 mod triggers;
+pub mod uniform;
 mod words;
 mod world;
 

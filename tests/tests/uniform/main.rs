@@ -5,3 +5,4 @@ mod balancing;
 mod definitions;
 mod grow;
 mod mesh;
+mod redistribution;

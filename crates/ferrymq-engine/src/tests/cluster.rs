@@ -105,7 +105,7 @@ impl Bench {
         self.apply(qmgr, Action::Delete { kind, name });
     }
 
-    fn apply(&mut self, qmgr: &str, action: Action) {
+    pub(super) fn apply(&mut self, qmgr: &str, action: Action) {
         apply(&mut self.definitions, qmgr, action);
         self.w.qmgr = self.known();
         let changed = Input::DefinitionsChanged(Arc::clone(&self.w.qmgr));

@@ -1,0 +1,197 @@
+//! When a member of a uniform cluster moves a message. The simulator tests whole clusters.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use ferrymq_objects::{Action, Command, ObjectKind};
+use ferrymq_types::{ClusterName, MessageDescriptor};
+
+use super::cluster::{Bench, text, word};
+use super::harness::{C1, C2, correlation, get, put, qmgr_name, queue_name};
+use crate::limits::{
+    INCOMPLETE_GROUP_WAIT, MOVE_REST, MOVE_STALL, MOVE_WINDOW, POLLING_PERIOD, PRESENCE_INTERVAL,
+};
+use crate::{
+    ClientReply, ClientRequest, ConsumerFilter, Get, InputUse, ObjectName, Offer, OpenOptions,
+    Presence, Readiness, Reply, Request, Source,
+};
+
+/// QM1 to QM4 with the queue `U`, in the uniform cluster C.
+fn bench() -> Bench {
+    let mut bench = Bench::new();
+    bench.definitions.command_version = Command::VERSION;
+    for qmgr in ["QM1", "QM2", "QM3", "QM4"] {
+        bench.define(qmgr, ObjectKind::LocalQueue, "U", &[]);
+    }
+    for qmgr in ["QM1", "QM2", "QM3", "QM4"] {
+        let attributes = [("UNICLUS", text("C"))].into_iter().collect();
+        bench.apply(qmgr, Action::AlterQueueManager { attributes });
+    }
+    pass(&mut bench, PRESENCE_INTERVAL);
+    bench
+}
+
+fn pass(bench: &mut Bench, duration: Duration) {
+    for _ in 0..duration.as_millis().div_ceil(PRESENCE_INTERVAL.as_millis()) {
+        bench.w.pass(PRESENCE_INTERVAL);
+    }
+}
+
+/// `member` has a consumer of all messages of `queue`.
+fn offer(bench: &mut Bench, member: &str, queue: &str, readiness: Readiness) {
+    let offer = Offer {
+        room: 1_000_000,
+        grant: 1,
+        consumers: [(ConsumerFilter::default(), readiness)].into(),
+    };
+    let mut presence = Presence::new(ClusterName::new("C").unwrap());
+    presence.offers.insert(queue_name(queue), offer);
+    let request = ClientRequest::SetPresence(qmgr_name(member), Some(Arc::new(presence)));
+    bench.w.done(C1, Request::Client(request));
+}
+
+fn presence(bench: &mut Bench) -> Arc<Presence> {
+    let watch = Request::Client(ClientRequest::WatchPresence(None));
+    match bench.w.answer(C1, watch).1 {
+        Ok(Reply::Client(ClientReply::Presence(Some(presence)))) => presence,
+        other => panic!("{other:?}"),
+    }
+}
+
+/// The get of a new handle of connection 2.
+fn open(bench: &mut Bench) -> Get {
+    let open = Request::Open {
+        name: ObjectName::local(queue_name("U")),
+        options: OpenOptions {
+            input: Some(InputUse::Shared),
+            ..OpenOptions::default()
+        },
+        dynamic_name: None,
+        selector: None,
+    };
+    match bench.w.answer(C2, open).1 {
+        Ok(Reply::Opened(opened)) => Get::of(Source::Handle(opened.handle)),
+        other => panic!("{other:?}"),
+    }
+}
+
+#[test]
+fn a_queue_with_its_own_consumer_moves_and_announces_nothing_more() {
+    let mut bench = bench();
+    offer(&mut bench, "QM2", "U", Readiness::Waiting);
+    let get = open(&mut bench);
+    bench.w.get_refused(get.clone());
+    pass(&mut bench, PRESENCE_INTERVAL);
+    let announced = presence(&mut bench);
+    assert!(announced.offers.contains_key(&queue_name("U")));
+
+    for _ in 0..50 {
+        bench.w.put(put("U", "x"));
+        pass(&mut bench, PRESENCE_INTERVAL);
+        assert!(bench.w.answer(C2, Request::Get(get.clone())).1.is_ok());
+    }
+    assert_eq!(bench.waiting(), [0, 0, 0]);
+    assert!(Arc::ptr_eq(&announced, &presence(&mut bench)));
+
+    bench.w.put(put("U", "x"));
+    bench.w.disconnect(C2);
+    assert_eq!(bench.w.depth("U"), 1, "the consumer may come back");
+    pass(&mut bench, MOVE_REST.saturating_add(PRESENCE_INTERVAL));
+    assert_eq!(bench.waiting(), [1, 0, 0]);
+}
+
+#[test]
+fn a_polling_consumer_attracts_for_a_while_and_yields_to_a_waiting_one() {
+    let mut bench = bench();
+    bench.w.get_refused(get("U"));
+    pass(&mut bench, Duration::from_secs(1));
+    let offers = presence(&mut bench).offers.clone();
+    let announced = offers[&queue_name("U")].consumers.values();
+    assert!(announced.eq([&Readiness::Polling]));
+
+    offer(&mut bench, "QM2", "U", Readiness::Polling);
+    bench.w.put(put("U", "x"));
+    assert_eq!(bench.waiting(), [0, 0, 0]);
+    offer(&mut bench, "QM3", "U", Readiness::Waiting);
+    assert_eq!(bench.waiting(), [0, 1, 0]);
+    pass(&mut bench, POLLING_PERIOD);
+    assert!(presence(&mut bench).offers.is_empty());
+}
+
+#[test]
+fn a_member_that_confirms_nothing_holds_a_bounded_backlog_for_a_bounded_time() {
+    let mut bench = bench();
+    offer(&mut bench, "QM2", "U", Readiness::Waiting);
+    for _ in 0..=MOVE_WINDOW {
+        bench.w.put(put("U", "x"));
+    }
+    assert_eq!(
+        (bench.waiting(), bench.w.depth("U")),
+        ([MOVE_WINDOW, 0, 0], 1)
+    );
+    offer(&mut bench, "QM3", "U", Readiness::Waiting);
+    assert_eq!(bench.waiting(), [MOVE_WINDOW, 1, 0]);
+    pass(
+        &mut bench,
+        MOVE_STALL.saturating_add(Duration::from_secs(1)),
+    );
+    let request = Request::Client(ClientRequest::MoveCounts);
+    let Ok(Reply::Client(ClientReply::MoveCounts(counts))) = bench.w.answer(C1, request).1 else {
+        panic!("no counts");
+    };
+    assert!(counts[&queue_name("U")].recalled > 0);
+    let on_their_way: u64 = bench.waiting().iter().sum();
+    assert_eq!(
+        on_their_way.checked_add(bench.w.depth("U")),
+        MOVE_WINDOW.checked_add(1)
+    );
+}
+
+#[test]
+fn a_group_moves_when_it_is_complete_or_abandoned() {
+    let mut bench = bench();
+    offer(&mut bench, "QM2", "U", Readiness::Waiting);
+    let part = |bench: &mut Bench, group, number, flags| {
+        let mut put = put("U", "x");
+        put.descriptor.group_id = correlation(group);
+        put.descriptor.message_sequence_number = number;
+        put.descriptor.message_flags = flags;
+        bench.w.put(put);
+    };
+    part(&mut bench, 1, 1, MessageDescriptor::FLAG_MSG_IN_GROUP);
+    part(&mut bench, 2, 1, MessageDescriptor::FLAG_MSG_IN_GROUP);
+    assert_eq!(bench.waiting(), [0, 0, 0]);
+    part(&mut bench, 1, 2, MessageDescriptor::FLAG_LAST_MSG_IN_GROUP);
+    assert_eq!((bench.waiting(), bench.w.depth("U")), ([2, 0, 0], 1));
+
+    let moved = |bench: &mut Bench| {
+        bench
+            .w
+            .browse("U")
+            .iter()
+            .all(|found| found.message.descriptor.group_id != correlation(2))
+    };
+    pass(&mut bench, Duration::from_secs(30));
+    assert!(!moved(&mut bench));
+    let mut rest = 0..INCOMPLETE_GROUP_WAIT.as_secs();
+    assert!(rest.any(|_| {
+        pass(&mut bench, Duration::from_secs(1));
+        moved(&mut bench)
+    }));
+}
+
+#[test]
+fn dead_letter_and_system_queues_take_no_part() {
+    let mut bench = bench();
+    bench.define(
+        "QM1",
+        ObjectKind::LocalQueue,
+        "DEAD",
+        &[("USAGE", word("DLQ"))],
+    );
+    for queue in ["DEAD", "SYSTEM.DEFAULT.LOCAL.QUEUE"] {
+        offer(&mut bench, "QM2", queue, Readiness::Waiting);
+        bench.w.put(put(queue, "x"));
+        assert_eq!((bench.waiting(), bench.w.depth(queue)), ([0, 0, 0], 1));
+    }
+}

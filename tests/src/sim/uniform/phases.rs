@@ -1,0 +1,132 @@
+//! The course of a run, and the checks at the end of each phase.
+
+use ferrymq_engine::{ClientReply, ClientRequest, Reply, Request};
+
+use super::World;
+use super::applications::{COLOURS, Habit, REQUESTERS, Wants};
+use super::definitions::{ORDERS, queue_name};
+use crate::invariants::{Check, violated};
+
+/// Rounds of 10 ms in which applications work and faults happen.
+const ROUNDS: u64 = 800;
+/// Milliseconds after which every fault has ended and every channel has noticed.
+const HEALING: u64 = 8_000;
+/// A member with a backlog. It is suspended while faults happen, and stays so.
+const DRAINED: usize = 0;
+
+impl World {
+    pub(super) fn run_phases(&mut self) -> Check {
+        for member in 0..self.members.len() {
+            self.start(member)?;
+        }
+        self.work_with_faults()?;
+        self.rest_without_consumers()?;
+        self.attract_without_consuming()?;
+        self.consume_everything()?;
+        for member in 0..self.members.len() {
+            let counts = self.inquire(member, Request::Client(ClientRequest::MoveCounts));
+            if let Reply::Client(ClientReply::MoveCounts(counts)) = counts {
+                self.statistics.recalls += counts.values().map(|c| c.recalled).sum::<u64>();
+            }
+        }
+        Ok(())
+    }
+
+    fn work_with_faults(&mut self) -> Check {
+        let mut busy = 0;
+        for round in 0..ROUNDS {
+            for _ in 0..self.dice.below(3) {
+                self.produce_somewhere();
+            }
+            if self.dice.percent(5) {
+                self.inject_fault(busy);
+            }
+            if self.dice.percent(8) {
+                busy = self.start_consumer();
+            }
+            if round == ROUNDS * 3 / 4 {
+                self.suspend(DRAINED);
+            }
+            self.advance(10)?;
+        }
+        self.dismiss_consumers();
+        self.advance(HEALING)?;
+        self.ledger.check_moves("with faults", u32::MAX)
+    }
+
+    fn rest_without_consumers(&mut self) -> Check {
+        let held = self.depth(DRAINED, None);
+        if held > self.ledger.bound_to(DRAINED) && !self.others_are_full() {
+            return violated("drained", format!("QM{DRAINED} still has {held} messages"));
+        }
+        self.advance(2_000)?;
+        self.ledger.check_moves("without consumers", 0)
+    }
+
+    /// Consumers that take nothing leave the messages free to move again, but nothing gives them a reason to.
+    fn attract_without_consuming(&mut self) -> Check {
+        let red = Wants::Colour(COLOURS[0]);
+        for wants in [Wants::Batches, Wants::Batches, red, red, Wants::Orders] {
+            let member = self.any_serving_member();
+            self.arrive(member, wants, Habit::Hangs);
+        }
+        self.advance(4_000)?;
+        self.ledger.check_moves("to steady consumers", 1)
+    }
+
+    fn consume_everything(&mut self) -> Check {
+        self.dismiss_consumers();
+        let replies = (0..REQUESTERS).map(Wants::Replies);
+        for wants in replies
+            .chain(COLOURS.map(Wants::Colour))
+            .chain([Wants::Batches])
+        {
+            let member = self.any_serving_member();
+            self.arrive(member, wants, Habit::Waits);
+        }
+        // The longest delay ends meanwhile. A message may first follow a consumer that has just left.
+        self.advance(12_000)?;
+        self.ledger.check_moves("to the last consumers", 2)?;
+        let has_crashed = self.statistics.crashes > 0;
+        self.ledger.check_consumed(false, has_crashed)?;
+
+        for member in 0..self.members.len() {
+            if self.depth(member, Some(ORDERS)) > 0 {
+                self.arrive(member, Wants::Orders, Habit::Waits);
+            }
+        }
+        self.advance(2_000)?;
+        self.ledger.check_consumed(true, has_crashed)?;
+        match (0..self.members.len()).find(|member| self.depth(*member, None) > 0) {
+            Some(member) => violated("nothing_left", format!("QM{member} still has messages")),
+            None => Ok(()),
+        }
+    }
+
+    fn dismiss_consumers(&mut self) {
+        (0..self.consumers.len()).for_each(|consumer| self.leave(consumer));
+    }
+
+    fn any_serving_member(&mut self) -> usize {
+        DRAINED + 1 + self.dice.index(self.members.len() - 1)
+    }
+
+    fn others_are_full(&self) -> bool {
+        let is_full = |member| {
+            let qmgr = self.metadata.of(member);
+            let found = qmgr.resolve_for_input(&queue_name(ORDERS));
+            found.is_ok_and(|(q, _)| self.depth(member, Some(ORDERS)) >= u64::from(q.max_depth))
+        };
+        (DRAINED + 1..self.members.len()).all(is_full)
+    }
+
+    /// The messages on one queue of a member, or on all of them.
+    fn depth(&self, member: usize, queue: Option<&str>) -> u64 {
+        let running = self.members[member].running.as_ref();
+        let engine = &running.expect("all members run again").engine;
+        match queue {
+            Some(queue) => engine.depth(&queue_name(queue)).unwrap_or(0),
+            None => engine.message_count(),
+        }
+    }
+}

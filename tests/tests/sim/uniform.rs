@@ -1,0 +1,53 @@
+//! A uniform cluster loses, duplicates, strands and circulates nothing.
+//!
+//! `FERRYMQ_SEED=n` runs one seed; `FERRYMQ_UNIFORM_SEEDS` says how many run otherwise.
+
+use ferrymq_tests::sim::uniform::{Statistics, run};
+
+use crate::sim::support::number;
+
+/// Runs the seeds from 1 on, and returns the statistics of each.
+fn run_seeds(members: usize, count: u64) -> Vec<Statistics> {
+    let count = number("FERRYMQ_UNIFORM_SEEDS").unwrap_or(count);
+    let seeds = number("FERRYMQ_SEED").map_or(1..=count, |seed| seed..=seed);
+    let checked = seeds.map(|seed| {
+        let statistics = run(seed, members).unwrap_or_else(|violation| {
+            panic!(
+                "seed {seed} with {members} members violates {violation}\n\
+                 repeat with: FERRYMQ_SEED={seed} cargo test -p ferrymq-tests --test sim uniform"
+            )
+        });
+        println!("seed {seed} with {members} members: {statistics:?}");
+        statistics
+    });
+    checked.collect()
+}
+
+/// Seeds in which nothing happened would hold anything.
+fn assert_eventful(runs: &[Statistics]) {
+    let is_chosen = number("FERRYMQ_SEED").is_some();
+    let total = |of: fn(&Statistics) -> u64| runs.iter().map(of).sum::<u64>();
+    for (what, count) in [
+        ("moves", total(|s| s.moves)),
+        ("recalls", total(|s| s.recalls)),
+        ("moves after a backout", total(|s| s.moved_after_backout)),
+        (
+            "moves before the due time",
+            total(|s| s.moved_while_delayed),
+        ),
+        ("crashes", total(|s| s.crashes)),
+        ("cuts", total(|s| s.cuts)),
+    ] {
+        assert!(count > 0 || is_chosen, "no {what}");
+    }
+}
+
+#[test]
+fn a_hundred_members_hold() {
+    assert_eventful(&run_seeds(100, 1));
+}
+
+#[test]
+fn four_members_hold() {
+    assert_eventful(&run_seeds(4, 4));
+}
