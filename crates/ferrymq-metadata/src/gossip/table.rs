@@ -250,7 +250,9 @@ impl Table {
         }
         if update.node == self.node {
             // It is from an earlier run of this node, and the clock has gone back since.
-            self.own().version.incarnation = version.incarnation.saturating_add(1);
+            // The step differs between runs, so that two which hear of the same earlier one do not share an incarnation.
+            let own = &mut self.own().version.incarnation;
+            *own = version.incarnation.saturating_add(1 + *own % 1_000_000);
             return Ok(Merged::Changed);
         }
         let unchanged: BTreeSet<u64> = update.unchanged.into_iter().collect();

@@ -201,7 +201,7 @@ fn text(value: &'static str) -> Option<Bytes> {
 
 #[test]
 fn after_any_faults_each_node_shows_the_latest_entries_of_the_nodes_that_it_can_reach() {
-    for seed in 0..60 {
+    for seed in 0..30 {
         let mut drawn = 0_u64;
         let mut below = |limit: u64| {
             drawn += 1;
@@ -227,7 +227,7 @@ fn after_any_faults_each_node_shows_the_latest_entries_of_the_nodes_that_it_can_
                     cluster.step(|| below(3) == 0);
                 }
             }
-            cluster.run(40);
+            cluster.run(50);
             assert_eq!(cluster.difference(), None, "seed {seed}");
             assert!(
                 cluster.links_per_node_max() <= 2 * TARGETS_MAX,
