@@ -21,6 +21,12 @@ pub(crate) fn directory(data_dir: &Path, name: &QueueManagerName) -> PathBuf {
     data_dir.join("qmgrs").join(encoded)
 }
 
+/// The directories of queue managers that exist.
+pub(crate) fn directories(data_dir: &Path) -> Vec<PathBuf> {
+    let entries = std::fs::read_dir(data_dir.join("qmgrs")).into_iter();
+    entries.flatten().flatten().map(|it| it.path()).collect()
+}
+
 /// Opens a journal, or creates it where nothing was before. Rows without their journal are what is left of a store: taking the
 /// journal for a new one would lose what was acknowledged without a word.
 ///

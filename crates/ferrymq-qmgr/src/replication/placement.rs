@@ -51,6 +51,8 @@ async fn start_replicas(replication: &Arc<Replication>, mut hosting: Hosting) {
     loop {
         let current = hosting.reconcile(replication).await;
         let held = replication.held();
+        // One listing, because a node has few of a large cluster's queue managers.
+        let stored = store_files::directories(&host.config().node.data_dir);
         for (name, defined) in &current.queue_managers {
             let (name, id) = (name.clone(), defined.attributes.id);
             if !defined.attributes.is_replicated()
@@ -60,8 +62,10 @@ async fn start_replicas(replication: &Arc<Replication>, mut hosting: Hosting) {
                 continue;
             }
             let directory = store_files::directory(&host.config().node.data_dir, &name);
-            let is_wanted = wanted(replication, &name).contains(&host.config().node_id());
-            if (is_wanted || store_files::has_store(&directory))
+            let nodes = defined.attributes.replicas();
+            let is_wanted = nodes.contains(&host.config().node.name)
+                && wanted(replication, &name).contains(&host.config().node_id());
+            if (is_wanted || (stored.contains(&directory) && store_files::has_store(&directory)))
                 && let Some(orders) = replication.registry().claim(&name)
             {
                 let single = hosting.take_single(&name);

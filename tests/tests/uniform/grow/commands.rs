@@ -97,6 +97,9 @@ fn a_queue_manager_is_created_moved_and_deleted_without_losing_or_inheriting_a_m
     site.run("put -m QM1 TO.NEW third");
     site.refuse("qmgr delete NEW", 1, &["QM1 has 1 message for NEW"]);
     site.mqsc("QM1", "CLEAR QLOCAL(NEW)");
+    site.mqsc("NEW", "DEFINE SUB(FEED) TOPICSTR('news') DEST(IN)");
+    site.refuse("qmgr delete NEW", 1, &["durable subscription \"FEED\""]);
+    site.mqsc("NEW", "DELETE SUB(FEED)");
     site.run("qmgr delete NEW");
     site.wait_no_store(2, "NEW");
     site.run("qmgr create NEW --node node3");

@@ -78,7 +78,15 @@ impl Site {
 
     fn configure(&self, node: usize, config: &str, zone: Option<char>) {
         let zone = zone.map(|zone| format!("\n[placement]\nzone = \"{zone}\"\n"));
-        let text = format!("{config}{STORAGE}{}", zone.unwrap_or_default());
+        let mut text = format!("{config}{STORAGE}{}", zone.unwrap_or_default());
+        if !text.contains("[replication]") {
+            text += "\n[replication]\n";
+        }
+        // Few spontaneous elections on an overloaded machine.
+        let text = text.replace(
+            "[replication]",
+            "[replication]\nelection_timeout = \"1500ms\"",
+        );
         fs::write(self.config(node), text).expect("write the configuration");
     }
 

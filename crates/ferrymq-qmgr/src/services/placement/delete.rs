@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use ferrymq_engine::REMOVED_QUEUE;
+use ferrymq_engine::{REMOVED_QUEUE, Reply, Request};
 use ferrymq_mqsc::Command;
 use ferrymq_objects::{
     CHANNEL_EVENT_QUEUE, CHANNEL_INITIATION_QUEUE, Channel, PERFORMANCE_EVENT_QUEUE,
@@ -72,13 +72,30 @@ fn in_use(defined: &QueueManager, obstacles: &[Obstacle]) -> Status {
     let name = &defined.attributes.name;
     let hand_over = match defined.attributes.uniform_cluster() {
         Some(_) => "Use --hand-over to pass its messages and applications to the other members",
-        None => "Consume or move the messages and stop its applications",
+        None => "Consume or move the messages, delete its subscriptions and stop its applications",
     };
     let text = format!(
         "{name} was not deleted: {}. {hand_over}, or confirm with --yes to discard what it holds",
         describe(obstacles)
     );
     call_error_with(ReasonCode::OBJECT_IN_USE, text).to_status()
+}
+
+/// Durable subscriptions belong to one queue manager. Without it, their subscribers would miss later publications.
+async fn subscriptions(local: &LocalQueueManager) -> Vec<Obstacle> {
+    let (name, connection) = (local.handle.name(), local.handle.connect());
+    let Ok(Reply::Topics(status)) = connection.ask(Request::TopicStatus).await else {
+        return vec![silent(name)];
+    };
+    let mut obstacles = Vec::new();
+    for found in status.subscriptions.iter().filter(|s| s.is_durable) {
+        let called = found.definition.name.as_str();
+        if !called.starts_with("SYSTEM.") {
+            let text = format!("{name} has the durable subscription {called:?}");
+            obstacles.push(Obstacle { count: 1, text });
+        }
+    }
+    obstacles
 }
 
 /// The defined channels of `other` that send to `target`.
@@ -151,6 +168,14 @@ impl PlacementService {
                 "{name} cannot hand over, because it is in no uniform cluster with another member that is not suspended; see `ferrymq qmgr list`"
             )));
         };
+        let staying = subscriptions(local).await;
+        if !staying.is_empty() {
+            let text = format!(
+                "{name} cannot hand over, because subscriptions do not move: {}. Create them on another member, delete them here with DELETE SUB, and repeat the command",
+                describe(&staying)
+            );
+            return Err(call_error_with(ReasonCode::OBJECT_IN_USE, text).to_status());
+        }
         if !defined.attributes.suspended.contains(&cluster) {
             let suspend = Command::starting("SUSPEND QMGR").set("CLUSTER", cluster.as_str());
             self.mqsc(name, suspend, who).await?;
@@ -247,6 +272,7 @@ impl PlacementService {
         // Counted first: an application that has left puts nothing more.
         let count = local.handle.callers() as u64;
         let mut obstacles = self.own_messages(name).await;
+        obstacles.extend(subscriptions(local).await);
         if count > 0 {
             let text = format!("{name} has {}", counted(count, "application connection"));
             obstacles.push(Obstacle { count, text });
