@@ -13,6 +13,7 @@ use tonic::{Code, Request, Response, Status};
 use ferrymq_proto::admin_v1::admin_client::AdminClient;
 use ferrymq_proto::admin_v1::cluster_client::ClusterClient;
 use ferrymq_proto::admin_v1::dlq_client::DlqClient;
+use ferrymq_proto::admin_v1::monitor_client::MonitorClient;
 use ferrymq_proto::admin_v1::placement_client::PlacementClient;
 use ferrymq_proto::admin_v1::replication_client::ReplicationClient;
 use ferrymq_proto::v1::messaging_client::MessagingClient;
@@ -335,6 +336,10 @@ impl Client {
 
     pub(crate) fn replicas(&self) -> ReplicationClient<Service> {
         ReplicationClient::new(self.service())
+    }
+
+    pub(crate) fn monitor(&self) -> MonitorClient<Service> {
+        MonitorClient::new(self.service())
     }
 
     pub(crate) fn placements(&self) -> PlacementClient<Service> {

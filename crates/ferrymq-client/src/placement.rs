@@ -3,8 +3,8 @@
 use ferrymq_proto::admin_v1::{
     AddQueueManagerRequest, AddQueueManagerResponse, DeleteQueueManagerRequest,
     DeleteQueueManagerResponse, DrainNodeRequest, DrainNodeResponse, ListPlacementRequest,
-    ListPlacementResponse, MoveQueueManagerRequest, MoveQueueManagerResponse, PlanBalanceRequest,
-    PlanBalanceResponse,
+    ListPlacementResponse, ListUniformClustersRequest, ListUniformClustersResponse,
+    MoveQueueManagerRequest, MoveQueueManagerResponse, PlanBalanceRequest, PlanBalanceResponse,
 };
 
 use crate::connect::call;
@@ -33,6 +33,17 @@ impl Placement<'_> {
         call!(
             self.client,
             placements.list_placement(ListPlacementRequest {})
+        )
+    }
+
+    /// The uniform clusters and their members. It asks no other node.
+    ///
+    /// # Errors
+    /// [`ClientError::Refused`], such as 2035.
+    pub async fn uniform_clusters(&self) -> Result<ListUniformClustersResponse, ClientError> {
+        call!(
+            self.client,
+            monitor.list_uniform_clusters(ListUniformClustersRequest {})
         )
     }
 

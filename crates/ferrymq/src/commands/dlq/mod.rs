@@ -101,6 +101,21 @@ fn queue_manager_option(connected: &Connected) -> String {
         .unwrap_or_default()
 }
 
+/// In a uniform cluster a message can die on another member than the one where it was put.
+async fn mention_other_members(invocation: &Invocation, connected: &Connected) {
+    let name = connected.queue_manager();
+    // An older node knows no uniform clusters, and any other failure repeats in the next call.
+    let Ok(all) = connected.client.placement().uniform_clusters().await else {
+        return;
+    };
+    let mut members = all.clusters.iter().flat_map(|cluster| &cluster.members);
+    if members.any(|member| name.is_empty() || *member == name) {
+        invocation.output.remark(
+            "this covers one member of a uniform cluster; choose another with -m, or see all in the console",
+        );
+    }
+}
+
 /// Reads a text file; `-` is stdin.
 async fn read_text(path: &Path, syntax: Syntax, length_max: u64) -> Result<String, Failure> {
     let file = path.to_owned();
@@ -140,6 +155,7 @@ struct AlertDocument<'a> {
 
 async fn alerts(invocation: &mut Invocation, check: bool) -> Result<(), Failure> {
     let connected = invocation.connect(Retry::Yes).await?;
+    mention_other_members(invocation, &connected).await;
     let raised = connected
         .client
         .dlq()
@@ -265,6 +281,7 @@ pub(super) async fn all_groups(connected: &Connected) -> Result<Vec<DeadGroup>, 
 
 async fn list(invocation: &mut Invocation) -> Result<(), Failure> {
     let connected = invocation.connect(Retry::Yes).await?;
+    mention_other_members(invocation, &connected).await;
     let groups = all_groups(&connected).await?;
     let mut queues: Vec<QueueDocument<'_>> = Vec::new();
     for group in &groups {
@@ -315,6 +332,7 @@ async fn groups(
     is_wanted: impl Fn(&QueueName) -> bool,
 ) -> Result<(), Failure> {
     let connected = invocation.connect(Retry::Yes).await?;
+    mention_other_members(invocation, &connected).await;
     let mut groups = all_groups(&connected).await?;
     groups.retain(|g| QueueName::new(&g.queue).is_ok_and(|queue| is_wanted(&queue)));
     let documents: Vec<GroupDocument<'_>> = groups
