@@ -99,6 +99,23 @@ impl PlacementService {
         self.catch_up().await
     }
 
+    /// As [`Self::mqsc`], for a command whose effect shows in the definitions. A failover may cost its answer, even one that the
+    /// command itself has caused.
+    async fn alter(
+        &self,
+        name: &QueueManagerName,
+        command: ferrymq_mqsc::Command,
+        who: &str,
+        has_effect: impl Fn(&QueueManager) -> bool,
+    ) -> Result<(), Status> {
+        let Err(status) = self.mqsc(name, command, who).await else {
+            return Ok(());
+        };
+        self.catch_up().await?;
+        let defined = self.defined(name.as_str())?;
+        has_effect(&defined).then_some(()).ok_or(status)
+    }
+
     /// The queues that begin with `prefix`, and the channels, of a queue manager that serves.
     async fn status(
         &self,

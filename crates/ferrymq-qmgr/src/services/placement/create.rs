@@ -196,7 +196,8 @@ impl PlacementService {
             .is_none()
         {
             let join = Command::starting("ALTER QMGR").set(UNICLUS, cluster);
-            self.mqsc(name, join, who).await?;
+            let is_member = |q: &QueueManager| q.attributes.uniform_cluster().is_some();
+            self.alter(name, join, who, is_member).await?;
         }
         let is_reachable = || {
             let known = self.host().metadata().definitions().known_by(name);

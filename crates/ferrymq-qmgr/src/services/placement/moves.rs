@@ -211,7 +211,8 @@ impl PlacementService {
     ) -> Result<(), Status> {
         let command = Command::starting("ALTER QMGR");
         let command = command.set_list(REPLICAS, nodes.iter().map(String::as_str));
-        self.mqsc(name, command, who).await?;
+        let is_set = |q: &QueueManager| q.attributes.replicas() == nodes;
+        self.alter(name, command, who, is_set).await?;
         self.wait_settled(name, nodes).await
     }
 
