@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
+use std::time::Instant;
 
 use ferrymq_client::{Client, ConsumeMode, wire};
 use ferrymq_tests::cluster::{Nodes, PATIENCE, private_address};
@@ -86,6 +87,8 @@ async fn a_consumer_on_one_member_gets_the_messages_of_all() {
         "DEFINE QLOCAL(ORDERS) MAXDEPTH(120)",
         "DEFINE QLOCAL(COLOURS)",
         "DEFINE QLOCAL(REPLIES)",
+        "DEFINE QLOCAL(CANARY)",
+        "DEFINE REDELIVERY('CANARY') MAXFAIL(1) DLQMODE(INDIVIDUAL)",
         "DEFINE QLOCAL(RETRIED)",
         "DEFINE REDELIVERY('RETRIED') MAXFAIL(3) DLQMODE(INDIVIDUAL)",
     ];
@@ -99,6 +102,7 @@ async fn a_consumer_on_one_member_gets_the_messages_of_all() {
     a_selector_finds_its_messages(&nodes, &clients).await;
     a_reply_finds_its_requester(&clients).await;
     a_message_keeps_its_descriptor_and_history(&nodes, &clients).await;
+    a_canary_job_stops_when_its_batch_has_moved(&nodes, &clients).await;
 
     let mut stream = TcpStream::connect(metrics).expect("connected");
     let request = "GET /metrics HTTP/1.1\r\nHost: n1\r\nConnection: close\r\n\r\n";
@@ -203,6 +207,33 @@ async fn a_reply_finds_its_requester(clients: &[Client; 3]) {
     assert_eq!(text(&reply.expect("a reply")), "mine");
     let other = clients[0].get(get_from("REPLIES")).await.expect("got");
     assert_eq!(text(&other.expect("a reply that stayed")), "another's");
+}
+
+async fn a_canary_job_stops_when_its_batch_has_moved(nodes: &Nodes, clients: &[Client; 3]) {
+    let session = clients[0].session().await.expect("a session");
+    for data in ["first", "second"] {
+        clients[0].put(put_to("CANARY", data)).await.expect("put");
+        let unit = session.begin(None).await.expect("begun");
+        let got = session.get(get_from("CANARY"), Some(unit)).await;
+        assert!(got.expect("got").is_some());
+        session.back(unit).await.expect("backed out");
+    }
+    wait_for_depth(nodes, 1, "DLQ.CANARY", 2).await;
+    nodes.expect_logged(&["FMQ9028W"]);
+    let jobs = |arguments: &[&str]| {
+        let all = [&["dlq", "jobs"], arguments, &["--qmgr", "QM1", "--yes"]].concat();
+        let output = nodes.run(1, &all);
+        String::from_utf8([output.stdout, output.stderr].concat()).expect("text")
+    };
+    let planned = jobs(&["plan", "DLQ.CANARY", "--canary", "1", "--why", "test"]);
+    let started = jobs(&["start", "1"]);
+    let first = clients[1].get(waiting("CANARY")).await.expect("got");
+    assert!(first.is_some(), "{planned}{started}");
+    let start = Instant::now();
+    while !jobs(&["show", "1"]).contains("stopped") {
+        assert!(start.elapsed() < PATIENCE, "{}", jobs(&["show", "1"]));
+    }
+    wait_for_depth(nodes, 1, "DLQ.CANARY", 1).await;
 }
 
 /// It is dead-lettered and retried on QM1, fails there twice more, and uses its last attempt on QM2.

@@ -285,7 +285,8 @@ impl Engine {
                     partner,
                     release,
                 };
-                let answer = sender_handler!(self).settle_sender(step, connection, &channel, settlement);
+                let answer =
+                    sender_handler!(self).settle_sender(step, connection, &channel, settlement);
                 self.note_settlement(&channel);
                 answer
             }

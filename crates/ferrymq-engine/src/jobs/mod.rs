@@ -302,7 +302,14 @@ impl Jobs {
                 }
                 // A batch that only expired or was cleared proves nothing: the next one is no larger.
                 let progress = &mut job.row.progress;
-                let [_, consumed, _] = progress.before;
+                let [_, consumed, died] = progress.before;
+                if progress.forwarded > 0
+                    && (progress.consumed, progress.died) == (consumed, died)
+                    && catalog.qmgr().attributes.uniform_cluster().is_some()
+                {
+                    // The batch has moved to a consumer on another member, where its outcome cannot be observed.
+                    return JobWork::Stop(ReasonCode::OPTION_NOT_VALID_FOR_TYPE);
+                }
                 progress.stage = progress
                     .stage
                     .saturating_add((progress.consumed > consumed).into());
