@@ -1,10 +1,10 @@
 //! A server under load, and what one load on it came to.
 
 use std::path::Path;
-use std::process::Command;
+use std::process::{Command, Stdio};
 use std::time::Duration;
 
-use ferrymq_launcher::{CHANNEL, Launcher, Process, run, tls_options};
+use ferrymq_launcher::{CHANNEL, Launcher, PATIENCE, Process, retry, run, tls_options};
 use serde_json::Value;
 
 /// The queue manager of every server.
@@ -97,6 +97,28 @@ impl Server {
 
     pub(super) fn mqsc_at(&self, qmgr: &str, script: &str) -> Result<(), String> {
         self.server.mqsc(qmgr, script)
+    }
+
+    /// Starts `clients` consumers that get `messages` each, and waits until all have the queue open.
+    pub(super) fn consumers(
+        &self,
+        queue: &str,
+        clients: u64,
+        messages: u64,
+    ) -> Result<Process, String> {
+        let mut get = self.command(&["bench", "get", "--queue", queue, "--idle", "10m"]);
+        get.args(["--clients", &clients.to_string()]);
+        get.args(["--messages", &messages.to_string()]);
+        let consumers = Process::spawn(get.stdout(Stdio::null()))?;
+        let display = format!("DISPLAY QLOCAL({queue}) IPPROCS");
+        retry(PATIENCE, || {
+            let shown = run(&mut self.command(&["mqsc", "-e", &display]), "")?;
+            if shown.contains(&format!("IPPROCS({clients})")) {
+                return Ok(());
+            }
+            Err(format!("{clients} consumers did not connect: {shown}"))
+        })?;
+        Ok(consumers)
     }
 
     pub(super) fn address(&self) -> &str {

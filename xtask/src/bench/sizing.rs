@@ -1,10 +1,10 @@
 //! The cost of nodes, queue managers, replicas, queues and connections, and a cluster of 50 nodes.
 
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::Command;
 use std::time::Instant;
 
-use ferrymq_launcher::{CHANNEL, PATIENCE, Process, retry, run};
+use ferrymq_launcher::run;
 use serde_json::Value;
 
 use super::Plan;
@@ -73,17 +73,7 @@ fn queues_and_connections(
     }
 
     let clients = (CONNECTIONS / plan.shorter).max(1);
-    let mut consumers = server.command(&["bench", "get", "--queue", "Q", "--idle", "1h"]);
-    consumers.args(["--clients", &clients.to_string()]);
-    let _consumers = Process::spawn(consumers.stdout(Stdio::null()))?;
-    retry(PATIENCE, || {
-        let display = ["mqsc", "QM1", "-e", "DISPLAY QLOCAL(Q) IPPROCS"];
-        let shown = run(&mut server.command(&display), "")?;
-        let are_open = shown.contains(&format!("IPPROCS({clients})"));
-        are_open
-            .then_some(())
-            .ok_or_else(|| format!("{clients} consumers did not connect to {CHANNEL}: {shown}"))
-    })?;
+    let _consumers = server.consumers("Q", clients, 1)?;
     let connected = Footprint::of_idle(&nodes, plan.shorter)?[0];
     let cost = connected.more_than(with_queues[0], real(clients) / 1000.0);
     table.row("1,000 TLS connections, each with a consumer", cost);

@@ -148,11 +148,20 @@ fn cpu(uniform: &Nodes, plain: &Nodes, plan: &Plan) -> Result<Value, String> {
     let messages = (LOCAL_MESSAGES / plan.shorter).max(10);
     let server_us = |nodes: &Nodes| {
         let cpu = || nodes.servers().iter().map(Server::cpu).sum::<f64>();
+        // The consumers come first, so that no message has a reason to move.
+        let consumers = in_parallel(nodes.servers(), |server| {
+            server.consumers("LOCAL", 1, messages)
+        })?;
         nodes.servers().iter().for_each(Server::wait_until_idle);
         let before = cpu();
         in_parallel(nodes.servers(), |server| {
-            server.bench("LOCAL", messages, &["putget"])
+            server.bench("LOCAL", messages, &["put"])
         })?;
+        for mut consumer in consumers {
+            if !consumer.wait()?.success() {
+                return Err("a consumer missed messages".to_owned());
+            }
+        }
         Ok::<_, String>((cpu() - before) * 1e6 / real(messages) / real(FOUNDERS))
     };
     let (mut members, mut singles) = (Vec::new(), Vec::new());
