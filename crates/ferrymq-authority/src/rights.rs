@@ -8,6 +8,7 @@ use std::collections::BTreeSet;
 
 use ferrymq_objects::{
     Authority, AuthorityChecks, AuthorityObject, AuthorityProfile, Entity, Queue, QueueManager,
+    Target,
 };
 use ferrymq_types::{QueueManagerName, QueueName};
 
@@ -212,6 +213,26 @@ pub fn check(
     })
 }
 
+/// Whether messages for a queue manager of this name can be put on the transmission queue `way`.
+fn names_transmission_queue(
+    objects: &QueueManager,
+    named: &QueueManagerName,
+    way: &QueueName,
+) -> bool {
+    let alias = named.as_queue_name();
+    let (of_alias, real) = match objects.queues.get(&alias) {
+        Some(Queue::Remote(remote)) => (
+            remote.transmission_queue.as_ref(),
+            remote.remote_queue_manager.as_ref(),
+        ),
+        Some(Queue::Local(_) | Queue::Alias(_) | Queue::Model(_)) | None => (None, None),
+    };
+    let default = objects.attributes.default_transmission_queue.as_ref();
+    alias == *way
+        || real.is_some_and(|real| real.as_queue_name() == *way)
+        || [of_alias, default].contains(&Some(way))
+}
+
 /// The objects whose records decide of a queue that is opened under these names, any one of them: the queue as it is named, an alias or a
 /// remote definition like any other. With the name of another queue manager that one (`RQMNAME`) and the transmission queue that leads
 /// there.
@@ -225,13 +246,31 @@ pub fn opened(
     let Some(named) = queue_manager.filter(|n| **n != objects.attributes.name) else {
         return here();
     };
-    // The members of a uniform cluster have the same records, and their automatic channels check none.
-    let mut members = objects.uniform_peers();
-    if members.any(|member| member.queue_manager == *named) {
-        return here();
-    }
     let elsewhere = (AuthorityObject::RemoteQueueManager, named.to_string());
-    let Ok(resolution) = objects.resolve_for_output(queue, Some(named)) else {
+    let resolution = objects.resolve_for_output(queue, Some(named)).ok();
+    // The members of a uniform cluster have the same records, and their automatic channels check none. So `RQMNAME` opens no route to them.
+    for peer in objects.uniform_peers() {
+        let way = &peer.channel.transmission_queue;
+        let takes_its_way = match resolution.as_ref().map(|found| &found.target) {
+            Some(Target::Cluster(target)) => {
+                let mut places = target.places.iter();
+                if places.any(|place| place.member.queue_manager == peer.queue_manager) {
+                    return here();
+                }
+                false
+            }
+            Some(Target::Remote {
+                transmission_queue, ..
+            }) => transmission_queue.base.name == *way,
+            Some(Target::Local(_)) => false,
+            // The definitions lack that queue, because it is a dynamic one.
+            None => names_transmission_queue(objects, named, way),
+        };
+        if takes_its_way {
+            return vec![(AuthorityObject::Queue, way.to_string())];
+        }
+    }
+    let Some(resolution) = resolution else {
         return vec![elsewhere];
     };
     // The definition that gives a queue manager another name does not count, but what comes after it.

@@ -67,8 +67,15 @@ async fn a_later_member_gets_definitions_channels_and_ccdt_entries_and_keeps_the
 
     // The right to reach other queue managers does not open a closed queue on a member.
     nodes.expect_logged(&["AMQ8077W"]);
-    let refused = first.put(put_at("PAYROLL", "QM3")).await.unwrap_err();
-    assert_eq!(refused.reason().get(), 2035);
+    let way = "SYSTEM.CLUSTER.TRANSMIT.UC.QM3";
+    nodes.define(1, "DEFINE QREMOTE(SITE) RQMNAME(QM3)").await;
+    let direct = format!("DEFINE QREMOTE(DIRECT) RQMNAME(QM3) XMITQ({way})");
+    nodes.define(1, &direct).await;
+    for route in ["QM3", "SITE", "DIRECT", way] {
+        let refused = first.put(put_at("PAYROLL", route)).await.unwrap_err();
+        assert_eq!(refused.reason().get(), 2035, "{route}");
+    }
+    first.put(put_at("ORDERS", "SITE")).await.unwrap();
 
     let table = nodes.run(2, &["ccdt", "export"]);
     let table: serde_json::Value = serde_json::from_slice(&table.stdout).unwrap();
