@@ -17,6 +17,9 @@ use super::site::{Site, eventually};
 /// Instances of each of the two applications: one for each of five members.
 const INSTANCES: usize = 5;
 
+/// Producers wait while so many messages are outstanding. On a slow machine they would outrun the consumers.
+const BACKLOG_MAX: usize = 20;
+
 /// What the applications were told.
 #[derive(Default)]
 struct Ledger {
@@ -63,11 +66,18 @@ fn options(site: &Site, application: &str) -> ConnectionOptions {
 
 async fn produce(connection: Connection, instance: usize, shared: Arc<Shared>) {
     for number in (0..).take_while(|_| !shared.producers_stop.load(Ordering::Relaxed)) {
+        let has_room = {
+            let ledger = shared.ledger();
+            ledger.acknowledged.len() < ledger.received.len() + BACKLOG_MAX
+        };
+        tokio::time::sleep(Duration::from_millis(50)).await;
+        if !has_room {
+            continue;
+        }
         let order = format!("{instance}.{number}");
         let put = connection.put(Put::queue("ORDERS").text(order.clone()).persistent());
         Box::pin(put).await.expect("put");
         shared.ledger().acknowledged.push(order);
-        tokio::time::sleep(Duration::from_millis(25)).await;
     }
 }
 
