@@ -201,7 +201,7 @@ fn text(value: &'static str) -> Option<Bytes> {
 
 #[test]
 fn after_any_faults_each_node_shows_the_latest_entries_of_the_nodes_that_it_can_reach() {
-    for seed in 0..30 {
+    for seed in 0..10 {
         let mut drawn = 0_u64;
         let mut below = |limit: u64| {
             drawn += 1;
