@@ -173,7 +173,8 @@ fn a_group_moves_when_it_is_complete_or_abandoned() {
     };
     pass(&mut bench, Duration::from_secs(30));
     assert!(!moved(&mut bench));
-    let mut rest = 0..INCOMPLETE_GROUP_WAIT.as_secs();
+    // It came after the first period had begun, so it waits for the end of the second.
+    let mut rest = 0..INCOMPLETE_GROUP_WAIT.saturating_mul(2).as_secs();
     assert!(rest.any(|_| {
         pass(&mut bench, Duration::from_secs(1));
         moved(&mut bench)
