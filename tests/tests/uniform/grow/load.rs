@@ -149,6 +149,9 @@ impl Load {
 #[test]
 fn a_cluster_grows_to_five_nodes_and_shrinks_to_three_under_load_and_loses_no_message() {
     let mut site = Site::start(&["--replicas=3", "--uniform"], "");
+    // The channels of a deleted member are closed.
+    site.warnings
+        .expect(&["is not a member of this queue manager's uniform cluster"]);
     let load = Load::start(&site);
     load.advance();
     for node in [4, 5] {
