@@ -134,6 +134,11 @@ impl Nodes {
                 let alter = format!("ALTER QMGR REPLICAS({})\n", nodes.join(","));
                 server.mqsc_at(qmgr, &alter)?;
             }
+            // One node at a time: all nodes share this machine's cores.
+            for qmgr in &self.qmgrs[node] {
+                let wait = ["replica", "status", qmgr, "--wait"];
+                retry(PATIENCE, || run(&mut server.command(&wait), ""))?;
+            }
         }
         self.wait_in_sync()
     }
