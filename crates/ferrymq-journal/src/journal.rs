@@ -382,7 +382,11 @@ impl<D: Disk> Journal<D> {
         // Once its predecessors are recycled, the chain begins in the active segment. If a power cut left it empty and kept records
         // in the next one, recovery would report lost records.
         let durable = self.state().durable;
-        if self.active.as_ref().is_some_and(|a| durable <= a.begins_after) {
+        if self
+            .active
+            .as_ref()
+            .is_some_and(|a| durable <= a.begins_after)
+        {
             self.shared.sync(&mut lock(&self.shared.serial))?;
         }
         let (number, file) = self.pool.take(bytes)?.ok_or_else(|| self.full())?;

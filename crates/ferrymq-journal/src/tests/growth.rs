@@ -224,6 +224,7 @@ impl Model {
 }
 
 #[test]
+#[allow(clippy::print_stdout, reason = "a failure shows its seed")]
 fn inv_s1_no_crash_or_full_disk_while_growing_or_shrinking_loses_a_record() {
     let (mut shrinks, mut refusals) = (0, 0);
     for seed in 0..150 {

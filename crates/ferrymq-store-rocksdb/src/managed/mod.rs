@@ -216,7 +216,9 @@ impl<L: RecordLog> ManagedStore<L> {
         let is_urgent = std::mem::take(&mut self.is_checkpoint_requested)
             || self.stall.is_some()
             || (level <= Level::Low && pressure.used > self.segment_bytes);
-        self.store.log_mut().allow_growth(self.space.allows_growth());
+        self.store
+            .log_mut()
+            .allow_growth(self.space.allows_growth());
         self.upkeep
             .set_hurry(is_urgent || fraction > CHECKPOINT_HURRIES_ABOVE);
         self.upkeep
