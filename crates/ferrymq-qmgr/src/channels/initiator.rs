@@ -518,7 +518,10 @@ impl ChannelInitiator {
         name: &ChannelName,
         resolution: Resolution,
     ) -> Result<(), ChannelCommandError> {
-        self.sender_definition(name)?;
+        // The channel to a queue manager that has left the cluster is gone, but its batches in doubt are not.
+        if self.handle.objects().has_channel(name) {
+            self.sender_definition(name)?;
+        }
         let request = Request::ResolveSender {
             channel: name.clone(),
             resolution,
@@ -528,6 +531,7 @@ impl ChannelInitiator {
             .map_err(|error| match error.reason() {
                 ReasonCode::CHANNEL_INDOUBT => ChannelCommandError::SeveralInDoubt,
                 ReasonCode::CHANNEL_SEQUENCE_ERROR => ChannelCommandError::OtherBatch,
+                ReasonCode::UNKNOWN_OBJECT_NAME => ChannelCommandError::NotFound(name.clone()),
                 _ => error,
             })
     }
