@@ -89,7 +89,7 @@ fn affinity(group: CorrelationId, member: &QueueManagerName) -> u64 {
     bytes.fold(u64::from(hash_id(group.as_bytes())), |hash, byte| {
         // The multiplier of xorshift64*.
         let hash = (hash ^ u64::from(byte)).wrapping_mul(0x2545_f491_4f6c_dd1d);
-        hash ^ hash >> 32
+        hash ^ (hash >> 32)
     })
 }
 
