@@ -4,6 +4,7 @@
 
 mod create;
 mod delete;
+mod leftovers;
 mod links;
 mod moves;
 mod survey;

@@ -119,10 +119,12 @@ impl PlacementService {
         self.catch_up().await?;
         let defined = self.defined(&request.queue_manager)?;
         let (name, id) = (&defined.attributes.name, defined.attributes.id);
+        let senders = self.cluster_senders_to(&defined);
         let mut warnings = Vec::new();
         if request.discard && !request.hand_over {
             let (own, others) = tokio::join!(self.own_messages(name), self.messages_for(&defined));
             warnings.extend(own.into_iter().chain(others).map(|obstacle| obstacle.text));
+            warnings.extend(Box::pin(self.back_out_batches(name, &senders, who)).await);
             let deleted = self.host().change_placement(name, id, Change::Delete(0));
             Box::pin(deleted).await.map_err(not_proposed)?;
         } else {
@@ -145,8 +147,9 @@ impl PlacementService {
             } else if let Some(obstacles) = self.delete_if_unused(&local).await? {
                 return Err(in_use(&defined, &obstacles));
             }
+            warnings.extend(Box::pin(self.clear_publications(&senders, who)).await);
         }
-        info!(id = "FMQ9632I", qmgr = %name, who, discarded = warnings.join("; "), "queue manager deleted");
+        info!(id = "FMQ9632I", qmgr = %name, who, warnings = warnings.join("; "), "queue manager deleted");
         warnings.extend(self.reset_senders(&defined, who).await);
         Ok(pb::DeleteQueueManagerResponse { warnings })
     }
