@@ -123,8 +123,13 @@ impl PlacementService {
         let mut warnings = Vec::new();
         if request.discard && !request.hand_over {
             let (own, others) = tokio::join!(self.own_messages(name), self.messages_for(&defined));
+            let has_unsent = !others.is_empty();
             warnings.extend(own.into_iter().chain(others).map(|obstacle| obstacle.text));
-            warnings.extend(Box::pin(self.back_out_batches(name, &senders, who)).await);
+            if has_unsent {
+                warnings.push(format!(
+                    "a batch in doubt stays locked until you run RESOLVE CHANNEL on its sender; with ACTION(BACKOUT), messages that {name} has delivered are delivered again"
+                ));
+            }
             let deleted = self.host().change_placement(name, id, Change::Delete(0));
             Box::pin(deleted).await.map_err(not_proposed)?;
         } else {

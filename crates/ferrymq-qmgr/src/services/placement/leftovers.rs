@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use ferrymq_authority::TOPIC_PROPERTY;
-use ferrymq_mqsc::Command;
 use ferrymq_objects::QueueManager;
 use ferrymq_proto::admin_v1 as pb;
 use ferrymq_types::QueueManagerName;
@@ -45,59 +44,6 @@ impl PlacementService {
             }
         }
         senders
-    }
-
-    /// Backs out the batches in doubt before their target is discarded: without its channel, a batch would stay locked for good.
-    /// Returns warnings.
-    pub(super) async fn back_out_batches(
-        &self,
-        target: &QueueManagerName,
-        senders: &[ClusterSender],
-        who: &str,
-    ) -> Vec<String> {
-        // A sender that has not noticed the loss of its partner yet still shows as running.
-        let is_down = !senders.is_empty() && !self.serves(target).await;
-        let mut warnings = Vec::new();
-        for sender in senders {
-            let Ok(status) = self.status(&sender.owner, &sender.queue).await else {
-                continue;
-            };
-            let mut channels = status.channels.iter();
-            let is_in_doubt = channels.any(|c| c.name == sender.channel && c.in_doubt);
-            if !(is_in_doubt || (is_down && sender.depth(&status) > 0)) {
-                continue;
-            }
-            let (channel, owner) = (&sender.channel, &sender.owner);
-            warnings.push(match self.back_out(sender, who).await {
-                Ok(()) => format!(
-                    "any batch in doubt of channel {channel} on {owner} was backed out; {target} may have delivered its messages already"
-                ),
-                Err(status) => format!(
-                    "a batch in doubt of channel {channel} on {owner} may stay locked: {}",
-                    status.message()
-                ),
-            });
-        }
-        warnings
-    }
-
-    async fn back_out(&self, sender: &ClusterSender, who: &str) -> Result<(), Status> {
-        let command = |verb| Command::new(verb, "CHANNEL", &sender.channel);
-        let stop = command("STOP").flag("MODE(FORCE) STATUS(STOPPED)");
-        // It may have been stopped already. Whether it has ended shows in the next command.
-        drop(self.mqsc(&sender.owner, stop, who).await);
-        let deadline = Instant::now() + SENDER_WAIT;
-        let resolved = loop {
-            let resolve = command("RESOLVE").flag("ACTION(BACKOUT)");
-            let resolved = self.mqsc(&sender.owner, resolve, who).await;
-            if resolved.is_ok() || Instant::now() >= deadline {
-                break resolved;
-            }
-            self.pause().await?;
-        };
-        // Otherwise it would stay stopped for a new queue manager of the same name.
-        drop(self.mqsc(&sender.owner, command("START"), who).await);
-        resolved
     }
 
     /// Removes the copies of publications that were addressed to a queue manager between its last check and its deletion. It had no
