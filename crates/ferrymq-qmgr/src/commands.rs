@@ -385,8 +385,9 @@ impl Executor<'_> {
         };
         if joins {
             // After a failure the background task repeats it, and logs why.
-            let _ = receivers::update(self.server, self.name()).await;
-            self.await_members(self.server.host().applied()).await;
+            if receivers::update(self.server, self.name()).await.is_ok() {
+                self.await_members(self.server.host().applied()).await;
+            }
         }
         match self.give_retained(&committed.applied).await {
             Ok(()) => made(&committed),

@@ -281,7 +281,8 @@ impl<'a> Executor<'a> {
             }
         };
         let all = futures::stream::iter(nodes).for_each_concurrent(ASKED_AT_ONCE, ask);
-        // A member that is down delays nothing.
-        let _ = timeout(ARRIVAL_TIMEOUT, Box::pin(all)).await;
+        timeout(ARRIVAL_TIMEOUT, Box::pin(all))
+            .await
+            .unwrap_or_default();
     }
 }
