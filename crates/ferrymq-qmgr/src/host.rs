@@ -237,7 +237,10 @@ impl Host {
     pub(crate) fn is_configured(&self, name: &QueueManagerName) -> bool {
         let (name, node) = (name.as_str(), &self.config.node);
         node.qmgrs.iter().any(|own| own == name)
-            && !self.metadata.placements().was_deleted_under(name, &node.name)
+            && !self
+                .metadata
+                .placements()
+                .was_deleted_under(name, &node.name)
     }
 
     /// The queue managers of `node.qmgrs`, then those that a command has created and that have a copy here.

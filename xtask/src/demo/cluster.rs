@@ -85,7 +85,11 @@ impl Cluster {
     /// Runs `ferrymq init`, and adds a context for each way to connect. The context `any` asks for `group`.
     fn configuration(&self, options: &[&str], group: &str) -> Result<(), String> {
         let directory = text(self.launcher.directory());
-        let init = [&["init", &directory, "--nodes", "3", "--port", "0"], options].concat();
+        let init = [
+            &["init", &directory, "--nodes", "3", "--port", "0"],
+            options,
+        ]
+        .concat();
         println!("$ ferrymq {}", quote(&init));
         let written = self.json(&init)?.pop().unwrap_or_default();
         let add = |name: &str, user: &str, how: &[&str]| {

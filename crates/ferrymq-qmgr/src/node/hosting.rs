@@ -45,7 +45,8 @@ impl Node {
         let mut all = definitions.queue_managers.values();
         let has_others = all.any(|q| q.attributes.replicas().contains(&host.config().node.name))
             || host.own_queue_managers().len() > host.configured().len();
-        if !has_others && !started.is_empty() && started.iter().all(|(.., result)| result.is_err()) {
+        if !has_others && !started.is_empty() && started.iter().all(|(.., result)| result.is_err())
+        {
             return started
                 .into_iter()
                 .try_for_each(|(.., result)| result.map(drop));
