@@ -304,6 +304,8 @@ mod tests {
     fn every_attribute_of_a_queue_that_has_an_effect_has_a_name_for_programs() {
         for kind in ObjectKind::ALL.into_iter().filter(|kind| kind.is_queue()) {
             let all = kind.attributes().into_iter();
+            // It says which queue managers have the definition, and most queues have no value for it.
+            let all = all.filter(|spec| spec.keyword != "UNIFORM");
             for spec in all.filter(|spec| kind.no_effect(spec.keyword, None).is_none()) {
                 let found = QUEUE
                     .iter()
