@@ -1,5 +1,6 @@
 //! Consuming: the queue manager pushes messages as they come, as many as there is credit for.
 
+use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 
 use tokio::sync::mpsc;
@@ -44,8 +45,8 @@ pub struct Consumer {
     call_id: u64,
     mode: ConsumeMode,
     deliveries: mpsc::UnboundedReceiver<Sent>,
-    /// Received by [`Consumer::ready`], and not taken yet.
-    first: Option<Sent>,
+    /// Received by [`Consumer::ready`], and not taken yet. The wrapper keeps the released auto traits.
+    first: AssertUnwindSafe<Option<Sent>>,
     deadline: Option<Deadline>,
     /// Messages that may be under way or unsettled at once.
     window: u32,
@@ -112,7 +113,7 @@ impl Session {
             call_id,
             mode,
             deliveries,
-            first: None,
+            first: AssertUnwindSafe(None),
             deadline: self.deadline,
             window,
             taken: 0,
@@ -136,7 +137,7 @@ impl Consumer {
 
     /// Waits until [`Consumer::next`] returns at once. The message does not count as given to the application yet.
     pub(crate) async fn ready(&mut self) {
-        self.first = Some(self.receive().await);
+        *self.first = Some(self.receive().await);
     }
 
     async fn receive(&mut self) -> Sent {
