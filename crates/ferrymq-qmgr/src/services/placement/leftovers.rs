@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use ferrymq_authority::TOPIC_PROPERTY;
+use ferrymq_engine::MOVING_MARKER;
 use ferrymq_objects::QueueManager;
 use ferrymq_proto::admin_v1 as pb;
 use ferrymq_types::QueueManagerName;
@@ -83,13 +84,16 @@ impl PlacementService {
         if sender.depth(&status) == 0 {
             return Ok(0);
         }
+        // A message that moves may have come from a subscription, and has a topic too.
+        let copies =
+            format!("{TOPIC_PROPERTY} IS NOT NULL AND Root.MQMD.CorrelId <> \"0x{MOVING_MARKER}\"");
         let for_good = pb::ToNowhere::default();
         let request = pb::MoveMessagesRequest {
             queue_manager: sender.owner.to_string(),
             queue: sender.queue.clone(),
             to: Some(pb::move_messages_request::To::Nowhere(for_good)),
             filter: Some(pb::MoveFilter {
-                selector: Some(format!("{TOPIC_PROPERTY} IS NOT NULL")),
+                selector: Some(copies),
                 ..pb::MoveFilter::default()
             }),
             ..pb::MoveMessagesRequest::default()
