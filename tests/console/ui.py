@@ -1,9 +1,28 @@
 """Steps that the browser tests share."""
 
+import os
+from pathlib import Path
+
 from axe_playwright_python.sync_playwright import Axe
 from playwright.sync_api import Locator, Page, expect
 
 from nodes import PASSWORD
+
+DESKTOP = {"width": 1280, "height": 720}
+PHONE = {"width": 390, "height": 844}
+
+# Visible elements that reach past the window, or past a box that scrolls or clips them.
+# A code block may scroll, because a hex dump cannot wrap.
+_OFF_SCREEN = """() => [...document.querySelectorAll("body *:not(pre *, .hidden, .hidden *, .skip)")]
+  .filter((element) => {
+    const box = element.getBoundingClientRect();
+    if (box.width <= 1 || !element.checkVisibility()) return false;
+    const frame = (element.parentElement.closest(".scroll, .card") ?? document.documentElement)
+      .getBoundingClientRect();
+    return box.left < frame.left - 1 || box.right > frame.right + 1;
+  })
+  .slice(0, 3)
+  .map((element) => element.outerHTML.slice(0, 200))"""
 
 
 def sign_in(page: Page, user: str, password: str = PASSWORD) -> None:
@@ -43,18 +62,43 @@ def reaches(page: Page, state: str) -> None:
     expect(page.locator(".card .badge")).to_have_text(state)
 
 
+def check_page(page: Page, screenshot: str = "") -> None:
+    """At desktop and phone width, nothing is off screen and axe-core finds nothing serious.
+
+    If FERRYMQ_SCREENSHOTS names a directory, a picture of each width is saved there.
+    """
+    before = page.viewport_size
+    directory = os.environ.get("FERRYMQ_SCREENSHOTS")
+    # One theme for each width covers both themes with two runs of axe-core.
+    for name, size, scheme in [("phone", PHONE, "dark"), ("desktop", DESKTOP, "light")]:
+        page.set_viewport_size(size)
+        page.emulate_media(color_scheme=scheme)
+        if directory and screenshot:
+            page.screenshot(path=Path(directory, f"{screenshot}-{name}.png"), full_page=True)
+        check_on_screen(page)
+        _run_axe(page, scheme, {})
+    page.set_viewport_size(before)
+
+
+def check_on_screen(page: Page) -> None:
+    """At the current width, nothing needs sideways scrolling and nothing is cut off."""
+    size = page.viewport_size
+    assert page.evaluate(_OFF_SCREEN) == [], (page.url, size)
+    assert page.evaluate("document.documentElement.scrollWidth") <= size["width"], (page.url, size)
+
+
 def check_accessibility(page: Page) -> None:
-    """axe-core finds nothing serious, in either theme."""
+    """axe-core finds nothing serious at the current width, in either theme."""
     for scheme, options in [("dark", {"runOnly": ["color-contrast"]}), ("light", {})]:
         page.emulate_media(color_scheme=scheme)
-        report = Axe().run(page, options=options | {"resultTypes": ["violations"]}).response
-        serious = [
-            (
-                violation["id"],
-                violation["nodes"][0]["html"],
-                violation["nodes"][0]["failureSummary"],
-            )
-            for violation in report["violations"]
-            if violation["impact"] in ("serious", "critical")
-        ]
-        assert not serious, (page.url, scheme, serious)
+        _run_axe(page, scheme, options)
+
+
+def _run_axe(page: Page, scheme: str, options: dict[str, list[str]]) -> None:
+    report = Axe().run(page, options=options | {"resultTypes": ["violations"]}).response
+    serious = [
+        (violation["id"], violation["nodes"][0]["html"], violation["nodes"][0]["failureSummary"])
+        for violation in report["violations"]
+        if violation["impact"] in ("serious", "critical")
+    ]
+    assert not serious, (page.url, page.viewport_size, scheme, serious)
