@@ -6,6 +6,7 @@
     reason = "in code that askama generates for an enum"
 )]
 
+pub(crate) mod cause;
 pub(crate) mod chart;
 mod form;
 pub(crate) mod format;
