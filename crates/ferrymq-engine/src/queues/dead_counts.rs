@@ -41,6 +41,14 @@ impl QueueState {
         self.deaths.urgent = self.deaths.urgent.saturating_add(1);
     }
 
+    /// Sets the arrival counters to 0: recovered dead letters arrived before this start.
+    pub(super) fn reset_dead_arrivals(&mut self) {
+        (self.deaths.came, self.deaths.left) = (0, 0);
+        for count in self.deaths.totals.arrivals.values_mut() {
+            *count = 0;
+        }
+    }
+
     /// Counts a new message if it is a dead letter, and says whether it is.
     pub(super) fn add_dead(
         &mut self,
@@ -108,7 +116,7 @@ impl Queues {
         let with_dead = self
             .by_id
             .values()
-            .filter(|q| q.deaths.came > 0 && q.definition.is_some());
+            .filter(|q| !q.deaths.totals.arrivals.is_empty() && q.definition.is_some());
         let queues = with_dead.map(|q| (q.name.clone(), q.deaths.totals.clone()));
         queues.collect()
     }

@@ -64,6 +64,7 @@ impl Queues {
     pub(crate) fn recovered(&mut self, catalog: &Catalog, now: Timestamp) {
         for queue in self.by_id.values_mut() {
             queue.recovered();
+            queue.reset_dead_arrivals();
             queue.arm_trigger();
             // Made anew with the messages that are there.
             queue.performance = None;
