@@ -30,7 +30,7 @@ pub(crate) struct Node {
     pub(crate) running: Option<Running>,
     /// Power fails after this many effects.
     pub(crate) crash_in: Option<u64>,
-    /// Persistent messages by their places, which are never used twice.
+    /// Persistent messages by their places, which no two messages share.
     pub(crate) places: BTreeMap<(ObjectId, Sequence), Uid>,
     /// Numbers of the receiving channel here.
     pub(crate) numbers: Numbers,

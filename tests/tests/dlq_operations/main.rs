@@ -3,6 +3,7 @@
 mod amqp;
 mod channels;
 mod definitions;
+mod exact_undo;
 mod export;
 mod log;
 mod messages;

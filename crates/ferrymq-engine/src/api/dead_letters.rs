@@ -1,6 +1,6 @@
 //! Dead-letter administration: operations and their undo, import, message states and statistics.
 
-use ferrymq_types::{Message, ObjectId, QueueName, ReasonCode, Sequence};
+use ferrymq_types::{Message, ObjectId, QueueName, ReasonCode, Sequence, Timestamp};
 
 use super::effect::{MovedPage, Reply};
 use super::message_state::MessageState;
@@ -28,6 +28,15 @@ pub enum DeadLetterRequest {
         queue: QueueName,
         /// The messages, with their failure records.
         messages: Vec<Message>,
+        /// The operator, for the message log.
+        who: String,
+    },
+    /// As [`DeadLetterRequest::Import`], for messages that may have a due time.
+    ImportScheduled {
+        /// The target.
+        queue: QueueName,
+        /// The messages, each with the time before which it is not delivered.
+        messages: Vec<(Message, Option<Timestamp>)>,
         /// The operator, for the message log.
         who: String,
     },

@@ -3,6 +3,7 @@
 use ferrymq_types::{MessageDescriptor, Timestamp};
 
 use super::operation::intervention_of;
+use super::undo_state::state_before_removal;
 
 /// What the queue knows about a message beyond its descriptor.
 #[derive(Debug, Clone)]
@@ -16,6 +17,12 @@ pub struct MessageState {
 }
 
 impl MessageState {
+    /// The due time that an export keeps. For a removed message it is the one that it had before its removal.
+    #[must_use]
+    pub fn schedule(&self, descriptor: &MessageDescriptor) -> Option<Timestamp> {
+        self.due.or_else(|| state_before_removal(descriptor)?.due)
+    }
+
     /// The state in one word, given the descriptor of the message.
     #[must_use]
     pub fn word(&self, descriptor: &MessageDescriptor) -> &'static str {

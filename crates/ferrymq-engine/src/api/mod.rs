@@ -14,6 +14,7 @@ mod scoped_id;
 mod statistics;
 mod step;
 mod topics;
+mod undo_state;
 
 pub use back_out_cause::BackOutCause;
 pub use client::{BackoutAction, BackoutResult, ClientReply, ClientRequest};
@@ -47,3 +48,4 @@ pub use topics::{
     JmsSubscription, PublisherStatus, Subscribe, Subscribed, SubscriptionStatus, TopicName,
     TopicStatus,
 };
+pub(crate) use undo_state::{UndoState, state_before_removal};

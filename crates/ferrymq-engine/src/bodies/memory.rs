@@ -18,7 +18,7 @@ pub(crate) fn bytes_of_length(length: u64) -> u64 {
     length.saturating_add(MESSAGE_OVERHEAD)
 }
 
-/// Messages in memory. A place is never used twice, so that it is enough to find one.
+/// Messages in memory. No two messages ever have the same place, so that it is enough to find one.
 #[derive(Debug, Default)]
 pub(crate) struct Memory {
     /// Non-persistent and uncommitted ones: they are nowhere else.

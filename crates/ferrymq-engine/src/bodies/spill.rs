@@ -5,7 +5,7 @@
 //! and wanted before it. A message stays in memory until it is known to be written. One that is on the disk is fetched and read
 //! ahead as a persistent one; it is known by being in memory nowhere that counts.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use ferrymq_types::{Message, Persistence, ReasonCode, Sequence, Timestamp};
@@ -23,6 +23,8 @@ pub(crate) struct Spill {
     /// Being written, with the bytes of each.
     in_flight: BTreeMap<Sequence, u64>,
     in_flight_bytes: u64,
+    /// Those of them that left their queue meanwhile. An undo may have returned them with another descriptor.
+    outdated: BTreeSet<Sequence>,
     /// Left since; its bytes on the disk are not wanted any more.
     forgotten: Vec<Sequence>,
     /// Why nothing can be written, and when it is tried again.
@@ -75,6 +77,8 @@ impl Bodies {
     pub(super) fn forget_spilled(&mut self, sequence: Sequence) {
         if !self.memory.is_only_here(sequence) {
             self.spill.forgotten.push(sequence);
+        } else if self.spill.in_flight.contains_key(&sequence) {
+            self.spill.outdated.insert(sequence);
         }
     }
 
@@ -129,7 +133,8 @@ impl Bodies {
         for sequence in sequences {
             let bytes = self.spill.in_flight.remove(&sequence).unwrap_or(0);
             self.spill.in_flight_bytes = self.spill.in_flight_bytes.saturating_sub(bytes);
-            if result.is_ok() && !self.memory.let_go(sequence) {
+            let is_outdated = self.spill.outdated.remove(&sequence);
+            if result.is_ok() && (is_outdated || !self.memory.let_go(sequence)) {
                 // It left meanwhile.
                 self.spill.forgotten.push(sequence);
             }

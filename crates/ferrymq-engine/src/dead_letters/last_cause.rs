@@ -49,6 +49,11 @@ impl DeadLetters {
         }
     }
 
+    /// Remembers the cause again of a message that an undo has returned.
+    pub(crate) fn restore_cause(&mut self, sequence: Sequence, failed: Failed) {
+        self.last_causes.insert(sequence, failed);
+    }
+
     /// Why a message last failed on the queue where it is; empty if that is not known.
     pub(crate) fn last_cause<'a>(
         &'a self,

@@ -72,8 +72,8 @@ impl DeadLetters {
         self.poison_retry = None;
     }
 
-    /// A message that failed for the last time before a restart had not left its queue yet.
-    fn hold_recovered(
+    /// A message that failed for the last time before a restart or an undo had not left its queue yet.
+    pub(crate) fn hold_recovered(
         &mut self,
         queues: &mut Queues,
         queue: ObjectId,

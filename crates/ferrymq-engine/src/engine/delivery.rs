@@ -176,6 +176,9 @@ impl Engine {
 
     /// What the store read, or could not.
     pub(super) fn fetched(&mut self, step: &mut Step<'_>, fetch: FetchId, result: Fetched) {
+        if self.requests.repeat_if_outdated(step, fetch) {
+            return;
+        }
         // Nobody waits for it any more if it is not known.
         let Some(fetching) = self.requests.take_fetch(fetch) else {
             return;

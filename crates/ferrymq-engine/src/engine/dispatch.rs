@@ -563,10 +563,20 @@ impl Engine {
             DeadLetterRequest::State(queue, sequence) => at_once(Answer::State(
                 status_handler!(self).message_state(queue, sequence),
             )),
-            DeadLetterRequest::Import { .. } if self.admission != PutAdmission::All => {
+            DeadLetterRequest::Import { .. } | DeadLetterRequest::ImportScheduled { .. }
+                if self.admission != PutAdmission::All =>
+            {
                 at_once(Answer::Imported(0, Some(ReasonCode::STORAGE_NOT_AVAILABLE)))
             }
             DeadLetterRequest::Import {
+                queue,
+                messages,
+                who,
+            } => {
+                let messages = messages.into_iter().map(|message| (message, None));
+                redrive_handler!(self).import(step, &queue, messages.collect(), &who)
+            }
+            DeadLetterRequest::ImportScheduled {
                 queue,
                 messages,
                 who,

@@ -2,7 +2,7 @@
 //!
 //! Invariants:
 //! - Only this component appends a write set, and positions have no gaps.
-//! - A stored sequence number is never used again, even after a crash: write sets reserve numbers in blocks.
+//! - A stored sequence number is never given to another message, even after a crash: write sets reserve numbers in blocks.
 //! - Outcomes and log entries are bounded. The row of an evicted one is deleted with a later write set.
 
 mod ledger;

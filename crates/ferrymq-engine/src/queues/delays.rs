@@ -51,6 +51,19 @@ impl Queues {
         }
     }
 
+    /// Delays a message that the write set at `position` has just added. It triggers when it is due.
+    pub(crate) fn delay_arrival(
+        &mut self,
+        queue: ObjectId,
+        sequence: Sequence,
+        due: Timestamp,
+        position: Position,
+    ) {
+        self.written(queue, sequence, position);
+        self.delay(queue, sequence, due);
+        self.arrivals.retain(|arrival| arrival.sequence != sequence);
+    }
+
     /// A message waits no more: it is gone from the order of those that are due.
     pub(super) fn no_longer_delayed(
         &mut self,

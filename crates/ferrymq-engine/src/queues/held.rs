@@ -4,7 +4,9 @@ use std::ops::Bound::{Excluded, Unbounded};
 use std::sync::Arc;
 
 use ferrymq_deadletter::cause_hash;
-use ferrymq_types::{MessageDescriptor, ObjectId, Position, ReasonCode, Rejection, Sequence};
+use ferrymq_types::{
+    MessageDescriptor, ObjectId, Position, ReasonCode, Rejection, Sequence, Timestamp,
+};
 
 use super::Queues;
 use super::queue::QueueState;
@@ -21,8 +23,8 @@ pub(crate) enum Leaving {
     Failed(Failed),
     /// It is dead, and the time has come to do something with it.
     Attended,
-    /// It was sent on its way by a job that is undone.
-    TakenBack,
+    /// It was sent on its way by a job that is undone. With its due time, which it keeps if it cannot be taken back.
+    TakenBack(Option<Timestamp>),
     /// It waits for a channel of a cluster that is in trouble.
     Rerouted,
 }

@@ -222,6 +222,13 @@ impl Queues {
         }
     }
 
+    /// Records the write set that added a message which is not shown yet.
+    pub(crate) fn written(&mut self, queue: ObjectId, sequence: Sequence, position: Position) {
+        if let Some(entry) = self.entry(queue, sequence) {
+            self.counted(queue, sequence, entry.journaled_count, position);
+        }
+    }
+
     /// A message that cannot be read stays where it is, is shown to nobody, and is reported. One that left meanwhile, as under
     /// a browse, is none.
     pub(crate) fn damaged(

@@ -60,6 +60,8 @@ pub(crate) struct Fetching {
     pub(crate) what_for: FetchedFor,
     pub(crate) queue: ObjectId,
     pub(crate) sequence: Sequence,
+    /// The message left and came back during the read, which may have missed it.
+    is_outdated: bool,
 }
 
 impl Requests {
@@ -71,6 +73,27 @@ impl Requests {
     /// Ends a read. `None` if it was cancelled.
     pub(crate) fn take_fetch(&mut self, fetch: FetchId) -> Option<Fetching> {
         self.fetches.remove(&fetch)
+    }
+
+    /// An undo has returned a message: reads of it that are under way must be repeated.
+    pub(crate) fn repeat_fetches(&mut self, queue: ObjectId, sequence: Sequence) {
+        for fetching in self.fetches.values_mut() {
+            fetching.is_outdated |= (fetching.queue, fetching.sequence) == (queue, sequence);
+        }
+    }
+
+    /// Asks the store again if the result of a read is outdated. Returns whether it did.
+    pub(crate) fn repeat_if_outdated(&mut self, step: &mut Step<'_>, fetch: FetchId) -> bool {
+        let Some(fetching) = self.fetches.get_mut(&fetch).filter(|f| f.is_outdated) else {
+            return false;
+        };
+        fetching.is_outdated = false;
+        step.effects.push(Effect::Fetch {
+            fetch,
+            queue: fetching.queue,
+            sequence: fetching.sequence,
+        });
+        true
     }
 
     /// Ends a read of rows. `None` if it was cancelled.
@@ -122,6 +145,7 @@ impl Requests {
                 what_for,
                 queue,
                 sequence,
+                is_outdated: false,
             },
         );
         step.effects.push(Effect::Fetch {

@@ -25,6 +25,10 @@ pub(crate) fn put_bytes(request: &Request) -> u64 {
                 .iter()
                 .map(|message| message.data_length() as u64 + PUT_OVERHEAD_BYTES)
                 .sum(),
+            DeadLetterRequest::ImportScheduled { messages, .. } => messages
+                .iter()
+                .map(|(message, _)| message.data_length() as u64 + PUT_OVERHEAD_BYTES)
+                .sum(),
             _ => 0,
         },
         _ => 0,

@@ -334,10 +334,21 @@ impl MoveHandler<'_> {
         }
         for (queue, sequence) in plan.arrived {
             self.queues.count_put(queue, step.now);
-            availability_handler!(self).show(queue, sequence, position);
+            if let Some(failed) = plan.held.remove(&sequence) {
+                self.queues.written(queue, sequence, position);
+                self.dead_letters
+                    .hold_recovered(self.queues, queue, sequence, failed, true);
+            } else if let Some(due) = plan.due.remove(&sequence) {
+                self.queues.delay_arrival(queue, sequence, due, position);
+            } else {
+                availability_handler!(self).show(queue, sequence, position);
+            }
         }
         for (queue, sequence) in plan.shown {
-            availability_handler!(self).show(queue, sequence, Position::ZERO);
+            match plan.due.remove(&sequence) {
+                Some(due) => self.queues.delay(queue, sequence, due),
+                None => availability_handler!(self).show(queue, sequence, Position::ZERO),
+            }
         }
         if !plan.faulted.is_empty() {
             for (queue, sequence) in plan.faulted {
@@ -345,8 +356,14 @@ impl MoveHandler<'_> {
             }
             self.end_inhibited_reads(step);
         }
-        for (queue, sequence, entry, message) in plan.reports {
-            message_handler!(self).insert_shown(queue, sequence, entry, message, position);
+        for (queue, sequence, mut entry, message) in plan.reports {
+            if let Some(due) = plan.due.remove(&sequence) {
+                entry.state = State::Fetching;
+                message_handler!(self).insert(queue, sequence, entry, Some(message));
+                self.queues.delay_arrival(queue, sequence, due, position);
+            } else {
+                message_handler!(self).insert_shown(queue, sequence, entry, message, position);
+            }
         }
         self.journal.account_written(step, entries, position);
         self.queues.report_held(step, plan.stuck, position);

@@ -5,15 +5,17 @@ mod redistribution;
 mod redrive;
 mod reroute;
 mod rules;
+mod schedule;
 mod undo;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
 use ferrymq_objects::LocalQueue;
 use ferrymq_types::{
     AccountReason, Change, DeliveryCount, Message, MessageDescriptor, MessageRow, ObjectId,
-    ReasonCode, Sequence,
+    ReasonCode, Sequence, Timestamp,
 };
 
 use super::handler;
@@ -60,6 +62,10 @@ pub(crate) struct Plan {
     pub(crate) shown: Vec<(ObjectId, Sequence)>,
     /// Messages that stop the queue that they come to.
     pub(crate) faulted: Vec<(ObjectId, Sequence)>,
+    /// The due times of the messages in `arrived`, `shown` and `reports` that are not delivered yet.
+    pub(crate) due: BTreeMap<Sequence, Timestamp>,
+    /// Arrivals that an undo returns to the held state, and why they were held.
+    pub(crate) held: BTreeMap<Sequence, Failed>,
     /// Reports about what was moved.
     pub(crate) reports: Vec<(ObjectId, Sequence, Entry, Arc<Message>)>,
     /// Messages that no queue takes, and why.
@@ -128,6 +134,18 @@ impl PlanningHandler<'_> {
         moved: Moved,
         plan: &mut Plan,
     ) {
+        self.plan_move_to((from, sequence), row, (target, None), moved, plan);
+    }
+
+    /// As [`PlanningHandler::plan_move`]. An undo gives the `position` that the message had on the target.
+    fn plan_move_to(
+        &mut self,
+        (from, sequence): (ObjectId, Sequence),
+        row: &MessageRow,
+        (target, position): (&LocalQueue, Option<Sequence>),
+        moved: Moved,
+        plan: &mut Plan,
+    ) {
         let to = target.base.id;
         let Some(from_name) = self.queues.get(from).map(|q| q.name().clone()) else {
             return;
@@ -142,7 +160,11 @@ impl PlanningHandler<'_> {
             return;
         };
         let persistent = old.is_persistent();
-        let new_sequence = self.journal.next_sequence();
+        let unused = self.journal.next_sequence();
+        let new_sequence = position.unwrap_or(unused);
+        if position.is_some() {
+            self.requests.repeat_fetches(to, new_sequence);
+        }
         if persistent {
             plan.changes.push(Change::DeleteMessage {
                 queue: from,
@@ -153,7 +175,7 @@ impl PlanningHandler<'_> {
             if self.bodies.drop_reference(old.body) {
                 plan.changes.push(Change::DeleteBody { id: old.body });
             }
-            usual_body(new_sequence, old.persistence)
+            usual_body(unused, old.persistence)
         } else {
             old.body
         };
@@ -306,7 +328,9 @@ impl PlanningHandler<'_> {
                 self.plan_failed(step, queue, sequence, row, failed, plan);
             }
             Leaving::Attended => self.plan_attended(step, (queue, sequence), row, plan),
-            Leaving::TakenBack => self.plan_taken_back(step, (queue, sequence), row, plan),
+            Leaving::TakenBack(due) => {
+                self.plan_taken_back(step, (queue, sequence), row, due, plan)
+            }
             Leaving::Rerouted => self.plan_reroute(step, (queue, sequence), &row, plan),
         }
         let others = self

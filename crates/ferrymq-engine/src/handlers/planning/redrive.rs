@@ -112,6 +112,15 @@ impl PlanningHandler<'_> {
                 }
                 self.plan_send(step, moving, (queue, queue_manager.as_ref()), &order, plan)
             }
+            // Only a request that names a scheduled message delivers it early.
+            MoveTo::Origin
+                if moving.entry.state == State::Delayed
+                    && moving.origin.queue.is_none()
+                    && (request.filter.message_id.is_some() || request.filter.places.is_some()) =>
+            {
+                self.plan_due_now(&moving, &order, plan);
+                Ok(())
+            }
             MoveTo::Origin => self.plan_to_origin(step, moving, &order, plan),
         }
     }
@@ -164,7 +173,7 @@ impl PlanningHandler<'_> {
         let (queue, sequence) = (moving.queue, moving.sequence);
         if moving.entry.is_persistent() {
             let delivery = DeliveryCount {
-                due: Some(Timestamp::ZERO),
+                due: (moving.entry.backout_count > 0).then_some(Timestamp::ZERO),
                 rejection: self.dead_letters.stored_cause(sequence),
                 ..DeliveryCount::of(moving.entry.backout_count)
             };
@@ -246,13 +255,18 @@ impl PlanningHandler<'_> {
         } else {
             self.as_put(&moving, order, step.now)
         };
+        let is_retry = !is_dead && moving.origin.queue.as_ref() == Some(name);
+        let due = moving.schedule(step.now, is_retry);
+        let is_persistent = moving.entry.is_persistent();
         if let Some(id) = plan.operation.id {
             let mut done = Intervention::new(step.now, Some(id));
             done.moved = Some(self.before_move(&moving, 0));
             message.0.failure.get_or_insert_default().intervention = Some(Box::new(done));
         }
         let message = on_its_way(self.catalog, step, &destination, message);
-        self.plan_order(moving, target, message, order, plan)
+        self.plan_order(moving, target, message, order, plan)?;
+        plan.schedule_last_arrival(due.filter(|_| !order.dry_run), is_persistent);
+        Ok(())
     }
 
     /// Plans the move of a message as it is to be there, if it fits.
@@ -260,6 +274,18 @@ impl PlanningHandler<'_> {
         &mut self,
         moving: Moving,
         target: &LocalQueue,
+        message: (MessageDescriptor, Bytes),
+        order: &Order<'_>,
+        plan: &mut Plan,
+    ) -> Result<(), ReasonCode> {
+        self.plan_order_to(moving, (target, None), message, order, plan)
+    }
+
+    /// As [`PlanningHandler::plan_order`]. An undo gives the `position` that the message had on the target.
+    pub(super) fn plan_order_to(
+        &mut self,
+        moving: Moving,
+        (target, position): (&LocalQueue, Option<Sequence>),
         (descriptor, header): (MessageDescriptor, Bytes),
         order: &Order<'_>,
         plan: &mut Plan,
@@ -301,8 +327,8 @@ impl PlanningHandler<'_> {
             reason: order.reason,
             who: order.who.to_owned(),
         };
-        let (queue, sequence) = (moving.queue, moving.sequence);
-        self.plan_move(queue, sequence, &moving.row, target, moved, plan);
+        let from = (moving.queue, moving.sequence);
+        self.plan_move_to(from, &moving.row, (target, position), moved, plan);
         if is_faulted {
             plan.faulted.extend(plan.arrived.pop());
         }
@@ -363,6 +389,7 @@ impl PlanningHandler<'_> {
         }));
         let mut done = Intervention::new(step.now, plan.operation.id);
         done.replaced = replaced;
+        done.moved = Some(self.before_move(&moving, 0));
         record.intervention = Some(Box::new(done));
         descriptor.failure = Some(record);
         self.plan_order(moving, &target, (descriptor, header), order, plan)
@@ -441,6 +468,7 @@ impl PlanningHandler<'_> {
             reason: AccountReason::Removed,
             ..*order
         };
+        let due = moving.schedule(step.now, true);
         let difference = Some(plan.operation.edit.difference.clone());
         self.plan_removed(step, moving, edited.undo, difference, &removal, plan)?;
         if !order.dry_run {
@@ -448,6 +476,7 @@ impl PlanningHandler<'_> {
             let queue = queue.base.id;
             let message = Box::new(message);
             self.plan_report(Some(Report::To { queue, message }), plan);
+            plan.schedule_last_report(due);
         }
         Ok(())
     }

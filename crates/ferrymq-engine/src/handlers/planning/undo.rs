@@ -8,9 +8,9 @@ use ferrymq_types::{
 
 use super::redrive::{Moving, Order, Way};
 use super::{Plan, PlanningHandler};
-use crate::api::{State, Step, intervention_of};
+use crate::api::{State, Step, UndoState, intervention_of};
 use crate::dead_letters::{
-    dead_letter_header, death_from_header, origin_of, with_header, without_header,
+    Act, dead_letter_header, death_from_header, origin_of, with_header, without_header,
 };
 use crate::handlers::routing::{Destination, routing_handler};
 
@@ -19,6 +19,14 @@ pub(crate) fn restored(now: Timestamp, operation: Option<u64>) -> Box<Interventi
     let mut done = Intervention::new(now, operation);
     done.restored = true;
     Box::new(done)
+}
+
+/// As [`restored`], and an earlier operation on the message can still be undone.
+fn mark_restored(record: &mut FailureRecord, now: Timestamp) {
+    record
+        .intervention
+        .get_or_insert_with(|| restored(now, None))
+        .restored = true;
 }
 
 impl PlanningHandler<'_> {
@@ -34,21 +42,45 @@ impl PlanningHandler<'_> {
     pub(super) fn before_move(&self, moving: &Moving, job: u32) -> Box<Sent> {
         let descriptor = &moving.row.descriptor;
         let mut before = descriptor.failure.as_deref().cloned().unwrap_or_default();
-        // Only the last move can be undone, so the record does not grow.
         before.sent = None;
-        before.intervention.take_if(|done| done.moved.is_some());
+        let mut is_death_derived = false;
         if before.current.is_none() {
-            // A retry strips the header, which is all that names the origin.
+            // A retry strips the header, and an undo by an older release rebuilds it from this.
             let me = &self.catalog.qmgr().attributes.name;
             before.current = dead_letter_header(&moving.row)
                 .and_then(|header| death_from_header(&header, me, descriptor.put_time));
+            is_death_derived = before.current.is_some();
         }
-        Box::new(Sent {
+        let held = self
+            .queues
+            .get(moving.queue)
+            .and_then(|q| q.poison().get(&moving.sequence));
+        let state = UndoState {
+            queue_manager: self.catalog.qmgr().attributes.id,
+            epoch: self.journal.epoch().get(),
+            sequence: moving.sequence,
+            backout_count: moving.entry.backout_count,
+            due: moving.entry.due,
+            failure: held
+                .map(|held| held.failed().rejection(true))
+                .or_else(|| self.dead_letters.stored_cause(moving.sequence)),
+            is_held: held.is_some(),
+            is_death_derived,
+            header: moving.row.header.clone(),
+            format: descriptor.format.clone(),
+            encoding: descriptor.encoding,
+            coded_character_set_id: descriptor.coded_character_set_id,
+            channel_hops: descriptor.channel_hops,
+            has_put_queue_manager: descriptor.put_queue_manager.is_some(),
+        };
+        let mut sent = Box::new(Sent {
             job,
             from: moving.from.clone(),
             expires_at: descriptor.expires_at,
             before,
-        })
+        });
+        state.attach(&mut sent);
+        sent
     }
 
     /// Plans the return of a message to the queue from which it was removed or moved.
@@ -73,6 +105,19 @@ impl PlanningHandler<'_> {
             let moved = moved.ok_or(ReasonCode::UNKNOWN_OBJECT_NAME)?;
             return self.plan_unsent(step, moving, *moved, &order, plan);
         };
+        if let Some(done) = intervention
+            && let Some(mut sent) = done.moved
+        {
+            // A rule would remove the message again, or retry the original of an edited one.
+            let waits = done.operation.is_none() || done.replaced.is_some();
+            if let Some(state) = UndoState::detach(&mut sent) {
+                if waits {
+                    mark_restored(&mut sent.before, step.now);
+                }
+                return self.plan_exact_return(step, moving, (*sent, state), &order, plan);
+            }
+        }
+        // An older release removed it, and stored neither its position nor its due time.
         let Some(target) = self.former_queue(step, &removed.from, &order, plan)? else {
             return Ok(());
         };
@@ -91,10 +136,19 @@ impl PlanningHandler<'_> {
         &mut self,
         step: &Step<'_>,
         moving: Moving,
-        sent: Sent,
+        mut sent: Sent,
         order: &Order<'_>,
         plan: &mut Plan,
     ) -> Result<(), ReasonCode> {
+        if let Some(state) = UndoState::detach(&mut sent) {
+            if sent.job == 0 {
+                // The job that sent it before the operator's move still waits for its outcome.
+                let record = moving.row.descriptor.failure.as_ref();
+                sent.before.sent = record.and_then(|record| record.sent.clone());
+            }
+            return self.plan_exact_return(step, moving, (sent, state), order, plan);
+        }
+        // An older release moved it: it returns to the end of its queue.
         let Some(target) = self.former_queue(step, &sent.from, order, plan)? else {
             return Ok(());
         };
@@ -127,6 +181,93 @@ impl PlanningHandler<'_> {
         self.plan_order(moving, &target, (descriptor, header), order, plan)
     }
 
+    /// Plans the return of a message to its former position, with its former header, history and delivery state.
+    fn plan_exact_return(
+        &mut self,
+        step: &Step<'_>,
+        moving: Moving,
+        (sent, state): (Sent, UndoState),
+        order: &Order<'_>,
+        plan: &mut Plan,
+    ) -> Result<(), ReasonCode> {
+        let Some(target) = self.former_queue(step, &sent.from, order, plan)? else {
+            return Ok(());
+        };
+        let queue = target.base.id;
+        let mut row = self.former_row(step.now, &moving, sent, &state);
+        let origin = origin_of(self.catalog, &row);
+        let verdict = self.dead_letters.judge(
+            self.catalog,
+            self.queues,
+            queue,
+            (&row, &moving.entry),
+            &origin,
+            step.now,
+        );
+        if let Some((due, Act::Kill | Act::Lapse)) = verdict.act
+            && due <= step.now
+        {
+            // It would be removed as soon as it is back.
+            mark_restored(row.descriptor.failure.get_or_insert_default(), step.now);
+        }
+        // The number of a non-persistent message may not be reserved in the journal, so a later run can give it to another one.
+        let is_ours = state.queue_manager == self.catalog.qmgr().attributes.id
+            && (moving.entry.is_persistent() || state.epoch == self.journal.epoch().get());
+        let position = Some(state.sequence)
+            .filter(|sequence| is_ours && self.queues.entry(queue, *sequence).is_none());
+        let arrivals = plan.arrived.len();
+        let message = (row.descriptor, row.header);
+        self.plan_order_to(moving, (&target, position), message, order, plan)?;
+        // Neither a dry run nor a message that stopped its queue adds an arrival.
+        if let Some(&place) = plan.arrived.get(arrivals) {
+            self.plan_former_delivery(step.now, place, state, plan);
+        }
+        Ok(())
+    }
+
+    /// The row of a message as it was before it was moved.
+    fn former_row(
+        &self,
+        now: Timestamp,
+        moving: &Moving,
+        sent: Sent,
+        state: &UndoState,
+    ) -> MessageRow {
+        let mut row = MessageRow::clone(&moving.row);
+        let descriptor = &mut row.descriptor;
+        if row.header != state.header
+            && let Some((inner, _)) =
+                self.queues
+                    .as_addressed(self.catalog, moving.queue, &moving.row, now)
+        {
+            // The move added a transmission header, which has the message's group.
+            let inner = &inner.descriptor;
+            descriptor.group_id = inner.group_id;
+            descriptor.message_sequence_number = inner.message_sequence_number;
+            descriptor.offset = inner.offset;
+            descriptor.message_flags = inner.message_flags;
+        }
+        descriptor.format.clone_from(&state.format);
+        descriptor.encoding = state.encoding;
+        descriptor.coded_character_set_id = state.coded_character_set_id;
+        descriptor.channel_hops = state.channel_hops;
+        descriptor.expires_at = sent.expires_at;
+        if !state.has_put_queue_manager {
+            descriptor.put_queue_manager = None;
+        }
+        let mut record = sent.before;
+        if state.is_death_derived {
+            record.current = None;
+        }
+        // Failures since the move still count.
+        record.total_failed = record
+            .total_failed
+            .saturating_add(moving.entry.backout_count);
+        descriptor.failure = (record != FailureRecord::default()).then(|| Box::new(record));
+        row.header = state.header.clone();
+        row
+    }
+
     /// The local queue to which a message returns. A deleted poison queue is created again; a dry run gets `None` instead.
     fn former_queue(
         &mut self,
@@ -155,6 +296,7 @@ impl PlanningHandler<'_> {
         step: &mut Step<'_>,
         (queue, sequence): (ObjectId, Sequence),
         row: Box<MessageRow>,
+        due: Option<Timestamp>,
         plan: &mut Plan,
     ) {
         let Some(entry) = self.queues.entry(queue, sequence) else {
@@ -198,6 +340,7 @@ impl PlanningHandler<'_> {
         };
         if !is_back && entry.state == State::Fetching {
             plan.shown.push((queue, sequence));
+            plan.due.extend(due.map(|due| (sequence, due)));
         }
     }
 }

@@ -1,7 +1,9 @@
 //! Import of exported messages, with their ids, context and failure history.
 
 use ferrymq_objects::{LocalQueue, Usage};
-use ferrymq_types::{AccountReason, Message, Persistence, Position, QueueName, ReasonCode};
+use ferrymq_types::{
+    AccountReason, Message, Persistence, Position, QueueName, ReasonCode, Timestamp,
+};
 
 use super::RedriveHandler;
 use crate::api::{DeadLetterReply, REMOVED_QUEUE, Step};
@@ -19,12 +21,12 @@ impl RedriveHandler<'_> {
         &mut self,
         step: &mut Step<'_>,
         queue: &QueueName,
-        messages: Vec<Message>,
+        messages: Vec<(Message, Option<Timestamp>)>,
         who: &str,
     ) -> (Position, DeadLetterReply) {
         let mut plan = Plan::default();
         let (mut imported, mut bytes) = (0_u64, 0_u64);
-        let result = messages.into_iter().try_for_each(|message| {
+        let result = messages.into_iter().try_for_each(|(message, due)| {
             bytes = bytes
                 .saturating_add(message.stored_length() as u64)
                 .saturating_add(ROW_BYTES);
@@ -32,6 +34,7 @@ impl RedriveHandler<'_> {
                 return Err(ReasonCode::MSG_TOO_BIG_FOR_Q_MGR);
             }
             self.plan_import(step, queue, message, who, &mut plan)?;
+            plan.schedule_last_report(due.filter(|due| *due > step.now));
             imported = imported.saturating_add(1);
             Ok(())
         });

@@ -51,7 +51,14 @@ impl RedriveHandler<'_> {
     /// Takes the next messages back that a job sent and nobody has got.
     fn undo_page(&mut self, step: &mut Step<'_>, id: u32) {
         let (messages, next) = self.jobs.next_to_undo(self.queues, id);
-        move_handler!(self).leave_apart(step, Apart::all(messages, &Leaving::TakenBack));
+        let apart = messages.into_iter().map(|(queue, sequence)| Apart {
+            queue,
+            sequence,
+            row: None,
+            why: Leaving::TakenBack(self.queues.entry(queue, sequence).and_then(|e| e.due)),
+        });
+        let apart = apart.collect();
+        move_handler!(self).leave_apart(step, apart);
         self.jobs.undone_to(self.journal, step, id, next);
     }
 }

@@ -3,6 +3,7 @@
 mod alerts;
 mod dead_groups;
 mod elsewhere;
+mod exact_undo;
 mod jobs;
 mod keeping;
 mod leaving;

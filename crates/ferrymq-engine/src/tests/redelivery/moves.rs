@@ -389,7 +389,7 @@ fn row_30_an_edited_message_takes_the_place_of_the_dead_one() {
         assert_eq!(page(&mut w, back.clone()).moved, 0);
         back.filter.message_id = Some(old.descriptor.message_id);
         assert_eq!(page(&mut w, back).moved, 1);
-        assert_eq!(w.browse_texts("DLQ.A"), ["a 2", "a 3", "a 1"]);
+        assert_eq!(w.browse_texts("DLQ.A"), ["a 1", "a 2", "a 3"]);
         w.check();
     }
 }

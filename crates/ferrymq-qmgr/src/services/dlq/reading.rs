@@ -4,12 +4,21 @@ use ferrymq_engine::{DeadLetterReply, DeadLetterRequest, DumpItem, Failure, Ruli
 use ferrymq_proto::storage::StoredRow as _;
 use ferrymq_proto::{admin_v1 as pb, convert, v1};
 use ferrymq_types::{BodyId, Message, MessageRow, ReasonCode, Timestamp};
+use prost::Message as _;
 
 use super::{ask, asked, operation_text};
 use crate::engine_thread::handle::{Connection, unexpected};
 
 /// Messages of one import call.
 const IMPORT_MAX: usize = 256;
+
+/// The part of an exported record that follows the row. Older releases skip it as an unknown field.
+#[derive(Clone, Copy, prost::Message)]
+struct Schedule {
+    /// Milliseconds since 1970: the message is not delivered before this.
+    #[prost(uint64, optional, tag = "100")]
+    due_ms: Option<u64>,
+}
 
 /// The message that the engine has named; `None` if it has left its queue since.
 pub(crate) async fn load(
@@ -59,6 +68,7 @@ pub(super) async fn describe(
         .failure
         .as_ref()
         .and_then(|record| record.intervention.as_deref());
+    let schedule = state.schedule(descriptor);
     Ok(Some(pb::ReadMessageResponse {
         queue: item.queue.1.to_string(),
         position: item.sequence.get(),
@@ -74,7 +84,7 @@ pub(super) async fn describe(
             .and_then(|done| done.replaced.clone())
             .unwrap_or_default(),
         record: if export {
-            record_of(&message, item.backout_count)
+            record_of(&message, item.backout_count, schedule)
         } else {
             Vec::new()
         }
@@ -92,7 +102,7 @@ fn ruling_to_wire(ruling: Ruling) -> pb::Ruling {
 }
 
 /// Everything but the body, in the format of the store, which later releases must read anyway.
-fn record_of(message: &Message, backout_count: u32) -> Vec<u8> {
+fn record_of(message: &Message, backout_count: u32, due: Option<Timestamp>) -> Vec<u8> {
     let mut descriptor = message.descriptor.clone();
     if backout_count > 0 {
         descriptor
@@ -106,19 +116,22 @@ fn record_of(message: &Message, backout_count: u32) -> Vec<u8> {
         body: BodyId::new(0),
         body_length: u32::try_from(message.body.len()).unwrap_or(u32::MAX),
     };
-    row.to_stored()
+    let due_ms = due.map(Timestamp::as_millis);
+    [row.to_stored(), Schedule { due_ms }.encode_to_vec()].concat()
 }
 
-fn message_of(exported: pb::ExportedMessage) -> Result<Message, Failure> {
+fn message_of(exported: pb::ExportedMessage) -> Result<(Message, Option<Timestamp>), Failure> {
     let row = MessageRow::from_stored(&exported.record).map_err(|_| ReasonCode::MD_ERROR)?;
     if !exported.data.starts_with(&row.header) {
         return Err(ReasonCode::MD_ERROR.into());
     }
-    Ok(Message {
+    let schedule = Schedule::decode(&exported.record[..]).map_err(|_| ReasonCode::MD_ERROR)?;
+    let message = Message {
         body: exported.data.slice(row.header.len()..),
         descriptor: row.descriptor,
         header: row.header,
-    })
+    };
+    Ok((message, schedule.due_ms.map(Timestamp::from_millis)))
 }
 
 pub(super) async fn import(
@@ -137,7 +150,7 @@ pub(super) async fn import(
         .collect::<Result<_, _>>()?;
     match ask(
         connection,
-        DeadLetterRequest::Import {
+        DeadLetterRequest::ImportScheduled {
             queue,
             messages,
             who,
