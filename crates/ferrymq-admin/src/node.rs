@@ -59,6 +59,11 @@ pub trait Node: Debug + Send + Sync {
         Ok(())
     }
 
+    /// Whether the role `dlq-operator` covers the messages of this queue.
+    fn is_dead_letter_queue(&self, _queue_manager: &str, _queue: &str) -> bool {
+        false
+    }
+
     /// The administration services, with permission to display status only.
     fn monitoring_services(&self) -> Routes;
 

@@ -1,5 +1,6 @@
 //! The web console: server-rendered pages that htmx keeps up to date.
 
+mod access;
 mod applications;
 mod assets;
 mod attention;

@@ -55,6 +55,7 @@ pub(crate) struct Page {
     actions: Html,
     body: Html,
     live: bool,
+    pub(super) status: StatusCode,
 }
 
 struct MenuItem {
@@ -105,6 +106,11 @@ impl Page {
     pub(super) fn action(mut self, action: impl Into<Html>) -> Self {
         self.actions += action;
         self
+    }
+
+    /// For a form that is shown again because its input was refused.
+    pub(super) fn status(self, status: StatusCode) -> Self {
+        Self { status, ..self }
     }
 
     /// The page updates itself.

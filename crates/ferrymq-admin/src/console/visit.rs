@@ -223,7 +223,7 @@ impl Visit {
         request.extensions_mut().insert(self.clone());
         let mut response = Error::extract(next.run(request).await).await?;
         Ok(match response.extensions_mut().remove::<Page>() {
-            Some(page) => page.render(&self).into_response(),
+            Some(page) => (page.status, page.render(&self)).into_response(),
             None => response,
         })
     }

@@ -1,5 +1,6 @@
 //! `DISPLAY`, with what the running queue manager knows.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use ferrymq_engine::{Failure, InputUse, QueueStatistics, Reply, Request};
@@ -128,15 +129,26 @@ impl Executor<'_> {
             (
                 DisplayNoun::Connection
                 | DisplayNoun::ConnectionHandles
+                | DisplayNoun::ChannelRule { .. }
                 | DisplayNoun::DeadLetterRule
+                | DisplayNoun::Kept { .. }
+                | DisplayNoun::QueueManager
+                | DisplayNoun::SubscriptionStatus
+                | DisplayNoun::TopicStatus { .. }
                 | DisplayNoun::Redelivery { .. },
                 _,
             ) => return Ok(RuntimeStatus::default()),
             _ => String::new(),
         };
-        let statistics = Request::QueueStatistics { beginning };
-        let Reply::Queues(queues) = self.ask(statistics).await? else {
-            return Err(unexpected());
+        let queues = if matches!(display.noun, DisplayNoun::Channel { .. }) {
+            // A channel's definition shows nothing of its transmission queue.
+            BTreeMap::new()
+        } else {
+            let statistics = Request::QueueStatistics { beginning };
+            let Reply::Queues(queues) = self.ask(statistics).await? else {
+                return Err(unexpected());
+            };
+            queues
         };
         let Reply::Channels {
             senders,

@@ -172,6 +172,14 @@ impl Gateway {
         self.refuse_first(self.address_checks(from), from, interface)
     }
 
+    /// Whether the role `dlq-operator` covers the messages of this queue, by this node's definitions.
+    #[must_use]
+    pub fn is_dead_letter_queue(&self, queue_manager: &str, queue: &str) -> bool {
+        let name = self.security.host.resolve_name(queue_manager);
+        let objects = name.and_then(|name| self.security.objects(&name));
+        objects.is_some_and(|objects| crate::authorities::is_dead_letter_queue(&objects, queue))
+    }
+
     fn address_checks(&self, from: SocketAddr) -> Vec<AddressCheck> {
         let definitions = self.security.host.metadata().definitions();
         let all = definitions.queue_managers.iter();

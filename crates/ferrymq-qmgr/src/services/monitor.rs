@@ -149,24 +149,38 @@ async fn queues(
         .filter(|(name, _)| !objects.queues.contains_key(name))
         .map(|(name, queue)| (name, Queue::Local(queue)))
         .collect();
-    let all = objects
-        .queues
-        .values()
-        .chain(dynamic.values())
-        .filter(|queue| queue.base().name.as_str().starts_with(prefix));
-    let mut queues: Vec<_> = all
-        .map(|queue| queue_summary(queue, statistics.get(&queue.base().name)))
+    let all = || objects.queues.values().chain(dynamic.values());
+    let backout_queues: BTreeSet<_> = all()
+        .filter_map(|queue| match queue {
+            Queue::Local(local) => local.backout_requeue_name.as_ref(),
+            Queue::Alias(_) | Queue::Model(_) | Queue::Remote(_) => None,
+        })
+        .collect();
+    let mut queues: Vec<_> = all()
+        .filter(|queue| queue.base().name.as_str().starts_with(prefix))
+        .map(|queue| {
+            let name = &queue.base().name;
+            queue_summary(queue, statistics.get(name), backout_queues.contains(name))
+        })
         .collect();
     queues.sort_by(|a, b| a.name.cmp(&b.name));
     Ok(queues)
 }
 
-fn queue_summary(queue: &Queue, statistics: Option<&QueueStatistics>) -> pb::QueueSummary {
+/// An ordinary queue that some `BOQNAME` names counts as a backout queue.
+fn queue_summary(
+    queue: &Queue,
+    statistics: Option<&QueueStatistics>,
+    is_backout_queue: bool,
+) -> pb::QueueSummary {
     let (kind, get) = match queue {
-        Queue::Local(local) => (
-            usage_name(statistics.map_or(local.usage, |statistics| statistics.usage)),
-            local.get,
-        ),
+        Queue::Local(local) => {
+            let usage = match statistics.map_or(local.usage, |statistics| statistics.usage) {
+                Usage::Normal if is_backout_queue => Usage::Backout,
+                usage => usage,
+            };
+            (usage_name(usage), local.get)
+        }
         Queue::Alias(alias) => ("alias", alias.get),
         Queue::Model(model) => ("model", model.template.get),
         Queue::Remote(_) => ("remote", Enabled::Yes),

@@ -147,6 +147,7 @@ pub(crate) struct Field<'a> {
     label: &'a str,
     value: &'a str,
     example: &'a str,
+    error: &'a str,
     required: bool,
     control: Control<'a>,
 }
@@ -158,6 +159,7 @@ impl<'a> Field<'a> {
             label,
             value,
             example: "",
+            error: "",
             required: false,
             control: Control::Input {
                 kind: "text",
@@ -197,6 +199,11 @@ impl<'a> Field<'a> {
 
     pub(crate) const fn example(self, example: &'a str) -> Self {
         Self { example, ..self }
+    }
+
+    /// Says why the value was refused, unless `error` is empty. The first such field gets the focus.
+    pub(crate) const fn error(self, error: &'a str) -> Self {
+        Self { error, ..self }
     }
 
     pub(crate) const fn required(self) -> Self {

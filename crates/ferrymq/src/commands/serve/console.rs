@@ -179,6 +179,10 @@ impl Node for LocalNode {
         self.0.gateway.monitor()
     }
 
+    fn is_dead_letter_queue(&self, queue_manager: &str, queue: &str) -> bool {
+        self.0.gateway.is_dead_letter_queue(queue_manager, queue)
+    }
+
     fn has_host_name(&self, host: &str) -> bool {
         self.0.has_host_name(host)
     }
