@@ -36,6 +36,7 @@ mod tests;
 mod topics;
 mod transactions;
 
+pub use api::{Availability, Listed, Listing, StateCounts};
 pub use api::{
     BackOutCause, BackoutAction, BackoutResult, Browse, BrowseStep, Browsed, ChannelHealth,
     ClientReply, ClientRequest, CloseOption, Closing, ConnectionId, Context, ContextUse, Cursor,

@@ -60,6 +60,11 @@ const TABLE: &[(&str, &str)] = &[
     ("Dlq/ReadMessage", "ARD"),
     ("Dlq/BrowseMessages", "AR"),
     ("Dlq/BrowseMessages dead letters", "ARD"),
+    ("Dlq/ListMessages", "AR"),
+    ("Dlq/ListMessages dead letters", "ARD"),
+    ("Dlq/FindMessages", "AR"),
+    ("Dlq/FindMessages dead letters", "ARD"),
+    ("Dlq/CountMessages", "ARDU"),
     ("Dlq/MoveMessages", "A"),
     ("Dlq/MoveMessages dead letters", "AD"),
     ("Dlq/MoveMessages dead letters elsewhere", "A"),
@@ -206,6 +211,20 @@ async fn is_allowed(caller: &Caller, path: &str, row: &str) -> bool {
                 },
             )
             .await
+        }
+        "ListMessages" => {
+            let request = pb::ListMessagesRequest {
+                queue,
+                ..Default::default()
+            };
+            call(caller, path, request).await
+        }
+        "FindMessages" => {
+            let request = pb::FindMessagesRequest {
+                dead_letters_only: row.contains("dead letters"),
+                ..Default::default()
+            };
+            call(caller, path, request).await
         }
         "PlanJob" => {
             call(

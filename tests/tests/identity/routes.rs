@@ -104,7 +104,7 @@ const ROUTES: &[(Route, &str)] = &[
     (Route::Show, "Dlq/ReadMessage"),
     (
         Route::Export,
-        "Dlq/BrowseMessages Admin/Dump Admin/CreateBackup",
+        "Dlq/BrowseMessages Dlq/ListMessages Dlq/FindMessages Admin/Dump Admin/CreateBackup",
     ),
     (Route::Log, "Admin/ListAccount Dlq/ListGroups"),
     (Route::Poison, ""),
@@ -115,7 +115,7 @@ const ROUTES: &[(Route, &str)] = &[
 /// Calls that neither name a queue for a message nor return one.
 const NO_ROUTE: &str = "Messaging/Handshake Messaging/GetChannelTable Messaging/Session Messaging/GetUnitOfWork \
     Messaging/ResolveUnitOfWork Channel/Ping Admin/ListMembers Admin/ExportDefinitions Admin/GetAutoconfig Admin/DescribeBackup \
-    Dlq/ListJobs Dlq/ListAlerts Dlq/DescribeLog SessionCall/begin SessionCall/commit SessionCall/credit SessionCall/cancel \
+    Dlq/CountMessages Dlq/ListJobs Dlq/ListAlerts Dlq/DescribeLog SessionCall/begin SessionCall/commit SessionCall/credit SessionCall/cancel \
     SessionCall/close SessionCall/unlock SessionCall/inquire SessionCall/set";
 
 /// Services of operators and nodes that handle no single messages.

@@ -3,9 +3,11 @@
 use ferrymq_types::{Message, ObjectId, QueueName, ReasonCode, Sequence, Timestamp};
 
 use super::effect::{MovedPage, Reply};
+use super::listing::{Listed, Listing, StateCounts};
 use super::message_state::MessageState;
 use super::moves::Move;
 use super::operation::Operation;
+use super::reading::MatchIds;
 use super::statistics::{DeadGroupPlace, DeadLetterStatistics};
 
 /// A request about dead letters.
@@ -46,6 +48,12 @@ pub enum DeadLetterRequest {
     TakeOverdue,
     /// Reply: [`DeadLetterReply::Statistics`].
     Statistics,
+    /// One step of a search on a queue. Reply: [`DeadLetterReply::Listed`].
+    List(Box<Listing>),
+    /// One step of a search for ids, on the queues after this one. Reply: [`DeadLetterReply::Located`].
+    Locate(MatchIds, Option<ObjectId>),
+    /// Reply: [`DeadLetterReply::StateCounts`].
+    CountStates(QueueName),
 }
 
 /// The answer to a [`DeadLetterRequest`].
@@ -68,6 +76,12 @@ pub enum DeadLetterReply {
     Overdue(u64),
     /// Numbers for monitoring.
     Statistics(DeadLetterStatistics),
+    /// The positions that one step has found.
+    Listed(Listed),
+    /// The queues that may hold such a message, and where the search continues.
+    Located(Vec<QueueName>, Option<ObjectId>),
+    /// The messages of a queue by state.
+    StateCounts(StateCounts),
 }
 
 impl From<DeadLetterReply> for Reply {

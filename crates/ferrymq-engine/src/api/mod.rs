@@ -4,6 +4,7 @@ mod back_out_cause;
 mod client;
 mod dead_letters;
 mod effect;
+mod listing;
 mod message_state;
 mod moves;
 mod operation;
@@ -23,6 +24,7 @@ pub use effect::{
     Browsed, Cursor, DumpItem, Effect, Event, Failure, Got, Inquired, MovedPage, Opened, PutDone,
     QueueStatistics, ReceiverState, Reply, Ruling, SenderState, Transmission,
 };
+pub use listing::{Availability, Listed, Listing, StateCounts};
 pub use message_state::MessageState;
 pub(crate) use message_state::State;
 pub use moves::{Edited, JobControl, Move, MoveFilter, MoveTo, REMOVED_QUEUE};

@@ -13,6 +13,8 @@ pub struct Operation {
     pub of_operation: Option<u64>,
     /// Selects only messages whose cause contains this text, ignoring case.
     pub cause_text: Option<String>,
+    /// With [`crate::MoveTo::Here`]: examines exactly the positions that the filter names, including locked messages.
+    pub is_listing: bool,
     /// For an edit: what it changes.
     pub edit: EditSummary,
     targets: BTreeMap<String, u64>,

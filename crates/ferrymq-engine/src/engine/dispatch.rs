@@ -596,6 +596,20 @@ impl Engine {
                     .map(|place| self.queues.first_of_group(place).unwrap_or(Sequence::ZERO));
                 at_once(Answer::Positions(firsts.collect()))
             }
+            DeadLetterRequest::List(listing) => {
+                let listed = status_handler!(self)
+                    .examine(&listing.queue, |q| Answer::Listed(q.list(&listing)));
+                return step.answer(id, listed);
+            }
+            DeadLetterRequest::CountStates(queue) => {
+                let counts = status_handler!(self)
+                    .examine(&queue, |q| Answer::StateCounts(q.state_counts()));
+                return step.answer(id, counts);
+            }
+            DeadLetterRequest::Locate(ids, after) => {
+                let (queues, next) = self.queues.locate(ids, after);
+                at_once(Answer::Located(queues, next))
+            }
             DeadLetterRequest::TakeOverdue => {
                 at_once(Answer::Overdue(self.dead_letters.take_overdue()))
             }

@@ -319,6 +319,10 @@ impl GroupedMessages {
             .map(|(sequence, entry)| (sequence, self.whole(sequence, entry)))
     }
 
+    pub(super) fn up_to(&self, last: Sequence) -> Option<Sequence> {
+        self.resting.up_to(last)
+    }
+
     pub(super) fn upcoming(&self, from: Key) -> impl Iterator<Item = (Key, u32)> {
         self.resting.upcoming(from)
     }

@@ -19,6 +19,7 @@ mod facts;
 mod faults;
 mod groups;
 mod held;
+mod listing;
 mod loop_guard;
 mod marks;
 mod messages;

@@ -76,6 +76,8 @@ pub(crate) struct QueueState {
     pub(super) suspects: Suspects,
     /// Messages in [`State::Delayed`], by [`QueueState::delayed_key`].
     delayed: BTreeSet<(bool, Key)>,
+    /// Those of them that were put with a delay and have not failed.
+    scheduled: u64,
     /// Its dead messages by groups, if it has some.
     pub(super) dead: Option<Box<DeadGroups>>,
     /// How many dead messages came and left since the queue manager started.
@@ -132,6 +134,7 @@ impl QueueState {
             releases: BTreeMap::new(),
             suspects: Suspects::default(),
             delayed: BTreeSet::new(),
+            scheduled: 0,
             dead: None,
             deaths: Deaths::default(),
             attended: None,
@@ -196,6 +199,16 @@ impl QueueState {
     /// Messages that wait until they are delivered again.
     pub(crate) fn delayed(&self) -> u64 {
         self.delayed.len() as u64
+    }
+
+    /// The part of [`Self::delayed`] that has not failed.
+    pub(super) const fn scheduled(&self) -> u64 {
+        self.scheduled
+    }
+
+    /// The messages that are not available.
+    pub(super) const fn unavailable(&self) -> &BTreeMap<Sequence, Entry> {
+        &self.held
     }
 
     /// The delayed message that follows `after` in the order of [`QueueState::delayed_key`].
@@ -374,9 +387,18 @@ impl QueueState {
     fn keep_delayed(&mut self, sequence: Sequence, entry: &Entry) {
         let key = self.delayed_key(sequence, entry);
         if entry.state == State::Delayed {
-            self.delayed.insert(key);
+            if self.delayed.insert(key) && key.0 {
+                self.scheduled = self.scheduled.saturating_add(1);
+            }
         } else if !self.delayed.is_empty() {
-            self.delayed.remove(&key);
+            self.forget_delayed(sequence, entry);
+        }
+    }
+
+    fn forget_delayed(&mut self, sequence: Sequence, entry: &Entry) {
+        let key = self.delayed_key(sequence, entry);
+        if self.delayed.remove(&key) && key.0 {
+            self.scheduled = self.scheduled.saturating_sub(1);
         }
     }
 
@@ -435,7 +457,7 @@ impl QueueState {
             Some(entry) => {
                 self.poison.remove(&sequence);
                 if entry.state == State::Delayed {
-                    self.delayed.remove(&self.delayed_key(sequence, &entry));
+                    self.forget_delayed(sequence, &entry);
                 }
                 entry
             }
@@ -476,7 +498,7 @@ impl QueueState {
             self.held.remove(&sequence);
             self.poison.remove(&sequence);
             if before == State::Delayed {
-                self.delayed.remove(&self.delayed_key(sequence, &changed));
+                self.forget_delayed(sequence, &changed);
             }
             self.tally(Some(before), None);
             self.place(sequence, changed);
@@ -563,7 +585,7 @@ impl QueueState {
         Some((*found.0, *found.1))
     }
 
-    fn find_resting(
+    pub(super) fn find_resting(
         &self,
         wanted: &Wanted,
         after: Option<Key>,
@@ -621,11 +643,30 @@ impl QueueState {
     pub(crate) fn entries(&self, from: Bound<Sequence>) -> impl Iterator<Item = (Sequence, Entry)> {
         let held = self.held.range((from, Bound::Unbounded));
         let held = held.map(|(sequence, entry)| (*sequence, *entry));
+        merged(self.available_entries(from), held, |(sequence, _)| {
+            *sequence
+        })
+    }
+
+    /// As [`Self::entries`], of the available messages only.
+    pub(super) fn available_entries(
+        &self,
+        from: Bound<Sequence>,
+    ) -> impl Iterator<Item = (Sequence, Entry)> {
         let grouped = self.grouped.iter();
         let grouped = grouped.flat_map(move |grouped| grouped.by_sequence(from));
-        let of_sequence = |(sequence, _): &(Sequence, Entry)| *sequence;
-        let resting = merged(self.resting.by_sequence(from), grouped, of_sequence);
-        merged(resting, held, of_sequence)
+        merged(self.resting.by_sequence(from), grouped, |(sequence, _)| {
+            *sequence
+        })
+    }
+
+    /// The last available message at or before a position.
+    pub(super) fn available_up_to(&self, last: Sequence) -> Option<Sequence> {
+        let grouped = self
+            .grouped
+            .as_ref()
+            .and_then(|grouped| grouped.up_to(last));
+        self.resting.up_to(last).max(grouped)
     }
 
     /// The messages behind `from`, in the order of delivery, with the bytes of each.
@@ -661,7 +702,7 @@ fn first_of<T, K: Ord>(a: Option<T>, b: Option<T>, key: impl Fn(&T) -> K) -> Opt
 }
 
 /// Two sequences in order as one.
-fn merged<T, K: Ord>(
+pub(super) fn merged<T, K: Ord>(
     a: impl Iterator<Item = T>,
     b: impl Iterator<Item = T>,
     key: impl Fn(&T) -> K,

@@ -323,6 +323,12 @@ impl RestingMessages {
         })
     }
 
+    /// The last message at or before a position.
+    pub(super) fn up_to(&self, last: Sequence) -> Option<Sequence> {
+        let found = self.ranks.iter().filter_map(|rank| rank.last_before(last));
+        found.map(|(sequence, _)| sequence).max()
+    }
+
     /// The messages that expire.
     pub(crate) fn expiring(&self) -> impl Iterator<Item = (Timestamp, Sequence)> {
         self.expires_at.iter().map(|(sequence, at)| (*at, sequence))

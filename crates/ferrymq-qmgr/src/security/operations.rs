@@ -201,6 +201,12 @@ operations! {
     BrowseMessagesRequest(r) => Operation::new("read-messages", ReadDeadLetters, &r.queue_manager)
         .on_messages(&r.queue, Target::Implied)
         .with(selection(r.filter.as_ref(), r.limit));
+    ListMessagesRequest(r) => Operation::new("read-messages", ReadDeadLetters, &r.queue_manager)
+        .on_messages(&r.queue, Target::Implied)
+        .with(selection(r.filter.as_ref(), Some(r.limit.into())));
+    FindMessagesRequest(r) => Operation::new("find-messages", if r.dead_letters_only { ReadDeadLetters } else { ReadMessages }, &r.queue_manager)
+        .with(fields([("id", r.message_id.as_ref().map(hex::encode)), ("correlation-id", r.correlation_id.as_ref().map(hex::encode))]));
+    CountMessagesRequest(r) => Operation::new("count-messages", Display, &r.queue_manager).on(&r.queue);
     MoveMessagesRequest(r) => move_messages(r);
     PlanJobRequest(r) => Operation::new("plan-job", ManageDeadLetters, &r.queue_manager)
         .on_messages(&r.queue, Target::new(&r.target, ""))

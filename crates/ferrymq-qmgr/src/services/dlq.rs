@@ -3,6 +3,7 @@
 mod asked;
 mod edit;
 mod jobs;
+mod listing;
 pub(crate) mod log;
 mod pages;
 pub(crate) mod reading;
@@ -169,6 +170,38 @@ impl pb::dlq_server::Dlq for DlqService {
         let state = Browsing::new(Pages::new(local.handle.connect(), asked), &request);
         let stream = futures::stream::try_unfold(state, Browsing::next);
         Ok(Response::new(Box::pin(stream)))
+    }
+
+    async fn list_messages(
+        &self,
+        request: Request<pb::ListMessagesRequest>,
+    ) -> Result<Response<pb::ListMessagesResponse>, Status> {
+        let (who, request, local) = here!(read self, request, list_messages, identity);
+        let page = listing::list(&local.handle.connect(), request, who).await;
+        page.map(Response::new)
+            .map_err(|failure| refused(failure, local.handle.name(), |_| None))
+    }
+
+    async fn find_messages(
+        &self,
+        request: Request<pb::FindMessagesRequest>,
+    ) -> Result<Response<pb::FindMessagesResponse>, Status> {
+        let (who, request, local) = here!(read self, request, find_messages, identity);
+        let found = listing::find(&local.handle.connect(), request, who).await;
+        found
+            .map(Response::new)
+            .map_err(|failure| refused(failure, local.handle.name(), |_| None))
+    }
+
+    async fn count_messages(
+        &self,
+        request: Request<pb::CountMessagesRequest>,
+    ) -> Result<Response<pb::CountMessagesResponse>, Status> {
+        let (_, request, local) = here!(read self, request, count_messages, identity);
+        let counts = listing::count(&local.handle.connect(), &request.queue).await;
+        counts
+            .map(Response::new)
+            .map_err(|failure| refused(failure, local.handle.name(), |_| None))
     }
 
     async fn move_messages(

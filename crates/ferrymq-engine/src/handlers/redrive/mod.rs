@@ -66,6 +66,10 @@ impl Move {
         self.filter.message_id.is_some() && !matches!(self.to, MoveTo::Edited(_))
     }
 
+    fn is_listing(&self, operation: Option<&Operation>) -> bool {
+        self.to == MoveTo::Here && operation.is_some_and(|operation| operation.is_listing)
+    }
+
     /// Whether messages are somewhere else after it, with their bytes.
     fn takes_bytes(&self) -> bool {
         match &self.to {
@@ -144,11 +148,19 @@ impl RedriveHandler<'_> {
             .last
             .unwrap_or(Sequence::new(self.journal.last_sequence()));
         let max = (request.examined_max as usize).clamp(1, SELECTION_ROWS_MAX);
-        let found: Vec<(Sequence, Entry)> = q
-            .entries(Excluded(request.after))
-            .take_while(|(sequence, _)| *sequence <= last)
-            .take(max)
-            .collect();
+        let is_listing = request.is_listing(operation.as_deref());
+        let found: Vec<(Sequence, Entry)> = match &request.filter.places {
+            Some(places) if is_listing => places
+                .iter()
+                .take(max)
+                .filter_map(|sequence| Some((*sequence, q.entry(*sequence)?)))
+                .collect(),
+            Some(_) | None => q
+                .entries(Excluded(request.after))
+                .take_while(|(sequence, _)| *sequence <= last)
+                .take(max)
+                .collect(),
+        };
         let mut page = PendingMove {
             connection,
             queue,
@@ -162,7 +174,7 @@ impl RedriveHandler<'_> {
         };
         let mut unread = Vec::new();
         for (sequence, entry) in found {
-            if !is_free(entry.state) {
+            if !is_examined(entry.state, is_listing) {
                 continue;
             }
             if let Some(message) = self.bodies.get(sequence) {
@@ -300,6 +312,7 @@ impl RedriveHandler<'_> {
             depth: self.queues.get(page.queue).map_or(0, QueueState::depth),
             ..MovedPage::default()
         };
+        let is_listing = page.request.is_listing(page.operation.as_deref());
         let mut plan = Plan::default();
         if let Some(operation) = &mut page.operation {
             plan.operation = std::mem::take(&mut **operation);
@@ -313,7 +326,7 @@ impl RedriveHandler<'_> {
             let entry = self
                 .queues
                 .entry(page.queue, sequence)
-                .filter(|entry| is_free(entry.state));
+                .filter(|entry| is_examined(entry.state, is_listing));
             let (Some(entry), Some(mut row)) = (entry, page.rows.remove(&sequence)) else {
                 // Somebody has it in hand, or it cannot be read.
                 answer.skipped = answer.skipped.saturating_add(1);
@@ -411,6 +424,11 @@ fn split_header(row: &mut MessageRow, message: Option<&Message>) {
             u32::try_from(message.body.len().saturating_sub(header.len())).unwrap_or(u32::MAX);
         row.header = header;
     }
+}
+
+/// A listing changes nothing, so it also shows locked messages, once their puts are committed.
+fn is_examined(state: State, is_listing: bool) -> bool {
+    is_free(state) || is_listing && state.is_held() && state != State::Uncommitted
 }
 
 /// Whether nobody has a message in hand.

@@ -5,14 +5,16 @@ mod backout_result;
 use std::collections::BTreeMap;
 
 use ferrymq_objects::Queue;
-use ferrymq_types::{ObjectId, Position, ReasonCode, Sequence};
+use ferrymq_types::{ObjectId, Position, QueueName, ReasonCode, Sequence};
 
 use super::handler;
-use crate::api::{Answer, ConnectionId, Failure, HandleId, Inquired, MessageState, Reply};
+use crate::api::{
+    Answer, ConnectionId, DeadLetterReply, Failure, HandleId, Inquired, MessageState, Reply,
+};
 use crate::catalog::Catalog;
 use crate::connections::Connections;
 use crate::dead_letters::DeadLetters;
-use crate::queues::Queues;
+use crate::queues::{QueueState, Queues};
 use crate::transactions::Transactions;
 
 handler! {
@@ -43,6 +45,17 @@ impl StatusHandler<'_> {
             state: entry.state,
             is_dead: self.queues.is_dead(queue, sequence),
         })
+    }
+
+    /// Answers a question about a local queue, once its last change is durable.
+    pub(crate) fn examine(
+        &self,
+        name: &QueueName,
+        question: impl FnOnce(&QueueState) -> DeadLetterReply,
+    ) -> Answer {
+        let q = self.queues.get(self.catalog.local_of(name)?);
+        let q = q.ok_or_else(|| Failure::of(ReasonCode::Q_DELETED, name))?;
+        Ok((q.last_change(), question(q).into()))
     }
 
     /// Every dynamic queue that is served, by name.

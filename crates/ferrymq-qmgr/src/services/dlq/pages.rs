@@ -162,7 +162,7 @@ impl Pages {
 }
 
 /// Whether data has these bytes; looked for on another thread, since data may be long.
-async fn has(data: Bytes, text: Bytes) -> Result<bool, Failure> {
+pub(super) async fn has(data: Bytes, text: Bytes) -> Result<bool, Failure> {
     let found = tokio::task::spawn_blocking(move || {
         data.windows(text.len().max(1)).any(|part| part == text)
     });

@@ -3,7 +3,9 @@
 use ferrymq_engine::{DeadLetterReply, DeadLetterRequest, DumpItem, Failure, Ruling};
 use ferrymq_proto::storage::StoredRow as _;
 use ferrymq_proto::{admin_v1 as pb, convert, v1};
-use ferrymq_types::{BodyId, Message, MessageRow, ReasonCode, Timestamp};
+use ferrymq_types::{
+    BodyId, DeadLetterHeader, Message, MessageDescriptor, MessageRow, ReasonCode, Timestamp,
+};
 use prost::Message as _;
 
 use super::{ask, asked, operation_text};
@@ -69,10 +71,14 @@ pub(super) async fn describe(
         .as_ref()
         .and_then(|record| record.intervention.as_deref());
     let schedule = state.schedule(descriptor);
+    let mut wire = to_wire(connection, &message, &item);
+    if let (Some(shown), Some(died)) = (&mut wire.descriptor, death_time(descriptor, &wire.data)) {
+        shown.expiry = expiry_after_retry(descriptor, died);
+    }
     Ok(Some(pb::ReadMessageResponse {
         queue: item.queue.1.to_string(),
         position: item.sequence.get(),
-        message: Some(to_wire(connection, &message, &item)),
+        message: Some(wire),
         held: item.held,
         data_length: message.data_length() as u64,
         ruling: item.ruling.map(|ruling| ruling_to_wire(*ruling)),
@@ -90,6 +96,24 @@ pub(super) async fn describe(
         }
         .into(),
     }))
+}
+
+/// When a dead letter failed; `None` for any other message.
+fn death_time(descriptor: &MessageDescriptor, data: &[u8]) -> Option<Timestamp> {
+    let recorded = descriptor.failure.as_ref().and_then(|r| r.current.as_ref());
+    match recorded {
+        Some(death) => Some(death.time),
+        None if descriptor.format == MessageDescriptor::FORMAT_DEAD_LETTER_HEADER => {
+            DeadLetterHeader::read(data).ok()?.time()
+        }
+        None => None,
+    }
+}
+
+/// A dead letter does not expire. A retry gives it the tenths of a second that it had left when it failed, if it had any.
+fn expiry_after_retry(descriptor: &MessageDescriptor, died: Timestamp) -> Option<u32> {
+    let tenths = descriptor.expires_at?.since(died).as_millis().div_ceil(100);
+    (tenths > 0).then(|| u32::try_from(tenths).unwrap_or(u32::MAX))
 }
 
 fn ruling_to_wire(ruling: Ruling) -> pb::Ruling {
