@@ -13,7 +13,7 @@ PHONE = {"width": 390, "height": 844}
 
 # Visible elements that reach past the window, or past a box that scrolls or clips them.
 # A code block may scroll, because a hex dump cannot wrap.
-_OFF_SCREEN = """() => [...document.querySelectorAll("body *:not(pre *, .hidden, .hidden *, .skip)")]
+_OFF_SCREEN = """() => [...document.querySelectorAll("body *:not(pre *, .hidden *, .skip)")]
   .filter((element) => {
     const box = element.getBoundingClientRect();
     if (box.width <= 1 || !element.checkVisibility()) return false;

@@ -2,6 +2,7 @@
 "use strict";
 
 const STALE_AFTER_MS = 10_000;
+const TOUCH_HOLD_MS = 10_000;
 const root = document.documentElement;
 const byId = (id) => document.getElementById(id);
 
@@ -97,6 +98,91 @@ function setUpLiveUpdates() {
   connect();
 }
 
+// A live update must not move another row's button under the pointer, a finger or the keyboard focus. While one of them is on a
+// table, its values change but its rows keep their order: a new row goes to the end, and one that is gone leaves a gap.
+function setUpStableRows() {
+  const main = byId("main");
+  const heightOf = (element) => `${element.getBoundingClientRect().height}px`;
+  const nameOf = (table) => table.caption?.textContent;
+  let touch = null;
+  let restore = null;
+
+  for (const type of ["pointerdown", "pointermove", "touchend"]) {
+    document.addEventListener(type, ({ pointerType, target }) => {
+      touch = pointerType === "mouse" ? null : { target, at: performance.now() };
+    }, { passive: true });
+  }
+
+  function rowsInUse() {
+    const touched = touch && performance.now() - touch.at < TOUCH_HOLD_MS ? touch.target : null;
+    const pointed = touch ? touched : document.querySelector("tr:hover");
+    return [pointed, document.activeElement].map((element) => element?.closest?.("#content tr")).filter(Boolean);
+  }
+
+  // The server's key, or else the object that the row links to. "after" is a position that changes as messages leave.
+  function keyOf(row) {
+    if (row.dataset.key) return row.dataset.key;
+    const link = row.querySelector("a")?.getAttribute("href").replace(/[?&]after=\d+/, "");
+    const inputs = [...row.querySelectorAll("[type=hidden]:not([name=csrf], [name=nonce])")].map((input) => input.value);
+    return link ?? [row.cells[0].textContent, ...inputs].join();
+  }
+
+  function keepOrder(shown, fresh) {
+    const unplaced = [...fresh.tBodies[0].rows];
+    const placed = [...shown.tBodies[0].rows].map((row) => {
+      const key = keyOf(row);
+      const index = unplaced.findIndex((other) => keyOf(other) === key);
+      if (index >= 0) return unplaced.splice(index, 1)[0];
+      const gap = Object.assign(document.createElement("tr"), { className: "gone" });
+      gap.dataset.key = key;
+      Object.assign(gap.insertCell(), { colSpan: shown.rows[0].cells.length, textContent: "No longer listed" });
+      return gap;
+    });
+    fresh.tBodies[0].replaceChildren(...placed, ...unplaced);
+  }
+
+  // A banner or a longer text above the row would move it too.
+  function keepPosition(row, top) {
+    const shift = () => row.getBoundingClientRect().top - top;
+    if (Math.abs(shift()) < 1) return;
+    main.style.minHeight = `${Math.max(main.offsetHeight, scrollY + innerHeight) + Math.max(0, shift())}px`;
+    scrollBy(0, shift());
+    if (shift() <= -1) main.style.marginTop = `${parseFloat(main.style.marginTop || 0) - shift()}px`;
+  }
+
+  document.addEventListener("htmx:beforeSwap", ({ detail }) => {
+    if (detail.target.id !== "content") return;
+    const rows = rowsInUse();
+    if (rows.length === 0) {
+      main.style.minHeight = main.style.marginTop = "";
+      return;
+    }
+    const page = new DOMParser().parseFromString(detail.serverResponse, "text/html");
+    const tables = new Set(rows.map((row) => row.closest("table")));
+    const sized = [];
+    for (const shown of tables) {
+      const namesakes = (scope) => [...scope.querySelectorAll("table")].filter((table) => nameOf(table) === nameOf(shown));
+      const fresh = namesakes(page)[namesakes(document).indexOf(shown)];
+      if (fresh) keepOrder(shown, fresh);
+      sized.push(...shown.tBodies[0].rows, shown.closest(".card") ?? shown);
+    }
+    detail.serverResponse = page.documentElement.outerHTML;
+    const [anchor] = rows;
+    const [name, index, top] = [nameOf(anchor.closest("table")), anchor.rowIndex, anchor.getBoundingClientRect().top];
+    const heights = sized.map(heightOf);
+    restore = () => {
+      // For a table row, "height" is the minimum.
+      sized.forEach((element, i) => (element.style[getComputedStyle(element).display === "table-row" ? "height" : "minHeight"] = heights[i]));
+      const row = anchor.isConnected ? anchor : [...document.querySelectorAll("table")].find((table) => nameOf(table) === name)?.rows[index];
+      if (row) keepPosition(row, top);
+    };
+  });
+  document.addEventListener("htmx:afterSwap", () => {
+    restore?.();
+    restore = null;
+  });
+}
+
 function setUpShortcuts() {
   const enabled = byId("shortcuts");
   enabled.checked = localStorage.shortcuts !== "off";
@@ -143,6 +229,7 @@ document.addEventListener("DOMContentLoaded", () => {
   showLocalTimes();
   setUpRequests();
   setUpShortcuts();
+  setUpStableRows();
   if (byId("pause")) setUpLiveUpdates();
   byId("theme").addEventListener("click", toggleTheme);
   byId("show-help").addEventListener("click", () => byId("help").showModal());

@@ -1,12 +1,13 @@
 //! The "needs attention" list: each problem with the action that fixes it.
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use ferrymq_proto::admin_v1 as pb;
 
 use super::params::{queue_url, url};
 use super::ui::{self, Html, Table, Tone, cells, format};
-use super::{Visit, channels, dead_letters, jobs, queue, queues};
+use super::{Visit, channels, coverage, dead_letters, jobs, queue, queues};
 use crate::monitor::{Sample, Snapshot, is_system};
 
 /// Problems shown, unless the user asks for more.
@@ -14,14 +15,47 @@ const SHOWN: usize = 8;
 const SHOWN_MAX: usize = 200;
 
 enum Problem<'a> {
+    Node(&'a pb::Member),
     Down,
     Replica(&'a pb::Replica),
     Channel(&'a pb::ChannelSummary, u64),
     Filling(&'a pb::QueueSummary),
-    Alert(&'a pb::Alert),
+    /// With the depth of its queue.
+    Alert(&'a pb::Alert, u64),
     /// The largest group of a queue, and the queue's total.
     DeadLetters(&'a pb::DeadGroup, u64),
     Job(&'a pb::Job),
+}
+
+impl Problem<'_> {
+    /// Nodes and queue managers that are down come first. Within a severity, lost redundancy precedes the largest backlog.
+    fn order(&self, tone: Tone) -> (u8, Tone, Reverse<u64>) {
+        let (rank, messages) = match *self {
+            Self::Node(_) => (0, 0),
+            Self::Down => (1, 0),
+            Self::Replica(_) => (2, u64::MAX),
+            Self::Channel(_, messages)
+            | Self::Alert(_, messages)
+            | Self::DeadLetters(_, messages) => (2, messages),
+            Self::Filling(queue) => (2, queue.depth),
+            Self::Job(job) => (2, job.died),
+        };
+        (rank, tone, Reverse(messages))
+    }
+
+    /// The same for as long as the problem lasts.
+    fn key(&self, qmgr: &str) -> String {
+        match *self {
+            Self::Node(member) => format!("node {}", member.name),
+            Self::Down => format!("down {qmgr}"),
+            Self::Replica(replica) => format!("replica {qmgr} {}", replica.node),
+            Self::Channel(channel, _) => format!("channel {qmgr} {}", channel.name),
+            Self::Filling(queue) => format!("filling {qmgr} {}", queue.name),
+            Self::Alert(alert, _) => format!("alert {qmgr} {} {}", alert.queue, alert.alert),
+            Self::DeadLetters(group, _) => format!("dead {qmgr} {}", group.queue),
+            Self::Job(job) => format!("job {qmgr} {}", job.id),
+        }
+    }
 }
 
 struct Description {
@@ -33,6 +67,8 @@ struct Description {
 
 pub(super) fn card(visit: &Visit, snapshot: &Snapshot) -> Html {
     let sets = visit.app.monitor.replica_sets();
+    let members = visit.app.monitor.members().unwrap_or_default().members;
+    let down = || members.iter().filter(|member| member.role == "unreachable");
     let mut problems: Vec<_> = snapshot
         .unavailable()
         .map(|(qmgr, _)| (Tone::Bad, qmgr, Problem::Down))
@@ -42,6 +78,7 @@ pub(super) fn card(visit: &Visit, snapshot: &Snapshot) -> Html {
     }
     for set in sets.iter().filter(|set| set.quorum) {
         let behind = set.replicas.iter().filter(|replica| !replica.in_sync);
+        let behind = behind.filter(|replica| down().all(|member| member.name != replica.node));
         problems.extend(behind.map(|replica| {
             (
                 Tone::Warn,
@@ -51,7 +88,8 @@ pub(super) fn card(visit: &Visit, snapshot: &Snapshot) -> Html {
         }));
     }
     problems.retain(|(_, qmgr, _)| visit.includes(qmgr));
-    problems.sort_by_key(|(tone, ..)| *tone);
+    problems.extend(down().map(|member| (Tone::Bad, "", Problem::Node(member))));
+    problems.sort_by_key(|(tone, _, problem)| problem.order(*tone));
     let shown = if visit.params.has("more") {
         SHOWN_MAX
     } else {
@@ -85,6 +123,12 @@ pub(super) fn card(visit: &Visit, snapshot: &Snapshot) -> Html {
         ["Severity", "Problem", "Queue manager", "Age", "Action"],
         rows,
     )
+    .keyed(
+        problems
+            .iter()
+            .take(shown)
+            .map(|(_, qmgr, problem)| problem.key(qmgr)),
+    )
     .prose(&["Problem"])
     .controls("Action");
     let more = ui::note(format!("{shown} of {}", problems.len()))
@@ -93,8 +137,9 @@ pub(super) fn card(visit: &Visit, snapshot: &Snapshot) -> Html {
         "Needs attention",
         more.only_if(problems.len() > shown),
         table.or_empty(
-            "Nothing needs attention",
-            "No dead letters, no full queues and no failing channels.",
+            &coverage::qualified(visit, snapshot, "Nothing needs attention"),
+            Html::from("No dead letters, no full queues and no failing channels.")
+                .only_if(coverage::missing(visit, snapshot).is_none()),
         ),
     )
 }
@@ -123,7 +168,12 @@ fn find(sample: &Sample) -> impl Iterator<Item = (Tone, Problem<'_>)> {
         .alerts
         .iter()
         .filter(|alert| alert.alert != "unattended")
-        .map(|alert| (Tone::Bad, Problem::Alert(alert)));
+        .map(|alert| {
+            (
+                Tone::Bad,
+                Problem::Alert(alert, sample.depth_of(&alert.queue)),
+            )
+        });
     let jobs = sample
         .jobs
         .iter()
@@ -141,6 +191,12 @@ fn find(sample: &Sample) -> impl Iterator<Item = (Tone, Problem<'_>)> {
 
 fn describe(visit: &Visit, qmgr: &str, problem: &Problem<'_>) -> Description {
     match *problem {
+        Problem::Node(member) => Description {
+            title: format!("Node {} is down or unreachable", member.name),
+            detail: "Start it or repair the network. Until then, its replicas fall behind and its single-copy queue managers are not available.".to_owned(),
+            since_ms: 0,
+            action: ui::button("/console/cluster", "View nodes"),
+        },
         Problem::Down => Description {
             title: format!("{qmgr} is down or unreachable"),
             detail:
@@ -198,7 +254,7 @@ fn describe(visit: &Visit, qmgr: &str, problem: &Problem<'_>) -> Description {
                 "Raise the limit",
             ),
         },
-        Problem::Alert(alert) => describe_alert(visit, qmgr, alert),
+        Problem::Alert(alert, _) => describe_alert(visit, qmgr, alert),
         Problem::DeadLetters(group, total) => Description {
             title: format!(
                 "{} on {}",

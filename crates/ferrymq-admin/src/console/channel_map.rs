@@ -56,6 +56,8 @@ struct Vertex {
 
 struct Edge<'a> {
     name: &'a str,
+    /// The sending and the receiving queue manager.
+    ends: (&'a str, &'a str),
     href: String,
     status: String,
     details: String,
@@ -121,6 +123,7 @@ pub(super) fn render(
         );
         Edge {
             name: &channel.name,
+            ends: (from, to),
             href: address(qmgr, &channel.name),
             status,
             details,

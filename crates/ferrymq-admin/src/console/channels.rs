@@ -6,7 +6,7 @@ use ferrymq_proto::admin_v1 as pb;
 
 use super::params::{queue_url, url};
 use super::ui::{self, Field, Form, Html, Table, Tone, cells, labelled};
-use super::{Page, Visit, channel_map, queue};
+use super::{Page, Visit, channel_map, coverage, queue};
 use crate::error::{Error, Result};
 use crate::monitor::{Sample, Snapshot};
 
@@ -123,7 +123,7 @@ pub(super) async fn list(visit: Visit) -> Result<Page> {
         .prose(&["Peer DN and last error"])
         .controls("Actions");
     let table = table.or_empty(
-        "No message channels",
+        &coverage::qualified(&visit, &snapshot, "No message channels"),
         Html::from("Define a sender and a receiver channel in ")
             + ui::link(&visit.url("mqsc"), "MQSC")
             + " to connect two queue managers.",

@@ -58,6 +58,7 @@ pub(super) async fn show(visit: Visit) -> Result<Page> {
         ],
         rows,
     )
+    .keyed(cluster.members.iter().map(|member| member.name.clone()))
     .prose(&["Role"])
     .numeric(&["Entries behind"])
     .controls("Actions");

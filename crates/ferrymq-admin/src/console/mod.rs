@@ -10,6 +10,7 @@ mod channel_map;
 mod channels;
 mod clients;
 mod cluster;
+mod coverage;
 mod dead_letters;
 mod edit;
 mod jobs;

@@ -1,9 +1,9 @@
 //! The start page: totals, problems and the last hour.
 
 use super::ui::{self, Html, chart, format, labelled};
-use super::{Page, Visit, attention};
+use super::{Page, Visit, attention, coverage};
 use crate::error::Result;
-use crate::monitor::{Metric, Snapshot};
+use crate::monitor::{Metric, Sample, Snapshot};
 
 const CHARTS: [(&str, Metric); 4] = [
     ("Puts per second", Metric::PutRate),
@@ -14,7 +14,6 @@ const CHARTS: [(&str, Metric); 4] = [
 
 pub(super) async fn show(visit: Visit) -> Result<Page> {
     let snapshot = visit.snapshot().await?;
-    let monitor = &visit.app.monitor;
     let samples = || {
         snapshot
             .available()
@@ -26,51 +25,38 @@ pub(super) async fn show(visit: Visit) -> Result<Page> {
             .flat_map(|sample| &sample.channels)
             .filter(|channel| !channel.transmission_queue.is_empty())
     };
-    let running = senders()
-        .filter(|channel| channel.state == "RUNNING")
-        .count();
-    let members = monitor.members().unwrap_or_default().members;
-    let reachable = members
-        .iter()
-        .filter(|member| member.role != "unreachable")
-        .count();
+    let in_state = |states: &[&str]| {
+        senders()
+            .filter(|it| states.contains(&it.state.as_str()))
+            .count()
+    };
+    let (running, idle) = (in_state(&["RUNNING"]), in_state(&["INACTIVE"]));
+    let failing = in_state(&["RETRYING", "STOPPED"]);
+    let missing = coverage::missing(&visit, &snapshot);
+    let total = |value: Html| match &missing {
+        None => value,
+        Some(_) if samples().next().is_none() => "Unknown".into(),
+        Some(names) => value + ui::tag("small", "error", format!("without {names}")),
+    };
+    let rate = |of: fn(&Sample) -> f64| {
+        total(format::compact(samples().fold(0.0, |sum, it| sum + of(it))).into())
+    };
+    let count = |page, of: fn(&Sample) -> u64| {
+        total(ui::link(&visit.url(page), samples().map(of).sum::<u64>()))
+    };
+    let senders = ui::link(&visit.url("channels"), format!("{running} running"))
+        + ui::detail(format!("{idle} idle")).only_if(idle > 0)
+        + ui::tag("small", "error", format!("{failing} stopped or retrying")).only_if(failing > 0);
     let stats = ui::stats(labelled![
-        (
-            "Puts per second",
-            format::compact(samples().fold(0.0, |sum, sample| sum + sample.rates.put))
-        ),
-        (
-            "Gets per second",
-            format::compact(samples().fold(0.0, |sum, sample| sum + sample.rates.get))
-        ),
-        (
-            "Queued messages",
-            ui::link(
-                &visit.url("queues"),
-                samples().map(|sample| sample.depth).sum::<u64>()
-            )
-        ),
+        ("Puts per second", rate(|sample| sample.rates.put)),
+        ("Gets per second", rate(|sample| sample.rates.get)),
+        ("Queued messages", count("queues", |sample| sample.depth)),
         (
             "Dead letters",
-            ui::link(
-                &visit.url("dead-letters"),
-                samples().map(|sample| sample.dead_letters).sum::<u64>()
-            )
+            count("dead-letters", |sample| sample.dead_letters)
         ),
-        (
-            "Senders running",
-            ui::link(
-                &visit.url("channels"),
-                format!("{running} of {}", senders().count())
-            )
-        ),
-        (
-            "Nodes up",
-            ui::link(
-                "/console/cluster",
-                format!("{reachable} of {}", members.len())
-            )
-        ),
+        ("Senders", total(senders)),
+        ("Nodes up", nodes_up(&visit)),
     ]);
     let charts = CHARTS
         .into_iter()
@@ -79,6 +65,23 @@ pub(super) async fn show(visit: Visit) -> Result<Page> {
     Ok(Page::new("Overview", body)
         .action(visit.qmgr_filter())
         .live())
+}
+
+fn nodes_up(visit: &Visit) -> Html {
+    let Some(cluster) = visit.app.monitor.members() else {
+        return "Unknown".into();
+    };
+    let all = cluster.members.len();
+    let up = cluster
+        .members
+        .iter()
+        .filter(|member| member.role != "unreachable")
+        .count();
+    let class = if up < all { "error" } else { "" };
+    ui::link(
+        "/console/cluster",
+        ui::tag("span", class, format!("{up} of {all}")),
+    )
 }
 
 /// A chart with a line for each queue manager.

@@ -223,5 +223,20 @@ fn outages(visit: &Visit) -> Html {
             )) + ui::detail(&error.text),
         )
     });
-    no_quorum.into_iter().chain(down).collect()
+    // Without a quorum, its notice names them.
+    let nodes = monitor.members().filter(|cluster| cluster.quorum);
+    let nodes = nodes.into_iter().flat_map(|cluster| cluster.members);
+    let nodes: Vec<_> = nodes
+        .filter(|member| member.role == "unreachable")
+        .map(|member| member.name)
+        .collect();
+    let nodes = (!nodes.is_empty()).then(|| {
+        let text = format!("Down or unreachable: {}. ", nodes.join(", "));
+        ui::notice(
+            Tone::Bad,
+            Html::from(text) + ui::link("/console/cluster", "View the cluster"),
+        )
+    });
+    let notices: Html = no_quorum.into_iter().chain(nodes).chain(down).collect();
+    notices + super::coverage::stale(&snapshot)
 }

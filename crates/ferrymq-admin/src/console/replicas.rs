@@ -27,6 +27,10 @@ pub(super) fn card(visit: &Visit, sets: &[pb::ReplicaSet]) -> Html {
         ],
         rows,
     )
+    .keyed(sets.iter().flat_map(|set| {
+        let nodes = set.replicas.iter().map(|replica| &replica.node);
+        nodes.map(move |node| format!("{} {node}", set.queue_manager))
+    }))
     .prose(&["State"])
     .numeric(&["Lag"])
     .controls("Actions");

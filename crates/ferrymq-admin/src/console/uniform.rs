@@ -112,6 +112,11 @@ pub(super) async fn show(visit: Visit) -> Result<Page> {
             queue.input_handles,
         ]);
     }
+    if snapshot.answering(cluster) == 0 {
+        return Err(Error::unavailable(format!(
+            "no member of uniform cluster {wanted} answers"
+        )));
+    }
     let total = total.ok_or_else(missing)?;
     let dead_letters: u64 = groups.iter().map(|(_, group)| group.count).sum();
     let oldest = format::age(total.queue.oldest_ms).unwrap_or_else(|| "None".to_owned());

@@ -45,7 +45,16 @@ fn in_units(value: u64, units: &[(u64, &str)], smallest: &str) -> String {
 }
 
 pub(crate) fn bytes(length: u64) -> String {
-    in_units(length, &[(1 << 20, "MiB"), (1 << 10, "KiB")], "B")
+    in_units(
+        length,
+        &[
+            (1 << 40, "TiB"),
+            (1 << 30, "GiB"),
+            (1 << 20, "MiB"),
+            (1 << 10, "KiB"),
+        ],
+        "B",
+    )
 }
 
 pub(crate) fn duration(ms: u64) -> String {

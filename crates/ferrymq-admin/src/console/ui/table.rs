@@ -18,6 +18,7 @@ pub(crate) struct Table {
     caption: &'static str,
     columns: Vec<Column>,
     rows: Vec<Vec<Html>>,
+    keys: Vec<String>,
 }
 
 impl Table {
@@ -36,6 +37,15 @@ impl Table {
             caption,
             columns: columns.into(),
             rows: rows.into_iter().map(Vec::from).collect(),
+            keys: Vec::new(),
+        }
+    }
+
+    /// Names each row, so that a live update can keep it in its place. Without keys, a row's first link names it.
+    pub(crate) fn keyed(self, keys: impl IntoIterator<Item = String>) -> Self {
+        Self {
+            keys: keys.into_iter().collect(),
+            ..self
         }
     }
 
