@@ -133,6 +133,10 @@ pub(super) async fn list(visit: Visit) -> Result<Page> {
         "Channels",
         Html::from(map) + ui::card_with("Message channels", pager, table),
     )
+    .action(ui::button(
+        &visit.url("channels/definitions"),
+        "Definitions",
+    ))
     .action(visit.qmgr_filter())
     .live())
 }
@@ -191,6 +195,11 @@ pub(super) async fn show(visit: Visit) -> Result<Page> {
     );
     Ok(Page::new(name, body)
         .under("/console/channels", "Channels")
+        // An automatic cluster sender has no definition.
+        .action((channel.r#type != "CLUSSDR").then(|| {
+            let pairs = [("qmgr", qmgr), ("name", name)];
+            ui::button(&url("channels/definition", &pairs), "Definition")
+        }))
         .action(ui::button(&definition, "Open in MQSC"))
         .live())
 }

@@ -17,6 +17,7 @@ mod jobs;
 mod message;
 mod messages;
 mod mqsc;
+mod objects;
 mod operations;
 mod overview;
 mod page;
@@ -50,6 +51,7 @@ pub(crate) use page::Page;
 use visit::Visit;
 
 pub(crate) fn routes(app: &Arc<App>) -> Router {
+    let definition = || get(objects::show).post(objects::save);
     let pages = [
         ("", get(overview::show)),
         ("dead-letters", get(dead_letters::groups)),
@@ -68,10 +70,10 @@ pub(crate) fn routes(app: &Arc<App>) -> Router {
         ("rules/policies", get(policies::list)),
         ("rules/policy", get(policies::edit).post(policies::save)),
         ("queues", get(queues::list)),
-        ("queues/new", get(queue::new)),
+        ("queues/new", get(objects::show)),
         ("queues/status", get(queue::status).post(queue::control)),
         ("queues/uniform", get(uniform::show)),
-        ("queues/settings", get(queue::settings).post(queue::save)),
+        ("queues/settings", definition()),
         ("queues/put", get(queue::compose).post(queue::put)),
         ("queues/messages", get(messages::list)),
         ("queues/export", get(messages::export)),
@@ -81,6 +83,13 @@ pub(crate) fn routes(app: &Arc<App>) -> Router {
         ("queues/resubmit", post(edit::resubmit)),
         ("channels", get(channels::list).post(channels::control)),
         ("channels/channel", get(channels::show)),
+        ("channels/definitions", get(objects::list)),
+        ("channels/definition", definition()),
+        ("topics", get(objects::list)),
+        ("topics/topic", definition()),
+        ("topics/subscriptions", get(objects::list)),
+        ("topics/subscription", definition()),
+        ("search", get(objects::search)),
         ("clients", get(clients::list).post(clients::disconnect)),
         ("clients/ccdt.json", get(clients::ccdt)),
         ("clients/applications", get(applications::list)),
@@ -91,6 +100,13 @@ pub(crate) fn routes(app: &Arc<App>) -> Router {
         (
             "security/user",
             get(security::edit_user).post(security::save_user),
+        ),
+        ("security/channel-rules", get(objects::list)),
+        ("security/channel-rule", definition()),
+        ("security/authorities", get(objects::authorities::list)),
+        (
+            "security/authority",
+            get(objects::authorities::show).post(objects::authorities::save),
         ),
         ("security/explain", get(security::explain)),
         ("security/audit", get(audit::list).post(audit::verify)),

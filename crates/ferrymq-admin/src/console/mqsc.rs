@@ -91,6 +91,10 @@ fn page(visit: &Visit, script: &str, output: Html) -> Page {
         .navigating()
         .field(field)
         .primary(&format!("Run on {}", visit.qmgr()), "")
-        .beside(ui::note("One command per line. Ctrl+Enter runs them."));
+        .beside(ui::note(if visit.is_administrator() {
+            "One command per line. Ctrl+Enter runs them."
+        } else {
+            "One command per line. Your role allows only DISPLAY commands."
+        }));
     Page::new("MQSC", ui::tag("div", "card", form) + output).action(visit.qmgr_switch())
 }

@@ -11,7 +11,7 @@ use super::visit::Visit;
 use crate::error::Error;
 
 /// Each section's first path segment, label, shortcut key and icon.
-const SECTIONS: [(&str, &str, char, &str); 9] = [
+const SECTIONS: [(&str, &str, char, &str); 10] = [
     ("", "Overview", 'o', "M3 12h4l3-8 4 16 3-8h4"),
     (
         "dead-letters",
@@ -31,6 +31,7 @@ const SECTIONS: [(&str, &str, char, &str); 9] = [
         'q',
         "M3 7h18v10H3zM9 7v10M13 7v10M17 7v10",
     ),
+    ("topics", "Topics", 't', "M3 12h18M9 12l5-7h7M9 12l5 7h7"),
     ("channels", "Channels", 'c', "M4 8h16l-4-4M20 16H4l4 4"),
     ("clients", "Clients", 'l', "M4 5h16v11H4zM9 20h6M12 16v4"),
     (
@@ -129,8 +130,10 @@ impl Page {
             .into_iter()
             .find(|(name, ..)| *name == section_of(visit))
             .unwrap_or(SECTIONS[0]);
-        let links = ui::button(&super::params::url(section, &[]), &format!("Go to {label}"))
-            + can_reload.then(|| ui::button(&visit.params.url(&visit.page), "Try again"));
+        let links = ui::button(
+            &super::params::url(super::security::entry(visit, section), &[]),
+            &format!("Go to {label}"),
+        ) + can_reload.then(|| ui::button(&visit.params.url(&visit.page), "Try again"));
         Self {
             live: can_reload && error.status.is_server_error(),
             ..Self::new(title, ui::error_notice(error) + ui::row(links))
@@ -154,7 +157,7 @@ impl Page {
         };
         let frame = Frame {
             menu: SECTIONS.map(|(name, label, key, icon)| MenuItem {
-                href: super::params::url(name, &[]),
+                href: super::params::url(super::security::entry(visit, name), &[]),
                 label,
                 key,
                 icon,

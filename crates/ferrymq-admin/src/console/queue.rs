@@ -1,47 +1,29 @@
-//! One queue: status, settings, purge, and putting a test message.
+//! One queue: status, purge, and putting a test message.
 
 use axum::response::Redirect;
-use ferrymq_authority::Permission;
 use ferrymq_mqsc::Command;
 use ferrymq_proto::v1;
 use ferrymq_types::MessageDescriptor;
 
 use super::params::queue_url;
-use super::settings::Setting::{self, Choice, Text};
 use super::ui::{self, Field, Form, Html, chart, format, labelled};
-use super::{Page, Visit, operations, queues, settings};
+use super::{Page, Visit, operations, queues};
 use crate::client;
 use crate::error::{Error, Result};
 use crate::monitor::Metric;
 use crate::mqsc::Object;
 
-const SETTINGS: &[Setting] = &[
-    Text("DESCR", "Description", ""),
-    Text("MAXDEPTH", "Maximum depth", "Default"),
-    Text("MAXMSGL", "Maximum length in bytes", "Default"),
-    Choice(
-        "DEFPSIST",
-        "Default persistence",
-        &[("YES", "Persistent"), ("NO", "Non-persistent")],
-    ),
-    Text("BOTHRESH", "Backout threshold", "Default"),
-    Text("BOQNAME", "Backout queue", ""),
-];
-
 /// The frame that the pages of a local queue share.
 pub(super) fn page(visit: &Visit, name: &str, body: Html) -> Page {
+    let may_browse = visit.may_browse(visit.qmgr(), name);
     let tabs = [
-        ("queues/status", "Status"),
-        ("queues/messages", "Messages"),
-        ("queues/settings", "Settings"),
-        ("queues/put", "Put a message"),
+        Some(("queues/status", "Status")),
+        may_browse.then_some(("queues/messages", "Messages")),
+        Some(("queues/settings", "Settings")),
+        (visit.is_administrator()).then_some(("queues/put", "Put a message")),
     ];
-    let tabs = if visit.is_administrator() {
-        &tabs[..]
-    } else {
-        &tabs[..3]
-    };
-    titled(visit, name, visit.tabs(tabs, &["qmgr", "queue"]) + body)
+    let tabs: Vec<_> = tabs.into_iter().flatten().collect();
+    titled(visit, name, visit.tabs(&tabs, &["qmgr", "queue"]) + body)
 }
 
 fn titled(visit: &Visit, title: &str, body: Html) -> Page {
@@ -96,7 +78,7 @@ pub(super) async fn status(visit: Visit) -> Result<Page> {
             form.button("Inhibit gets", "inhibit-get")
         }
     });
-    let purge = visit.may(Permission::ManageDeadLetters).then(|| {
+    let purge = visit.may_manage(qmgr, name).then(|| {
         operations::form(&visit, &visit.params.only(&["qmgr", "queue"])).danger("Purge", "discard")
     });
     Ok(page(&visit, name, stats + ui::card("Depth", history))
@@ -123,45 +105,6 @@ pub(super) async fn control(visit: Visit) -> Result<Redirect> {
         .await
 }
 
-pub(super) async fn new(visit: Visit) -> Page {
-    let form = visit
-        .form("queues/settings", visit.qmgr())
-        .field(Field::new("queue", "Name (case-sensitive)", "").required());
-    let form = settings::fields(form, SETTINGS, None)
-        .primary(&format!("Create queue on {}", visit.qmgr()), "define");
-    titled(&visit, "New local queue", ui::card("Settings", form)).action(visit.qmgr_switch())
-}
-
-pub(super) async fn settings(visit: Visit) -> Result<Page> {
-    let name = visit.params.required("queue")?;
-    let queue = visit.client().object(visit.qmgr(), "QUEUE", name).await?;
-    let is_local = queue.get("TYPE") == "QLOCAL";
-    let form = || {
-        visit
-            .form(&visit.page, visit.qmgr())
-            .hidden([("queue", name), ("type", queue.get("TYPE"))])
-    };
-    let edit = ui::card(
-        "Common settings",
-        settings::fields(form(), SETTINGS, Some(&queue)).primary("Save", "alter"),
-    );
-    let delete = form()
-        .field(Field::new("typed", &format!("Type {name} to confirm"), "").required())
-        .danger("Delete queue", "delete");
-    let delete = ui::card(
-        "Delete",
-        ui::note("A queue that holds messages or is open cannot be deleted.") + delete,
-    );
-    let body = edit.only_if(is_local && visit.is_administrator())
-        + attributes("All attributes", &queue)
-        + delete.only_if(visit.is_administrator());
-    Ok(if is_local {
-        page(&visit, name, body)
-    } else {
-        titled(&visit, name, body)
-    })
-}
-
 /// Every attribute of an object that has a value.
 pub(super) fn attributes(title: &str, object: &Object) -> Html {
     ui::card(
@@ -177,36 +120,6 @@ pub(super) fn attributes(title: &str, object: &Object) -> Html {
             ),
         ),
     )
-}
-
-pub(super) async fn save(visit: Visit) -> Result<Redirect> {
-    let name = visit.params.required("queue")?;
-    let (verb, current) = match visit.params.text("action") {
-        "define" => ("DEFINE", Object::default()),
-        "alter" => (
-            "ALTER",
-            visit.client().object(visit.qmgr(), "QUEUE", name).await?,
-        ),
-        "delete" => {
-            visit.check_typed(name)?;
-            return visit
-                .execute(
-                    Command::checked("DELETE", visit.params.text("type"), Some(name))?,
-                    &visit.url("queues"),
-                )
-                .await;
-        }
-        _ => return Err(visit.unknown_action()),
-    };
-    let command = settings::apply(
-        &visit,
-        Command::new(verb, "QLOCAL", name),
-        SETTINGS,
-        &current,
-    );
-    visit
-        .execute(command, &queue_url("queues/status", visit.qmgr(), name))
-        .await
 }
 
 pub(super) async fn compose(visit: Visit) -> Result<Page> {

@@ -178,7 +178,12 @@ pub(super) async fn list(visit: Visit) -> Result<Page> {
     }
     let table = table.or_empty(
         "No queue matches",
-        ui::link(&visit.url("queues"), "Clear the filter"),
+        ui::link(&visit.url("queues"), "Clear the filter")
+            + " or "
+            + ui::link(
+                &visit.params.only(&["search"]).url("search"),
+                "search all objects",
+            ),
     );
     let filter = visit
         .filter(&["qmgr", "sort"])

@@ -1,6 +1,7 @@
 //! Users, and the explanation of access decisions.
 
 use axum::response::Redirect;
+use ferrymq_authority::Permission::{Administer, Display, ReadAudit, ReadSecurity};
 use ferrymq_authority::Role;
 use ferrymq_proto::admin_v1 as pb;
 
@@ -10,18 +11,29 @@ use super::{Page, Visit};
 use crate::client::call;
 use crate::error::{Error, Result};
 
+/// The pages of the section that the user's roles allow, with their labels.
+fn tabs(visit: &Visit) -> Vec<(&'static str, &'static str)> {
+    let all = [
+        ("security", "Users", ReadSecurity),
+        ("security/authorities", "Authority records", Display),
+        ("security/channel-rules", "CHLAUTH records", Display),
+        ("security/explain", "Explain access", ReadSecurity),
+        ("security/audit", "Audit log", ReadAudit),
+    ];
+    let allowed = all.into_iter().filter(|tab| visit.may(tab.2));
+    allowed.map(|(page, label, _)| (page, label)).collect()
+}
+
+/// The page that the menu entry of `section` opens. Not every role may list users.
+pub(super) fn entry<'a>(visit: &Visit, section: &'a str) -> &'a str {
+    match tabs(visit).first() {
+        Some((page, _)) if section == "security" => page,
+        _ => section,
+    }
+}
+
 pub(super) fn section(visit: &Visit, body: Html) -> Page {
-    Page::new(
-        "Security",
-        visit.tabs(
-            &[
-                ("security", "Users"),
-                ("security/explain", "Explain access"),
-                ("security/audit", "Audit log"),
-            ],
-            &["qmgr"],
-        ) + body,
-    )
+    Page::new("Security", visit.tabs(&tabs(visit), &["qmgr"]) + body)
 }
 
 async fn all_users(visit: &Visit) -> Result<Vec<pb::User>> {
@@ -77,6 +89,7 @@ pub(super) async fn users(visit: Visit) -> Result<Page> {
 }
 
 pub(super) async fn edit_user(visit: Visit) -> Result<Page> {
+    visit.session.user.require(Administer)?;
     let form = || visit.form(&visit.page, "");
     let password = |label| Field::new("password", label, "").input("password", "new-password");
     let (title, user, form, remove) = if let Some(name) = visit.params.get("name") {
@@ -175,6 +188,7 @@ pub(super) async fn save_user(visit: Visit) -> Result<Redirect> {
 }
 
 pub(super) async fn explain(visit: Visit) -> Result<Page> {
+    visit.session.user.require(ReadSecurity)?;
     let authorities = [
         ("PUT", "Put"),
         ("GET", "Get"),
