@@ -8,7 +8,7 @@ import pytest
 from playwright.sync_api import Page, expect
 
 from nodes import Cluster, Queue
-from ui import check_accessibility, follow, row, shows
+from ui import check_accessibility, follow, press, row, shows
 
 
 @pytest.fixture(scope="module")
@@ -21,6 +21,28 @@ def cluster() -> Iterator[Cluster]:
             yield cluster
         finally:
             cluster.kill(*cluster.processes)
+
+
+def test_a_form_says_which_members_a_change_reaches(page: Page, cluster: Cluster) -> None:
+    for path, scope in [
+        ("topics/topic", "to every member"),
+        ("security/authority", "to every member"),
+        ("security/channel-rule", "to every member"),
+        ("channels/definition?name=APP.AMQP", "to every member"),
+        ("channels/definition?name=UC.QM1", "only to QM1"),
+        ("topics/subscription", "only to QM1"),
+    ]:
+        page.goto(f"/console/{path}")
+        shows(page, f"A change applies {scope}")
+    name = cluster.queue("QM1").name
+    Queue(cluster, "QM3", f"{name}@QM3").put("a", "b")
+    page.goto(f"/console/queues/settings?queue={name}")
+    page.get_by_label("to confirm").fill(name)
+    press(page, "Delete queue")
+    shows(page, "every member of the uniform cluster")
+    shows(page, f"{name} on QM3 holds 2 messages")
+    press(page, "Delete queue and discard 2 messages")
+    assert name not in cluster.mqsc("QM3", "DISPLAY QLOCAL(*)")
 
 
 def test_a_queue_and_its_dead_letters_are_one_with_the_instances_beneath(
