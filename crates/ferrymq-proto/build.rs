@@ -51,6 +51,10 @@ const ADDED_RPCS: &[(&str, &[&str])] = &[
             "import_messages",
             "describe_log",
             "list_uniform_clusters",
+            "list_connections",
+            "list_channel_errors",
+            "describe_node",
+            "list_backups",
         ],
     ),
 ];

@@ -351,10 +351,14 @@ impl fmt::Display for Event {
                 reason,
                 count,
             } => {
+                let noun = if *count == 1 { "message" } else { "messages" };
+                let owner = match location {
+                    DeadLetterLocation::Local => "this queue manager",
+                    DeadLetterLocation::Remote => "the partner",
+                };
                 write!(
                     f,
-                    "{count} messages could not be put to the destination queue and went to a dead-letter queue, location {}",
-                    location.get()
+                    "{count} {noun} could not be put to the destination queue and went to a dead-letter queue of {owner}"
                 )?;
                 message_id
                     .iter()
@@ -390,6 +394,9 @@ impl fmt::Display for Event {
                 f,
                 "the exception report about message {message_id} cannot be put and was dropped: {reason}"
             ),
+            Self::FastLost { count: 1 } => {
+                f.write_str("1 fast non-persistent message was lost with the connection")
+            }
             Self::FastLost { count } => write!(
                 f,
                 "{count} fast non-persistent messages were lost with the connection"

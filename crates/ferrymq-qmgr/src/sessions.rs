@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use ferrymq_mqsc::ConnectionStatus;
 use ferrymq_transport::PeerInfo;
+use ferrymq_types::Timestamp;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
@@ -28,6 +29,7 @@ pub(crate) struct Entry {
     status: ConnectionStatus,
     /// Its place in the order in which sessions were listed.
     number: u64,
+    connected: Timestamp,
     mobility: Mobility,
     peer: Option<PeerInfo>,
     stop: CancellationToken,
@@ -57,6 +59,7 @@ impl Sessions {
         let entry = Arc::new(Entry {
             status,
             number: self.started.fetch_add(1, Ordering::Relaxed),
+            connected: crate::clock::wall(),
             mobility,
             peer,
             stop: CancellationToken::new(),
@@ -117,6 +120,16 @@ impl Sessions {
 impl Entry {
     pub(crate) fn status(&self) -> &ConnectionStatus {
         &self.status
+    }
+
+    pub(crate) const fn connected(&self) -> Timestamp {
+        self.connected
+    }
+
+    /// The subject of the client's certificate.
+    pub(crate) fn peer_name(&self) -> Option<String> {
+        let certificate = self.peer.as_ref()?.certificate.as_ref()?;
+        Some(certificate.subject.to_string())
     }
 
     pub(crate) fn mobility(&self) -> &Mobility {

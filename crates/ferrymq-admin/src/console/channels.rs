@@ -51,6 +51,18 @@ fn state(channel: &pb::ChannelSummary) -> Html {
     )
 }
 
+fn is_failing(channel: &pb::ChannelSummary) -> bool {
+    !channel.last_error.is_empty() && channel.state != "RUNNING"
+}
+
+/// With its time. It is red only until the channel runs.
+fn last_error(sample: &Sample, channel: &pb::ChannelSummary) -> Html {
+    let time_ms = sample.error_time_ms(channel);
+    let time = (ui::time(time_ms) + " · ").only_if(time_ms != 0);
+    let class = if is_failing(channel) { "error" } else { "" };
+    ui::tag("small", class, time + &channel.last_error).only_if(!channel.last_error.is_empty())
+}
+
 /// A form for [`control`].
 pub(super) fn form(visit: &Visit, qmgr: &str, channel: &pb::ChannelSummary) -> Form {
     visit
@@ -102,7 +114,7 @@ pub(super) async fn list(visit: Visit) -> Result<Page> {
             state(channel),
             sends(channel).then(|| sample.depth_of(&channel.transmission_queue)),
             channel.messages,
-            ui::detail(&channel.peer_name) + ui::tag("small", "error", &channel.last_error),
+            ui::detail(&channel.peer_name) + last_error(sample, channel),
             buttons(&visit, qmgr, channel),
         ]
     });
@@ -166,7 +178,7 @@ pub(super) async fn show(visit: Visit) -> Result<Page> {
     let ends: Html = ends
         .map(|(qmgr, sample, channel)| end_card(&visit, qmgr, sample, channel))
         .collect();
-    let error = ui::notice(Tone::Bad, &channel.last_error).only_if(!channel.last_error.is_empty());
+    let error = ui::notice(Tone::Bad, &channel.last_error).only_if(is_failing(channel));
     let mut body = error + ui::columns(ends);
     if channel.in_doubt {
         let saved = visit
@@ -221,6 +233,7 @@ fn end_card(visit: &Visit, qmgr: &str, sample: &Sample, channel: &pb::ChannelSum
             sends(channel).then(|| sample.depth_of(queue))
         ),
         ("Messages transferred", channel.messages),
+        ("Last error", last_error(sample, channel)),
     ]);
     ui::card_with(
         &format!(

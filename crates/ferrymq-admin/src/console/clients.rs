@@ -4,6 +4,7 @@ use axum::response::{Redirect, Response};
 use ferrymq_mqsc::Command;
 use ferrymq_proto::v1;
 
+use super::connections::Details;
 use super::params::queue_url;
 use super::ui::{self, Html, Table, cells};
 use super::{Page, Visit};
@@ -25,6 +26,7 @@ pub(super) async fn list(visit: Visit) -> Result<Page> {
         )
     };
     let (connections, handles) = tokio::try_join!(display("CONN"), display("HANDLE"))?;
+    let details = Details::read(&visit).await;
     let (shown, pager) = visit.paginate(&connections)?;
     let rows = shown.iter().map(|connection| {
         let (id, application) = (connection.get("CONN"), connection.get("APPLTAG"));
@@ -51,9 +53,10 @@ pub(super) async fn list(visit: Visit) -> Result<Page> {
             .danger("Disconnect", "");
         cells![
             Html::from(application) + ui::detail(id),
-            connection.get("USERID"),
-            connection.get("CHANNEL"),
-            connection.get("CONNAME"),
+            Html::from(connection.get("USERID")) + details.certificate(id),
+            Html::from(connection.get("CHANNEL")) + ui::detail(connection.get("CONNAME")),
+            details.connected(id),
+            details.unit_of_work(id),
             queues,
             visit.is_administrator().then_some(disconnect)
         ]
@@ -62,20 +65,24 @@ pub(super) async fn list(visit: Visit) -> Result<Page> {
         "Connections",
         [
             "Application",
-            "User",
-            "Channel",
-            "Address",
+            "User and certificate",
+            "Channel and address",
+            "Connected",
+            "Open unit of work",
             "Open queues",
             "Actions",
         ],
         rows,
     )
+    .keyed(shown.iter().map(|it| it.get("CONN").to_owned()))
+    .prose(&["Application", "User and certificate", "Open queues"])
     .controls("Actions");
     let table = table.or_empty(
         "No application is connected",
         "Give applications the client channel definition table (CCDT) to connect with.",
     );
-    let body = ui::card_with(&format!("Connections to {qmgr}"), pager, table);
+    let body = Html::from(details.notice())
+        + ui::card_with(&format!("Connections to {qmgr}"), pager, table);
     Ok(Page::new("Clients", body)
         .action(ui::button(
             &visit.url("clients/applications"),

@@ -5,11 +5,13 @@ mod applications;
 mod assets;
 mod attention;
 mod audit;
+mod backups;
 mod body;
 mod channel_map;
 mod channels;
 mod clients;
 mod cluster;
+mod connections;
 mod coverage;
 mod dead_letters;
 mod edit;
@@ -24,12 +26,14 @@ mod page;
 mod params;
 mod policies;
 mod queue;
+mod queue_activity;
 mod queues;
 mod replicas;
 mod rules;
 mod security;
 mod settings;
 mod sign_in;
+mod system;
 pub(crate) mod ui;
 mod uniform;
 mod visit;
@@ -111,6 +115,9 @@ pub(crate) fn routes(app: &Arc<App>) -> Router {
         ("security/explain", get(security::explain)),
         ("security/audit", get(audit::list).post(audit::verify)),
         ("mqsc", get(mqsc::show).post(mqsc::run)),
+        ("settings", get(system::show)),
+        ("settings/export", get(system::export)),
+        ("settings/backups", get(backups::list).post(backups::create)),
         ("events", get(ticks)),
         ("sign-out", post(sign_in::sign_out)),
         (

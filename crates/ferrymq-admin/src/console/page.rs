@@ -47,6 +47,12 @@ const SECTIONS: [(&str, &str, char, &str); 10] = [
         "M5 11h14v9H5zM8 11V8a4 4 0 0 1 8 0v3",
     ),
     ("mqsc", "MQSC", 'm', "M4 6l6 6-6 6M13 18h7"),
+    (
+        "settings",
+        "System",
+        'y',
+        "M12 8a4 4 0 1 0 0 8 4 4 0 0 0 0-8M12 3v5M12 16v5M3 12h5M16 12h5",
+    ),
 ];
 
 #[derive(Debug, Clone, Default)]

@@ -66,6 +66,7 @@ pub(super) async fn status(visit: Visit) -> Result<Page> {
     } else {
         chart::lines("Depth", &[(name, history)])
     };
+    let consumers = super::queue_activity::consumers(&visit, &queue).await;
     let switches = form(&visit, qmgr, name).map(|form| {
         let form = if queue.put_inhibited {
             form.primary("Allow puts", "allow-put")
@@ -81,11 +82,17 @@ pub(super) async fn status(visit: Visit) -> Result<Page> {
     let purge = visit.may_manage(qmgr, name).then(|| {
         operations::form(&visit, &visit.params.only(&["qmgr", "queue"])).danger("Purge", "discard")
     });
-    Ok(page(&visit, name, stats + ui::card("Depth", history))
-        .action(queues::badges(&queue))
-        .action(switches)
-        .action(purge)
-        .live())
+    Ok(page(
+        &visit,
+        name,
+        stats
+            + ui::columns(ui::card("Depth", history) + super::queue_activity::rates(&visit, name))
+            + consumers,
+    )
+    .action(queues::badges(&queue))
+    .action(switches)
+    .action(purge)
+    .live())
 }
 
 pub(super) async fn control(visit: Visit) -> Result<Redirect> {

@@ -9,8 +9,8 @@ use super::Sample;
 const WINDOW_MS: u64 = 3_600_000;
 /// Samples within one step become one point.
 const STEP_MS: u64 = 10_000;
-/// Queues and dead-letter groups beyond this have no history.
-const SERIES_MAX: usize = 1000;
+/// Metrics beyond this have no history. A queue has up to three, and a dead-letter group one.
+const SERIES_MAX: usize = 3000;
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) enum Metric {
@@ -19,6 +19,8 @@ pub(crate) enum Metric {
     Depth,
     DeadLetters,
     QueueDepth(String),
+    QueuePutRate(String),
+    QueueGetRate(String),
     Group {
         queue: String,
         origin: (String, String),
@@ -28,6 +30,13 @@ pub(crate) enum Metric {
 }
 
 impl Metric {
+    const fn is_rate(&self) -> bool {
+        matches!(
+            self,
+            Self::PutRate | Self::GetRate | Self::QueuePutRate(_) | Self::QueueGetRate(_)
+        )
+    }
+
     pub(crate) fn group(group: &pb::DeadGroup) -> Self {
         Self::Group {
             queue: group.queue.clone(),
@@ -69,9 +78,19 @@ impl History {
         let queues = sample.queues.iter().filter(|(queue, _)| queue.depth > 0);
         let queues =
             queues.map(|(queue, _)| (Metric::QueueDepth(queue.name.clone()), queue.depth as f64));
+        let busy = sample
+            .queues
+            .iter()
+            .filter(|(_, rates)| rates.put + rates.get > 0.0);
+        let rates = busy.flat_map(|(queue, rates)| {
+            [
+                (Metric::QueuePutRate(queue.name.clone()), rates.put),
+                (Metric::QueueGetRate(queue.name.clone()), rates.get),
+            ]
+        });
         self.record_values(
             sample.time_ms,
-            totals.into_iter().chain(groups).chain(queues),
+            totals.into_iter().chain(groups).chain(queues).chain(rates),
         );
     }
 
@@ -86,14 +105,14 @@ impl History {
                 self.complete_at = None;
                 continue;
             }
-            let is_rate = matches!(metric, Metric::PutRate | Metric::GetRate);
+            let is_rate = metric.is_rate();
             let points = self
                 .series
                 .entry(metric)
                 .or_insert_with(|| zero.into_iter().collect());
             append(points, Point { time_ms, value }, is_rate);
         }
-        self.series.retain(|_, points| {
+        self.series.retain(|metric, points| {
             if points.back().is_some_and(|last| last.time_ms == time_ms) {
                 return true;
             }
@@ -103,7 +122,7 @@ impl History {
                     time_ms,
                     value: 0.0,
                 },
-                false,
+                metric.is_rate(),
             );
             points.iter().any(|point| point.value > 0.0)
         });

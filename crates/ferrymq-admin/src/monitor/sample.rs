@@ -5,7 +5,7 @@ use std::time::Instant;
 
 use ferrymq_proto::admin_v1 as pb;
 
-use crate::client::Client;
+use crate::client::{Client, call};
 use crate::error::Result;
 use crate::now_ms;
 use crate::operations::REMOVED_QUEUE;
@@ -24,6 +24,7 @@ pub(crate) struct Sample {
     /// Sorted by name.
     pub(crate) queues: Vec<(pb::QueueSummary, Rates)>,
     pub(crate) channels: Vec<pb::ChannelSummary>,
+    channel_errors: Vec<pb::ChannelError>,
     /// Largest first, without discarded messages.
     pub(crate) groups: Vec<pb::DeadGroup>,
     pub(crate) alerts: Vec<pb::Alert>,
@@ -43,6 +44,15 @@ impl Sample {
             client.alerts(qmgr),
             client.jobs(qmgr)
         )?;
+        let mut channel_errors = Vec::new();
+        if status.channels.iter().any(|it| !it.last_error.is_empty()) {
+            let request = pb::ListChannelErrorsRequest {
+                queue_manager: qmgr.to_owned(),
+            };
+            // An older node does not report the times. Its errors are shown without them.
+            let errors = call(client.monitor().list_channel_errors(request)).await;
+            channel_errors = errors.unwrap_or_default().errors;
+        }
         groups.retain(|group| group.queue != REMOVED_QUEUE);
         groups.sort_by_key(|group| Reverse(group.count));
         let mut sample = Self {
@@ -50,6 +60,7 @@ impl Sample {
             time_ms: now_ms(),
             queues: Vec::with_capacity(status.queues.len()),
             channels: status.channels,
+            channel_errors,
             dead_letters: groups.iter().map(|group| group.count).sum(),
             groups,
             alerts,
@@ -100,6 +111,13 @@ impl Sample {
             .binary_search_by(|(queue, _)| queue.name.as_str().cmp(name))
             .ok()?;
         self.queues.get(index).map(|(queue, rates)| (queue, *rates))
+    }
+
+    /// When a channel had its last error; 0 if that is not known.
+    pub(crate) fn error_time_ms(&self, channel: &pb::ChannelSummary) -> u64 {
+        let mut errors = self.channel_errors.iter();
+        let error = errors.find(|it| it.channel == channel.name && it.text == channel.last_error);
+        error.map_or(0, |error| error.time_ms)
     }
 
     pub(crate) fn depth_of(&self, queue: &str) -> u64 {

@@ -167,6 +167,8 @@ pub enum ClientRequest {
     SetPresence(QueueManagerName, Option<Arc<Presence>>),
     /// Count the messages that have moved to other members. Reply: [`ClientReply::MoveCounts`].
     MoveCounts,
+    /// Count the messages in open units of work. Reply: [`ClientReply::Uncommitted`].
+    Uncommitted,
 }
 
 /// The answer to a [`ClientRequest`].
@@ -185,4 +187,6 @@ pub enum ClientReply {
     Presence(Option<Arc<Presence>>),
     /// The moves of each queue that has had some.
     MoveCounts(BTreeMap<QueueName, MoveCounts>),
+    /// The uncommitted puts and gets of each connection that has a unit of work.
+    Uncommitted(BTreeMap<super::ConnectionId, (u64, u64)>),
 }

@@ -514,6 +514,10 @@ impl Engine {
                     .set_presence(catalog, queues, &member, presence, step.now);
                 Ok((Position::ZERO, Reply::Done))
             }
+            ClientRequest::Uncommitted => {
+                let counts = ClientReply::Uncommitted(self.transactions.uncommitted());
+                Ok((Position::ZERO, Reply::Client(counts)))
+            }
             ClientRequest::MoveCounts => {
                 let counts = ClientReply::MoveCounts(self.redistribution.counts(&self.queues));
                 Ok((Position::ZERO, Reply::Client(counts)))

@@ -101,6 +101,17 @@ impl Transactions {
         self.timed_out.insert((connection, id));
     }
 
+    /// The puts and the gets in each connection's units of work.
+    pub(crate) fn uncommitted(&self) -> BTreeMap<ConnectionId, (u64, u64)> {
+        let mut counts = BTreeMap::<_, (u64, u64)>::new();
+        for unit in self.units.values() {
+            let (puts, gets) = counts.entry(unit.connection).or_default();
+            *puts = puts.saturating_add(unit.puts.len() as u64);
+            *gets = gets.saturating_add(unit.gets.len() as u64);
+        }
+        counts
+    }
+
     /// The connections that have locked messages.
     pub(crate) fn holders(&self) -> BTreeSet<ConnectionId> {
         let holders = self.units.values().filter(|unit| !unit.gets.is_empty());

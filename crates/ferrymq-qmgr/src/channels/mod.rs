@@ -23,7 +23,7 @@ use ferrymq_channel::{
 };
 use ferrymq_engine::ChannelHealth;
 use ferrymq_transport::PeerInfo;
-use ferrymq_types::{ChannelName, QueueManagerName};
+use ferrymq_types::{ChannelName, QueueManagerName, Timestamp};
 use tracing::{error, info, warn};
 
 pub(crate) use compression::{CompressionStatus, Packing};
@@ -75,6 +75,8 @@ pub(crate) struct Instance {
     /// Frames of the connection.
     pub(crate) frames_sent: u64,
     pub(crate) frames_received: u64,
+    /// When it last reported an error or a warning.
+    pub(crate) failed_at: Option<Timestamp>,
 }
 
 #[derive(Debug)]
@@ -82,6 +84,7 @@ struct Inner<M> {
     machine: M,
     state: ChannelState,
     connection: ConnectionStatus,
+    failed_at: Option<Timestamp>,
 }
 
 /// A machine that its task runs and displays look at: what they show is made when they ask.
@@ -102,6 +105,7 @@ impl<M> Shown<M> {
             machine,
             state,
             connection,
+            failed_at: None,
         };
         Self {
             inner: Mutex::new(inner),
@@ -131,6 +135,13 @@ impl<M> Shown<M> {
         self.locked().state = state;
     }
 
+    /// Notes the time of an event that the machine keeps as its last error.
+    fn note(&self, event: &Event) {
+        if event.severity() != Severity::Information {
+            self.locked().failed_at = Some(crate::clock::wall());
+        }
+    }
+
     /// It has another connection.
     fn connected(&self, connection: ConnectionStatus) {
         self.locked().connection = connection;
@@ -146,6 +157,7 @@ impl<M> Shown<M> {
                 ..status(&inner.machine)
             },
             connection: inner.connection.clone(),
+            failed_at: inner.failed_at,
             compression: self.packing.status(),
             frames_sent: self.frames_sent.load(Ordering::Relaxed),
             frames_received: self.frames_received.load(Ordering::Relaxed),

@@ -347,6 +347,7 @@ impl Running {
                 state,
             ),
             ReceiverEffect::Report(event) => {
+                self.conversation.machine.note(&event);
                 self.in_order |= event == Event::Ended;
                 let status = self.conversation.machine.get().mca;
                 report(

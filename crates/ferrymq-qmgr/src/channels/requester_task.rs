@@ -123,6 +123,7 @@ impl RequesterTask {
                     RequesterEffect::CancelTimer => timer = None,
                     RequesterEffect::StateChanged(state) => self.machine.show(state),
                     RequesterEffect::Report(event) => {
+                        self.machine.note(&event);
                         let status = self.machine.get().mca;
                         let qmgr = self
                             .machine

@@ -504,6 +504,7 @@ impl Running {
                 }
             }
             SenderEffect::Report(event) => {
+                self.task.machine.note(&event);
                 let status = self.task.machine.get().mca;
                 let queue_manager = self.task.connection.queue_manager();
                 events::not_converted(queue_manager, &status, &event);

@@ -169,6 +169,7 @@ operations! {
     GetAutoconfigRequest(r) => Operation::new("get-autoconfig", Display, &r.queue_manager);
     DumpRequest(r) => Operation::new("dump", ReadMessages, &r.queue_manager);
     CreateBackupRequest(r) => Operation::new("create-backup", Administer, "").on(&r.directory);
+    ListBackupsRequest(r) => Operation::new("list-backups", Administer, "").on(&r.directory);
     DescribeBackupRequest(r) => Operation::new("describe-backup", Administer, "").on(&r.directory);
 
     CreateJoinTokenRequest(r) => Operation::new("create-join-token", Administer, "").on(&r.replaces);
@@ -191,6 +192,9 @@ operations! {
 
     GetStatusRequest(r) => Operation::new("get-status", Display, &r.queue_manager);
     ListUniformClustersRequest(_) => Operation::new("list-uniform-clusters", Display, "");
+    ListConnectionsRequest(r) => Operation::new("list-connections", Display, &r.queue_manager);
+    ListChannelErrorsRequest(r) => Operation::new("list-channel-errors", Display, &r.queue_manager);
+    DescribeNodeRequest(r) => Operation::new("describe-node", Display, "").on(&r.node);
     ListSchedulesRequest(r) => Operation::new("list-schedules", Display, &r.queue_manager);
 
     ListGroupsRequest(r) => Operation::new("list-groups", Display, &r.queue_manager);

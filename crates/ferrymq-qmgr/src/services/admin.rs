@@ -1,6 +1,7 @@
 //! `ferrymq.admin.v1.Admin`: MQSC, members, dump and account. A command for a queue manager of another node is passed on.
 
 pub(crate) mod auth;
+mod backups;
 mod mqsc;
 
 use std::pin::Pin;
@@ -473,15 +474,25 @@ impl pb::admin_server::Admin for AdminService {
         let manifest = backup::create(self.server.replication(), directory.into())
             .await
             .map_err(|error| backup_refused(&error))?;
-        let stores = manifest.stores.iter().map(|store| pb::BackupStore {
-            queue_manager: store.qmgr.clone(),
-            position: store.position,
-        });
+        let stores = manifest.stores.iter().map(backups::store);
         Ok(Response::new(pb::CreateBackupResponse {
             stores: stores.collect(),
             files: manifest.files.len() as u64,
             bytes: manifest.bytes(),
         }))
+    }
+
+    async fn list_backups(
+        &self,
+        request: Request<pb::ListBackupsRequest>,
+    ) -> Result<Response<pb::ListBackupsResponse>, Status> {
+        self.admit(&request)?;
+        let directory = request.into_inner().directory;
+        let listed = tokio::task::spawn_blocking(move || backups::list(directory.into())).await;
+        let listed = listed.map_err(|error| Status::internal(error.to_string()))?;
+        listed
+            .map(Response::new)
+            .map_err(|error| backup_refused(&error))
     }
 
     async fn describe_backup(
@@ -498,10 +509,7 @@ impl pb::admin_server::Admin for AdminService {
             .await
             .map_err(|error| Status::internal(error.to_string()))?;
         let copies = read.map_err(|error| backup_refused(&error))?;
-        let copies = copies.into_iter().map(|copy| pb::BackupFreshness {
-            queue_manager: copy.qmgr.unwrap_or_default(),
-            problem: copy.problem.unwrap_or_default(),
-        });
+        let copies = copies.into_iter().map(backups::freshness);
         Ok(Response::new(pb::DescribeBackupResponse {
             copies: copies.collect(),
         }))

@@ -1,5 +1,7 @@
 //! `ferrymq.admin.v1.Monitor`: compact status for dashboards. A call for another node's queue manager is forwarded.
 
+mod details;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use ferrymq_channel::ChannelState;
@@ -11,12 +13,13 @@ use ferrymq_objects::{
 use ferrymq_proto::admin_v1 as pb;
 use ferrymq_proto::admin_v1::monitor_client::MonitorClient;
 use ferrymq_proto::admin_v1::monitor_server::{Monitor, MonitorServer};
-use ferrymq_types::{MESSAGE_LENGTH_MAX, Timestamp};
+use ferrymq_types::{MESSAGE_LENGTH_MAX, ReasonCode, Timestamp};
 use tonic::transport::Channel;
 use tonic::{Request, Response, Status};
 
 use crate::commands::channel_state;
 use crate::engine_thread::handle::{Connection, unexpected};
+use crate::error::call_error_with;
 use crate::queue_managers::LocalQueueManager;
 use crate::services::admin::{AdminService, Place};
 use crate::services::status;
@@ -96,6 +99,67 @@ impl Monitor for MonitorService {
         Ok(Response::new(pb::ListSchedulesResponse {
             schedules: schedules.collect(),
         }))
+    }
+
+    async fn list_connections(
+        &self,
+        request: Request<pb::ListConnectionsRequest>,
+    ) -> Result<Response<pb::ListConnectionsResponse>, Status> {
+        self.0.admit(&request)?;
+        let mut request = request.into_inner();
+        match self.0.route(&mut request.queue_manager).await? {
+            Place::Here(local) => {
+                Ok(Response::new(details::connections(&local).await.map_err(
+                    |failure| *status(failure, local.handle.name()),
+                )?))
+            }
+            Place::There(member) => {
+                let call = |channel| {
+                    let request = request.clone();
+                    async move { client(channel).list_connections(request).await }
+                };
+                self.0.read_from(&member, call).await
+            }
+        }
+    }
+
+    async fn list_channel_errors(
+        &self,
+        request: Request<pb::ListChannelErrorsRequest>,
+    ) -> Result<Response<pb::ListChannelErrorsResponse>, Status> {
+        self.0.admit(&request)?;
+        let mut request = request.into_inner();
+        match self.0.route(&mut request.queue_manager).await? {
+            Place::Here(local) => Ok(Response::new(details::channel_errors(&local))),
+            Place::There(member) => {
+                let call = |channel| {
+                    let request = request.clone();
+                    async move { client(channel).list_channel_errors(request).await }
+                };
+                self.0.read_from(&member, call).await
+            }
+        }
+    }
+
+    async fn describe_node(
+        &self,
+        request: Request<pb::DescribeNodeRequest>,
+    ) -> Result<Response<pb::DescribeNodeResponse>, Status> {
+        self.0.admit(&request)?;
+        let (host, name) = (self.0.server.host(), request.into_inner().node);
+        if name.is_empty() || name == host.config().node.name {
+            return Ok(Response::new(details::node(host)));
+        }
+        let mut members = host.metadata().nodes().into_iter();
+        let member = members.find(|member| member.name == name).ok_or_else(|| {
+            let text = "the cluster has no node of this name; `ferrymq status` lists its nodes";
+            call_error_with(ReasonCode::UNKNOWN_OBJECT_NAME, text.to_owned()).to_status()
+        })?;
+        let call = |channel| async move {
+            let request = pb::DescribeNodeRequest::default();
+            client(channel).describe_node(request).await
+        };
+        self.0.read_from(&member, call).await
     }
 
     async fn list_uniform_clusters(

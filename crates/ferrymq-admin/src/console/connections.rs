@@ -1,0 +1,59 @@
+//! The details of client connections that `DISPLAY CONN` lacks, as table cells.
+
+use ferrymq_proto::admin_v1 as pb;
+
+use super::Visit;
+use super::ui::{self, Html, Tone, format};
+use crate::client::call;
+use crate::error::Result;
+
+/// An error if the queue manager did not report them, as on a node of an older release.
+#[derive(Debug)]
+pub(super) struct Details(Result<Vec<pb::ConnectionDetails>>);
+
+impl Details {
+    pub(super) async fn read(visit: &Visit) -> Self {
+        let request = pb::ListConnectionsRequest {
+            queue_manager: visit.qmgr().to_owned(),
+        };
+        let listed = call(visit.client().monitor().list_connections(request)).await;
+        Self(listed.map(|listed| listed.connections))
+    }
+
+    fn of(&self, id: &str) -> Option<&pb::ConnectionDetails> {
+        self.0.as_ref().ok()?.iter().find(|it| it.id == id)
+    }
+
+    /// Says that the details are missing, if they are.
+    pub(super) fn notice(&self) -> Option<Html> {
+        let error = self.0.as_ref().err()?;
+        let text = "Certificates, connection times and units of work are not available.";
+        Some(ui::notice(
+            Tone::Warn,
+            Html::from(text) + ui::detail(&error.text),
+        ))
+    }
+
+    pub(super) fn certificate(&self, id: &str) -> Html {
+        let name = self.of(id).map(|it| it.peer_name.as_str());
+        name.filter(|name| !name.is_empty()).map(ui::detail).into()
+    }
+
+    pub(super) fn connected(&self, id: &str) -> Html {
+        self.of(id).map(|it| ui::time(it.connected_ms)).into()
+    }
+
+    pub(super) fn unit_of_work(&self, id: &str) -> Html {
+        match self
+            .of(id)
+            .map(|it| (it.uncommitted_gets, it.uncommitted_puts))
+        {
+            None => "Unknown".into(),
+            Some((0, 0)) => "None".into(),
+            Some((gets, puts)) => {
+                let (gets, puts) = (format::plural(gets, "get"), format::plural(puts, "put"));
+                ui::badge(Tone::Info, &format!("{gets}, {puts}"))
+            }
+        }
+    }
+}
