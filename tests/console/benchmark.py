@@ -7,6 +7,7 @@ import argparse
 import json
 import os
 import re
+import sys
 import threading
 import time
 from collections.abc import Iterator
@@ -16,6 +17,9 @@ from html import unescape
 from pathlib import Path
 from statistics import median
 from tempfile import TemporaryDirectory
+from urllib.parse import urlsplit
+
+import requests
 
 from nodes import Cluster, Http, Queue, eventually
 
@@ -23,18 +27,10 @@ GROUPS = 20
 # After this time without viewers, the node samples at its idle interval.
 IDLE_SAMPLING_SECONDS = 10
 LIVE_PAGES = ["", "queues", "dead-letters", "channels", "dead-letters/jobs"]
-OTHER_PAGES = [
-    "queues?search=99&sort=Queue",
-    "dead-letters/poison",
-    "dead-letters/log",
-    "rules",
-    "rules/policies",
-    "clients",
-    "cluster",
-    "security",
-    "security/audit",
-    "mqsc",
-]
+TARGET_MS = 200
+ROUTES = Path(__file__).parents[2] / "crates/ferrymq-admin/src/console/mod.rs"
+# They take as long as their size or their connection requires.
+STREAMS = {"events", "queues/export", "queues/download", "settings/export", "clients/ccdt.json"}
 
 
 def populate(cluster: Cluster, queues: int, dead_letters: int) -> Queue:
@@ -43,6 +39,11 @@ def populate(cluster: Cluster, queues: int, dead_letters: int) -> Queue:
     cluster.mqsc(
         "QM1",
         "DEFINE QLOCAL(DEAD) USAGE(DLQ) MAXDEPTH(999999999)",
+        "DEFINE QLOCAL(REQUESTS)",
+        "DEFINE QLOCAL(PARTNER) USAGE(XMITQ)",
+        "DEFINE CHANNEL(TO.PARTNER) CHLTYPE(SVR) XMITQ(PARTNER)",
+        "DEFINE TOPIC(PRICES) TOPICSTR('prices')",
+        "DEFINE SUB(ALL.PRICES) TOPICOBJ(PRICES) DEST(REQUESTS)",
         *(f"DEFINE QLOCAL({name}) MAXDEPTH(999999999)" for name in ["BENCH", *origins]),
     )
     # A move makes dead letters much faster than failing each one. The last group starts deep down.
@@ -65,22 +66,70 @@ def last_link(console: Http, path: str, page: str) -> str:
     return unescape(re.findall(rf'href="(/console/{page}\?[^"]+)"', console.get(path).text)[-1])
 
 
-def measure_pages(console: Http, dlq: Queue) -> None:
+def route(url: str) -> str:
+    return urlsplit(url).path.removeprefix("/console/")
+
+
+def is_page(name: str) -> bool:
+    return name not in STREAMS and not name.endswith("export") and not name.startswith("assets/")
+
+
+def crawl(console: Http, start: list[str]) -> list[str]:
+    """The start pages, and one address for each other page that can be reached from them."""
+    urls, seen = list(start), {route(url) for url in start}
+    for url in urls:
+        for link in map(unescape, re.findall(r'href="(/console/[^"]*)"', console.get(url).text)):
+            if is_page(route(link)) and route(link) not in seen:
+                seen.add(route(link))
+                urls.append(link)
+    return urls
+
+
+def server_ms(response: requests.Response) -> int:
+    assert response.status_code in (200, 303), (response.url, response.text[-2000:])
+    return int(response.headers["server-timing"].split("=")[1])
+
+
+def preview(console: Http, dlq: Queue, action: str) -> requests.Response:
+    """Presses a button for all messages of the queue."""
+    form = dict(re.findall(r'name="(csrf|nonce)" value="([^"]+)"', console.get("/console/").text))
+    form |= {"qmgr": dlq.qmgr, "queue": dlq.name, "action": action}
+    return console.post("/console/dead-letters/preview", data=form)
+
+
+def measure_pages(console: Http, dlq: Queue, backups: str) -> bool:
+    """Whether the median of every page is under the target."""
     group = last_link(console, "/console/dead-letters", "queues/messages")
-    pages = {page or "overview": f"/console/{page}" for page in LIVE_PAGES + OTHER_PAGES} | {
-        "queue status": dlq.page("status"),
-        "queue settings": dlq.page("settings"),
-        "first messages": dlq.page(),
-        "messages of a group": group,
-        "search without a match": f"{dlq.page()}&contains=absent",
-        "one message": last_link(console, group, "queues/message"),
-    }
-    print(f"{'server time in ms (target: under 200)':40}median    max")
-    for name, path in pages.items():
-        responses = [console.get(path) for _ in range(11)]
-        assert {response.status_code for response in responses} == {200}, path
-        times = [int(response.headers["server-timing"].split("=")[1]) for response in responses]
-        print(f"{name:40}{median(times):6} {max(times):6}", flush=True)
+    previews = [preview(console, dlq, "retry")]
+    start = [
+        "/console/",
+        "/console/queues",
+        "/console/queues?search=99&sort=Queue",
+        "/console/search?search=99",
+        f"/console/search?search={'ab' * 24}",
+        f"/console/settings/backups?directory={backups}",
+        f"/console/dead-letters/move?qmgr={dlq.qmgr}&queue={dlq.name}",
+        "/console/security/explain?user=administrator&queue=APP.0",
+        *(dlq.page(tab) for tab in ["status", "settings", "messages"]),
+        Queue(dlq.cluster, dlq.qmgr, "REQUESTS").page("status"),
+        group,
+        f"{dlq.page()}&contains=absent",
+        last_link(console, group, "queues/message"),
+        previews[0].headers["location"],
+    ]
+    urls = crawl(console, start)
+    previews += [preview(console, dlq, "retry") for _ in range(2)]
+    results = {url: [server_ms(console.get(url)) for _ in range(11)] for url in urls}
+    results["POST /console/dead-letters/preview"] = list(map(server_ms, previews))
+    print(f"median    max  server time in ms (target: under {TARGET_MS})")
+    for url, times in results.items():
+        slow = "  SLOW" if median(times) >= TARGET_MS else ""
+        print(f"{median(times):6} {max(times):6}  {url[:100]}{slow}", flush=True)
+    routes = re.findall(r'\(\s*"([a-z/.-]*)",\s*(?:get\(|definition\()', ROUTES.read_text())
+    missed = {name for name in routes if is_page(name) and not name.startswith("/")}
+    missed -= {route(url) for url in urls}
+    print("not timed:", ", ".join(sorted(missed)) or "none")
+    return all(median(times) < TARGET_MS for times in results.values())
 
 
 @contextmanager
@@ -147,7 +196,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--queues", type=int, default=10_000)
     parser.add_argument("--dead-letters", type=int, default=1_000_000)
-    parser.add_argument("--rounds", type=int, default=5)
+    parser.add_argument("--rounds", type=int, default=5, help="0 times only the pages")
     parser.add_argument("--seconds", type=int, default=20)
     options = parser.parse_args()
     with TemporaryDirectory(prefix="ferrymq-bench-") as directory:
@@ -159,10 +208,17 @@ def main() -> None:
             total = f"{options.dead_letters:,} dead letters"
             eventually(lambda: total in console.get("/console/dead-letters").text, True)
             print(f"{options.queues:,} queues, {total}")
-            measure_pages(console, dlq)
-            measure_throughput(cluster, options.rounds, options.seconds)
+            with cluster.spawn("QM1", "reply", "REQUESTS", "--echo") as client:
+                try:
+                    eventually(lambda: "REQUESTS" in console.get("/console/clients").text, True)
+                    is_fast = measure_pages(console, dlq, directory)
+                finally:
+                    client.kill()
+            if options.rounds:
+                measure_throughput(cluster, options.rounds, options.seconds)
         finally:
             cluster.kill(*cluster.processes)
+    sys.exit(0 if is_fast else 1)
 
 
 if __name__ == "__main__":

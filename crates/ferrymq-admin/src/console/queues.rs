@@ -177,7 +177,7 @@ pub(super) async fn list(visit: Visit) -> Result<Page> {
         );
     }
     let table = table.or_empty(
-        "No queue matches",
+        &super::coverage::qualified(&visit, &snapshot, "No queue matches"),
         ui::link(&visit.url("queues"), "Clear the filter")
             + " or "
             + ui::link(
