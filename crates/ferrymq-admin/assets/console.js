@@ -183,6 +183,17 @@ function setUpStableRows() {
   });
 }
 
+function setUpSelection() {
+  document.addEventListener("change", ({ target }) => {
+    const all = target.form?.querySelector("[name=select_all]");
+    if (!all) return;
+    const boxes = [...target.form.querySelectorAll("[type=checkbox][name=position]")];
+    if (target === all) for (const box of boxes) box.checked = all.checked;
+    all.checked = boxes.every((box) => box.checked);
+    all.indeterminate = !all.checked && boxes.some((box) => box.checked);
+  });
+}
+
 function setUpShortcuts() {
   const enabled = byId("shortcuts");
   enabled.checked = localStorage.shortcuts !== "off";
@@ -228,6 +239,7 @@ document.addEventListener("DOMContentLoaded", () => {
   if (!byId("content")) return;
   showLocalTimes();
   setUpRequests();
+  setUpSelection();
   setUpShortcuts();
   setUpStableRows();
   if (byId("pause")) setUpLiveUpdates();

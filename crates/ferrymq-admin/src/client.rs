@@ -18,10 +18,6 @@ use crate::mqsc::{self, Object};
 
 const CALL_TIMEOUT: Duration = Duration::from_secs(30);
 const RESPONSE_BYTES_MAX: usize = MESSAGE_LENGTH_MAX as usize + (1 << 20);
-/// How long one page of a browse searches before it returns what it has found.
-const SCAN_MS: u32 = 100;
-/// The store reads whole bodies even for an excerpt, so a page also ends after this many bytes.
-const SCAN_BYTES: u64 = 64 << 20;
 
 /// Awaits a call, so that a node that hangs does not hold the request for ever.
 pub(crate) fn call<'a, T: 'a>(
@@ -61,16 +57,6 @@ pub(crate) async fn put(
         ..Default::default()
     };
     call(messaging(user, qmgr).await?.put(request)).await
-}
-
-/// One page of a queue's messages.
-#[derive(Debug, Default)]
-pub(crate) struct MessagePage {
-    pub(crate) messages: Vec<Message>,
-    pub(crate) examined: u64,
-    pub(crate) depth: u64,
-    /// The position after which the next page starts; `None` at the end of the queue.
-    pub(crate) next: Option<u64>,
 }
 
 /// The administration services, with one caller's identity.
@@ -287,25 +273,7 @@ impl Client {
         Ok(entries)
     }
 
-    /// Up to `limit` messages, each cut to `data_max` bytes. A search that takes long returns a short page with a cursor.
-    pub(crate) async fn browse(
-        &self,
-        qmgr: &str,
-        queue: &str,
-        filter: pb::MoveFilter,
-        limit: u64,
-        data_max: u32,
-    ) -> Result<MessagePage> {
-        self.collect(pb::BrowseMessagesRequest {
-            limit: Some(limit),
-            data_max: Some(data_max),
-            scan_ms: SCAN_MS,
-            ..browse_request(qmgr, queue, filter)
-        })
-        .await
-    }
-
-    /// The first message that matches.
+    /// The first message that matches and is not locked.
     pub(crate) async fn message(
         &self,
         qmgr: &str,
@@ -313,39 +281,12 @@ impl Client {
         filter: pb::MoveFilter,
         data_max: Option<u32>,
     ) -> Result<Message> {
-        let request = pb::BrowseMessagesRequest {
-            limit: Some(1),
-            data_max,
-            ..browse_request(qmgr, queue, filter)
-        };
-        let found = self.collect(request).await?.messages.pop();
-        found.ok_or_else(|| {
-            Error::of(
-                ReasonCode::NO_MSG_AVAILABLE,
-                format!("the message is not on {queue}, or an application has locked it"),
-            )
-        })
-    }
-
-    async fn collect(&self, request: pb::BrowseMessagesRequest) -> Result<MessagePage> {
-        let mut stream = call(self.dlq().browse_messages(request)).await?;
-        let mut page = MessagePage::default();
-        while let Some(part) = stream.message().await? {
-            page.messages.extend(part.found.map(Message::stored));
-            (page.examined, page.depth) = (part.examined, part.depth);
-            page.next = Some(part.next_position).filter(|position| *position != 0);
-            if page
-                .messages
-                .iter()
-                .map(|message| message.size)
-                .sum::<u64>()
-                > SCAN_BYTES
-            {
-                page.next = page.messages.last().map(|last| last.position);
-                break;
-            }
+        let found = self.queued(qmgr, queue, filter, data_max).await?;
+        if found.state == "locked" {
+            let text = format!("an application has locked the message on {queue}");
+            return Err(Error::of(ReasonCode::NO_MSG_AVAILABLE, text));
         }
-        Ok(page)
+        Ok(found.message)
     }
 }
 

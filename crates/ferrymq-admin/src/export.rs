@@ -5,7 +5,6 @@ use std::sync::Arc;
 use axum::body::Body;
 use axum::response::Response;
 use base64::prelude::{BASE64_STANDARD, Engine as _};
-use ferrymq_message::Message;
 use ferrymq_proto::admin_v1 as pb;
 use futures::StreamExt as _;
 use serde_json::json;
@@ -14,46 +13,105 @@ use crate::Principal;
 use crate::client::{browse_request, call};
 use crate::download::download;
 use crate::error::{Error, Result};
+use crate::listing::Queued;
 use crate::rest::MessageDocument;
 
-/// One JSON object per line. A failure halfway aborts the response, so that a partial file is not taken for a whole one.
-pub(crate) async fn ndjson(
-    user: &Arc<dyn Principal>,
-    qmgr: &str,
-    queue: &str,
-    filter: pb::MoveFilter,
-) -> Result<Response> {
-    let request = pb::BrowseMessagesRequest {
-        export: true,
-        ..browse_request(qmgr, queue, filter)
-    };
-    let mut rest = call(user.client().dlq().browse_messages(request)).await?;
-    // An unknown queue is reported in place of the first message.
-    let first = futures::stream::iter(rest.message().await?.map(Ok));
-    let file_name = format!("{qmgr}.{queue}.ndjson");
-    let (user, qmgr) = (Arc::clone(user), qmgr.to_owned());
-    let lines = first.chain(rest).map(move |part| {
-        if !user.is_current() {
-            return Err(Error::forbidden("the user was changed during the export"));
+/// An export of up to this size is read before the response begins, so that its header has the exact count of skipped messages.
+const READ_AHEAD_BYTES: usize = 4 << 20;
+const SKIPPED_HEADER: &str = "ferrymq-export-skipped";
+
+/// An export that has begun.
+pub(crate) struct Export {
+    user: Arc<dyn Principal>,
+    qmgr: String,
+    queue: String,
+    start: String,
+    /// `None` if `start` is everything.
+    rest: Option<tonic::Streaming<pb::BrowseMessagesResponse>>,
+    skipped: u64,
+}
+
+impl Export {
+    pub(crate) async fn begin(
+        user: &Arc<dyn Principal>,
+        qmgr: &str,
+        queue: &str,
+        filter: pb::MoveFilter,
+    ) -> Result<Self> {
+        let request = pb::BrowseMessagesRequest {
+            export: true,
+            ..browse_request(qmgr, queue, filter)
+        };
+        let client = user.client();
+        let mut stream = call(client.dlq().browse_messages(request)).await?;
+        let mut export = Self {
+            user: Arc::clone(user),
+            qmgr: qmgr.to_owned(),
+            queue: queue.to_owned(),
+            start: String::new(),
+            rest: None,
+            skipped: 0,
+        };
+        while let Some(part) = stream.message().await? {
+            export.skipped = part.skipped;
+            export.start += &line(qmgr, part);
+            if export.start.len() > READ_AHEAD_BYTES {
+                let counts = client.state_counts(qmgr, queue).await?;
+                export.skipped = export.skipped.max(counts.unwrap_or_default().locked);
+                export.rest = Some(stream);
+                break;
+            }
         }
-        Ok(part?
-            .found
-            .map(|found| line(&qmgr, found))
-            .unwrap_or_default())
-    });
-    Ok(download(
-        &file_name,
-        "application/x-ndjson",
-        Body::from_stream(lines),
-    ))
+        Ok(export)
+    }
+
+    /// Locked or damaged messages that the file lacks. For a large export: the number known at its start.
+    pub(crate) const fn skipped(&self) -> u64 {
+        self.skipped
+    }
+
+    /// One JSON object per line. A failure, or a skipped message that the header did not announce, aborts the response, so that a
+    /// partial file is not taken for a whole one.
+    pub(crate) fn into_response(self) -> Response {
+        let Self {
+            user,
+            qmgr,
+            queue,
+            start,
+            rest,
+            skipped,
+        } = self;
+        let mark = if skipped > 0 { ".incomplete" } else { "" };
+        let file_name = format!("{qmgr}.{queue}{mark}.ndjson");
+        let rest = futures::stream::iter(rest).flatten().map(move |part| {
+            if !user.is_current() {
+                return Err(Error::forbidden("the user was changed during the export"));
+            }
+            let part = part?;
+            if part.skipped > 0 && skipped == 0 {
+                return Err(Error::conflict("a message was locked during the export"));
+            }
+            Ok(line(&qmgr, part))
+        });
+        let lines = futures::stream::iter([Ok(start)]).chain(rest);
+        let mut response = download(&file_name, "application/x-ndjson", Body::from_stream(lines));
+        response
+            .headers_mut()
+            .insert(SKIPPED_HEADER, skipped.into());
+        response
+    }
 }
 
 /// Unlike in the REST API, `body` is the stored data, including any dead-letter header.
-fn line(qmgr: &str, found: pb::ReadMessageResponse) -> String {
-    let (queue, record) = (found.queue.clone(), BASE64_STANDARD.encode(&found.record));
-    let mut message = Message::stored(found);
+fn line(qmgr: &str, part: pb::BrowseMessagesResponse) -> String {
+    let Some(found) = part.found else {
+        return String::new();
+    };
+    let record = BASE64_STANDARD.encode(&found.record);
+    let mut queued = Queued::new(found);
+    let message = &mut queued.message;
     (message.body, message.size) = (message.data.clone(), message.data.len() as u64);
-    let mut document = json!(MessageDocument::new(qmgr, &queue, &message));
+    let mut document = json!(MessageDocument::queued(qmgr, &queued));
     document["record"] = record.into();
     format!("{document}\n")
 }

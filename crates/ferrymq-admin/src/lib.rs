@@ -9,6 +9,7 @@ mod download;
 mod error;
 mod export;
 mod guard;
+mod listing;
 mod monitor;
 mod mqsc;
 mod node;

@@ -293,7 +293,15 @@ fn describe_alert(visit: &Visit, qmgr: &str, alert: &pb::Alert) -> Description {
                         .map(|form| form.button("Allow gets", "allow-get")),
             ),
         ),
-        "held" | "refused" => (
+        "held" => (
+            "No backout or dead-letter queue accepts a failed message.",
+            ui::button(
+                &super::states::address(qmgr, &alert.queue, "held"),
+                "See why",
+            )
+            .only_if(visit.may_browse(qmgr, &alert.queue)),
+        ),
+        "refused" => (
             "A backout or dead-letter queue refused a failed message.",
             open("dead-letters/log", "See why"),
         ),

@@ -249,7 +249,9 @@ async fn changes(visit: &Visit, message: &Message) -> Result<Html> {
 
 /// Both versions side by side. It compares words, because a JSON or XML body is often a single line.
 fn diff(title: &str, old: &str, new: &str) -> Html {
-    let [old_words, new_words] = [old, new].map(|text| {
+    // A marked carriage return would be a line break of its own. All line ends of a text are alike, so no change is hidden.
+    let texts = [old, new].map(|text| text.replace("\r\n", "\n"));
+    let [old_words, new_words] = texts.each_ref().map(|text| {
         text.split_inclusive(|c: char| !c.is_alphanumeric())
             .collect::<Vec<_>>()
     });

@@ -1,15 +1,19 @@
 //! One message: its failure, body, properties and descriptor.
 
 use axum::response::Response;
-use ferrymq_authority::Permission;
 use ferrymq_message::{Message, property_text};
 use ferrymq_proto::{admin_v1 as pb, v1};
 
-use super::params::{Params, queue_url, url};
-use super::ui::{self, Html, Table, Tone, cells, format, labelled};
-use super::{Page, Visit, body, dead_letters, edit, operations};
+use super::operations::Offer;
+use super::params::{Params, url};
+use super::ui::{self, Html, Table, Tone, cause, cells, format, labelled};
+use super::{
+    Page, Visit, body, correlation, dead_letters, edit, find, messages, operations, states,
+    transmission,
+};
 use crate::download::download_message;
 use crate::error::Result;
+use crate::listing::Queued;
 
 const PREVIEW_BYTES: u32 = 64 * 1024;
 
@@ -21,49 +25,39 @@ pub(super) fn place(visit: &Visit) -> Params {
         .with("qmgr", visit.qmgr())
 }
 
-pub(super) async fn read(visit: &Visit, data_max: Option<u32>) -> Result<Message> {
-    let filter = pb::MoveFilter {
+fn filter(visit: &Visit) -> Result<pb::MoveFilter> {
+    Ok(pb::MoveFilter {
         positions: vec![visit.params.required_number("position")?],
         ..Default::default()
-    };
+    })
+}
+
+/// The message of this page, unless it is locked.
+pub(super) async fn read(visit: &Visit, data_max: Option<u32>) -> Result<Message> {
+    let queue = visit.params.required("queue")?;
     visit
         .client()
-        .message(
-            visit.qmgr(),
-            visit.params.required("queue")?,
-            filter,
-            data_max,
-        )
+        .message(visit.qmgr(), queue, filter(visit)?, data_max)
+        .await
+}
+
+async fn read_in_any_state(visit: &Visit, data_max: Option<u32>) -> Result<Queued> {
+    let queue = visit.params.required("queue")?;
+    visit
+        .client()
+        .queued(visit.qmgr(), queue, filter(visit)?, data_max)
         .await
 }
 
 pub(super) async fn download(visit: Visit) -> Result<Response> {
-    Ok(download_message(read(&visit, None).await?))
+    let queued = read_in_any_state(&visit, None).await?;
+    Ok(download_message(transmission::unwrap(&queued.message).0))
 }
 
 pub(super) async fn show(visit: Visit) -> Result<Page> {
-    let message = read(&visit, Some(PREVIEW_BYTES)).await?;
-    let (queue, place) = (visit.params.text("queue"), place(&visit));
+    let queued = read_in_any_state(&visit, Some(PREVIEW_BYTES)).await?;
+    let (message, destination) = transmission::unwrap(&queued.message);
     let record = message.descriptor.failure.clone().unwrap_or_default();
-    let summary = message.death.as_ref().map(|death| {
-        let cause = ui::tag(
-            "strong",
-            "",
-            dead_letters::cause_or_meaning(&death.cause, death.reason),
-        );
-        ui::notice(
-            Tone::Bad,
-            cause
-                + ui::detail(
-                    Html::from(format!(
-                        "Failed on {} at {} · ",
-                        death.queue, death.queue_manager
-                    )) + ui::time(death.time_ms)
-                        + " · "
-                        + ui::reason(death.reason),
-                ),
-        )
-    });
     let properties = message.shown_properties().map(|property| {
         let (kind, value) = property_text(property);
         cells![&property.name, kind, ui::mono(&value)]
@@ -71,34 +65,75 @@ pub(super) async fn show(visit: Visit) -> Result<Page> {
     let properties = Table::new("Properties", ["Name", "Type", "Value"], properties)
         .prose(&["Name", "Value"])
         .or_empty("No properties", "The sender set none.");
-    let left = body::card(&visit, &message, &place.url("queues/download"))
+    let left = body::card(&visit, &message, &place(&visit).url("queues/download"))
         + ui::card("Properties", properties);
-    let right = history(&visit, &message, &record) + ui::card("Descriptor", descriptor(&message));
-    let body = Html::from(summary)
+    let related = message
+        .correlation_id()
+        .map(|id| find::button(&visit, &id, "Find related messages"));
+    let right = history(&visit, &message, &record)
+        + ui::card_with("Descriptor", related, descriptor(&message));
+    let destination = destination.map(|name| {
+        ui::notice(
+            Tone::Info,
+            Html::from("Destination: ") + ui::tag("strong", "", name),
+        )
+    });
+    let state = states::notice(&visit, &queued).await;
+    let body = neighbours(&visit, message.position)
+        + states::replacement(&queued)
+        + state
+        + message.death.as_ref().map(failure)
+        + destination
         + ui::columns(ui::tag("div", "stack", left) + ui::tag("div", "stack", right));
+    let title = if message.death.is_some() {
+        "Dead letter"
+    } else {
+        "Message"
+    };
+    Ok(Page::new(title, body)
+        .under(
+            &messages::view(&visit).url("queues/messages"),
+            &format!("{} on {}", queued.queue, visit.qmgr()),
+        )
+        .action(states::badge(&queued))
+        .action(actions(&visit, &queued).only_if(queued.state != "locked")))
+}
+
+/// They follow the filter and the order of the list that led here.
+fn neighbours(visit: &Visit, position: u64) -> Html {
+    let link = |side, label| {
+        let params = messages::view(visit).with(side, position);
+        ui::button(&params.url("queues/neighbour"), label)
+    };
+    ui::row(link("before", "Previous message") + link("after", "Next message"))
+}
+
+fn actions(visit: &Visit, queued: &Queued) -> Html {
+    let (message, place) = (&queued.message, place(visit));
+    let record = message.descriptor.failure.as_ref();
     let can_edit = message.death.is_some()
-        && record.removed.is_none()
+        && record.is_none_or(|record| record.removed.is_none())
+        && !queued.is_replaced()
         && message.size <= edit::BYTES_MAX.into()
-        && visit.may(Permission::ManageDeadLetters);
-    Ok(Page::new(
-        if message.death.is_some() {
-            "Dead letter"
-        } else {
-            "Message"
-        },
-        body,
+        && visit.may_manage(visit.qmgr(), &queued.queue);
+    let offer = Offer {
+        retry: message.death.is_some(),
+        deliver: queued.is_waiting(),
+        is_replaced: queued.is_replaced(),
+    };
+    ui::button(&place.url("queues/edit"), "Edit and retry").only_if(can_edit)
+        + operations::offered(visit, &place.with("id", message.id()), offer, "")
+}
+
+fn failure(death: &v1::Death) -> Html {
+    let place = format!("Failed on {} at {} · ", death.queue, death.queue_manager);
+    ui::notice(
+        Tone::Bad,
+        cause::full(dead_letters::cause_or_meaning(&death.cause, death.reason))
+            + ui::detail(
+                Html::from(place) + ui::time(death.time_ms) + " · " + ui::reason(death.reason),
+            ),
     )
-    .under(
-        &queue_url("queues/messages", visit.qmgr(), queue),
-        &format!("{queue} on {}", visit.qmgr()),
-    )
-    .action(ui::button(&place.url("queues/edit"), "Edit and retry").only_if(can_edit))
-    .action(operations::buttons(
-        &visit,
-        &place.with("id", message.id()),
-        message.death.is_some(),
-        "",
-    )))
 }
 
 fn history(visit: &Visit, message: &Message, record: &v1::FailureRecord) -> Html {
@@ -156,10 +191,7 @@ fn descriptor(message: &Message) -> Html {
     let is_grouped = descriptor.group_id.iter().any(|byte| *byte != 0);
     ui::facts(labelled![
         ("Message id", ui::mono(&message.id())),
-        (
-            "Correlation id",
-            message.correlation_id().as_deref().map(ui::mono)
-        ),
+        ("Correlation id", correlation::show(message)),
         (
             "Group",
             is_grouped.then(|| ui::mono(&hex::encode(&descriptor.group_id))
@@ -182,7 +214,14 @@ fn descriptor(message: &Message) -> Html {
             if message.is_persistent() { "Yes" } else { "No" }
         ),
         ("Priority", descriptor.priority),
-        ("Expires in", message.expiry_ms().map(format::duration)),
+        (
+            if message.death.is_some() {
+                "Expiry after a retry"
+            } else {
+                "Expires in"
+            },
+            message.expiry_ms().map(format::duration)
+        ),
         ("Backout count", descriptor.backout_count),
         ("Reply queue", &descriptor.reply_to_queue),
         ("Reply queue manager", &descriptor.reply_to_queue_manager),

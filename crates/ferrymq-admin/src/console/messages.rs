@@ -1,26 +1,42 @@
 //! Browsing and filtering the messages of a queue.
 
-use axum::response::Response;
+use axum::response::{IntoResponse, Redirect, Response};
 use ferrymq_message::Message;
 use ferrymq_proto::admin_v1 as pb;
 
+use super::operations::Offer;
 use super::params::Params;
-use super::ui::{self, Form, Html, Table, cells, format};
+use super::ui::{self, Field, Form, Html, Table, Tone, cause, cells, format};
 use super::visit::ROWS;
-use super::{Page, Visit, dead_letters, operations, queue};
-use crate::client::MessagePage;
-use crate::error::Result;
+use super::{Page, Visit, correlation, dead_letters, operations, queue, states, transmission};
+use crate::error::{Error, Result};
+use crate::export::Export;
+use crate::listing::{Queued, QueuedPage};
 use crate::now_ms;
 use crate::selection::Filter;
 
-/// Enough for a dead-letter header and the start of the body.
-const EXCERPT_BYTES: u32 = 512;
-const FILTERS: [&str; 7] = [
-    "origin", "reason", "cause", "id", "minutes", "selector", "contains",
+/// Enough for a transmission header, a dead-letter header and the start of the body.
+pub(super) const EXCERPT_BYTES: u32 = 1024;
+const LIST: &str = "queues/messages";
+const FILTERS: [&str; 9] = [
+    "origin", "reason", "cause", "id", "correl", "minutes", "selector", "contains", "state",
 ];
 
-/// The messages that the parameters of a page or form select.
+/// The messages that the parameters of a form select for an action.
 pub(super) fn selection(params: &Params) -> Result<pb::MoveFilter> {
+    // An operation cannot select by state, so it would take more messages than the list showed.
+    if params.has("state") {
+        return Err(Error::invalid(
+            "an action cannot select messages by state; tick them in the list instead",
+        ));
+    }
+    Ok(pb::MoveFilter {
+        positions: params.numbers("position")?,
+        ..filter(params)?
+    })
+}
+
+fn filter(params: &Params) -> Result<pb::MoveFilter> {
     let filter = Filter {
         message_id: params.owned("id"),
         origin: params.owned("origin"),
@@ -34,14 +50,20 @@ pub(super) fn selection(params: &Params) -> Result<pb::MoveFilter> {
         ..Filter::default()
     };
     Ok(pb::MoveFilter {
-        positions: params.numbers("position")?,
+        correlation_id: params.get("correl").map(correlation::parse).transpose()?,
         ..filter.into_wire()?
     })
 }
 
+/// The parameters that say which list this is: the queue, the filter and the order.
+pub(super) fn view(visit: &Visit) -> Params {
+    let names = [&["queue", "order"][..], &FILTERS[..]].concat();
+    visit.params.only(&names).with("qmgr", visit.qmgr())
+}
+
 pub(super) async fn list(visit: Visit) -> Result<Page> {
     let name = visit.params.required("queue")?;
-    let results = match browse(&visit, name).await {
+    let results = match browse(&visit, ROWS.into()).await {
         Ok(page) => results(&visit, &page),
         // The filter stays on the page, so that it can be corrected.
         Err(error) if error.status == axum::http::StatusCode::BAD_REQUEST => {
@@ -49,32 +71,79 @@ pub(super) async fn list(visit: Visit) -> Result<Page> {
         }
         Err(error) => return Err(error),
     };
-    Ok(queue::page(
-        &visit,
-        name,
-        Html::from(filter_bar(&visit)) + results,
-    ))
-}
-
-async fn browse(visit: &Visit, queue: &str) -> Result<MessagePage> {
-    let filter = pb::MoveFilter {
-        after_position: visit.params.number("after")?.unwrap_or(0),
-        ..selection(&visit.params)?
-    };
-    visit
-        .client()
-        .browse(visit.qmgr(), queue, filter, ROWS.into(), EXCERPT_BYTES)
-        .await
-}
-
-pub(super) async fn export(visit: Visit) -> Result<Response> {
-    crate::export::ndjson(
-        &visit.session.user,
-        visit.qmgr(),
-        visit.params.required("queue")?,
-        selection(&visit.params)?,
+    let held = ui::notice(
+        Tone::Info,
+        "Held messages must leave this queue, but no backout or dead-letter queue accepts them. Open one to see why it was refused.",
     )
-    .await
+    .only_if(visit.params.text("state") == "held");
+    let body = Html::from(filter_bar(&visit)) + held + results;
+    Ok(queue::page(&visit, name, body))
+}
+
+/// Leads to the message before or after a position. If none is found, the list says why.
+pub(super) async fn neighbour(visit: Visit) -> Result<Redirect> {
+    let address = match browse(&visit, 1).await?.messages.first() {
+        Some(found) => address(&view(&visit), &found.message),
+        None => visit.params.url(LIST),
+    };
+    Ok(Redirect::to(&address))
+}
+
+fn address(view: &Params, message: &Message) -> String {
+    view.clone()
+        .with("position", message.position)
+        .url("queues/message")
+}
+
+/// The messages `after` or `before` a position, in the order of the list. The page's `next` continues in the direction of the search.
+async fn browse(visit: &Visit, limit: u32) -> Result<QueuedPage> {
+    let params = &visit.params;
+    let before = params.number::<u64>("before")?;
+    let newest_first = (params.text("order") == "newest") != before.is_some();
+    let mut filter = filter(params)?;
+    match before.or(params.number("after")?) {
+        Some(position) if newest_first => filter.last_position = Some(position.saturating_sub(1)),
+        Some(position) => filter.after_position = position,
+        None => {}
+    }
+    let request = pb::ListMessagesRequest {
+        queue_manager: visit.qmgr().to_owned(),
+        queue: params.required("queue")?.to_owned(),
+        filter: Some(filter),
+        state: params.text("state").to_owned(),
+        newest_first,
+        limit,
+        data_max: Some(EXCERPT_BYTES),
+    };
+    let mut page = visit.client().list(request).await?;
+    if before.is_some() {
+        page.messages.reverse();
+    }
+    Ok(page)
+}
+
+/// Downloads the messages, but asks first if some would be missing.
+pub(super) async fn export(visit: Visit) -> Result<Response> {
+    let (qmgr, queue) = (visit.qmgr(), visit.params.required("queue")?);
+    let export = Export::begin(&visit.session.user, qmgr, queue, selection(&visit.params)?).await?;
+    if export.skipped() == 0 || visit.params.has("incomplete") {
+        return Ok(export.into_response());
+    }
+    let warning = ui::notice(
+        Tone::Warn,
+        format!(
+            "The export would be incomplete. It leaves out {} on {queue} that applications have locked or that cannot be read. Nothing has been downloaded.",
+            format::plural(export.skipped(), "message")
+        ),
+    );
+    let choices = ui::button(&visit.params.url(&visit.page), "Try again")
+        + ui::button(&visit.url_with("incomplete", "yes"), "Export the others")
+        + ui::button(
+            &states::address(qmgr, queue, "locked"),
+            "Show locked messages",
+        );
+    let page = Page::new("Incomplete export", warning + ui::row(choices));
+    Ok(page.under(&view(&visit).url(LIST), queue).into_response())
 }
 
 fn is_filtered(visit: &Visit) -> bool {
@@ -88,6 +157,7 @@ fn filter_bar(visit: &Visit) -> Form {
         ("60", "Last hour"),
         ("1440", "Last 24 hours"),
     ];
+    let orders = [("", "Oldest first"), ("newest", "Newest first")];
     let clear = ui::link(
         &visit.params.only(&["qmgr", "queue"]).url(&visit.page),
         "Clear",
@@ -98,35 +168,90 @@ fn filter_bar(visit: &Visit) -> Form {
         .field(visit.field("selector", "Selector").example("region = 'EU'"))
         .field(visit.field("origin", "Origin queue"))
         .field(visit.field("id", "Message id"))
+        .field(visit.field("correl", "Correlation id"))
+        .field(visit.field("state", "State").select(&states::FILTERS))
         .field(visit.field("minutes", "Period").select(&periods))
+        .field(visit.field("order", "Order").select(&orders))
         .button("Filter", "")
         .beside(clear.only_if(is_filtered(visit)))
 }
 
-fn results(visit: &Visit, page: &MessagePage) -> Html {
-    let is_partial = page.next.is_some() && page.messages.len() < ROWS.into();
-    let pager = ui::note(format!(
-        "Showing {}; examined {} of {} on the queue.",
-        page.messages.len(),
-        format::count(page.examined),
-        format::count(page.depth)
-    )) + page.next.map(|next| {
-        ui::button(
-            &visit.url_with("after", next),
-            if is_partial {
-                "Continue searching"
-            } else {
-                "Next page"
-            },
+/// Whether the search stopped before it had filled the page.
+fn is_partial(page: &QueuedPage) -> bool {
+    page.next.is_some() && page.messages.len() < ROWS.into()
+}
+
+fn pager(visit: &Visit, page: &QueuedPage) -> Html {
+    let link =
+        |name, position: u64, label| ui::button(&view(visit).with(name, position).url(LIST), label);
+    let onward = |label| {
+        if is_partial(page) {
+            "Continue searching"
+        } else {
+            label
+        }
+    };
+    let position = |queued: &Queued| queued.message.position;
+    let (first, last) = (
+        page.messages.first().map(position),
+        page.messages.last().map(position),
+    );
+    let (previous, next) = if visit.params.has("before") {
+        (
+            page.next
+                .map(|at| link("before", at, onward("Previous page"))),
+            last.map(|at| link("after", at, "Next page")),
+        )
+    } else {
+        (
+            first
+                .filter(|_| visit.params.has("after"))
+                .map(|at| link("before", at, "Previous page")),
+            page.next.map(|at| link("after", at, onward("Next page"))),
+        )
+    };
+    let has_cursor = visit.params.has("after") || visit.params.has("before");
+    let start = has_cursor.then(|| ui::button(&view(visit).url(LIST), "First page"));
+    let stopped = is_partial(page).then(|| {
+        format!(
+            " The search stopped after {}.",
+            format::plural(page.examined, "message")
         )
     });
-    let title = if visit.params.has("cause") {
-        "Messages with one cause"
-    } else {
-        "Messages"
+    let shown = format!(
+        "Showing {} of {} on the queue.",
+        page.messages.len(),
+        format::count(page.depth)
+    );
+    ui::note(Html::from(shown) + stopped) + start + previous + next
+}
+
+/// Names the cause if the list is a dead-letter group.
+fn title(visit: &Visit) -> String {
+    let Ok(hash) = u64::from_str_radix(visit.params.text("cause"), 16) else {
+        return "Messages".to_owned();
     };
+    let snapshot = visit.app.monitor.snapshot();
+    match snapshot
+        .cause(visit.qmgr(), hash)
+        .filter(|text| !text.is_empty())
+    {
+        Some(text) => format!("Cause: {}", cause::headline(text, 120)),
+        None => "Messages with one cause".to_owned(),
+    }
+}
+
+fn results(visit: &Visit, page: &QueuedPage) -> Html {
+    let skipped = ui::notice(
+        Tone::Warn,
+        format!(
+            "Not shown: {} that an open unit of work has put or locked, or that cannot be read.",
+            format::plural(page.skipped, "message")
+        ),
+    )
+    .only_if(page.skipped > 0);
     if page.messages.is_empty() {
-        let (headline, advice) = match (page.depth, is_partial) {
+        let (headline, advice) = match (page.depth, is_partial(page)) {
             (0, _) => (
                 "The queue is empty",
                 "Messages appear here until an application gets them.",
@@ -135,86 +260,76 @@ fn results(visit: &Visit, page: &MessagePage) -> Html {
                 "No match so far",
                 "Only part of the queue has been searched.",
             ),
-            (_, false) => ("No further messages match", "Change or clear the filter."),
+            (_, false) if is_filtered(visit) => {
+                ("No further messages match", "Change or clear the filter.")
+            }
+            (_, false) => ("No further messages", "This is the end of the list."),
         };
-        return ui::card_with(
-            title,
-            pager.only_if(page.depth > 0),
-            ui::empty(headline, advice),
-        );
+        let pager = pager(visit, page).only_if(page.depth > 0);
+        return skipped + ui::card_with(&title(visit), pager, ui::empty(headline, advice));
     }
-    let place = visit.params.only(&["queue"]).with("qmgr", visit.qmgr());
-    let rows = page.messages.iter().map(|message| row(&place, message));
-    let table = Table::new(
-        "Messages",
-        ["Select", "Message", "Time", "Body", "Failure", "Size"],
-        rows,
-    )
-    .controls("Select")
-    .prose(&["Body", "Failure"])
-    .numeric(&["Size"]);
-    let can_retry = page.messages.iter().any(|message| message.death.is_some());
-    let selected = operations::buttons(
-        visit,
-        &place.with("selected", "yes"),
-        can_retry,
-        " selected",
-    )
-    .selecting(table.into())
-    .beside(ui::row(pager));
-    let all = visit
-        .params
-        .without(&["after", "action"])
-        .with("qmgr", visit.qmgr());
-    ui::card_with(
-        title,
-        operations::buttons(
-            visit,
-            &all,
-            can_retry,
-            if is_filtered(visit) {
-                " all matching"
-            } else {
-                " all"
-            },
-        ),
-        selected,
-    )
+    let view = view(visit);
+    let rows = page.messages.iter().map(|queued| row(&view, queued));
+    let columns = [
+        "Select", "Message", "State", "Time", "Body", "Failure", "Size",
+    ];
+    let table = Table::new("Messages", columns, rows)
+        .controls("Select")
+        .prose(&["Body", "Failure"])
+        .numeric(&["Size"]);
+    let offer = Offer {
+        retry: page
+            .messages
+            .iter()
+            .any(|queued| queued.message.death.is_some()),
+        deliver: page.messages.iter().any(Queued::is_waiting),
+        is_replaced: false,
+    };
+    let select_all = Field::checkbox("select_all", "Select all on this page", false);
+    let ticked = view.only(&["qmgr", "queue"]).with("selected", "yes");
+    let selected = operations::offered(visit, &ticked, offer, " selected")
+        .selecting(Html::from(select_all) + table)
+        .beside(ui::row(pager(visit, page)));
+    let suffix = if is_filtered(visit) {
+        " all matching"
+    } else {
+        " all"
+    };
+    let all = operations::buttons(visit, &view.without(&["order"]), offer.retry, suffix);
+    let all = Html::from(all).only_if(!visit.params.has("state"));
+    skipped + ui::card_with(&title(visit), all, selected)
 }
 
-fn row(place: &Params, message: &Message) -> [Html; 6] {
-    let id = message.id();
-    let address = place
-        .clone()
-        .with("position", message.position)
-        .url("queues/message");
-    let failure = match &message.death {
-        Some(death) => {
-            Html::from(format::shorten(
-                dead_letters::cause_or_meaning(&death.cause, death.reason),
-                90,
-            )) + ui::detail(format!("on {}", death.queue))
-        }
-        None => Html::from(format::plural(
-            message.descriptor.backout_count.into(),
-            "backout",
-        ))
-        .only_if(message.descriptor.backout_count > 0),
-    };
+fn row(view: &Params, queued: &Queued) -> [Html; 7] {
+    let message = &queued.message;
+    let (inner, _) = transmission::unwrap(message);
+    let correlated = correlation::text(&inner).map(ui::detail);
     cells![
         ui::selector(message.position),
-        ui::link(&address, dead_letters::short_id(&id)),
-        ui::time(
-            message
-                .death
-                .as_ref()
-                .map_or(message.descriptor.put_time_ms, |death| death.time_ms)
-        ),
-        message.readable().map_or_else(
-            || ui::detail("binary data"),
-            |text| ui::mono(&format::shorten(&text, 64))
-        ),
-        failure,
-        format::bytes(message.size),
+        ui::link(
+            &address(view, message),
+            dead_letters::short_id(&message.id())
+        ) + correlated,
+        states::cell(queued),
+        time(message),
+        excerpt(message),
+        states::failure(queued),
+        format::bytes(inner.size),
     ]
+}
+
+/// When the message failed, or else when it was put.
+pub(super) fn time(message: &Message) -> Html {
+    let death = message.death.as_ref();
+    ui::time(death.map_or(message.descriptor.put_time_ms, |death| death.time_ms))
+}
+
+/// The start of the body and, on a transmission queue, the destination.
+pub(super) fn excerpt(message: &Message) -> Html {
+    let (message, destination) = transmission::unwrap(message);
+    let body = message.readable().map_or_else(
+        || ui::detail("binary data"),
+        |text| ui::mono(&format::shorten(&text, 64)),
+    );
+    body + destination.map(|destination| ui::detail(format!("to {destination}")))
 }

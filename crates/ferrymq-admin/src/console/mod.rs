@@ -11,10 +11,13 @@ mod channel_map;
 mod channels;
 mod clients;
 mod cluster;
+mod compose;
 mod connections;
+mod correlation;
 mod coverage;
 mod dead_letters;
 mod edit;
+mod find;
 mod jobs;
 mod message;
 mod messages;
@@ -33,7 +36,9 @@ mod rules;
 mod security;
 mod settings;
 mod sign_in;
+mod states;
 mod system;
+mod transmission;
 pub(crate) mod ui;
 mod uniform;
 mod visit;
@@ -78,8 +83,10 @@ pub(crate) fn routes(app: &Arc<App>) -> Router {
         ("queues/status", get(queue::status).post(queue::control)),
         ("queues/uniform", get(uniform::show)),
         ("queues/settings", definition()),
-        ("queues/put", get(queue::compose).post(queue::put)),
+        ("queues/put", get(compose::show).post(compose::put)),
         ("queues/messages", get(messages::list)),
+        ("queues/neighbour", get(messages::neighbour)),
+        ("queues/find", get(find::show)),
         ("queues/export", get(messages::export)),
         ("queues/message", get(message::show)),
         ("queues/download", get(message::download)),

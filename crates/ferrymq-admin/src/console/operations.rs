@@ -27,6 +27,17 @@ pub(super) fn form(visit: &Visit, selection: &Params) -> Form {
         .hidden(selection.without(&["qmgr"]).pairs())
 }
 
+/// Which actions suit the selected messages.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct Offer {
+    /// Some are dead letters.
+    pub(super) retry: bool,
+    /// Some are delayed, scheduled or held.
+    pub(super) deliver: bool,
+    /// It is the original of an edited message.
+    pub(super) is_replaced: bool,
+}
+
 /// The actions that the user's roles allow. `suffix` completes each label.
 pub(super) fn buttons(
     visit: &Visit,
@@ -34,18 +45,37 @@ pub(super) fn buttons(
     are_dead_letters: bool,
     suffix: &str,
 ) -> Form {
-    let label = |verb| format!("{verb}{suffix}");
+    let offer = Offer {
+        retry: are_dead_letters,
+        ..Offer::default()
+    };
+    offered(visit, selection, offer, suffix)
+}
+
+/// As [`buttons`], for messages whose states are known.
+pub(super) fn offered(visit: &Visit, selection: &Params, offer: Offer, suffix: &str) -> Form {
+    let (qmgr, queue) = (selection.text("qmgr"), selection.text("queue"));
+    let label = |verb: &str| format!("{verb}{suffix}");
+    let send = |form: Form, verb: &str, action| {
+        if offer.is_replaced {
+            form.danger(&format!("{verb} anyway"), action)
+        } else {
+            form.primary(&label(verb), action)
+        }
+    };
     let mut form = form(visit, selection);
-    let may_manage = visit.may(Permission::ManageDeadLetters);
-    if may_manage && selection.text("queue") == REMOVED_QUEUE {
-        form = form.primary(&label("Restore"), "restore");
+    let may_manage = visit.may_manage(qmgr, queue);
+    if may_manage && queue == REMOVED_QUEUE {
+        form = send(form, "Restore", "restore");
     } else if may_manage {
-        if are_dead_letters {
-            form = form.primary(&label("Retry"), "retry");
+        if offer.retry {
+            form = send(form, "Retry", "retry");
+        } else if offer.deliver {
+            form = form.primary(&format!("Deliver{suffix} now"), "retry");
         }
         form = form.button(&label("Move"), "move");
     }
-    if visit.may(Permission::ReadDeadLetters) {
+    if visit.may_browse(qmgr, queue) {
         form = form.button(&label("Export"), "export");
     }
     if may_manage {
@@ -199,6 +229,9 @@ async fn confirm(visit: &Visit, preview: &Operation) -> Result<String> {
 
 /// Such as "Retry 12 messages from DLQ.ORDERS".
 pub(super) fn title(operation: &Operation, messages: &str) -> String {
+    if delivers_now(operation) {
+        return format!("Deliver {messages} on {} now", operation.request.queue);
+    }
     let (initial, rest) = operation.action().split_at(1);
     let queue = &operation.request.queue;
     format!(
@@ -206,6 +239,39 @@ pub(super) fn title(operation: &Operation, messages: &str) -> String {
         initial.to_uppercase(),
         if queue.is_empty() { "" } else { " from " }
     )
+}
+
+/// Whether it is a retry that ends the wait of messages on their own queue.
+fn delivers_now(operation: &Operation) -> bool {
+    let (request, targets) = (&operation.request, operation.progress().counts.targets);
+    matches!(request.to, Some(To::Origin(_)))
+        && matches!(&targets[..], [only] if only.queue == request.queue)
+}
+
+/// The original of an edited message leaves the removed messages only if its message id is given. Once restored, it moves like any other.
+fn replaced_originals(request: &pb::MoveMessagesRequest, replaced: u64) -> Html {
+    let is_named = request
+        .filter
+        .as_ref()
+        .is_some_and(|filter| filter.message_id.is_some());
+    let is_removed = request.queue == REMOVED_QUEUE || matches!(request.to, Some(To::Back(_)));
+    let originals = format::plural(replaced, "message");
+    let notice = if is_removed && !is_named {
+        ui::notice(
+            Tone::Warn,
+            format!(
+                "Skipped: {originals} that an edit has replaced. The edited version has already been sent, so the message would be processed twice. To restore an original anyway, open its page."
+            ),
+        )
+    } else {
+        ui::notice(
+            Tone::Bad,
+            format!(
+                "This includes {originals} that an edit has replaced. The edited version has already been sent. If an application gets the original too, the message is processed twice."
+            ),
+        )
+    };
+    notice.only_if(replaced > 0)
 }
 
 pub(super) async fn show(visit: Visit) -> Result<Page> {
@@ -244,6 +310,7 @@ pub(super) async fn show(visit: Visit) -> Result<Page> {
     if matches!(state, State::Failed(_) | State::Cancelled) && !request.dry_run {
         body += ui::note("The counts are lower bounds. Each message is on exactly one queue.");
     }
+    body += replaced_originals(request, counts.replaced);
     for refusal in &counts.refusals {
         let target = if refusal.target.is_empty() {
             "an unknown origin"
@@ -292,7 +359,7 @@ pub(super) async fn show(visit: Visit) -> Result<Page> {
             format!("There is nothing to {}.", operation.action()),
         );
     } else if is_ready {
-        body += still_failing(&visit, &operation) + confirmation(form(), &operation, counts.moved);
+        body += still_failing(&visit, &operation) + confirmation(form(), &operation, &counts);
     }
     let page = Page::new(title(&operation, "messages"), body)
         .under("/console/dead-letters", "Dead letters");
@@ -343,6 +410,10 @@ fn summary(visit: &Visit, operation: &Operation, counts: &pb::MoveMessagesRespon
                 .cause_hash
                 .map(|hash| ui::mono(&format!("{hash:016x}")))
         ),
+        (
+            "Correlation id",
+            filter.correlation_id.map(|id| ui::mono(&hex::encode(id)))
+        ),
         ("Selector", filter.selector),
         (
             "Body contains",
@@ -374,8 +445,8 @@ fn still_failing(visit: &Visit, operation: &Operation) -> Html {
     ui::notice(Tone::Warn, "Messages like these failed within the last minute, so the cause may not be fixed yet. Try a few first.").only_if(is_recent && operation.action() == "retry")
 }
 
-fn confirmation(form: Form, operation: &Operation, count: u64) -> Html {
-    let request = &operation.request;
+fn confirmation(form: Form, operation: &Operation, counts: &pb::MoveMessagesResponse) -> Html {
+    let (request, count) = (&operation.request, counts.moved);
     let label = title(operation, &format::plural(count, "message"));
     let typed = format!("Type {} to confirm", request.queue);
     let typed = Field::new("typed", &typed, "").required();
@@ -398,12 +469,21 @@ fn confirmation(form: Form, operation: &Operation, count: u64) -> Html {
             "Each message returns to the queue that it was taken from.",
             form.primary(&label, "confirm"),
         ),
+        _ if delivers_now(operation) => (
+            "Applications can get these messages at once, even if they were due later. This cannot be undone.",
+            form.primary(&label, "confirm"),
+        ),
         _ => {
-            // A job selects by descriptor only.
-            let can_be_job = request
-                .filter
-                .as_ref()
-                .is_none_or(|filter| filter.positions.is_empty() && filter.contains.is_none());
+            // A job selects by descriptor only, and cannot watch its canaries on another queue manager.
+            let is_remote = counts
+                .targets
+                .iter()
+                .any(|target| target.queue.contains('@'));
+            let can_be_job = !is_remote
+                && request
+                    .filter
+                    .as_ref()
+                    .is_none_or(|filter| filter.positions.is_empty() && filter.contains.is_none());
             let canaries = [
                 ("", "None: send all now"),
                 ("1,5,25", "1, then 5, then 25 first"),
@@ -415,7 +495,7 @@ fn confirmation(form: Form, operation: &Operation, count: u64) -> Html {
             })) + Field::new("rate", "Messages per second", "").example("Unlimited")
                 + Field::new("limit", "At most this many", "").example("All");
             (
-                "You can undo this for each message until an application gets it.",
+                "You can undo this for each message until an application gets it or a channel sends it.",
                 form.field(options.only_if(count > 1))
                     .primary(&label, "confirm"),
             )

@@ -1,14 +1,11 @@
-//! One queue: status, purge, and putting a test message.
+//! One queue: its status, and the frame that its pages share.
 
 use axum::response::Redirect;
 use ferrymq_mqsc::Command;
-use ferrymq_proto::v1;
-use ferrymq_types::MessageDescriptor;
 
 use super::params::queue_url;
-use super::ui::{self, Field, Form, Html, chart, format, labelled};
+use super::ui::{self, Form, Html, chart, format, labelled};
 use super::{Page, Visit, operations, queues};
-use crate::client;
 use crate::error::{Error, Result};
 use crate::monitor::Metric;
 use crate::mqsc::Object;
@@ -67,6 +64,7 @@ pub(super) async fn status(visit: Visit) -> Result<Page> {
         chart::lines("Depth", &[(name, history)])
     };
     let consumers = super::queue_activity::consumers(&visit, &queue).await;
+    let stats = stats + super::states::counts(&visit, name).await;
     let switches = form(&visit, qmgr, name).map(|form| {
         let form = if queue.put_inhibited {
             form.primary("Allow puts", "allow-put")
@@ -127,39 +125,4 @@ pub(super) fn attributes(title: &str, object: &Object) -> Html {
             ),
         ),
     )
-}
-
-pub(super) async fn compose(visit: Visit) -> Result<Page> {
-    let name = visit.params.required("queue")?;
-    let form = visit
-        .form(&visit.page, visit.qmgr())
-        .hidden([("queue", name)])
-        .field(Field::new("body", "Body", "").area(10))
-        .primary("Put message", "");
-    Ok(page(
-        &visit,
-        name,
-        ui::card(
-            "New message",
-            ui::note(
-                "The message is UTF-8 text, with the queue's default persistence and priority.",
-            ) + form,
-        ),
-    ))
-}
-
-pub(super) async fn put(visit: Visit) -> Result<Redirect> {
-    let name = visit.params.required("queue")?;
-    let descriptor = v1::MessageDescriptor {
-        format: MessageDescriptor::FORMAT_STRING.to_owned(),
-        ..Default::default()
-    };
-    let data = visit.params.raw("body").replace("\r\n", "\n").into();
-    let put = client::put(&*visit.session.user, visit.qmgr(), name, descriptor, data).await?;
-    visit
-        .done(
-            format!("Put message {}.", hex::encode(put.message_id)),
-            &queue_url("queues/messages", visit.qmgr(), name),
-        )
-        .await
 }

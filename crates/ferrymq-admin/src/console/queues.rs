@@ -203,5 +203,8 @@ pub(super) async fn list(visit: Visit) -> Result<Page> {
             pager + create,
             table,
         );
-    Ok(Page::new("Queues", body).action(visit.qmgr_filter()).live())
+    Ok(Page::new("Queues", body)
+        .action(super::find::button(&visit, "", "Find a message"))
+        .action(visit.qmgr_filter())
+        .live())
 }

@@ -38,7 +38,11 @@ impl MessageState {
             State::Poison if record.is_some_and(|record| record.faulted) => "faulted",
             State::Poison | State::Damaged => "held",
             State::Available if !self.is_dead => "ready",
-            State::Available if done.is_some_and(|done| done.replaced.is_some()) => "replaced",
+            State::Available
+                if done.is_some_and(|done| done.replaced.is_some() && !done.restored) =>
+            {
+                "replaced"
+            }
             State::Available if record.is_some_and(|record| record.removed.is_some()) => "removed",
             State::Available if done.is_some_and(|done| done.restored) => "restored",
             State::Available => "dead",

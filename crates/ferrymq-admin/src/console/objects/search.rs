@@ -139,5 +139,10 @@ pub(in crate::console) async fn search(visit: Visit) -> Result<Page> {
         .button("Search", "");
     let title = format::plural(matches.len() as u64, "object");
     let body = body + filter + ui::card_with(&title, pager, table);
-    Ok(Page::new("Search", body))
+    let find = crate::console::find::button(
+        &visit,
+        visit.params.text("search"),
+        "Find a message with this id",
+    );
+    Ok(Page::new("Search", body).action(find))
 }

@@ -17,11 +17,13 @@ use serde_json::Value;
 use utoipa::{IntoParams, ToSchema};
 
 use super::jobs::Job;
-use super::request::{Call, List, Paging, Scope};
+use super::request::{Call, Paging, Scope};
 use super::{non_empty, time};
 use crate::client::put;
 use crate::download::download_message;
 use crate::error::{Error, Result};
+use crate::export::Export;
+use crate::listing::Queued;
 use crate::operations::{Operation, UNDO_SECONDS};
 use crate::rest::{expiry_tenths, parse_json};
 use crate::selection::{Filter, optional_id};
@@ -79,7 +81,7 @@ pub(crate) struct MessageDocument {
     ccsid: u32,
     persistence: Persistence,
     priority: u32,
-    /// The remaining lifetime.
+    /// The remaining lifetime. A dead letter does not expire, and this is the lifetime that a retry gives it.
     expiry_ms: Option<u64>,
     backout_count: u32,
     reply_to: Option<ReplyTo>,
@@ -94,9 +96,42 @@ pub(crate) struct MessageDocument {
     truncated: bool,
     properties: BTreeMap<String, Value>,
     dead_letter: Option<DeadLetter>,
+    /// ready, locked, delayed, scheduled, held, faulted, dead, restored, removed or replaced. Absent for a message that was got.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    state: Option<String>,
+    /// When a delayed or scheduled message becomes ready.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    due: Option<String>,
+    /// Why it last failed on the queue where it is.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    last_cause: Option<String>,
+    /// For the original of an edited message: the edit as a unified diff.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    difference: Option<String>,
+}
+
+/// One page of a queue's messages.
+#[derive(Serialize, ToSchema)]
+pub(super) struct MessageList {
+    items: Vec<MessageDocument>,
+    /// Null on the last page. An earlier page can be short or empty.
+    next_cursor: Option<String>,
+    /// Messages that this page leaves out because their puts are not committed or they cannot be read.
+    skipped: u64,
 }
 
 impl MessageDocument {
+    /// A message that is still on its queue.
+    pub(crate) fn queued(qmgr: &str, queued: &Queued) -> Self {
+        Self {
+            state: non_empty(&queued.state),
+            due: time(queued.due_ms),
+            last_cause: non_empty(&queued.last_cause),
+            difference: non_empty(&queued.difference),
+            ..Self::new(qmgr, &queued.queue, &queued.message)
+        }
+    }
+
     pub(crate) fn new(qmgr: &str, queue: &str, message: &Message) -> Self {
         let descriptor = &message.descriptor;
         let (encoding, body) = match message.is_utf8().then(|| message.text()).flatten() {
@@ -143,6 +178,10 @@ impl MessageDocument {
                 time: time(death.time_ms),
                 attempts: death.failed,
             }),
+            state: None,
+            due: None,
+            last_cause: None,
+            difference: None,
         }
     }
 }
@@ -314,35 +353,33 @@ pub(super) async fn get_message(
 #[utoipa::path(
     get, path = "/queues/{queue}/messages", tag = "Messages",
     params(("queue" = String, Path), Scope, Filter, Paging),
-    responses((status = 200, description = "In order of arrival, cut to 4 KiB each", body = List<MessageDocument>)),
+    responses((status = 200, description = "In order of arrival, cut to 4 KiB each", body = MessageList)),
 )]
 pub(super) async fn browse_messages(
     call: Call<Filter>,
     Path(queue): Path<String>,
     Query(paging): Query<Paging>,
-) -> Result<Json<List<MessageDocument>>> {
+) -> Result<Json<MessageList>> {
     let filter = pb::MoveFilter {
         after_position: paging.position()?,
         ..call.options.into_wire()?
     };
-    let page = call
-        .client
-        .browse(
-            &call.qmgr,
-            &queue,
-            filter,
-            paging.limit()?.into(),
-            LIST_BYTES,
-        )
-        .await?;
-    let items = page
-        .messages
-        .iter()
-        .map(|message| MessageDocument::new(&call.qmgr, &queue, message))
-        .collect();
-    Ok(Json(List {
-        items,
+    let request = pb::ListMessagesRequest {
+        queue_manager: call.qmgr.clone(),
+        queue,
+        filter: Some(filter),
+        limit: paging.limit()?.into(),
+        data_max: Some(LIST_BYTES),
+        ..Default::default()
+    };
+    let page = call.client.list(request).await?;
+    let items = page.messages.iter();
+    Ok(Json(MessageList {
+        items: items
+            .map(|queued| MessageDocument::queued(&call.qmgr, queued))
+            .collect(),
         next_cursor: page.next.map(|position| position.to_string()),
+        skipped: page.skipped,
     }))
 }
 
@@ -350,29 +387,31 @@ pub(super) async fn browse_messages(
 #[utoipa::path(
     get, path = "/queues/{queue}/export", tag = "Messages",
     params(("queue" = String, Path), Scope, Filter),
-    responses((status = 200, description = "One JSON object per line", content_type = "application/x-ndjson")),
+    responses((
+        status = 200, description = "One JSON object per line", content_type = "application/x-ndjson",
+        headers(("FerryMQ-Export-Skipped" = u64, description = "Locked or damaged messages that are left out. Above 0 the export is incomplete.")),
+    )),
 )]
 pub(super) async fn export_messages(
     call: Call<Filter>,
     Path(queue): Path<String>,
 ) -> Result<Response> {
-    crate::export::ndjson(
-        &call.caller.user,
-        &call.qmgr,
-        &queue,
-        call.options.into_wire()?,
-    )
-    .await
+    let filter = call.options.into_wire()?;
+    let export = Export::begin(&call.caller.user, &call.qmgr, &queue, filter).await?;
+    Ok(export.into_response())
 }
 
-async fn find(call: &Call, queue: &str, id: &str, data_max: Option<u32>) -> Result<Message> {
-    let filter = pb::MoveFilter {
+async fn find(call: &Call, queue: &str, id: &str, data_max: Option<u32>) -> Result<Queued> {
+    call.client
+        .queued(&call.qmgr, queue, by_id(id)?, data_max)
+        .await
+}
+
+fn by_id(id: &str) -> Result<pb::MoveFilter> {
+    Ok(pb::MoveFilter {
         message_id: Some(parse_full_id(id)?),
         ..Default::default()
-    };
-    call.client
-        .message(&call.qmgr, queue, filter, data_max)
-        .await
+    })
 }
 
 /// Read a message without removing it.
@@ -385,9 +424,8 @@ pub(super) async fn read_message(
     call: Call,
     Path((queue, id)): Path<(String, String)>,
 ) -> Result<Json<MessageDocument>> {
-    Ok(Json(MessageDocument::new(
+    Ok(Json(MessageDocument::queued(
         &call.qmgr,
-        &queue,
         &find(&call, &queue, &id, Some(READ_BYTES)).await?,
     )))
 }
@@ -402,7 +440,9 @@ pub(super) async fn download_body(
     call: Call,
     Path((queue, id)): Path<(String, String)>,
 ) -> Result<Response> {
-    Ok(download_message(find(&call, &queue, &id, None).await?))
+    Ok(download_message(
+        find(&call, &queue, &id, None).await?.message,
+    ))
 }
 
 /// Discard one message. The job can be undone for 24 hours.
@@ -415,10 +455,13 @@ pub(super) async fn discard_message(
     call: Call,
     Path((queue, id)): Path<(String, String)>,
 ) -> Result<Response> {
+    let found = call
+        .client
+        .message(&call.qmgr, &queue, by_id(&id)?, Some(1))
+        .await?;
     let filter = pb::MoveFilter {
-        positions: vec![find(&call, &queue, &id, Some(1)).await?.position],
-        message_id: Some(parse_full_id(&id)?),
-        ..Default::default()
+        positions: vec![found.position],
+        ..by_id(&id)?
     };
     let to = Some(To::Nowhere(pb::ToNowhere {
         undo_s: UNDO_SECONDS,

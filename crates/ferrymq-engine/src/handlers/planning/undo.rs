@@ -105,6 +105,8 @@ impl PlanningHandler<'_> {
             let moved = moved.ok_or(ReasonCode::UNKNOWN_OBJECT_NAME)?;
             return self.plan_unsent(step, moving, *moved, &order, plan);
         };
+        // The original of an edited message keeps its mark, so that a retry can warn of double processing.
+        let replaced = intervention.as_ref().and_then(|done| done.replaced.clone());
         if let Some(done) = intervention
             && let Some(mut sent) = done.moved
         {
@@ -113,6 +115,9 @@ impl PlanningHandler<'_> {
             if let Some(state) = UndoState::detach(&mut sent) {
                 if waits {
                     mark_restored(&mut sent.before, step.now);
+                }
+                if let Some(before) = &mut sent.before.intervention {
+                    before.replaced = replaced.or(before.replaced.take());
                 }
                 return self.plan_exact_return(step, moving, (*sent, state), &order, plan);
             }
@@ -125,7 +130,10 @@ impl PlanningHandler<'_> {
         record.current.take_if(|death| {
             death.reason == ReasonCode::MOVED_BY_OPERATOR && death.queue == removed.from
         });
-        record.intervention = Some(restored(step.now, None));
+        record
+            .intervention
+            .insert(restored(step.now, None))
+            .replaced = replaced;
         descriptor.failure = Some(record);
         let header = moving.row.header.clone();
         self.plan_order(moving, &target, (descriptor, header), &order, plan)

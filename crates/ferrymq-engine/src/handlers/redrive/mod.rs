@@ -57,9 +57,18 @@ handler! {
 impl Move {
     /// The original of an edited message would be processed a second time, so it returns only if its message id is given.
     fn may_take(&self, row: &MessageRow, operation: &mut Operation) -> bool {
-        let is_replaced =
-            intervention_of(&row.descriptor).is_some_and(|done| done.replaced.is_some());
-        if !is_replaced || matches!(self.to, MoveTo::Here | MoveTo::Nowhere { .. }) {
+        let Some(done) = intervention_of(&row.descriptor).filter(|done| done.replaced.is_some())
+        else {
+            return true;
+        };
+        if matches!(self.to, MoveTo::Here | MoveTo::Nowhere { .. }) {
+            return true;
+        }
+        if done.restored {
+            // An operator has asked for it by its id. It is counted so that a retry can warn again.
+            if self.to != MoveTo::Back {
+                operation.count_replaced();
+            }
             return true;
         }
         operation.count_replaced();

@@ -122,7 +122,10 @@ pub(crate) async fn relocate(
         To::Origin(_) | To::Target(_) | To::Forward(_) => "move",
     };
     let is_retry = matches!(to, To::Origin(_)) && !options.dry_run;
-    let by_id = filter.id.is_some();
+    // An original that has been restored moves like any other message.
+    let is_removed = matches!(to, To::Back(_))
+        || queue.is_some_and(|queue| queue.as_str() == "SYSTEM.REMOVED.MESSAGES");
+    let takes_originals = filter.id.is_some() || !is_removed;
     let filter = filter.to_wire(now())?;
     let connected = invocation.connect(Retry::Yes).await?;
     let mut request = MoveMessagesRequest {
@@ -176,8 +179,8 @@ pub(crate) async fn relocate(
     };
     drop(progress);
     if last.replaced > 0 {
-        invocation.output.remark(&if by_id {
-"warning: this is the original of an edited message; if both versions are delivered, it is processed twice".to_owned()
+        invocation.output.remark(&if takes_originals {
+"warning: this includes the original of an edited message; if both versions are delivered, it is processed twice".to_owned()
 } else { format!("skipped {} originals of edited messages; `ferrymq dlq undo --id ID` restores one", last.replaced) });
     }
     finish(invocation, &connected, &last, verb, options.dry_run, broken)

@@ -1,0 +1,179 @@
+//! Why applications can or cannot get a message: its state in lists and on its page, and the counts of a queue.
+
+use ferrymq_proto::admin_v1 as pb;
+
+use super::params::url;
+use super::ui::{self, Html, Tone, cause, format};
+use super::{Visit, dead_letters};
+use crate::listing::Queued;
+
+/// The states by which a list can be filtered, with their labels.
+pub(super) const FILTERS: [(&str, &str); 6] = [
+    ("", "Any"),
+    ("ready", "Ready"),
+    ("locked", "Locked"),
+    ("delayed", "Delayed"),
+    ("scheduled", "Scheduled"),
+    ("held", "Held"),
+];
+
+/// The list of a queue's messages in one state.
+pub(super) fn address(qmgr: &str, queue: &str, state: &str) -> String {
+    url(
+        "queues/messages",
+        &[("qmgr", qmgr), ("queue", queue), ("state", state)],
+    )
+}
+
+fn tone(state: &str) -> Tone {
+    match state {
+        "held" | "faulted" => Tone::Bad,
+        "delayed" | "replaced" => Tone::Warn,
+        "scheduled" | "locked" => Tone::Info,
+        "ready" => Tone::Good,
+        _ => Tone::Neutral,
+    }
+}
+
+pub(super) fn badge(queued: &Queued) -> Html {
+    let also_replaced = queued.is_replaced() && queued.state != "replaced";
+    ui::badge(tone(&queued.state), &queued.state)
+        + ui::badge(Tone::Warn, "replaced").only_if(also_replaced)
+}
+
+/// The state and the due time, for a table.
+pub(super) fn cell(queued: &Queued) -> Html {
+    badge(queued)
+        + ui::detail(Html::from("due ") + ui::time(queued.due_ms)).only_if(queued.due_ms != 0)
+}
+
+/// The last failure, for a table.
+pub(super) fn failure(queued: &Queued) -> Html {
+    let message = &queued.message;
+    if let Some(death) = &message.death {
+        let text = dead_letters::cause_or_meaning(&death.cause, death.reason);
+        return Html::from(cause::headline(text, 90)) + ui::detail(format!("on {}", death.queue));
+    }
+    let backouts = message.descriptor.backout_count;
+    Html::from(cause::headline(&queued.last_cause, 90))
+        + ui::detail(format::plural(backouts.into(), "backout")).only_if(backouts > 0)
+}
+
+/// Explains a state in which no application gets the message.
+pub(super) async fn notice(visit: &Visit, queued: &Queued) -> Html {
+    let due = ui::time(queued.due_ms);
+    let explanation = match queued.state.as_str() {
+        "locked" => Html::from(
+            "Locked: an application's open unit of work, a browse or a channel is using this message. It cannot be moved or exported until it is released.",
+        ),
+        "delayed" => {
+            Html::from("Delayed: this message failed, and is delivered again at ") + due + "."
+        }
+        "scheduled" => {
+            Html::from("Scheduled: this message has a delivery delay, and is not delivered before ")
+                + due
+                + "."
+        }
+        "held" => {
+            Html::from(
+                "Held: this message must leave the queue, but no backout or dead-letter queue accepts it. ",
+            ) + refusal(visit, queued).await
+        }
+        "faulted" => Html::from("Faulted: this poison message has stopped its queue."),
+        _ => return Html::default(),
+    };
+    let last = ui::tag("p", "", "Last failure:") + cause::full(&queued.last_cause);
+    ui::notice(
+        tone(&queued.state),
+        ui::tag("p", "", explanation) + last.only_if(!queued.last_cause.is_empty()),
+    )
+}
+
+/// Why the next queue refused a held message. Only the message log knows.
+async fn refusal(visit: &Visit, queued: &Queued) -> Html {
+    let request = pb::ListAccountRequest {
+        queue_manager: visit.qmgr().to_owned(),
+        message_id: Some(queued.message.descriptor.message_id.clone()),
+        newest: 10,
+        ..Default::default()
+    };
+    match visit.client().log(request).await {
+        Ok(entries) => entries
+            .iter()
+            .find(|entry| entry.reason.starts_with("held"))
+            .map_or_else(
+                || "The message log no longer has the reason.".into(),
+                |entry| Html::from("It was refused with ") + ui::reason(entry.reason_code) + ".",
+            ),
+        Err(error) => format!("The reason could not be read from the message log: {error}").into(),
+    }
+}
+
+/// Warns that an edited version was sent in this message's place, and shows the edit.
+pub(super) fn replacement(queued: &Queued) -> Html {
+    let warning = ui::notice(
+        Tone::Warn,
+        ui::tag("strong", "", "Replaced by an edited message.")
+            + " The edited version has already been sent. If you restore and retry this original, both are processed.",
+    );
+    let lines = queued
+        .difference
+        .lines()
+        .filter(|line| !line.starts_with("@@"));
+    let lines = lines.map(|line| {
+        let marked = match line.chars().next() {
+            Some('-') => ui::tag("del", "", line),
+            Some('+') => ui::tag("ins", "", line),
+            _ => line.into(),
+        };
+        marked + "\n"
+    });
+    let difference = ui::card(
+        "Changes made by the edit",
+        ui::code_block(lines.collect::<Html>()),
+    );
+    (warning + difference).only_if(queued.is_replaced())
+}
+
+/// The messages of a queue by state, each count linked to its list.
+pub(super) async fn counts(visit: &Visit, queue: &str) -> Html {
+    let qmgr = visit.qmgr();
+    let counts = match visit.client().state_counts(qmgr, queue).await {
+        Ok(Some(counts)) => counts,
+        Ok(None) => {
+            return ui::note(
+                "Counts by state are not available, because the node runs an older release.",
+            );
+        }
+        Err(error) => {
+            return ui::notice(
+                Tone::Warn,
+                format!("Counts by state are not available: {error}"),
+            );
+        }
+    };
+    let numbers = [
+        counts.ready,
+        counts.locked,
+        counts.delayed,
+        counts.scheduled,
+        counts.held,
+    ];
+    let may_browse = visit.may_browse(qmgr, queue);
+    let stats = FILTERS[1..]
+        .iter()
+        .zip(numbers)
+        .map(|((state, label), number)| {
+            let value = if number > 0 && may_browse {
+                ui::link(&address(qmgr, queue, state), number)
+            } else {
+                number.into()
+            };
+            (*label, value)
+        });
+    let blocked = ui::notice(
+        Tone::Warn,
+        "This queue keeps strict order, so the ready messages behind a delayed one wait for it.",
+    );
+    ui::stats(stats.collect()) + blocked.only_if(counts.blocked)
+}
