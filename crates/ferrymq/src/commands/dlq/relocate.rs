@@ -125,7 +125,8 @@ pub(crate) async fn relocate(
     // An original that has been restored moves like any other message.
     let is_removed = matches!(to, To::Back(_))
         || queue.is_some_and(|queue| queue.as_str() == "SYSTEM.REMOVED.MESSAGES");
-    let takes_originals = filter.id.is_some() || !is_removed;
+    let by_id = filter.id.is_some();
+    let takes_originals = by_id || !is_removed;
     let filter = filter.to_wire(now())?;
     let connected = invocation.connect(Retry::Yes).await?;
     let mut request = MoveMessagesRequest {
