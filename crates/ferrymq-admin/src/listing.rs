@@ -66,7 +66,7 @@ pub(crate) struct QueuedPage {
 }
 
 /// `None` from a node of an older release, which lacks the call.
-async fn call_if_known<T>(
+async fn call_if_known<T: Send>(
     request: impl Future<Output = Result<Response<T>, Status>> + Send,
 ) -> Result<Option<T>> {
     let known = request
