@@ -129,6 +129,7 @@ fn statement(
             "QUEUE" | "QCLUSTER" | "CLUSQMGR" | "QMGR" | "QSTATUS" | "CHSTATUS" | "CHLAUTH"
             | "TPSTATUS" | "SBSTATUS" | "CONN" | "LSSTATUS" | "QMSTATUS" | "APSTATUS",
         ) => display(noun, second, rest),
+        ("DISPLAY", "CMDSERV") => display_command_server(second, rest),
         ("DISPLAY", _) if is_object => display(noun, second, rest),
         ("SET", "AUTHREC") => set_authorities(second, rest),
         ("SET", "POLICY") => set_policy(second, rest),
@@ -160,6 +161,13 @@ fn statement(
             what: format!("{verb} {noun}"),
         }),
     }
+}
+
+/// The command server is part of the queue manager, so this is `DISPLAY QMSTATUS CMDSERV`.
+fn display_command_server(second: &Clause, rest: Clauses) -> Result<Statement, SyntaxError> {
+    no_value(second)?;
+    rest.only("DISPLAY CMDSERV", "ALL", no_value)?;
+    parse("DISPLAY QMSTATUS CMDSERV")
 }
 
 /// The one value of a clause.

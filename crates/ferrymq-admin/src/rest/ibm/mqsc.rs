@@ -12,6 +12,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::prefers_extensions;
+use crate::client::Client;
 use crate::error::Result;
 use crate::mqsc::Object;
 use crate::rest::{Caller, parse_json};
@@ -24,6 +25,9 @@ const EXTENSIONS: [&str; 12] = [
     "authrec", "autoq", "batchwnd", "dead", "delayed", "dlqsvc", "faulted", "held", "replicas",
     "unattend", "uniclus", "uniform",
 ];
+
+/// The same for `DISPLAY QMSTATUS` only: a listener has a `backlog` in IBM MQ too.
+const REPLICA_STATUS: [&str; 3] = ["backlog", "insync", "role"];
 
 #[derive(Deserialize)]
 #[serde(tag = "type", deny_unknown_fields)]
@@ -66,9 +70,22 @@ pub(super) async fn run(
             command,
             qualifier,
             name,
-            parameters,
+            mut parameters,
             response_parameters,
         } => {
+            if let Some(name) = name.as_deref()
+                && command.eq_ignore_ascii_case("ALTER")
+                && qualifier.eq_ignore_ascii_case("CHANNEL")
+                && !parameters
+                    .keys()
+                    .any(|key| key.eq_ignore_ascii_case("CHLTYPE"))
+            {
+                let kind = channel_type(&client, &qmgr, name).await?;
+                parameters.extend(kind.map(|kind| ("chltype".to_owned(), kind.into())));
+            }
+            // Strict clients know no attribute of the command server, so its state is in the message.
+            let is_command_server = qualifier.eq_ignore_ascii_case("CMDSERV");
+            let is_status = qualifier.eq_ignore_ascii_case("QMSTATUS");
             let command = Command::checked(&command, &qualifier, name.as_deref())?;
             let command = parameters
                 .iter()
@@ -80,16 +97,21 @@ pub(super) async fn run(
                 .try_fold(command, |command, name| command.request(name))?;
             let report = client.mqsc(&qmgr, command.text().to_owned(), None).await?;
             let is_wanted = |name: &str| {
-                !EXTENSIONS.contains(&name)
+                !(is_command_server
+                    || EXTENSIONS.contains(&name)
+                    || (is_status && REPLICA_STATUS.contains(&name)))
                     || prefers_extensions(&headers)
                     || response_parameters
                         .iter()
                         .any(|wanted| wanted.eq_ignore_ascii_case(name))
             };
-            (
-                (report.completion_code, report.reason),
-                json_responses(report, is_wanted),
-            )
+            let codes = (report.completion_code, report.reason);
+            let message = is_command_server.then(|| json!(report.lines));
+            let mut responses = json_responses(report, is_wanted);
+            if let Some((response, message)) = responses.first_mut().zip(message) {
+                response["message"] = message;
+            }
+            (codes, responses)
         }
     };
     let (completion, reason) = codes;
@@ -102,6 +124,17 @@ pub(super) async fn run(
         "overallCompletionCode": completion,
         "overallReasonCode": if reason == 0 { 0 } else { COMMAND_FAILED },
     })))
+}
+
+/// The type of the channel with this name. A client-connection channel can share the name of another, and then gives way to it.
+async fn channel_type(client: &Client, qmgr: &str, name: &str) -> Result<Option<String>> {
+    let display = Command::new("DISPLAY", "CHANNEL", name);
+    // The ALTER reports what is wrong with the name.
+    let found = Object::all(client.mqsc(qmgr, display.text().to_owned(), None).await?);
+    let types = found.iter().map(|channel| channel.get("CHLTYPE"));
+    Ok(types
+        .min_by_key(|kind| *kind == "CLNTCONN")
+        .map(str::to_owned))
 }
 
 /// One response for each displayed object, with its lines joined.
