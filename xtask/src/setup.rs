@@ -160,25 +160,35 @@ pub(crate) fn ensure_test_tools(workspace: &mut Workspace) -> Result<(), Outcome
         path.push(":");
         path.push(tools.join("bin"));
     }
-    let tools = workspace.target.join("tools/promtool");
-    if on_path("promtool").is_none()
-        && !tools.join("usr/bin/promtool").is_file()
-        && on_path("apt-get").is_some()
-    {
-        let mut unpack = Command::new("sh");
-        if (workspace.step(unpack.args(["-ec", UNPACK_PROMTOOL]).arg(&tools))).is_err() {
-            eprintln!("xtask: continuing without promtool");
+    for (program, folder, packages) in UNPACKED {
+        let tools = workspace.target.join("tools").join(program);
+        if on_path(program).is_none()
+            && !tools.join(folder).join(program).is_file()
+            && on_path("apt-get").is_some()
+        {
+            let mut unpack = Command::new("sh");
+            unpack.args(["-ec", UNPACK]).arg(&tools).args(packages);
+            if workspace.step(&mut unpack).is_err() {
+                eprintln!("xtask: continuing without {program}");
+            }
         }
+        path.push(":");
+        path.push(tools.join(folder));
     }
-    path.push(":");
-    path.push(tools.join("usr/bin"));
     workspace.set(vec![("PATH", path)]);
     Ok(())
 }
 
-/// Unpacks promtool into `$0`. conda-forge lacks it, and Debian 12 has it in a package whose installation would start a server.
-const UNPACK_PROMTOOL: &str = r#"mkdir -p "$0" && cd "$0"
-download() { apt-get -q download promtool || apt-get -q download prometheus; }
+/// Programs whose Debian packages would start a server if they were installed: name, folder, and two packages to try.
+const UNPACKED: [(&str, &str, [&str; 2]); 2] = [
+    ("promtool", "usr/bin", ["promtool", "prometheus"]),
+    ("nginx", "usr/sbin", ["nginx", "nginx-light"]),
+];
+
+/// Unpacks the package `$1`, or else `$2`, into `$0`.
+const UNPACK: &str = r#"mkdir -p "$0" && cd "$0"
+first=$1 second=$2
+download() { apt-get -q download "$first" || apt-get -q download "$second"; }
 download || { apt-get -q update && download; }
 dpkg-deb -x ./*.deb . && rm ./*.deb"#;
 

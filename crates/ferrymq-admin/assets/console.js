@@ -3,6 +3,8 @@
 
 const STALE_AFTER_MS = 10_000;
 const TOUCH_HOLD_MS = 10_000;
+// Relative to this script, so that it has the path prefix.
+const EVENTS_URL = new URL("../events", document.currentScript.src);
 const root = document.documentElement;
 const byId = (id) => document.getElementById(id);
 
@@ -79,7 +81,7 @@ function setUpLiveUpdates() {
     clearTimeout(watchdog);
     button.hidden = !isLive();
     if (paused || document.hidden || !isLive()) return;
-    source = new EventSource("/console/events");
+    source = new EventSource(EVENTS_URL);
     source.onmessage = () => {
       byId("stale").hidden = true;
       expectTick();
@@ -93,6 +95,10 @@ function setUpLiveUpdates() {
     paused = button.classList.toggle("paused");
     button.textContent = paused ? "Paused" : "Live";
     connect();
+  });
+  // A proxy may hold the events back while the node answers.
+  document.addEventListener("htmx:afterRequest", ({ detail }) => {
+    if (detail.xhr.status === 200) byId("stale").hidden = true;
   });
   document.addEventListener("visibilitychange", connect);
   connect();

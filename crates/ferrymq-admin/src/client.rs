@@ -56,7 +56,7 @@ pub(crate) async fn put(
         message,
         ..Default::default()
     };
-    call(messaging(user, qmgr).await?.put(request)).await
+    crate::put_once::put(messaging(user, qmgr).await?, request).await
 }
 
 /// The administration services, with one caller's identity.

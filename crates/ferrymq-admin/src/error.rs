@@ -11,6 +11,9 @@ use tonic::{Code, Status};
 
 pub(crate) type Result<T, E = Error> = std::result::Result<T, E>;
 
+/// The queue manager is not available, is quiescing, or is a standby.
+const DECLINED: [u32; 3] = [2059, 2161, 2543];
+
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Error {
     pub(crate) status: StatusCode,
@@ -18,6 +21,8 @@ pub(crate) struct Error {
     pub(crate) reason: Option<ReasonCode>,
     pub(crate) object: Option<String>,
     pub(crate) text: String,
+    /// A node has answered that it did not carry the request out.
+    is_declined: bool,
 }
 
 impl Error {
@@ -27,6 +32,7 @@ impl Error {
             reason: None,
             object: None,
             text: text.into(),
+            is_declined: false,
         }
     }
 
@@ -92,6 +98,13 @@ impl Error {
         }
     }
 
+    /// False if the request may have taken effect.
+    pub(crate) fn changed_nothing(&self) -> bool {
+        self.status.is_client_error()
+            || self.is_declined
+            || self.reason == Some(ReasonCode::NO_QUORUM)
+    }
+
     /// The next step, if the reason code has a help page.
     pub(crate) fn hint(&self) -> Option<String> {
         let reason = self.reason.filter(|reason| reason.page().is_some())?;
@@ -139,6 +152,8 @@ impl From<Status> for Error {
         let error = CallError::from_status(&status);
         Self {
             object: error.object,
+            // A broken connection has these reason codes too, but no details.
+            is_declined: !status.details().is_empty() && DECLINED.contains(&error.reason.get()),
             ..Self::of(error.reason, error.text)
         }
     }

@@ -60,6 +60,10 @@ pub(crate) async fn check(
             .entry(name)
             .or_insert(HeaderValue::from_static(value));
     }
+    if header(headers, "content-type") == Some("text/event-stream") {
+        // Otherwise nginx holds the events back until its buffer is full.
+        headers.insert("x-accel-buffering", HeaderValue::from_static("no"));
+    }
     let milliseconds = started.elapsed().as_secs_f64() * 1000.0;
     if let Ok(timing) = format!("total;dur={milliseconds:.0}").parse() {
         headers.insert("server-timing", timing);
@@ -89,14 +93,14 @@ fn keep_short_body(request: Request) -> (Request, Option<Unread>) {
 }
 
 /// The Host check defeats DNS rebinding, and the Origin check cross-site requests.
-fn refusal(app: &App, peer: &PeerInfo, request: &Request) -> Option<&'static str> {
+fn refusal(app: &App, peer: &PeerInfo, request: &Request) -> Option<String> {
     let headers = request.headers();
     let authority = request.uri().authority().cloned();
     let authority = authority.or_else(|| header(headers, "host")?.parse::<Authority>().ok());
     let Some(authority) = authority.filter(|authority| is_own_host(app, peer, authority.host()))
     else {
         return Some(
-            "This host name is not in the node's certificate. To use it, add it to listen.https_hosts.\n",
+            "This host name is not in the node's certificate. To use it, add it to listen.https_hosts.\n".to_owned(),
         );
     };
     let is_console = request.uri().path().starts_with("/console");
@@ -106,7 +110,7 @@ fn refusal(app: &App, peer: &PeerInfo, request: &Request) -> Option<&'static str
             .check_address_for_cluster(peer.address, Interface::Console)
             .is_err()
     {
-        return Some("Requests from this address are refused.\n");
+        return Some("Requests from this address are refused.\n".to_owned());
     }
     // A proxy may terminate TLS in front of a plain loopback listener.
     let is_own_origin = |origin: &HeaderValue| {
@@ -114,13 +118,24 @@ fn refusal(app: &App, peer: &PeerInfo, request: &Request) -> Option<&'static str
         own.iter()
             .any(|own| origin.as_bytes().eq_ignore_ascii_case(own.as_bytes()))
     };
-    let is_cross_site = matches!(
+    if let Some(origin) = headers.get("origin").filter(|it| !is_own_origin(it)) {
+        let origin = String::from_utf8_lossy(origin.as_bytes());
+        return Some(format!(
+            "Requests from another origin are refused: Origin is {:.200}, but Host is {authority}. \
+             A proxy must pass on the Host header with its port. In nginx: proxy_set_header Host $http_host;\n",
+            origin.escape_debug().to_string()
+        ));
+    }
+    (is_cross_site(headers) && !request.method().is_safe())
+        .then(|| "Requests from another origin are refused.\n".to_owned())
+}
+
+/// Whether the browser says that a page of another origin caused the request.
+pub(crate) fn is_cross_site(headers: &HeaderMap) -> bool {
+    matches!(
         header(headers, "sec-fetch-site"),
         Some("cross-site" | "same-site")
-    );
-    let is_foreign = !headers.get("origin").is_none_or(is_own_origin)
-        || (is_cross_site && !request.method().is_safe());
-    is_foreign.then_some("Requests from another origin are refused.\n")
+    )
 }
 
 fn is_own_host(app: &App, peer: &PeerInfo, host: &str) -> bool {

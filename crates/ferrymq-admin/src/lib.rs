@@ -14,6 +14,8 @@ mod monitor;
 mod mqsc;
 mod node;
 mod operations;
+mod prefix;
+mod put_once;
 mod replay;
 mod rest;
 mod secret;
@@ -32,6 +34,7 @@ use tonic::Status;
 use tonic::service::Routes;
 
 pub use ferrymq_authority::Role;
+pub use ferrymq_transport::PeerInfo;
 pub use node::{Interface, Node, Principal};
 
 /// Where the console is served.
@@ -113,9 +116,10 @@ impl Console {
     #[must_use]
     pub fn url(&self) -> String {
         format!(
-            "{}://{}/console/",
+            "{}://{}{}/console/",
             self.0.site.scheme(),
-            self.0.site.address
+            self.0.site.address,
+            self.0.node.path_prefix()
         )
     }
 
@@ -140,7 +144,12 @@ impl Console {
             .merge(console::routes(app))
             .merge(rest::routes(app))
             .layer(from_fn_with_state(Arc::clone(app), guard::check));
-        Routes::from(router)
+        if app.node.path_prefix().is_empty() {
+            return Routes::from(router);
+        }
+        // A layer of `router` itself would run after the routing.
+        let outer = Router::new().fallback_service(router);
+        Routes::from(outer.layer(from_fn_with_state(Arc::clone(app), prefix::apply)))
     }
 }
 

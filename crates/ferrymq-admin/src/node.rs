@@ -6,6 +6,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use ferrymq_authority::{Permission, Role};
+use ferrymq_transport::PeerInfo;
 use tonic::Status;
 use tonic::service::Routes;
 
@@ -38,6 +39,27 @@ pub trait Node: Debug + Send + Sync {
         user: &str,
         from: SocketAddr,
     ) -> Result<Arc<dyn Principal>, Status>;
+
+    /// Signs in the user of the connection's client certificate.
+    ///
+    /// # Errors
+    /// 2035 if there is none, or it names no user.
+    fn sign_in_with_certificate(
+        &self,
+        _peer: &PeerInfo,
+        _interface: Interface,
+    ) -> Result<Arc<dyn Principal>, Status> {
+        Err(Status::unauthenticated("certificates do not sign in here"))
+    }
+
+    /// The path under which a proxy serves everything, such as `/mq`; empty if there is none.
+    #[allow(
+        clippy::unnecessary_literal_bound,
+        reason = "implementations borrow it"
+    )]
+    fn path_prefix(&self) -> &str {
+        ""
+    }
 
     /// Refuses an address that every queue manager blocks.
     ///

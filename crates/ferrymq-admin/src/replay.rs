@@ -1,4 +1,4 @@
-//! Makes a repeated request act once: the repetition gets the first request's response.
+//! Makes a repeated request act once: the repetition gets the first request's response, unless that was a failure without effect.
 
 use std::collections::{HashMap, VecDeque};
 use std::sync::{Arc, Mutex};
@@ -10,6 +10,7 @@ use futures::future::BoxFuture;
 use tokio::sync::watch;
 
 use crate::error::{Error, Result};
+use crate::put_once::Puts;
 use crate::secret::Digest;
 use crate::{App, lock};
 
@@ -25,6 +26,16 @@ struct Entry {
     request: Digest,
     /// `None` while the request runs.
     outcome: watch::Sender<Option<Outcome>>,
+    puts: Arc<Puts>,
+    /// The request failed, and a repetition runs again.
+    runs_again: bool,
+    /// It is in [`Table::completed`].
+    is_listed: bool,
+}
+
+enum Begun {
+    Run(Arc<Puts>),
+    Repeated(watch::Receiver<Option<Outcome>>),
 }
 
 #[derive(Debug, Default)]
@@ -37,20 +48,39 @@ struct Table {
 }
 
 impl Table {
-    fn complete(&mut self, key: Digest, outcome: Outcome) {
-        let was_refused = outcome
-            .as_ref()
-            .is_err_and(|error| error.status.is_client_error());
-        let length = outcome.as_ref().map_or(0, |(.., body)| body.len());
-        self.set(key, outcome);
-        // A refused request changed nothing, and may succeed when it is repeated.
-        if was_refused {
-            self.entries.remove(&key);
-            return;
+    fn complete(&mut self, key: Digest, mut outcome: Outcome) -> Outcome {
+        let Some(entry) = self.entries.get_mut(&key) else {
+            return outcome;
+        };
+        let has_put = entry.puts.were_sent();
+        if let Err(error) = &mut outcome {
+            entry.runs_again = has_put || error.changed_nothing();
+            if !error.changed_nothing() {
+                error.text += if has_put {
+                    ". The outcome is unknown; repeat this request to find it out"
+                } else {
+                    ". The outcome is unknown, so this request will not run again; check its effect before you send a new one"
+                };
+            }
         }
-        self.completed.push_back(key);
-        self.bodies.push_back((key, length));
-        self.bytes += length;
+        entry.outcome.send_replace(Some(outcome.clone()));
+        if entry.runs_again && !has_put && !entry.is_listed {
+            self.entries.remove(&key);
+            return outcome;
+        }
+        if !std::mem::replace(&mut entry.is_listed, true) {
+            self.completed.push_back(key);
+        }
+        if !entry.runs_again {
+            let length = outcome.as_ref().map_or(0, |(.., body)| body.len());
+            self.bodies.push_back((key, length));
+            self.bytes += length;
+        }
+        self.trim();
+        outcome
+    }
+
+    fn trim(&mut self) {
         while (self.bytes > BYTES_MAX || self.bodies.len() > REQUESTS_MAX)
             && let Some((oldest, length)) = self.bodies.pop_front()
         {
@@ -65,7 +95,10 @@ impl Table {
         if self.completed.len() > REQUESTS_MAX
             && let Some(oldest) = self.completed.pop_front()
         {
-            self.entries.remove(&oldest);
+            match self.entries.get_mut(&oldest) {
+                Some(running) if running.outcome.borrow().is_none() => running.is_listed = false,
+                _ => drop(self.entries.remove(&oldest)),
+            }
         }
     }
 
@@ -76,28 +109,25 @@ impl Table {
     }
 
     /// Registers a new request, or returns the outcome of the request that it repeats.
-    fn begin(
-        &mut self,
-        key: Digest,
-        request: Digest,
-    ) -> Result<Option<watch::Receiver<Option<Outcome>>>> {
-        match self.entries.get(&key) {
-            Some(entry) if entry.request == request => Ok(Some(entry.outcome.subscribe())),
-            Some(_) => Err(Error::new(
+    fn begin(&mut self, key: Digest, request: Digest) -> Result<Begun> {
+        let entry = self.entries.entry(key).or_insert_with(|| Entry {
+            request,
+            outcome: watch::Sender::new(None),
+            puts: Puts::new(key),
+            runs_again: true,
+            is_listed: false,
+        });
+        if entry.request != request {
+            return Err(Error::new(
                 StatusCode::UNPROCESSABLE_ENTITY,
                 "this Idempotency-Key was used for a different request",
-            )),
-            None => {
-                self.entries.insert(
-                    key,
-                    Entry {
-                        request,
-                        outcome: watch::Sender::new(None),
-                    },
-                );
-                Ok(None)
-            }
+            ));
         }
+        if !std::mem::take(&mut entry.runs_again) {
+            return Ok(Begun::Repeated(entry.outcome.subscribe()));
+        }
+        entry.outcome = watch::Sender::new(None);
+        Ok(Begun::Run(Arc::clone(&entry.puts)))
     }
 }
 
@@ -111,20 +141,20 @@ pub(crate) async fn once(
     request: Digest,
     handler: BoxFuture<'static, Result<Response>>,
 ) -> Result<Response> {
-    let first = lock(&app.replays.0).begin(key, request)?;
-    let outcome = if let Some(mut first) = first {
-        tokio::select! {
+    let begun = lock(&app.replays.0).begin(key, request)?;
+    let outcome = match begun {
+        Begun::Repeated(mut first) => tokio::select! {
             outcome = first.wait_for(Option::is_some) => outcome.ok().and_then(|outcome| outcome.clone()),
             () = app.tasks.shutdown.cancelled() => None,
+        },
+        Begun::Run(puts) => {
+            let owner = Arc::clone(app);
+            let task = app.tasks.spawn(async move {
+                let outcome = puts.run(buffer(handler)).await;
+                lock(&owner.replays.0).complete(key, outcome)
+            });
+            task.await.ok().flatten()
         }
-    } else {
-        let owner = Arc::clone(app);
-        let task = app.tasks.spawn(async move {
-            let outcome = buffer(handler).await;
-            lock(&owner.replays.0).complete(key, outcome.clone());
-            outcome
-        });
-        task.await.ok().flatten()
     };
     let outcome = outcome.ok_or_else(|| {
         Error::unavailable("the node is stopping; check whether the request took effect")
@@ -141,35 +171,43 @@ async fn buffer(handler: BoxFuture<'static, Result<Response>>) -> Outcome {
 
 #[cfg(test)]
 mod tests {
+    use ferrymq_proto::status::CallError;
+    use ferrymq_types::ReasonCode;
+    use tonic::Status;
+
     use super::*;
 
     #[test]
     fn a_request_is_recognised_after_its_response_was_dropped() {
         let (mut table, key) = (Table::default(), Digest::of("key"));
-        assert!(table.begin(key, key).unwrap().is_none());
-        table.complete(
-            key,
-            Ok((
-                StatusCode::OK,
-                HeaderMap::new(),
-                vec![0; BYTES_MAX + 1].into(),
-            )),
-        );
+        assert!(matches!(table.begin(key, key), Ok(Begun::Run(_))));
+        let body = vec![0; BYTES_MAX + 1].into();
+        let first = table.complete(key, Ok((StatusCode::OK, HeaderMap::new(), body)));
+        assert!(first.is_ok());
         assert_eq!(table.bytes, 0);
-        let repeated = table.begin(key, key).unwrap().unwrap().borrow().clone();
+        let Ok(Begun::Repeated(repeated)) = table.begin(key, key) else {
+            panic!("it would run again");
+        };
+        let repeated = repeated.borrow().clone();
         assert_eq!(repeated.unwrap().unwrap_err().status, StatusCode::CONFLICT);
     }
 
     #[test]
     fn a_refused_request_runs_again_but_one_in_doubt_does_not() {
+        let answer = |reason| Error::from(CallError::new(reason, None, None).to_status());
         for (error, runs_again) in [
             (Error::invalid("bad"), true),
-            (Error::unavailable("lost"), false),
+            (answer(ReasonCode::Q_MGR_NOT_AVAILABLE), true),
+            (answer(ReasonCode::NO_QUORUM), true),
+            (answer(ReasonCode::IN_DOUBT), false),
+            (Status::unavailable("connection reset").into(), false),
+            (Error::unavailable("late"), false),
         ] {
             let (mut table, key) = (Table::default(), Digest::of("key"));
             table.begin(key, key).unwrap();
-            table.complete(key, Err(error));
-            assert_eq!(table.begin(key, key).unwrap().is_none(), runs_again);
+            assert!(table.complete(key, Err(error)).is_err());
+            let begun = table.begin(key, key).unwrap();
+            assert_eq!(matches!(begun, Begun::Run(_)), runs_again);
         }
     }
 }

@@ -8,6 +8,7 @@ mod admission;
 mod amqp_channel;
 mod authenticator;
 mod call;
+mod certificate_user;
 mod client;
 mod explain;
 mod gateway;

@@ -49,6 +49,12 @@ impl WebNode {
         self.host.config()
     }
 
+    /// `listen.https_prefix`, without a final slash.
+    #[must_use]
+    pub fn path_prefix(&self) -> &str {
+        self.config().additions().https_prefix.trim_end_matches('/')
+    }
+
     /// The node waits for these tasks when it stops.
     #[must_use]
     pub fn tasks(&self) -> &TaskTracker {

@@ -35,7 +35,7 @@ pub(super) async fn run(visit: Visit) -> Page {
             }
         };
         let cut = ui::note(format!(
-            "Showing {LINES_MAX} of {} lines. Use a narrower name, or `ferrymq mqsc`.",
+            "Showing {LINES_MAX} of {} lines. Use a narrower name, or the ferrymq mqsc command.",
             report.lines.len()
         ))
         .only_if(report.lines.len() > LINES_MAX);

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use axum::Extension;
 use axum::body::Body;
 use axum::extract::{RawQuery, State};
+use axum::http::header::REFRESH;
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Redirect, Response};
 use ferrymq_transport::PeerInfo;
@@ -16,14 +17,19 @@ use crate::error::{Error, Result};
 use crate::sessions::{SIGN_IN_BYTES_MAX, basic_authorization};
 use crate::{App, Interface, Principal, guard};
 
+/// Parts of paths that are no pages. A dot or percent sign could also lead out of the console.
+const DOWNLOADS: [&str; 5] = ["export", "download", "events", ".", "%"];
+
 pub(super) async fn show(
     State(app): State<Arc<App>>,
     Extension(peer): Extension<PeerInfo>,
     RawQuery(query): RawQuery,
+    headers: HeaderMap,
 ) -> Response {
     let params = Params::parse(query.unwrap_or_default().as_bytes());
     let Some(token) = params.get("token") else {
-        return form(&app, &params, None).into_response();
+        return resume(&app, &params, &headers)
+            .unwrap_or_else(|| form(&app, &peer, &params, None).into_response());
     };
     let user = match app.sessions.user_of_link(token) {
         Some(user) => app
@@ -36,7 +42,7 @@ pub(super) async fn show(
             "this link has expired. Use the link that `ferrymq dev` printed last.",
         )),
     };
-    finish(&app, &params, user)
+    finish(&app, &peer, &params, user)
 }
 
 pub(super) async fn submit(
@@ -46,14 +52,22 @@ pub(super) async fn submit(
 ) -> Response {
     let params = match guard::read_body(body, SIGN_IN_BYTES_MAX).await {
         Ok(body) => Params::parse(&body),
-        Err(error) => return finish(&app, &Params::default(), Err(error)),
+        Err(error) => return finish(&app, &peer, &Params::default(), Err(error)),
     };
+    if params.text("action") == "certificate" {
+        let user = app.node.sign_in_with_certificate(&peer, Interface::Console);
+        let user = user.ok().filter(|user| !user.roles().is_empty()).ok_or_else(|| {
+            let text = "this certificate has no role. Sign in with a password, or ask an administrator to add it to auth.admin_peers or auth.role_peers.";
+            Error::new(StatusCode::UNAUTHORIZED, text)
+        });
+        return finish(&app, &peer, &params, user);
+    }
     let authorization = basic_authorization(params.text("user"), params.raw("password"));
     let user = app
         .node
         .sign_in(&authorization, peer.address, Interface::Console)
         .await;
-    finish(&app, &params, user.map_err(Error::sign_in_failed))
+    finish(&app, &peer, &params, user.map_err(Error::sign_in_failed))
 }
 
 pub(super) async fn sign_out(visit: Visit, headers: HeaderMap) -> impl IntoResponse {
@@ -63,18 +77,52 @@ pub(super) async fn sign_out(visit: Visit, headers: HeaderMap) -> impl IntoRespo
     )
 }
 
-fn finish(app: &App, params: &Params, user: Result<Arc<dyn Principal>>) -> Response {
-    // Only a page of this console, so that a crafted link cannot send the user elsewhere.
+/// Continues an existing session after a link from another site.
+///
+/// The browser withholds the `SameSite=Strict` cookie from that link and its redirects, so a page of this origin has to ask again.
+fn resume(app: &App, params: &Params, headers: &HeaderMap) -> Option<Response> {
+    if params.has("resume") {
+        app.sessions.find(headers, Interface::Console)?;
+        // Another site may lead the user to a page, but not start a download.
+        let page = next_page(params).split('?').next().unwrap_or_default();
+        let is_page = !DOWNLOADS.iter().any(|word| page.contains(word));
+        let next = if is_page {
+            next_page(params)
+        } else {
+            "/console/"
+        };
+        return Some(Redirect::to(next).into_response());
+    }
+    if !guard::is_cross_site(headers) {
+        return None;
+    }
+    let again = params.only(&["next"]).with("resume", "yes").url("sign-in");
+    let page = Page::new("Opening the console", ui::button(&again, "Continue"));
+    let refresh = format!("0; url={}", again.trim_start_matches("/console/"));
+    Some(([(REFRESH, refresh)], page.render_bare()).into_response())
+}
+
+/// Only a page of this console, so that a crafted link cannot send the user elsewhere.
+fn next_page(params: &Params) -> &str {
     let next = params.get("next").filter(|next| {
         next.starts_with("/console/") && next.bytes().all(|byte| byte.is_ascii_graphic())
     });
+    next.unwrap_or("/console/")
+}
+
+fn finish(
+    app: &App,
+    peer: &PeerInfo,
+    params: &Params,
+    user: Result<Arc<dyn Principal>>,
+) -> Response {
     match user.and_then(|user| app.sessions.create(user, Interface::Console)) {
-        Ok(cookie) => (cookie, Redirect::to(next.unwrap_or("/console/"))).into_response(),
-        Err(error) => (error.status, form(app, params, Some(&error))).into_response(),
+        Ok(cookie) => (cookie, Redirect::to(next_page(params))).into_response(),
+        Err(error) => (error.status, form(app, peer, params, Some(&error))).into_response(),
     }
 }
 
-fn form(app: &App, params: &Params, error: Option<&Error>) -> Html {
+fn form(app: &App, peer: &PeerInfo, params: &Params, error: Option<&Error>) -> Html {
     let form = Form::post("/console/sign-in")
         .navigating()
         .hidden([("next", params.text("next"))])
@@ -89,12 +137,26 @@ fn form(app: &App, params: &Params, error: Option<&Error>) -> Html {
                 .required(),
         )
         .primary("Sign in", "");
+    // Only on request: a browser presents its certificate by itself, also for other sites and after a sign-out.
+    let certificate = peer.certificate.as_ref().map(|certificate| {
+        let form = Form::post("/console/sign-in")
+            .navigating()
+            .hidden([("next", params.text("next"))])
+            .button("Sign in with certificate", "certificate");
+        ui::tag(
+            "div",
+            "card sign-in",
+            ui::note(certificate.subject.to_string()) + form,
+        )
+    });
     let help = ui::note(
         Html::from("No account? An administrator can create one with ")
             + ui::mono("ferrymq auth user add")
             + ".",
     );
-    let body =
-        Html::from(error.map(ui::error_notice)) + ui::tag("div", "card sign-in", form) + help;
+    let body = Html::from(error.map(ui::error_notice))
+        + ui::tag("div", "card sign-in", form)
+        + certificate
+        + help;
     Page::new(format!("Sign in to {}", app.site.cluster), body).render_bare()
 }

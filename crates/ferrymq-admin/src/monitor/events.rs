@@ -1,6 +1,6 @@
 //! The differences between consecutive samples, kept so that an event stream can resume.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex};
 
 use ferrymq_proto::admin_v1 as pb;
@@ -24,6 +24,8 @@ pub(crate) struct Event {
 struct Log {
     events: VecDeque<Event>,
     last_id: u64,
+    /// The queue managers whose changes cannot be reported.
+    unavailable: BTreeSet<String>,
 }
 
 #[derive(Debug)]
@@ -35,6 +37,7 @@ impl Events {
         Self(Mutex::new(Log {
             events: VecDeque::new(),
             last_id: now_ms() * 1000,
+            unavailable: BTreeSet::new(),
         }))
     }
 
@@ -52,7 +55,11 @@ impl Events {
             None => vec![Event {
                 id: log.last_id,
                 kind: "reset",
-                json: "{}".into(),
+                json: if log.unavailable.is_empty() {
+                    "{}".into()
+                } else {
+                    json!({"unavailable": log.unavailable}).to_string().into()
+                },
             }],
         }
     }
@@ -71,6 +78,13 @@ impl Events {
         }
     }
 
+    /// Reports once that no events of a queue manager follow until its `reset`.
+    pub(super) fn note_unavailable(&self, qmgr: &str, cause: &str) {
+        if lock(&self.0).unavailable.insert(qmgr.to_owned()) {
+            self.push("unavailable", &json!({"qmgr": qmgr, "cause": cause}));
+        }
+    }
+
     pub(super) fn compare_members(
         &self,
         before: Option<&pb::ListMembersResponse>,
@@ -83,6 +97,12 @@ impl Events {
                 .map(|member| json!({"name": member.name, "role": member.role}));
             json!({"quorum": cluster.quorum, "members": members.collect::<Value>()})
         };
+        let exists = |qmgr: &String| {
+            now.members
+                .iter()
+                .any(|it| it.queue_managers.contains(qmgr))
+        };
+        lock(&self.0).unavailable.retain(exists);
         let now = describe(now);
         if before.map(describe).as_ref() != Some(&now) {
             self.push("cluster", &now);
@@ -91,6 +111,7 @@ impl Events {
 
     pub(super) fn compare_samples(&self, qmgr: &str, before: Option<&Sample>, now: &Sample) {
         let Some(before) = before else {
+            lock(&self.0).unavailable.remove(qmgr);
             return self.push("reset", &json!({"qmgr": qmgr}));
         };
         let report = |kind, changes: &mut dyn Iterator<Item = Value>| {

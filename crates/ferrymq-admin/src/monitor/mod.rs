@@ -255,6 +255,9 @@ impl Monitor {
             self.events
                 .compare_samples(&tracker.name, previous.as_deref(), sample);
         }
+        if let Err(error) = &sample {
+            self.events.note_unavailable(&tracker.name, &error.text);
+        }
         *lock(&tracker.latest) = sample.map(Arc::new);
         Some((Instant::now(), started.elapsed()))
     }

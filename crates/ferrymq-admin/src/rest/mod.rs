@@ -19,7 +19,7 @@ use ferrymq_types::MESSAGE_LENGTH_MAX;
 
 use crate::client::messaging;
 use crate::error::{Error, Result};
-use crate::guard::header;
+use crate::guard::{header, is_cross_site};
 use crate::{App, Interface, Principal};
 pub(crate) use native::MessageDocument;
 
@@ -32,12 +32,20 @@ pub(crate) fn routes(app: &Arc<App>) -> Router {
     ibm::routes(app).merge(native::routes(app))
 }
 
+/// How a caller is authenticated.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Proof {
+    Header,
+    Cookie,
+    Certificate,
+}
+
 /// The authenticated user of a request.
 #[derive(Debug, Clone)]
 struct Caller {
     app: Arc<App>,
     user: Arc<dyn Principal>,
-    by_cookie: bool,
+    proof: Proof,
     address: SocketAddr,
 }
 
@@ -54,25 +62,46 @@ impl Caller {
             return Ok(Self {
                 app,
                 user,
-                by_cookie: false,
+                proof: Proof::Header,
                 address,
             });
+        }
+        let session = app.sessions.find(&request.headers, Interface::Rest);
+        if session.is_none() && peer.certificate.is_some() {
+            return Self::of_certificate(app, peer, request);
         }
         // The queue managers check the address of the sign-in, which may be another.
         app.node
             .check_address_for_cluster(address, Interface::Rest)?;
-        let session = app.sessions.find(&request.headers, Interface::Rest);
         let session = session.ok_or_else(|| {
             Error::new(
                 StatusCode::UNAUTHORIZED,
-                "send an Authorization header, or a current cookie from /ibmmq/rest/v2/login",
+                "send an Authorization header, a client certificate, or a current cookie from /ibmmq/rest/v2/login",
             )
         })?;
         Ok(Self {
             app,
             user: Arc::clone(&session.user),
-            by_cookie: true,
+            proof: Proof::Cookie,
             address,
+        })
+    }
+
+    fn of_certificate(app: Arc<App>, peer: &PeerInfo, request: &Parts) -> Result<Self> {
+        app.node.check_address(peer.address, Interface::Rest)?;
+        let refused = |text| Error::new(StatusCode::UNAUTHORIZED, text);
+        // Unlike the cookie, a browser also sends its certificate on behalf of other sites.
+        if is_cross_site(&request.headers) {
+            return Err(refused(
+                "a client certificate does not sign in a request from another site",
+            ));
+        }
+        let user = app.node.sign_in_with_certificate(peer, Interface::Rest);
+        Ok(Self {
+            user: user.map_err(|_| refused("the client certificate has no role and names no user; send an Authorization header"))?,
+            app,
+            proof: Proof::Certificate,
+            address: peer.address,
         })
     }
 

@@ -17,6 +17,8 @@ pub(crate) struct Additions {
     pub(crate) placement: PlacementSection,
     /// `listen.amqp`.
     pub(crate) amqp: Option<AmqpAddress>,
+    /// `listen.https_prefix`.
+    pub(crate) https_prefix: String,
 }
 
 impl Additions {

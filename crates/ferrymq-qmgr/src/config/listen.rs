@@ -25,9 +25,11 @@ pub(super) struct ListenSection {
     https: Option<SocketAddr>,
     /// Host names or IP addresses of the console besides those in the node's certificates, such as a proxy's.
     https_hosts: Vec<String>,
+    /// The path under which a [proxy](../console.md#behind-a-proxy) serves the console and the REST API, such as `/mq`. Default: none.
+    https_prefix: String,
 }
 
-/// The keys of `[listen]`, except for `amqp`.
+/// The keys of `[listen]`, except for `amqp` and `https_prefix`.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct ListenConfig {
@@ -62,7 +64,7 @@ impl AmqpAddress {
 }
 
 impl ListenSection {
-    pub(super) fn split(self) -> (ListenConfig, Option<SocketAddr>) {
+    pub(super) fn split(self) -> (ListenConfig, Option<SocketAddr>, String) {
         let released = ListenConfig {
             mq: self.mq,
             bindings: self.bindings,
@@ -71,7 +73,7 @@ impl ListenSection {
             https: self.https,
             https_hosts: self.https_hosts,
         };
-        (released, self.amqp)
+        (released, self.amqp, self.https_prefix)
     }
 }
 
@@ -85,6 +87,7 @@ impl Default for ListenSection {
             metrics: None,
             https: None,
             https_hosts: Vec::new(),
+            https_prefix: String::new(),
         }
     }
 }

@@ -243,7 +243,7 @@ impl NodeConfig {
                 parse::<ClusterFile>(&include, &read(&include)?)?.cluster
             }
         };
-        let (listen, amqp) = file.listen.split();
+        let (listen, amqp, https_prefix) = file.listen.split();
         let mut config = Self {
             node: file.node,
             listen,
@@ -263,6 +263,7 @@ impl NodeConfig {
             advertise: file.advertise,
             placement: file.placement,
             amqp: amqp.map(AmqpAddress::Exactly),
+            https_prefix,
         };
         config.limits.additions.resolve_paths(base);
         let scripts = config.autoconfig.mqsc.iter_mut();

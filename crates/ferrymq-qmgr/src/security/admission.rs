@@ -434,7 +434,15 @@ pub(super) fn apply_rest_rules<'a>(
         issuer: None,
         identity: Identity::Client(&user.name),
     };
-    decide(objects, &applicant, Arc::clone(user))
+    let mapping = decide(objects, &applicant, Arc::clone(user))?;
+    // Otherwise an application's certificate would be a way around the checks of its channels.
+    if user.mechanism == Mechanism::Certificate && mapping.rule.is_none() {
+        return Err(Denial::new(
+            Check::Role,
+            "a certificate without a role needs a record that admits its user, such as SET CHLAUTH(SYSTEM.REST) TYPE(USERMAP) CLNTUSER('NAME') USERSRC(CHANNEL)",
+        ));
+    }
+    Ok(mapping)
 }
 
 fn decide<'a>(

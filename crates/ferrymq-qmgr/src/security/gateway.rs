@@ -23,10 +23,11 @@ use tonic::service::Routes;
 use tonic::transport::Channel;
 use tower::{ServiceExt as _, service_fn};
 
-use super::admission::{Denial, check_address};
+use super::admission::{Denial, apply_rest_rules, check_address};
+use super::certificate_user::CertificateProof;
 use super::operator::failure_delay;
 use super::principal::{Credentials, Mechanism, Principal};
-use super::{Security, guard, refused, users};
+use super::{Security, guard, refused, subject, users};
 use crate::audit::{Action, Interface, Origin};
 
 /// The header in which a node names the user of a messaging call that it forwards.
@@ -40,6 +41,7 @@ type AddressCheck = (QueueManagerName, Result<(), Denial>);
 pub struct SignedIn {
     principal: Arc<Principal>,
     origin: Origin,
+    certificate: Option<Arc<CertificateProof>>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -70,15 +72,23 @@ impl SignedIn {
         self.origin
     }
 
+    /// As over gRPC, a certificate's user is independent of the accounts.
+    fn is_current(&self, security: &Security) -> bool {
+        match &self.certificate {
+            Some(certificate) => certificate.is_current(&security.host),
+            None => security.authenticator.is_current(&self.principal),
+        }
+    }
+
     pub(super) fn credentials(&self, security: &Security) -> Credentials {
         // The forwarding node has checked the account, and may have a newer one than this node. The monitor has none.
         let is_forwarded = self.principal.mechanism == Mechanism::Assigned;
-        if is_forwarded || security.authenticator.is_current(&self.principal) {
+        if is_forwarded || self.is_current(security) {
             Credentials::Valid(Arc::clone(&self.principal))
         } else {
             Credentials::invalid(
                 self.name(),
-                "the user has changed or the token has expired since sign-in",
+                "the user has changed, or the token or certificate is no longer valid",
             )
         }
     }
@@ -110,6 +120,7 @@ impl SignedIn {
         Some(Self {
             principal: Arc::new(principal),
             origin: user.origin,
+            certificate: None,
         })
     }
 }
@@ -253,6 +264,56 @@ impl Gateway {
         )
     }
 
+    /// Signs in the user that the connection's client certificate names, with the roles of `[auth]`.
+    ///
+    /// # Errors
+    /// 2035 if there is no certificate, or if it has neither a role nor a user name from a CA that is trusted for applications.
+    pub fn sign_in_with_certificate(
+        &self,
+        peer: &PeerInfo,
+        interface: Interface,
+    ) -> Result<SignedIn, Status> {
+        let mut principal = Principal::of_peer(peer, &self.security.certificate_roles);
+        if principal.name.is_empty() && !principal.roles.is_empty() {
+            principal.name = subject(peer);
+        }
+        let certificate = CertificateProof::new(peer);
+        if principal.mechanism != Mechanism::Certificate
+            || principal.name.is_empty()
+            || !certificate.is_current(&self.security.host)
+        {
+            return Err(refused().to_status());
+        }
+        let origin = Origin {
+            address: peer.address,
+            interface,
+        };
+        let actor = self.security.actor(&subject(peer), origin);
+        actor.signed_in(principal.mechanism.as_str());
+        Ok(SignedIn {
+            principal: Arc::new(principal),
+            origin,
+            certificate: Some(Arc::new(certificate)),
+        })
+    }
+
+    /// Applies `SYSTEM.REST` before a call is forwarded, because the other node does not learn that the user has only a certificate.
+    fn admit_certificate(&self, user: &SignedIn, queue_manager: &str) -> Result<(), Status> {
+        let name = QueueManagerName::new(queue_manager).ok();
+        let objects = name.and_then(|name| self.security.objects(&name));
+        let objects = objects.ok_or_else(|| refused().to_status())?;
+        let admitted = apply_rest_rules(&objects, user.origin.address.ip(), &user.principal);
+        admitted.map(drop).map_err(|denial| {
+            let action = Action {
+                name: "connect",
+                queue_manager,
+                ..Action::default()
+            };
+            let actor = self.security.actor(user.name(), user.origin);
+            denial.report(&actor, action).to_status()
+        })
+    }
+
     fn accept(&self, credentials: Credentials, origin: Origin) -> Result<SignedIn, Status> {
         let actor = self
             .security
@@ -260,7 +321,11 @@ impl Gateway {
         match credentials {
             Credentials::Valid(principal) => {
                 actor.signed_in(principal.mechanism.as_str());
-                Ok(SignedIn { principal, origin })
+                Ok(SignedIn {
+                    principal,
+                    origin,
+                    certificate: None,
+                })
             }
             Credentials::Invalid { user, cause } => {
                 let action = Action {
@@ -300,9 +365,9 @@ impl Gateway {
         stored.map(drop).map_err(|error| error.to_status())
     }
 
-    /// False once the user's account has changed or the token has expired.
+    /// False once the user's account has changed, or the token or certificate is no longer valid.
     pub fn is_current(&self, user: &SignedIn) -> bool {
-        self.security.authenticator.is_current(&user.principal)
+        user.is_current(&self.security)
     }
 
     /// A transport for the generated gRPC clients. Administrative calls reach the queue managers of all nodes.
@@ -328,6 +393,7 @@ impl Gateway {
         self.services(&SignedIn {
             principal: Arc::new(principal),
             origin,
+            certificate: None,
         })
     }
 
@@ -339,6 +405,9 @@ impl Gateway {
         let Some(member) = self.placement.elsewhere(queue_manager)? else {
             return Ok(self.services(user));
         };
+        if user.certificate.is_some() {
+            self.admit_certificate(user, queue_manager)?;
+        }
         let header = user
             .to_header()
             .filter(|_| self.is_current(user))

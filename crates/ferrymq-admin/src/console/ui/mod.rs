@@ -10,6 +10,7 @@ pub(crate) mod cause;
 pub(crate) mod chart;
 mod form;
 pub(crate) mod format;
+pub(crate) mod prose;
 mod table;
 
 use std::fmt::{self, Display};
@@ -229,10 +230,16 @@ pub(crate) fn notice(tone: Tone, content: impl Into<Html>) -> Html {
 }
 
 pub(crate) fn error_notice(error: &Error) -> Html {
-    let reason = error
-        .reason
-        .map(|reason| detail(format!("{reason}. {}", error.hint().unwrap_or_default())));
-    notice(Tone::Bad, tag("p", "sentence", error.to_string()) + reason)
+    let reason = error.reason.map(|reason| {
+        detail(prose::commands(&format!(
+            "{reason}. {}",
+            error.hint().unwrap_or_default()
+        )))
+    });
+    notice(
+        Tone::Bad,
+        tag("p", "sentence", prose::commands(&error.to_string())) + reason,
+    )
 }
 
 /// A secondary line under the main text of a cell.

@@ -1,4 +1,4 @@
-//! Put, browse and get.
+//! Put, publish, browse and get.
 
 use std::time::{Duration, Instant};
 
@@ -16,7 +16,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::{Version, headers, prefers_extensions};
-use crate::client::{self, call, messaging};
+use crate::client::{call, messaging};
 use crate::error::{Error, Result};
 use crate::guard::header;
 use crate::rest::Caller;
@@ -79,11 +79,48 @@ pub(super) async fn put(
     request: HeaderMap,
     body: Bytes,
 ) -> Result<Response> {
-    let descriptor = v1::MessageDescriptor {
-        format: format_of(&request, &body)?.to_owned(),
-        ..headers::read(&request, version)?
+    let to = v1::PutRequest {
+        queue_manager: qmgr,
+        queue,
+        ..Default::default()
     };
-    let put = client::put(&*caller.user, &qmgr, &queue, descriptor, body).await?;
+    send(&caller, to, version, &request, body).await
+}
+
+/// The path ends with the topic string, which may have slashes, and `/message`.
+pub(super) async fn publish(
+    caller: Caller,
+    Path((qmgr, path)): Target,
+    Extension(version): Extension<Version>,
+    request: HeaderMap,
+    body: Bytes,
+) -> Result<Response> {
+    let topic = path.strip_suffix("/message").filter(|it| !it.is_empty());
+    let topic = topic.ok_or_else(|| {
+        Error::not_found("there is no such resource; publish to /topic/{topicString}/message")
+    })?;
+    let to = v1::PutRequest {
+        queue_manager: qmgr,
+        topic_string: topic.to_owned(),
+        ..Default::default()
+    };
+    send(&caller, to, version, &request, body).await
+}
+
+async fn send(
+    caller: &Caller,
+    mut to: v1::PutRequest,
+    version: Version,
+    request: &HeaderMap,
+    data: Bytes,
+) -> Result<Response> {
+    let descriptor = Some(v1::MessageDescriptor {
+        format: format_of(request, &data)?.to_owned(),
+        ..headers::read(request, version)?
+    });
+    to.message = Some(v1::Message { descriptor, data });
+    let mut client = messaging(&*caller.user, &to.queue_manager).await?;
+    let put = call(client.put(to)).await?;
     let warning = (!request.contains_key(headers::PERSISTENCE)).then_some([(
         WARNING,
         "299 - \"sent non-persistent; set ibm-mq-md-persistence\"",
@@ -226,7 +263,7 @@ pub(super) async fn list(
     target: Target,
     Extension(version): Extension<Version>,
     Query(options): Query<Options>,
-) -> Result<Json<Value>> {
+) -> Result<Response> {
     let limit = options.limit.unwrap_or(LIST_DEFAULT);
     if !(1..=LIST_MAX).contains(&limit) {
         return Err(Error::invalid(format!(
@@ -234,21 +271,30 @@ pub(super) async fn list(
         )));
     }
     let request = v1::BrowseRequest {
-        limit,
+        // One more shows whether the list is complete.
+        limit: limit + 1,
         length_max: 1,
         properties: v1::PropertyOption::None.into(),
         ..options.first_match(target, version)?
     };
-    let found = match find(&caller, request).await {
-        Err(error) if error.reason == Some(ReasonCode::GET_INHIBITED) => Vec::new(),
-        found => found?,
+    let (found, warning) = match find(&caller, request).await {
+        Err(error) if error.reason == Some(ReasonCode::GET_INHIBITED) => (
+            Vec::new(),
+            Some("299 - \"gets are inhibited, so no message is listed\""),
+        ),
+        Ok(found) if found.len() > limit as usize => (
+            found,
+            Some("299 - \"more messages match than limit allows\""),
+        ),
+        found => (found?, None),
     };
-    let messages = found.into_iter().filter_map(|found| found.message).map(Message::new).map(|message| {
+    let messages = found.into_iter().take(limit as usize).filter_map(|found| found.message).map(Message::new).map(|message| {
         let mut entry = json!({"messageId": version.format_id(&message.descriptor.message_id), "format": message.format()});
         if let Some(id) = version.format_correlation_id(&message) {
             entry["correlationId"] = id.into();
         }
         entry
     });
-    Ok(Json(json!({"messages": messages.collect::<Value>()})))
+    let list = Json(json!({"messages": messages.collect::<Value>()}));
+    Ok((warning.map(|text| [(WARNING, text)]), list).into_response())
 }

@@ -2,14 +2,21 @@
 //!
 //! Source: IBM MQ, "REST API resources".
 
+mod attributes;
+mod channels;
+mod fields;
 mod headers;
+mod indent;
+mod listing;
 mod messaging;
 mod mqsc;
+mod queues;
 
 use std::sync::Arc;
 
 use axum::body::Body;
 use axum::extract::{DefaultBodyLimit, Path, Request, State};
+use axum::http::header::CONTENT_LENGTH;
 use axum::http::{HeaderMap, StatusCode};
 use axum::middleware::{Next, from_fn_with_state, map_response};
 use axum::response::{IntoResponse, Response};
@@ -21,7 +28,7 @@ use ferrymq_types::ReasonCode;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::{BODY_BYTES_MAX, Caller, check_csrf_header, parse_json, with_advice};
+use super::{BODY_BYTES_MAX, Caller, Proof, check_csrf_header, parse_json, with_advice};
 use crate::error::{Error, Result};
 use crate::guard::{header, read_body};
 use crate::sessions::{SIGN_IN_BYTES_MAX, basic_authorization};
@@ -32,7 +39,36 @@ use crate::{App, Interface};
 struct Version(u8);
 
 pub(super) fn routes(app: &Arc<App>) -> Router {
-    let api = Router::new()
+    (1..=3).fold(Router::new(), |router, version| {
+        router.nest(
+            &format!("/ibmmq/rest/v{version}"),
+            api(app, Version(version)),
+        )
+    })
+}
+
+/// The resources that only version 1 has.
+fn objects() -> Router<Arc<App>> {
+    let queues = get(queues::list).post(queues::create);
+    let queue = get(queues::list)
+        .patch(queues::alter)
+        .delete(queues::delete);
+    Router::new()
+        .route("/admin/qmgr/{qmgr}/queue", queues.clone())
+        .route("/admin/qmgr/{qmgr}/queue/", queues)
+        .route("/admin/qmgr/{qmgr}/queue/{name}", queue)
+        .route("/admin/qmgr/{qmgr}/channel", get(channels::list))
+        .route("/admin/qmgr/{qmgr}/channel/", get(channels::list))
+        .route("/admin/qmgr/{qmgr}/channel/{name}", get(channels::list))
+}
+
+fn api(app: &Arc<App>, version: Version) -> Router {
+    let router = if version.0 == 1 {
+        objects()
+    } else {
+        Router::new()
+    };
+    router
         .route("/login", get(current_user).delete(log_out))
         .route("/admin/installation", get(installation))
         .route("/admin/qmgr", get(queue_managers))
@@ -40,17 +76,12 @@ pub(super) fn routes(app: &Arc<App>) -> Router {
         .route("/admin/action/qmgr/{qmgr}/mqsc", post(mqsc::run))
         .route("/messaging/qmgr/{qmgr}/queue/{queue}/message", post(messaging::put).get(messaging::browse).delete(messaging::get))
         .route("/messaging/qmgr/{qmgr}/queue/{queue}/messagelist", get(messaging::list))
+        .route("/messaging/qmgr/{qmgr}/topic/{*topic}", post(messaging::publish))
         .route("/{*unknown}", any(async || Error::not_found("there is no such resource; objects are managed with /admin/action/qmgr/{name}/mqsc")))
         .route_layer(from_fn_with_state(Arc::clone(app), admit))
         .route("/login", post(log_in))
-        .layer((map_response(render_error), DefaultBodyLimit::disable()))
-        .with_state(Arc::clone(app));
-    (1..=3).fold(Router::new(), |router, version| {
-        router.nest(
-            &format!("/ibmmq/rest/v{version}"),
-            api.clone().layer(Extension(Version(version))),
-        )
-    })
+        .layer((Extension(version), map_response(indent_json), map_response(render_error), DefaultBodyLimit::disable()))
+        .with_state(Arc::clone(app))
 }
 
 async fn admit(
@@ -65,6 +96,20 @@ async fn admit(
     parts.extensions.insert(caller);
     let body = read_body(body, BODY_BYTES_MAX).await?;
     Ok(next.run(Request::from_parts(parts, body.into())).await)
+}
+
+async fn indent_json(response: Response) -> Response {
+    // A message's own body is text/plain or binary, so it is never changed.
+    if header(response.headers(), "content-type") != Some("application/json") {
+        return response;
+    }
+    let (mut parts, body) = response.into_parts();
+    let body = axum::body::to_bytes(body, usize::MAX).await;
+    let Some(value) = body.ok().and_then(|it| serde_json::from_slice(&it).ok()) else {
+        return StatusCode::INTERNAL_SERVER_ERROR.into_response();
+    };
+    parts.headers.remove(CONTENT_LENGTH);
+    Response::from_parts(parts, indent::indented(&value).into())
 }
 
 async fn render_error(response: Response) -> Response {
@@ -156,7 +201,11 @@ async fn current_user(caller: Caller) -> Json<Value> {
         other => other.as_str(),
     });
     let roles: Vec<_> = roles.chain(["MQWebUser"]).collect();
-    let mechanism = if caller.by_cookie { "form" } else { "basic" };
+    let mechanism = match caller.proof {
+        Proof::Header => "basic",
+        Proof::Cookie => "form",
+        Proof::Certificate => "clientCertificate",
+    };
     Json(
         json!({"user": [{"name": caller.user.name(), "role": roles, "authenticationMechanism": mechanism}]}),
     )

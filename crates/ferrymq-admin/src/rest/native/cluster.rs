@@ -93,7 +93,7 @@ pub(super) async fn transfer_leadership(caller: Caller, body: Bytes) -> Result<S
 /// Follow changes in the whole cluster as server-sent events. Resume with Last-Event-ID.
 #[utoipa::path(
     get, path = "/events/stream", tag = "Cluster",
-    responses((status = 200, description = "Events named queue, channel, job, alert, cluster or reset", content_type = "text/event-stream")),
+    responses((status = 200, description = "Events named queue, channel, job, alert, cluster, unavailable or reset", content_type = "text/event-stream")),
 )]
 pub(super) async fn stream_events(caller: Caller, headers: HeaderMap) -> Result<Response> {
     caller.require_cached_status()?;

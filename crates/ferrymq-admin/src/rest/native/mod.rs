@@ -6,6 +6,7 @@ mod cluster;
 mod dead_letters;
 mod jobs;
 mod messages;
+mod nulls;
 mod openapi;
 mod queues;
 mod request;
@@ -24,7 +25,7 @@ use ferrymq_types::{ReasonCode, Timestamp};
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use super::{BODY_BYTES_MAX, Caller, check_csrf_header, with_advice};
+use super::{BODY_BYTES_MAX, Caller, Proof, check_csrf_header, with_advice};
 use crate::error::{Error, Result};
 use crate::guard::read_body;
 use crate::secret::Digest;
@@ -74,7 +75,10 @@ pub(super) fn routes(app: &Arc<App>) -> Router {
         ));
     Router::new()
         .nest("/api/v1", api)
-        .route("/api/openapi.json", get(openapi::json))
+        .route(
+            "/api/openapi.json",
+            get(openapi::json).with_state(Arc::clone(app)),
+        )
         .route("/api/docs", get(openapi::page))
 }
 
@@ -100,10 +104,15 @@ async fn admit(
 ) -> Result<Response> {
     let (mut parts, body) = request.into_parts();
     let caller = Caller::authenticate(Arc::clone(&app), &peer, &parts).await?;
-    if caller.by_cookie {
+    // A browser sends a cookie or a certificate by itself.
+    if caller.proof != Proof::Header {
         check_csrf_header(&parts)?;
     }
     let body = read_body(body, BODY_BYTES_MAX).await?;
+    nulls::check(parts.uri.path(), &body)?;
+    // A certificate can have the name of an account, but must not get that account's responses.
+    let is_certificate = caller.proof == Proof::Certificate;
+    let user = format!("{is_certificate} {}", caller.user.name());
     let digests = match parts
         .headers
         .get("idempotency-key")
@@ -113,7 +122,7 @@ async fn admit(
             return Err(Error::invalid("Idempotency-Key must not be empty"));
         }
         Some(key) => Some((
-            Digest::of_parts(&[b"rest", caller.user.name().as_bytes(), key.as_bytes()]),
+            Digest::of_parts(&[b"rest", user.as_bytes(), key.as_bytes()]),
             Digest::of_parts(&[
                 format!("{} {}", parts.method, parts.uri.path()).as_bytes(),
                 parts.uri.query().unwrap_or_default().as_bytes(),

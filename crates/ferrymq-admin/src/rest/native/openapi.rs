@@ -1,13 +1,16 @@
 //! The OpenAPI document, generated from the handlers' own types, and a page that presents it.
 
-use std::sync::LazyLock;
+use std::sync::{Arc, LazyLock};
 
 use axum::Json;
+use axum::extract::State;
 use serde_json::{Map, Value, json};
 use utoipa::OpenApi;
 
 use super::{PROBLEM_JSON, Problem, cluster, dead_letters, jobs, messages, queues};
+use crate::App;
 use crate::console::Page;
+use crate::console::ui::prose::markdown;
 use crate::console::ui::{self, Html, Table, cells};
 
 #[derive(OpenApi)]
@@ -35,6 +38,13 @@ static DOCUMENT: LazyLock<Value> = LazyLock::new(|| {
         "password": {"type": "http", "scheme": "basic"},
         "token": {"type": "http", "scheme": "bearer", "bearerFormat": "JWT"},
     });
+    // A filter's fields are optional, but `null` is refused.
+    let filter = document["components"]["schemas"]["Filter"]["properties"].as_object_mut();
+    for field in filter.into_iter().flat_map(Map::values_mut) {
+        if let Some(kind) = field["type"].get(0).cloned() {
+            field["type"] = kind;
+        }
+    }
     let paths = document["paths"]
         .as_object_mut()
         .into_iter()
@@ -49,7 +59,7 @@ static DOCUMENT: LazyLock<Value> = LazyLock::new(|| {
                 "name": "Idempotency-Key",
                 "in": "header",
                 "schema": {"type": "string", "minLength": 1},
-                "description": "A request that is repeated to the same node with the same key acts once.",
+                "description": "A request that is repeated to the same node with the same key acts once. One that failed without effect runs again.",
             });
             operation["parameters"] = items(&operation["parameters"])
                 .cloned()
@@ -60,14 +70,16 @@ static DOCUMENT: LazyLock<Value> = LazyLock::new(|| {
     document
 });
 
-pub(super) async fn json() -> Json<&'static Value> {
-    Json(&DOCUMENT)
+pub(super) async fn json(State(app): State<Arc<App>>) -> Json<Value> {
+    let mut document = DOCUMENT.clone();
+    document["servers"][0]["url"] = format!("{}/api/v1", app.node.path_prefix()).into();
+    Json(document)
 }
 
 pub(super) async fn page() -> Html {
     let mut body = ui::note(
         Html::from(
-            "Authenticate with a user name and password (Basic) or a JWT (Bearer). For tools: ",
+            "Authenticate with a user name and password (Basic), a JWT (Bearer) or a client certificate. For tools: ",
         ) + ui::link("/api/openapi.json", "openapi.json"),
     );
     for (path, methods) in entries(&DOCUMENT["paths"]) {
@@ -105,14 +117,17 @@ pub(super) async fn page() -> Html {
 
 fn card(title: &str, summary: &Value, rows: Vec<[Html; 3]>) -> Html {
     let table = Table::new("Fields", ["Name", "Type", "Description"], rows).prose(&["Description"]);
-    ui::card(title, Html::from(summary.as_str().map(ui::note)) + table)
+    ui::card(
+        title,
+        Html::from(summary.as_str().map(|it| ui::note(markdown(it)))) + table,
+    )
 }
 
 fn row(name: &str, schema: &Value, described: &Value) -> [Html; 3] {
     cells![
         ui::mono(name),
         type_name(schema),
-        text(&described["description"])
+        markdown(text(&described["description"]))
     ]
 }
 

@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use ferrymq_admin::{Console, Interface, Node, Principal, Role, Site};
+use ferrymq_admin::{Console, Interface, Node, PeerInfo, Principal, Role, Site};
 use ferrymq_proto::status::CallError;
 use ferrymq_qmgr::web::{WebApp, WebNode};
 use ferrymq_qmgr::{Gateway, RunError, SignedIn};
@@ -160,6 +160,19 @@ impl Node for LocalNode {
             from,
             ferrymq_qmgr::Interface::Console,
         )?))
+    }
+
+    fn sign_in_with_certificate(
+        &self,
+        peer: &PeerInfo,
+        interface: Interface,
+    ) -> Result<Arc<dyn Principal>, Status> {
+        let gateway = &self.0.gateway;
+        Ok(self.principal(gateway.sign_in_with_certificate(peer, audited(interface))?))
+    }
+
+    fn path_prefix(&self) -> &str {
+        self.0.path_prefix()
     }
 
     fn check_address(&self, from: SocketAddr, interface: Interface) -> Result<(), Status> {
