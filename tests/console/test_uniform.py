@@ -67,7 +67,7 @@ def test_a_queue_and_its_dead_letters_are_one_with_the_instances_beneath(
 
     page.goto("/console/dead-letters")
     shows(page, "3 dead letters in 1 group")
-    expect(row(page, "HTTP 503").get_by_role("cell").nth(2)).to_have_text("3")
+    expect(row(page, "HTTP <number>").get_by_role("cell").nth(2)).to_have_text("3")
     expect(row(page, "on QM3").get_by_role("cell").nth(2)).to_have_text("2")
     check_accessibility(page)
 

@@ -23,6 +23,8 @@ pub(crate) struct Filter {
     pub(crate) reason: Option<u32>,
     /// The cause hash of a dead-letter group: 16 hexadecimal digits.
     pub(crate) cause_hash: Option<String>,
+    /// Text that the cause contains, ignoring case. Not together with `cause_hash` or canary batches.
+    pub(crate) cause_text: Option<String>,
     /// Failed (or, if it did not fail, put) at or after this time, in milliseconds since 1970.
     pub(crate) since_ms: Option<u64>,
     /// Failed or put before this time.
@@ -35,9 +37,15 @@ pub(crate) struct Filter {
 
 impl Filter {
     pub(crate) fn into_wire(self) -> Result<pb::MoveFilter> {
+        if self.cause_hash.is_some() && self.cause_text.is_some() {
+            return Err(Error::invalid("give cause_hash or cause_text, not both"));
+        }
+        // A node of an older release ignores the text, and without a hash would select every message.
+        let of_text = self.cause_text.as_deref().map(ferrymq_deadletter::cause_hash);
         let cause_hash = self
             .cause_hash
             .map(|hash| u64::from_str_radix(&hash, 16))
+            .or(of_text.map(Ok))
             .transpose();
         Ok(pb::MoveFilter {
             message_id: optional_id(self.message_id.as_deref())?,
@@ -46,6 +54,7 @@ impl Filter {
             reason: self.reason,
             cause_hash: cause_hash
                 .map_err(|_| Error::invalid("a cause hash must be 16 hexadecimal digits"))?,
+            cause_text: self.cause_text,
             since_ms: self.since_ms,
             until_ms: self.until_ms,
             selector: self.selector,

@@ -40,6 +40,27 @@ fn number(pattern: &mut String) {
     }
 }
 
+/// The label of a group of causes: one of them, with `<number>` for each part that grouping ignores, as in `HTTP <number>`.
+#[must_use]
+pub fn cause_label(cause: &str) -> String {
+    const MARK: &str = "<number>";
+    let is_word = |c: char| c.is_alphanumeric() || c == '_';
+    let mut label = String::with_capacity(cause.len());
+    for part in cause.split_inclusive(|c| !is_word(c)) {
+        let (word, separator) = part.split_at(part.trim_end_matches(|c| !is_word(c)).len());
+        let before = label.trim_end_matches(['.', ':', '-', '/']);
+        if !word.chars().any(char::is_numeric) {
+            label.push_str(word);
+        } else if before.ends_with(MARK) {
+            label.truncate(before.len());
+        } else {
+            label.push_str(MARK);
+        }
+        label.push_str(separator);
+    }
+    label
+}
+
 /// A number for causes that are alike: FNV-1a of [`cause_pattern`]. The same in every version, since it is stored.
 #[must_use]
 pub fn cause_hash(cause: &str) -> u64 {
@@ -75,6 +96,15 @@ mod tests {
         for (cause, pattern) in table {
             assert_eq!(cause_pattern(cause), pattern);
         }
+    }
+
+    #[test]
+    fn a_label_marks_the_numbers_and_keeps_the_rest() {
+        assert_eq!(cause_label("HTTP 401"), "HTTP <number>");
+        assert_eq!(
+            cause_label("No route to 10.0.0.1:5432: Müller"),
+            "No route to <number>: Müller"
+        );
     }
 
     #[test]

@@ -189,6 +189,7 @@ const CRATES: &[(&str, Layer, May)] = &[
         May::Use(&[
             "ferrymq-types",
             "ferrymq-objects",
+            "ferrymq-deadletter",
             "ferrymq-mqsc",
             "ferrymq-authority",
             "ferrymq-proto",

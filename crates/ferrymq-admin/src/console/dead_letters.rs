@@ -3,6 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
+use ferrymq_deadletter::cause_label;
 use ferrymq_proto::admin_v1 as pb;
 use ferrymq_types::ReasonCode;
 
@@ -57,6 +58,7 @@ async fn list(visit: &Visit, kind: Option<&str>, noun: &str, advice: &str) -> Re
     let search = visit.params.text("search").to_lowercase();
     let mut groups = Vec::new();
     let mut discarded = Html::default();
+    let mut unattended = Vec::new();
     for (qmgr, sample) in snapshot
         .available()
         .filter(|(qmgr, _)| visit.includes(qmgr))
@@ -69,9 +71,12 @@ async fn list(visit: &Visit, kind: Option<&str>, noun: &str, advice: &str) -> Re
             }) && (search.is_empty()
                 || [&group.queue, &group.origin_queue, cause(group)]
                     .iter()
-                    .any(|text| text.to_lowercase().contains(&search)))
+                    .any(|text| text.to_lowercase().contains(&search))
+                || may_contain(group, &search))
         });
         groups.extend(matching.map(|group| (qmgr, group)));
+        let alerts = sample.alerts.iter().filter(|a| a.alert == "unattended");
+        unattended.extend(alerts.map(|alert| format!("{} on {qmgr}", alert.queue)));
         let removed = sample.depth_of(REMOVED_QUEUE);
         discarded += ui::button(
             &queue_url("queues/messages", qmgr, REMOVED_QUEUE),
@@ -108,10 +113,24 @@ async fn list(visit: &Visit, kind: Option<&str>, noun: &str, advice: &str) -> Re
             &Metric::DeadLetters,
         )
     });
-    let body = tabs(visit) + filter + ui::card_with(&title, discarded + pager, table) + history;
+    let alert = ui::notice(
+        Tone::Warn,
+        format!(
+            "{} unattended for 15 minutes or more: {}. Retry or discard the dead letters, or add a rule for them.",
+            format::plural(unattended.len() as u64, "queue"),
+            format::shorten(&unattended.join(", "), 300)
+        ),
+    );
+    let body = tabs(visit) + alert.only_if(!unattended.is_empty()) + filter + ui::card_with(&title, discarded + pager, table) + history;
     Ok(Page::new("Dead letters", body)
         .action(visit.qmgr_filter())
         .live())
+}
+
+/// Whether a search text with numbers, such as `HTTP 503`, fits the group's label. Only the messages have the numbers.
+fn may_contain(group: &pb::DeadGroup, search: &str) -> bool {
+    let pattern = cause_label(search).to_lowercase();
+    pattern != search.to_lowercase() && group.cause.to_lowercase().contains(&pattern)
 }
 
 /// The dead letters of one origin and cause: on one queue manager, or on the members of a uniform cluster.
@@ -144,6 +163,9 @@ pub(super) fn merged<'a>(
             },
             instances: Vec::new(),
         });
+        if merged.total.cause != group.cause {
+            merged.total.cause = cause_label(&group.cause);
+        }
         merged.total.count += group.count;
         merged.total.oldest_ms = merged.total.oldest_ms.min(group.oldest_ms);
         merged.total.newest_ms = merged.total.newest_ms.max(group.newest_ms);
@@ -229,8 +251,20 @@ fn group_row(visit: &Visit, qmgr: &str, group: &pb::DeadGroup, is_instance: bool
     let mut actions = None;
     if let Some(hash) = group.cause_hash {
         selection = selection.with("cause", format!("{hash:016x}"));
-        actions = Some(operations::buttons(visit, &selection, true, ""));
+        // The group's page has the other actions.
+        actions = visit.may_manage(qmgr, &group.queue).then(|| {
+            operations::form(visit, &selection)
+                .primary("Retry", "retry")
+                .danger("Discard", "discard")
+        });
     }
+    let search = visit.params.text("search");
+    let by_text = may_contain(group, search).then(|| {
+        let matching = selection.without(&["cause"]).with("text", search);
+        let label = format!("Show only causes that contain {search}");
+        ui::detail(ui::link(&matching.url("queues/messages"), label))
+    });
+    let by_text = Html::from(by_text).only_if(visit.may_browse(qmgr, &group.queue));
     let browse = selection
         .with("after", group.first_position.saturating_sub(1))
         .url("queues/messages");
@@ -243,7 +277,7 @@ fn group_row(visit: &Visit, qmgr: &str, group: &pb::DeadGroup, is_instance: bool
         (title, origin(qmgr, group), "strong")
     };
     cells![
-        title,
+        title + by_text,
         origin,
         ui::tag(weight, "", group.count),
         chart::trend(&visit.app.monitor.series(qmgr, &Metric::group(group))),
@@ -278,7 +312,7 @@ pub(super) async fn log(visit: Visit) -> Result<Page> {
             .cause(visit.qmgr(), entry.cause_hash)
             .filter(|cause| !cause.is_empty() && entry.detail.is_empty());
         let detail =
-            similar.map_or_else(|| entry.detail.clone(), |cause| format!("Group: {cause}"));
+            similar.map_or_else(|| entry.detail.clone(), |cause| format!("Group: {}", cause_label(cause)));
         let is_first_of_operation =
             std::mem::replace(&mut previous, &entry.operation) != entry.operation;
         cells![

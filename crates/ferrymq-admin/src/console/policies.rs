@@ -52,7 +52,25 @@ const SETTINGS: &[Setting] = &[
             ("NONE", "The queue manager's DEADQ"),
         ],
     ),
+    Text("DLQPREFIX", "Prefix of individual queues", INHERITED),
     Text("DLQNAME", "Shared queue", INHERITED),
+    Choice(
+        "NPDLQ",
+        "Non-persistent messages",
+        &[("", INHERITED), ("YES", "Dead-letter"), ("NO", "Discard")],
+    ),
+    Text("DLQEXPIRY", "Seconds to keep dead letters", INHERITED),
+    Heading("Messages that expire"),
+    Choice(
+        "EXPACT",
+        "Action",
+        &[
+            ("", INHERITED),
+            ("DISCARD", "Discard"),
+            ("EXPIRYQ", "Move to an expiry queue"),
+            ("DLQ", "Dead-letter"),
+        ],
+    ),
 ];
 
 pub(super) async fn list(visit: Visit) -> Result<Page> {

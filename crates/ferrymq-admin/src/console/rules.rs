@@ -12,13 +12,14 @@ use crate::mqsc::Object;
 
 const REJECT: (&str, &str) = ("REJECT", "Return to the sender's queue manager");
 const FAULT: (&str, &str) = ("FAULT", "Stop the origin queue");
+// A new rule's form preselects the first value of each list, so that must be the MQSC default.
 const DEAD_LETTER_ACTIONS: &[(&str, &str)] = &[
+    ("IGNORE", "Do nothing"),
     ("RETRY", "Start a new retry cycle"),
     ("KILL", "Kill the message"),
     ("FORWARD", "Forward"),
     REJECT,
     ("HOLD", "Hold for an operator"),
-    ("IGNORE", "Do nothing"),
 ];
 const EXHAUSTED_ACTIONS: &[(&str, &str)] = &[
     ("MOVE", "Move to the poison queue"),

@@ -54,6 +54,10 @@ impl Sample {
             channel_errors = errors.unwrap_or_default().errors;
         }
         groups.retain(|group| group.queue != REMOVED_QUEUE);
+        // One message's cause would misname the others of its group.
+        for group in groups.iter_mut().filter(|group| group.count > 1) {
+            group.cause = ferrymq_deadletter::cause_label(&group.cause);
+        }
         groups.sort_by_key(|group| Reverse(group.count));
         let mut sample = Self {
             taken: Instant::now(),

@@ -25,6 +25,8 @@ pub(super) struct Group {
     cause_hash: Option<String>,
     /// The cause of one of the messages.
     cause: String,
+    /// The cause with `<number>` for the parts that may differ within the group.
+    label: String,
     count: u64,
     first: Option<String>,
     last: Option<String>,
@@ -53,6 +55,10 @@ pub(super) async fn list_groups(
         mqrc: group.reason,
         reason: ReasonCode::new(group.reason).name(),
         cause_hash: group.cause_hash.map(|hash| format!("{hash:016x}")),
+        label: match group.count {
+            1 => group.cause.clone(),
+            _ => ferrymq_deadletter::cause_label(&group.cause),
+        },
         cause: group.cause,
         count: group.count,
         first: time(group.oldest_ms),

@@ -242,7 +242,10 @@ struct GroupDocument<'a> {
     origin_qmgr: &'a str,
     reason: Option<&'static str>,
     mqrc: u32,
+    /// The cause of one of the messages.
     cause: &'a str,
+    /// The cause with `<number>` for the parts that may differ within the group.
+    label: String,
     /// Null if the causes are several.
     cause_hash: Option<String>,
     count: u64,
@@ -344,6 +347,10 @@ async fn groups(
             reason: ReasonCode::new(g.reason).name(),
             mqrc: g.reason,
             cause: &g.cause,
+            label: match g.count {
+                1 => g.cause.clone(),
+                _ => ferrymq_deadletter::cause_label(&g.cause),
+            },
             cause_hash: g.cause_hash.map(|hash| format!("{hash:016x}")),
             count: g.count,
             oldest: time(g.oldest_ms),
@@ -373,7 +380,7 @@ async fn groups(
                 reason(g.mqrc),
                 g.cause_hash.clone().unwrap_or_else(|| "-".to_owned()),
                 match g.cause_hash {
-                    Some(_) => g.cause.to_owned(),
+                    Some(_) => g.label.clone(),
                     None => "several causes".to_owned(),
                 },
             ]
