@@ -49,6 +49,7 @@ pub use api::{
     RequestId, Resolution, Ruling, ScopedId, SenderClaim, SenderState, Settlement, Source,
     Subscribe, Subscribed, SubscriptionStatus, TopicName, TopicStatus, Transmission,
 };
+pub use api::{Consequence, RuleHits, Survey};
 pub use api::{ConsumerFilter, MoveCounts, Offer, Presence, Readiness};
 pub use engine::{Engine, EngineBuilder, PutAdmission};
 pub use ferrymq_types::MoveExpiry;

@@ -10,6 +10,7 @@ mod in_use;
 pub(crate) mod members;
 mod moving;
 mod own_address;
+mod proposal;
 pub(crate) mod receivers;
 mod rights;
 mod server;
@@ -42,6 +43,7 @@ use crate::text::shorten;
 pub(crate) use server::{CommandServer, FailedCommand, ScriptReport};
 
 pub(crate) use channel_status::channel_state;
+pub(crate) use proposal::propose;
 pub(crate) use together::run_all;
 
 /// What somebody has seen whose commands say how things are to be, whatever they were.

@@ -47,6 +47,7 @@ use crate::services::channel::ChannelService;
 use crate::services::cluster::ClusterService;
 use crate::services::discovery::DiscoveryService;
 use crate::services::dlq::DlqService;
+use crate::services::dlq::relay::RelayService;
 use crate::services::load_balancer;
 use crate::services::member::MemberService;
 use crate::services::messaging::bindings;
@@ -560,6 +561,7 @@ fn peer_routes(server: &Arc<CommandServer>) -> Routes {
         .add_service(replication.replicas().service())
         .add_service(replication.replicas().batch_service())
         .add_service(MemberService::server(server))
+        .add_service(RelayService::server(admin.clone()))
         .add_service(MonitorService::server(&admin))
         .add_service(ReplicationService::server(&admin))
         .add_service(PlacementService::server(&admin))

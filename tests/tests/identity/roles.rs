@@ -84,6 +84,11 @@ const TABLE: &[(&str, &str)] = &[
     ("Dlq/PreviewEdit dead letters", "AD"),
     ("Dlq/ImportMessages", "A"),
     ("Dlq/DescribeLog", "ARDU"),
+    ("Dlq/PreviewDefinition", "A"),
+    ("Dlq/CountCauses", "AR"),
+    ("Dlq/CountCauses dead letters", "ARD"),
+    ("Dlq/SearchLog", "ARDU"),
+    ("Dlq/ListRuleHits", "ARDU"),
     ("Dlq/ListAlerts", "ARDU"),
     ("Auth/WhoAmI", "ARDUN"),
     ("Auth/ListUsers", "ARU"),
@@ -98,6 +103,7 @@ const TABLE: &[(&str, &str)] = &[
     ("Channel/Serve", ""),
     ("Channel/Ping", ""),
     ("GossipService/Exchange", ""),
+    ("MoveRelay/ContinueMove", ""),
     ("UniformMember/PrepareChange", ""),
     ("UniformMember/AwaitDefinitions", ""),
     ("RaftService/StreamAppend", ""),
@@ -226,6 +232,13 @@ async fn is_allowed(caller: &Caller, path: &str, row: &str) -> bool {
         "FindMessages" => {
             let request = pb::FindMessagesRequest {
                 dead_letters_only: row.contains("dead letters"),
+                ..Default::default()
+            };
+            call(caller, path, request).await
+        }
+        "CountCauses" => {
+            let request = pb::CountCausesRequest {
+                queue,
                 ..Default::default()
             };
             call(caller, path, request).await

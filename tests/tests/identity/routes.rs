@@ -115,12 +115,13 @@ const ROUTES: &[(Route, &str)] = &[
 /// Calls that neither name a queue for a message nor return one.
 const NO_ROUTE: &str = "Messaging/Handshake Messaging/GetChannelTable Messaging/Session Messaging/GetUnitOfWork \
     Messaging/ResolveUnitOfWork Channel/Ping Admin/ListMembers Admin/ExportDefinitions Admin/GetAutoconfig Admin/DescribeBackup \
-    Dlq/CountMessages Dlq/ListJobs Dlq/ListAlerts Dlq/DescribeLog SessionCall/begin SessionCall/commit SessionCall/credit SessionCall/cancel \
+    Dlq/CountMessages Dlq/ListJobs Dlq/ListAlerts Dlq/DescribeLog \
+    Dlq/PreviewDefinition Dlq/CountCauses Dlq/SearchLog Dlq/ListRuleHits SessionCall/begin SessionCall/commit SessionCall/credit SessionCall/cancel \
     SessionCall/close SessionCall/unlock SessionCall/inquire SessionCall/set";
 
 /// Services of operators and nodes that handle no single messages.
 const OTHER_SERVICES: &str = "Auth Balancing BatchService Cluster Discovery GossipService Monitor RaftService ReplicaService \
-    Placement Replication UniformMember";
+    MoveRelay Placement Replication UniformMember";
 
 #[test]
 fn every_call_belongs_to_a_route_or_carries_no_message() {

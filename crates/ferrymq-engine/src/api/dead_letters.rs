@@ -1,6 +1,10 @@
 //! Dead-letter administration: operations and their undo, import, message states and statistics.
 
-use ferrymq_types::{Message, ObjectId, QueueName, ReasonCode, Sequence, Timestamp};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use ferrymq_objects::QueueManager;
+use ferrymq_types::{Message, ObjectId, ObjectName, QueueName, ReasonCode, Sequence, Timestamp};
 
 use super::effect::{MovedPage, Reply};
 use super::listing::{Listed, Listing, StateCounts};
@@ -9,6 +13,7 @@ use super::moves::Move;
 use super::operation::Operation;
 use super::reading::MatchIds;
 use super::statistics::{DeadGroupPlace, DeadLetterStatistics};
+use super::survey::RuleHits;
 
 /// A request about dead letters.
 #[derive(Debug, Clone)]
@@ -48,6 +53,17 @@ pub enum DeadLetterRequest {
     TakeOverdue,
     /// Reply: [`DeadLetterReply::Statistics`].
     Statistics,
+    /// The queues whose messages the rules and policies of these definitions may treat differently. Reply: [`DeadLetterReply::Depths`].
+    AffectedBy(Arc<QueueManager>),
+    /// Reply: [`DeadLetterReply::RuleHits`].
+    RuleHits,
+    /// What the stored message log says of an operation. Reply: [`DeadLetterReply::Logged`].
+    Logged {
+        /// Its id.
+        operation: u64,
+        /// Only entries with higher numbers count. `None`: no entry counts.
+        after: Option<u64>,
+    },
     /// One step of a search on a queue. Reply: [`DeadLetterReply::Listed`].
     List(Box<Listing>),
     /// One step of a search for ids, on the queues after this one. Reply: [`DeadLetterReply::Located`].
@@ -76,6 +92,19 @@ pub enum DeadLetterReply {
     Overdue(u64),
     /// Numbers for monitoring.
     Statistics(DeadLetterStatistics),
+    /// Queues and their depths.
+    Depths(Vec<(QueueName, u64)>),
+    /// The rules that have matched or acted.
+    RuleHits(BTreeMap<ObjectName, RuleHits>),
+    /// The entries of an operation.
+    Logged {
+        /// Their counts by target queue, which is empty for a permanent removal.
+        targets: BTreeMap<String, u64>,
+        /// The number of the last stored entry of any operation.
+        last_entry: u64,
+        /// The position of the newest message on any queue.
+        last_message: Sequence,
+    },
     /// The positions that one step has found.
     Listed(Listed),
     /// The queues that may hold such a message, and where the search continues.

@@ -14,6 +14,7 @@ mod request;
 mod scoped_id;
 mod statistics;
 mod step;
+mod survey;
 mod topics;
 mod undo_state;
 
@@ -46,6 +47,8 @@ pub use statistics::{
     DeadGroup, DeadGroupPlace, DeadLetterStatistics, DeadQueueStatistics, LogCategory, RaisedAlert,
 };
 pub(crate) use step::{Answer, Step};
+pub use survey::{Consequence, RuleHits, Survey};
+pub(crate) use survey::{Proposal, Rule};
 pub use topics::{
     JmsSubscription, PublisherStatus, Subscribe, Subscribed, SubscriptionStatus, TopicName,
     TopicStatus,

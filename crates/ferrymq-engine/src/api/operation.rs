@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 
 use ferrymq_types::{Intervention, MessageDescriptor, ObjectId, ReasonCode};
 
+use super::survey::Survey;
+
 /// Options and running totals of an operation. Each page takes it and returns it.
 #[derive(Debug, Clone, Default)]
 pub struct Operation {
@@ -15,6 +17,8 @@ pub struct Operation {
     pub cause_text: Option<String>,
     /// With [`crate::MoveTo::Here`]: examines exactly the positions that the filter names, including locked messages.
     pub is_listing: bool,
+    /// With [`crate::MoveTo::Here`]: what is counted.
+    pub survey: Option<Box<Survey>>,
     /// For an edit: what it changes.
     pub edit: EditSummary,
     targets: BTreeMap<String, u64>,

@@ -11,6 +11,7 @@ mod origin;
 mod recovery;
 mod refused;
 mod service;
+mod survey;
 
 use ferrymq_types::{ObjectId, ReasonCode, Sequence, Timestamp};
 
@@ -26,6 +27,7 @@ pub(crate) use arrivals::{death_from_header, embedded_header, record_channel};
 pub(crate) use origin::{Origin, dead_letter_header, origin_of, with_header, without_header};
 pub(crate) use refused::{check_retry, note_refused_user};
 pub(crate) use service::{Act, Verdict, by_rule};
+pub(crate) use survey::Surveyed;
 
 #[derive(Debug, Default)]
 pub(crate) struct DeadLetters {

@@ -9,14 +9,14 @@ use std::ops::Bound::Excluded;
 
 use ferrymq_deadletter::{Decision, Stage, Subject};
 use ferrymq_objects::{DeadLetterRule, LocalQueue, QueueManager, Usage};
-use ferrymq_selector::{MessageFields, Selector};
+use ferrymq_selector::MessageFields;
 use ferrymq_types::{
-    MessageRow, ObjectId, PropertyValue, QueueName, ReasonCode, Sequence, Timestamp,
+    MessageRow, ObjectId, ObjectName, PropertyValue, QueueName, ReasonCode, Sequence, Timestamp,
 };
 
 use super::DeadLetters;
 use super::origin::{Origin, dead_letter_header, origin_of};
-use crate::api::{Event, REMOVED_QUEUE, Ruling, State, Step, intervention_of};
+use crate::api::{Event, REMOVED_QUEUE, Rule, RuleHits, Ruling, State, Step, intervention_of};
 use crate::catalog::Catalog;
 use crate::entry::Entry;
 use crate::limits::SELECTION_ROWS_MAX;
@@ -27,6 +27,7 @@ use crate::queues::{Attended, Attention, Queues};
 #[derive(Debug, Default)]
 pub(crate) struct Service {
     rules: Vec<Rule>,
+    hits: BTreeMap<ObjectName, RuleHits>,
     /// Messages with which something is to be done, by time. One that is here and not among those that its queue attends to is gone.
     due: Ordered<(Timestamp, ObjectId, Sequence), ()>,
     /// Dead messages that can be had since a moment ago.
@@ -37,11 +38,13 @@ pub(crate) struct Service {
     overdue: u64,
 }
 
-/// A rule, ready to be asked.
-#[derive(Debug)]
-struct Rule {
-    definition: DeadLetterRule,
-    selector: Option<Selector>,
+/// The definitions by which a dead letter is judged: those in force, or proposed ones.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Basis<'a> {
+    pub(super) rules: &'a [Rule],
+    pub(super) attended: Option<Attended>,
+    /// Proposed policies; `None` for those in force.
+    pub(super) policies: Option<&'a QueueManager>,
 }
 
 /// What is to be done with a message.
@@ -59,7 +62,7 @@ pub(crate) enum Act {
 
 impl Act {
     /// The word for it.
-    const fn word(self) -> &'static str {
+    pub(super) const fn word(self) -> &'static str {
         match self {
             Self::Cycle => "retry",
             Self::Kill => "kill",
@@ -150,6 +153,23 @@ impl DeadLetters {
         origin: &Origin,
         now: Timestamp,
     ) -> Verdict {
+        let basis = Basis {
+            rules: &self.service.rules,
+            attended: queues.get(queue).and_then(|q| q.attended()),
+            policies: None,
+        };
+        Self::judge_by(basis, catalog, queues, queue, (row, entry), origin, now)
+    }
+
+    pub(super) fn judge_by(
+        basis: Basis<'_>,
+        catalog: &Catalog,
+        queues: &Queues,
+        queue: ObjectId,
+        (row, entry): (&MessageRow, &Entry),
+        origin: &Origin,
+        now: Timestamp,
+    ) -> Verdict {
         let nothing = Verdict {
             act: None,
             held: false,
@@ -171,7 +191,7 @@ impl DeadLetters {
                 ..nothing
             };
         }
-        let attended = queues.get(queue).and_then(|q| q.attended());
+        let attended = basis.attended;
         let died = origin.died.unwrap_or(entry.put_time);
         let (stage, since) = match attended {
             Some(Attended::Dead) => (Stage::Dead(record.map_or(0, |r| r.cycles)), died),
@@ -184,7 +204,7 @@ impl DeadLetters {
             }
             Some(Attended::Removed) | None => return nothing,
         };
-        let mut fitting = self.rules_for(catalog, row, entry, origin, now);
+        let mut fitting = Self::rules_for(basis.rules, catalog, row, entry, origin, now);
         let rule = fitting.find(|rule| !rule.observe).cloned();
         let decision = rule
             .as_ref()
@@ -202,7 +222,10 @@ impl DeadLetters {
         let failed_here = origin.queue.as_ref();
         let lapse = failed_here
             .filter(|_| origin.elsewhere.is_none())
-            .and_then(|queue| queues.kept_for(catalog, queue))
+            .and_then(|queue| match basis.policies {
+                Some(proposed) => queues.kept_under(catalog, proposed, queue),
+                None => queues.kept_for(catalog, queue),
+            })
             .filter(|_| attended == Some(Attended::Dead))
             .map(|kept| (died.saturating_add(kept), Act::Lapse));
         let act = match (act, lapse) {
@@ -276,7 +299,7 @@ impl DeadLetters {
 
     /// The rules that are for a message, in their order.
     fn rules_for<'a>(
-        &'a self,
+        rules: &'a [Rule],
         catalog: &'a Catalog,
         row: &'a MessageRow,
         entry: &'a Entry,
@@ -293,7 +316,7 @@ impl DeadLetters {
         let operation = Subject::operation_of(property, queue, &format);
         let me = catalog.qmgr().attributes.name.as_str();
         let record = d.failure.as_ref().and_then(|f| f.current.as_ref());
-        self.service.rules.iter().filter_map(move |rule| {
+        rules.iter().filter_map(move |rule| {
             let subject = Subject {
                 operation: &operation,
                 origin_queue: queue,
@@ -331,7 +354,9 @@ impl DeadLetters {
         };
         // Those that observe, and the one that decides.
         let mut fitting = Vec::new();
-        for rule in self.rules_for(catalog, row, entry, origin, step.now) {
+        for rule in Self::rules_for(&self.service.rules, catalog, row, entry, origin, step.now) {
+            let hits = self.service.hits.entry(rule.name.clone()).or_default();
+            hits.matches = hits.matches.saturating_add(1);
             fitting.push(rule);
             if !rule.observe {
                 break;
@@ -363,18 +388,18 @@ impl DeadLetters {
 
     /// Takes the rules in the order in which they are asked.
     pub(crate) fn adopt_rules(&mut self, qmgr: &QueueManager) {
-        let mut rules: Vec<&DeadLetterRule> = qmgr.dead_letter_rules.values().collect();
-        rules.sort_by(|a, b| (a.sequence, &a.name).cmp(&(b.sequence, &b.name)));
-        self.service.rules = rules
-            .into_iter()
-            .map(|rule| Rule {
-                // It was parsed when the rule was defined.
-                selector: Selector::parse(&rule.selector)
-                    .ok()
-                    .filter(|_| !rule.selector.is_empty()),
-                definition: rule.clone(),
-            })
-            .collect();
+        self.service.rules = Rule::all(qmgr);
+        let hits = &mut self.service.hits;
+        hits.retain(|name, _| qmgr.dead_letter_rules.contains_key(name));
+    }
+
+    pub(crate) fn count_action(&mut self, rule: &DeadLetterRule) {
+        let hits = self.service.hits.entry(rule.name.clone()).or_default();
+        hits.actions = hits.actions.saturating_add(1);
+    }
+
+    pub(crate) fn rule_hits(&self) -> BTreeMap<ObjectName, RuleHits> {
+        self.service.hits.clone()
     }
 
     /// What the services have to do with a queue.
@@ -385,6 +410,11 @@ impl DeadLetters {
         if self.service.is_idle(qmgr) {
             return None;
         }
+        Self::attendance(qmgr, queue)
+    }
+
+    /// Which service a queue has, if there are rules or a retention.
+    pub(super) fn attendance(qmgr: &QueueManager, queue: &LocalQueue) -> Option<Attended> {
         match qmgr.usage_of(queue) {
             Usage::DeadLetter => Some(Attended::Dead),
             Usage::Poison => Some(Attended::Poison),

@@ -614,6 +614,11 @@ impl Engine {
                 let (queues, next) = self.queues.locate(ids, after);
                 at_once(Answer::Located(queues, next))
             }
+            DeadLetterRequest::AffectedBy(proposed) => at_once(Answer::Depths(
+                self.queues.affected_by(&self.catalog, &proposed),
+            )),
+            DeadLetterRequest::RuleHits => at_once(Answer::RuleHits(self.dead_letters.rule_hits())),
+            DeadLetterRequest::Logged { operation, after } => self.journal.logged(operation, after),
             DeadLetterRequest::TakeOverdue => {
                 at_once(Answer::Overdue(self.dead_letters.take_overdue()))
             }

@@ -4,11 +4,12 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use ferrymq_types::{
-    AccountEntry, AccountReason, Change, MessageId, Persistence, Position, QueueName, Timestamp,
+    AccountEntry, AccountReason, Change, MessageId, Persistence, Position, QueueName, Sequence,
+    Timestamp,
 };
 
 use super::Journal;
-use crate::api::{Event, LogCategory, REMOVED_QUEUE, Reply, Step};
+use crate::api::{DeadLetterReply, Event, LogCategory, REMOVED_QUEUE, Reply, Step, increment};
 use crate::catalog::Catalog;
 use crate::limits::CHANGES_PER_WRITE_SET;
 
@@ -261,6 +262,25 @@ impl Journal {
             }
         }
         (position, Reply::Account(page))
+    }
+
+    /// Only stored entries count, because a successor has no others and may use their numbers again.
+    pub(crate) fn logged(&self, operation: u64, after: Option<u64>) -> (Position, DeadLetterReply) {
+        let entries = &self.account.entries;
+        let first = after.map_or(u64::MAX, |after| after.saturating_add(1));
+        let mut targets = BTreeMap::new();
+        for (_, accounted) in entries.range(first..) {
+            if accounted.written && accounted.entry.operation == Some(operation) {
+                increment(&mut targets, accounted.entry.to.clone().unwrap_or_default());
+            }
+        }
+        let last = entries.values().rev().find(|accounted| accounted.written);
+        let reply = DeadLetterReply::Logged {
+            targets,
+            last_entry: last.map_or(0, |last| last.entry.number),
+            last_message: Sequence::new(self.last_sequence()),
+        };
+        (last.map_or(Position::ZERO, |last| last.position), reply)
     }
 
     pub(crate) fn undo_sources(&self, catalog: &Catalog, operation: Option<u64>) -> Vec<QueueName> {

@@ -25,6 +25,7 @@ mod marks;
 mod messages;
 mod performance;
 mod policy;
+mod proposal;
 mod queue;
 mod read_ahead;
 mod ready_index;

@@ -1,6 +1,6 @@
 //! Redelivery policies for managed subscriptions, whose generated queue names mean nothing to an operator.
 
-use ferrymq_objects::QueueManager;
+use ferrymq_objects::{QueueManager, Redelivery};
 use ferrymq_types::QueueName;
 
 use super::queue::QueueState;
@@ -64,9 +64,14 @@ impl QueueState {
 
     /// Takes the settings that the redelivery policies give this queue.
     pub(super) fn resolve_policy(&mut self, qmgr: &QueueManager) {
-        let Some(definition) = &self.definition else {
-            return;
-        };
+        if self.definition.is_some() {
+            self.redelivery = self.policy_under(qmgr).map(Box::new);
+        }
+    }
+
+    /// What the policies of `qmgr` say of this queue.
+    pub(crate) fn policy_under(&self, qmgr: &QueueManager) -> Option<Redelivery> {
+        let definition = self.definition.as_deref()?;
         let own = self.name.as_str();
         let is_named = || {
             qmgr.redelivery.keys().any(|pattern| {
@@ -87,6 +92,6 @@ impl QueueState {
                 names.rename(name, source);
             }
         }
-        self.redelivery = policy.map(Box::new);
+        policy
     }
 }

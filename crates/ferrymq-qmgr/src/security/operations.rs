@@ -226,6 +226,14 @@ operations! {
     ImportMessagesRequest(r) => Operation::new("import-messages", Administer, &r.queue_manager)
         .on(&r.queue)
         .with(format!("count={}", r.messages.len()));
+    PreviewDefinitionRequest(r) => Operation { is_audited: r.scan_ms > 0, ..Operation::new("preview-definition", Administer, &r.queue_manager) };
+    CountCausesRequest(r) => Operation::new("count-causes", ReadDeadLetters, &r.queue_manager)
+        .on_messages(&r.queue, Target::Implied)
+        .with(selection(r.filter.as_ref(), None));
+    SearchLogRequest(r) => Operation::new("list-account", Display, &r.queue_manager);
+    ListRuleHitsRequest(r) => Operation::new("list-rule-hits", Display, &r.queue_manager);
+    // The call for the first checkpoint moves nothing.
+    ContinueMoveRequest(r) => Operation { is_audited: r.checkpoint.is_some(), ..move_messages(&r.request.clone().unwrap_or_default()) };
     DescribeLogRequest(r) => Operation::new("describe-log", Display, &r.queue_manager);
 
     WhoAmIRequest(_) => Operation { permission: None, ..Operation::new("who-am-i", Display, "") };

@@ -99,6 +99,11 @@ impl AdminService {
         Self { server, callers }
     }
 
+    /// Whether this is the listener between nodes.
+    pub(crate) fn is_for_nodes(&self) -> bool {
+        self.callers == Callers::Nodes
+    }
+
     /// Authorises and audits a request. Returns the name of the caller, or of the user whose call a node forwards.
     pub(crate) fn admit<T: AdminRequest>(&self, request: &Request<T>) -> Result<String, Status> {
         let actor = self.authorize(request, request.get_ref().operation())?;

@@ -2,11 +2,14 @@
 
 mod asked;
 mod edit;
+mod failover;
 mod jobs;
 mod listing;
 pub(crate) mod log;
 mod pages;
 pub(crate) mod reading;
+pub(crate) mod relay;
+mod survey;
 
 use std::convert::identity;
 use std::pin::Pin;
@@ -16,7 +19,7 @@ use ferrymq_engine::{
 };
 use ferrymq_proto::admin_v1 as pb;
 use ferrymq_types::{MessageId, QueueManagerName, ReasonCode};
-use futures::Stream;
+use futures::{Stream, TryStreamExt as _};
 use tonic::{Request, Response, Status};
 
 use crate::application::call_error;
@@ -208,16 +211,30 @@ impl pb::dlq_server::Dlq for DlqService {
         &self,
         request: Request<pb::MoveMessagesRequest>,
     ) -> Result<Response<Self::MoveMessagesStream>, Status> {
-        let (who, request, local) =
-            here!(self, request, move_messages, |stream| Box::pin(stream) as _);
+        let who = self.0.admit(&request)?;
+        let mut request = request.into_inner();
+        let host = self.0.server.host();
+        if let Some(name) = host.resolve_name(&request.queue_manager)
+            && host.is_replicated(&name)
+            && !self.0.is_for_nodes()
+        {
+            request.queue_manager = name.to_string();
+            if let Some(stream) = Box::pin(failover::start(&self.0, &request, &who)).await? {
+                return Ok(Response::new(stream));
+            }
+        }
+        let local = match self.0.route(&mut request.queue_manager).await? {
+            Place::Here(local) => local,
+            Place::There(member) => {
+                let mut dlq = self.0.dlq_of(&member).await?;
+                let answer = dlq.move_messages(passed_on(request, &who)).await?;
+                let stream = answer.into_inner().map_err(failover::explain);
+                return Ok(Response::new(Box::pin(stream)));
+            }
+        };
         let name = local.handle.name();
-        let queue = request.queue.clone();
         let asked = asked::move_messages(request, who).map_err(|failure| *status(failure, name))?;
-        let order = &asked.order;
-        tracing::info!(
-            id = "FMQ9070I", qmgr = %name, who = %order.who, queue, to = ?order.to,
-            dry_run = order.dry_run, "an operator is moving or removing messages"
-        );
+        log_move(name, &asked);
         let state = Moving::new(Pages::new(local.handle.connect(), asked));
         let stream = futures::stream::try_unfold(state, Moving::next);
         Ok(Response::new(Box::pin(stream)))
@@ -318,6 +335,62 @@ impl pb::dlq_server::Dlq for DlqService {
         }))
     }
 
+    async fn preview_definition(
+        &self,
+        request: Request<pb::PreviewDefinitionRequest>,
+    ) -> Result<Response<pb::PreviewDefinitionResponse>, Status> {
+        let (who, request, local) = here!(read self, request, preview_definition, identity);
+        let proposal =
+            crate::commands::propose(&self.0.server, &local, &request.command, &who, request.seen);
+        let proposal = proposal.map_err(|answer| {
+            crate::error::call_error_with(answer.reason, answer.lines.join("\n")).to_status()
+        })?;
+        let mut preview = match request.scan_ms {
+            0 => pb::PreviewDefinitionResponse::default(),
+            scan_ms => survey::effects(&local.handle, proposal.definitions, scan_ms).await?,
+        };
+        (preview.other_members, preview.warning) = (proposal.other_members, proposal.warning);
+        Ok(Response::new(preview))
+    }
+
+    async fn count_causes(
+        &self,
+        request: Request<pb::CountCausesRequest>,
+    ) -> Result<Response<pb::CountCausesResponse>, Status> {
+        let (_, request, local) = here!(read self, request, count_causes, identity);
+        let counted = survey::causes(&local.handle, request).await;
+        counted.map(Response::new)
+    }
+
+    async fn search_log(
+        &self,
+        request: Request<pb::SearchLogRequest>,
+    ) -> Result<Response<pb::SearchLogResponse>, Status> {
+        let (_, request, local) = here!(read self, request, search_log, identity);
+        let entries = log::search(local.handle.connect(), request).await;
+        let entries = entries.map_err(|failure| *status(failure, local.handle.name()))?;
+        Ok(Response::new(pb::SearchLogResponse { entries }))
+    }
+
+    async fn list_rule_hits(
+        &self,
+        request: Request<pb::ListRuleHitsRequest>,
+    ) -> Result<Response<pb::ListRuleHitsResponse>, Status> {
+        let (_, _, local) = here!(read self, request, list_rule_hits, identity);
+        let fail = |failure| *status(failure, local.handle.name());
+        let reply = ask(&local.handle.connect(), DeadLetterRequest::RuleHits).await;
+        let DeadLetterReply::RuleHits(rules) = reply.map_err(fail)? else {
+            return Err(fail(unexpected()));
+        };
+        let rules = rules.into_iter().map(|(rule, hits)| pb::RuleHits {
+            rule: rule.to_string(),
+            matches: hits.matches,
+            actions: hits.actions,
+        });
+        let rules = rules.collect();
+        Ok(Response::new(pb::ListRuleHitsResponse { rules }))
+    }
+
     async fn list_alerts(
         &self,
         request: Request<pb::ListAlertsRequest>,
@@ -336,6 +409,19 @@ impl pb::dlq_server::Dlq for DlqService {
         let alerts = alerts.collect();
         Ok(Response::new(pb::ListAlertsResponse { alerts }))
     }
+}
+
+fn log_move(name: &QueueManagerName, asked: &asked::Asked) {
+    let order = &asked.order;
+    let queue = if asked.all_queues {
+        ""
+    } else {
+        order.from.as_str()
+    };
+    tracing::info!(
+        id = "FMQ9070I", qmgr = %name, who = %order.who, queue, to = ?order.to,
+        dry_run = order.dry_run, "an operator is moving or removing messages"
+    );
 }
 
 /// An operation id as callers see it; empty for none.

@@ -252,6 +252,9 @@ impl PlanningHandler<'_> {
         {
             let rule = verdict.rule.as_ref();
             let Err(why) = self.plan_act(step, (queue, sequence), row, act, rule, plan) else {
+                if let Some(rule) = rule.filter(|_| act != Act::Lapse) {
+                    self.dead_letters.count_action(rule);
+                }
                 return;
             };
             let place = (queue, sequence);

@@ -25,7 +25,7 @@ use crate::api::{
 use crate::bodies::Bodies;
 use crate::catalog::Catalog;
 use crate::connections::Connections;
-use crate::dead_letters::{DeadLetters, Origin, embedded_header, origin_of};
+use crate::dead_letters::{DeadLetters, Origin, Surveyed, embedded_header, origin_of};
 use crate::entry::Entry;
 use crate::events::Events;
 use crate::handlers::moves::move_handler;
@@ -359,6 +359,18 @@ impl RedriveHandler<'_> {
                 continue;
             }
             answer.matched = answer.matched.saturating_add(1);
+            if let Some(survey) = &mut plan.operation.survey {
+                let message = Surveyed {
+                    queue: page.queue,
+                    sequence,
+                    row: &row,
+                    entry: &entry,
+                    cause,
+                };
+                self.dead_letters
+                    .survey(self.catalog, self.queues, message, step.now, survey);
+                continue;
+            }
             if page.request.to == MoveTo::Here
                 && let Some(q) = self.queues.get(page.queue)
             {

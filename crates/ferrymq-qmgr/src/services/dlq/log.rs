@@ -15,21 +15,26 @@ use crate::services::status;
 
 /// Entries that the engine is asked for at once.
 const PAGE: u32 = 1024;
+/// Entries that one search returns.
+const FOUND_MAX: u32 = 10_000;
 
 /// The entries that match a request, the oldest first.
 pub(crate) struct LogReader {
     connection: Connection,
     wanted: pb::ListAccountRequest,
+    /// The further filters of a search.
+    search: pb::SearchLogRequest,
     found: VecDeque<Arc<AccountEntry>>,
     /// The last entry that was examined; `None` at the end of the log.
     after: Option<u64>,
 }
 
 impl LogReader {
-    pub(crate) const fn new(connection: Connection, wanted: pb::ListAccountRequest) -> Self {
+    pub(crate) fn new(connection: Connection, wanted: pb::ListAccountRequest) -> Self {
         Self {
             connection,
             wanted,
+            search: pb::SearchLogRequest::default(),
             found: VecDeque::new(),
             after: Some(0),
         }
@@ -65,7 +70,7 @@ impl LogReader {
             .filter(|_| page.len() == PAGE as usize);
         self.found.extend(
             page.into_iter()
-                .filter(|entry| is_wanted(&self.wanted, entry)),
+                .filter(|entry| is_wanted(&self.wanted, entry) && is_found(&self.search, entry)),
         );
         if self.wanted.newest > 0 {
             self.found
@@ -73,6 +78,40 @@ impl LogReader {
         }
         Ok(())
     }
+}
+
+/// The newest entries that match, the newest first.
+pub(super) async fn search(
+    connection: Connection,
+    mut search: pb::SearchLogRequest,
+) -> Result<Vec<pb::ListAccountResponse>, Failure> {
+    let wanted = search.entries.take().unwrap_or_default();
+    if !(1..=FOUND_MAX).contains(&wanted.newest) {
+        return Err(ReasonCode::OPTIONS_ERROR.into());
+    }
+    search.user = search.user.map(|user| user.to_lowercase());
+    let mut reader = LogReader {
+        search,
+        ..LogReader::new(connection, wanted)
+    };
+    while let Some(after) = reader.after {
+        reader.read_page(after).await?;
+    }
+    Ok(reader
+        .found
+        .iter()
+        .rev()
+        .map(|entry| to_wire(entry))
+        .collect())
+}
+
+fn is_found(search: &pb::SearchLogRequest, entry: &AccountEntry) -> bool {
+    let (event, user) = (search.event.as_deref(), search.user.as_deref());
+    search
+        .until_ms
+        .is_none_or(|end| entry.time.as_millis() < end)
+        && event.is_none_or(|event| entry.reason.to_string() == event)
+        && user.is_none_or(|user| entry.who.to_lowercase().contains(user))
 }
 
 fn is_wanted(wanted: &pb::ListAccountRequest, entry: &AccountEntry) -> bool {

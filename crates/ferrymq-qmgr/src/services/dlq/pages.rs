@@ -6,7 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use ferrymq_engine::{
     DeadLetterReply, DeadLetterRequest, DumpItem, Failure, Move, MoveTo, MovedPage, Operation,
-    REMOVED_QUEUE,
+    REMOVED_QUEUE, Survey,
 };
 use ferrymq_proto::admin_v1 as pb;
 use ferrymq_types::{MessageId, QueueName, ReasonCode, Sequence};
@@ -44,6 +44,8 @@ pub(super) struct Pages {
     depth: u64,
     /// Source queues that come after the present one.
     sources: VecDeque<QueueName>,
+    /// For a move that can be continued: the source queue where it was, or an empty name.
+    continues_at: Option<String>,
 }
 
 impl Pages {
@@ -53,6 +55,7 @@ impl Pages {
             left: asked.limit.unwrap_or(u64::MAX),
             depth: 0,
             sources: VecDeque::new(),
+            continues_at: None,
             asked,
         }
     }
@@ -72,6 +75,12 @@ impl Pages {
             return Err(unexpected());
         };
         self.sources = queues.into();
+        if let Some(at) = &self.continues_at {
+            // The order must be the same on every replica, whichever queues are empty by then.
+            self.sources.retain(|queue| queue.as_str() >= at.as_str());
+            let sources = self.sources.make_contiguous();
+            sources.sort_by(|a, b| a.as_str().cmp(b.as_str()));
+        }
         Ok(())
     }
 
@@ -80,8 +89,19 @@ impl Pages {
         let Some(queue) = self.sources.pop_front() else {
             return false;
         };
-        (self.asked.order.from, self.asked.order.after) = (queue, Sequence::ZERO);
+        if self.continues_at.as_deref() != Some(queue.as_str()) {
+            self.asked.order.after = Sequence::ZERO;
+        }
+        self.asked.order.from = queue;
         true
+    }
+
+    /// The next page, and what a survey that begins as `survey` has counted on it.
+    pub(super) async fn survey(&mut self, survey: &Survey) -> Result<(MovedPage, Survey), Status> {
+        self.asked.operation.survey = Some(Box::new(survey.clone()));
+        let page = self.next(PAGE).await?;
+        let counted = self.asked.operation.survey.take().unwrap_or_default();
+        Ok((page, *counted))
     }
 
     /// The next page, in which no more than so many are moved.
@@ -125,6 +145,7 @@ impl Pages {
 
     /// A page of messages with a text: they are read whole first, since the engine judges no data.
     async fn ask_for_text(&mut self, text: &Bytes) -> Result<MovedPage, Failure> {
+        let survey = self.asked.operation.survey.take();
         let fitting = self
             .ask(Move {
                 to: MoveTo::Here,
@@ -132,6 +153,7 @@ impl Pages {
                 ..self.asked.order.clone()
             })
             .await?;
+        self.asked.operation.survey = survey;
         let mut places = BTreeSet::new();
         for item in fitting.found {
             let place = item.sequence;
@@ -226,6 +248,29 @@ impl Moving {
             sum: pb::MoveMessagesResponse::default(),
             refusals: BTreeMap::new(),
         }
+    }
+
+    /// Continues where a checkpoint says, under its operation id.
+    pub(super) fn from_checkpoint(mut pages: Pages, checkpoint: &pb::MoveCheckpoint) -> Self {
+        let order = &mut pages.asked.order;
+        order.after = order.after.max(Sequence::new(checkpoint.after_position));
+        let last = Sequence::new(checkpoint.last_position);
+        order.last = Some(order.last.map_or(last, |given| given.min(last)));
+        pages.asked.operation.id = Some(checkpoint.operation);
+        pages.continues_at = Some(checkpoint.queue.clone());
+        Self::new(pages)
+    }
+
+    /// The source queue of the next page, and the position after which it begins.
+    pub(super) fn place(&self) -> (String, u64) {
+        let order = &self.pages.asked.order;
+        (order.from.to_string(), order.after.get())
+    }
+
+    /// Takes messages that an earlier attempt has moved off the limit. Returns whether it is used up.
+    pub(super) const fn deduct(&mut self, moved: u64) -> bool {
+        self.pages.left = self.pages.left.saturating_sub(moved);
+        self.pages.left == 0
     }
 
     pub(super) async fn next(mut self) -> Result<Option<(pb::MoveMessagesResponse, Self)>, Status> {

@@ -1,0 +1,186 @@
+//! Keeps a move on a replicated queue manager going, on the node that the caller asked.
+//!
+//! The operation id and the last position are fixed before anything moves. So one undo covers all attempts, and a message that fails
+//! again meanwhile is not picked up a second time.
+
+use std::time::Duration;
+
+use ferrymq_proto::admin_v1 as pb;
+use ferrymq_proto::admin_v1::move_relay_client::MoveRelayClient;
+use ferrymq_proto::status::CallError;
+use ferrymq_types::ReasonCode;
+use futures::{StreamExt as _, TryStreamExt as _};
+use tokio::time::{Instant, sleep};
+use tonic::{Code, Status};
+
+use super::MoveStream;
+use super::relay::{self, Steps};
+use crate::error::call_error_with;
+use crate::services::admin::{AdminService, Place, passed_on};
+
+/// How long a move waits for a successor.
+const PATIENCE: Duration = Duration::from_secs(120);
+const RETRY_INTERVAL: Duration = Duration::from_millis(250);
+
+/// Starts an authorised move. `None` if the active replica's release cannot continue moves.
+pub(super) async fn start(
+    service: &AdminService,
+    request: &pb::MoveMessagesRequest,
+    who: &str,
+) -> Result<Option<MoveStream>, Status> {
+    let mut run = Run {
+        service: service.clone(),
+        request: request.clone(),
+        who: who.to_owned(),
+        checkpoint: None,
+        earlier: pb::MoveMessagesResponse::default(),
+        progress: None,
+        steps: None,
+        failing_since: None,
+    };
+    let first = match run.attempt().await {
+        Ok(mut steps) => steps.try_next().await?,
+        Err(status) if status.code() == Code::Unimplemented => return Ok(None),
+        Err(status) => return Err(status),
+    };
+    run.checkpoint = Some(first.and_then(|first| first.checkpoint).ok_or_else(ended)?);
+    Ok(Some(Box::pin(futures::stream::try_unfold(run, Run::next))))
+}
+
+/// Replaces the text of a transport error in a forwarded move that cannot continue.
+pub(super) fn explain(status: Status) -> Status {
+    if std::error::Error::source(&status).is_none() {
+        return status;
+    }
+    let text = "the connection to the queue manager's node broke during the operation; \
+        when it is back, repeat the operation for the remaining messages";
+    call_error_with(ReasonCode::CONNECTION_BROKEN, text).to_status()
+}
+
+struct Run {
+    service: AdminService,
+    request: pb::MoveMessagesRequest,
+    who: String,
+    checkpoint: Option<pb::MoveCheckpoint>,
+    /// The counts up to the checkpoint at which this attempt began.
+    earlier: pb::MoveMessagesResponse,
+    /// What the caller was told last.
+    progress: Option<pb::MoveMessagesResponse>,
+    steps: Option<Steps>,
+    failing_since: Option<Instant>,
+}
+
+impl Run {
+    async fn attempt(&mut self) -> Result<Steps, Status> {
+        let mut request = self.request.clone();
+        if let Some(progress) = &self.progress {
+            request.limit = request.limit.map(|all| all.saturating_sub(progress.moved));
+            request.reserved.clone_from(&progress.reserved);
+            self.earlier = progress.clone();
+        }
+        let checkpoint = self.checkpoint.clone();
+        match self.service.route(&mut request.queue_manager).await? {
+            Place::Here(local) => {
+                relay::start(&local.handle, request, checkpoint, self.who.clone()).await
+            }
+            Place::There(member) => {
+                let mut client = MoveRelayClient::new(self.service.channel_to(&member).await?);
+                let request = pb::ContinueMoveRequest {
+                    request: Some(request),
+                    checkpoint,
+                };
+                let steps = client.continue_move(passed_on(request, &self.who)).await?;
+                Ok(steps.into_inner().boxed())
+            }
+        }
+    }
+
+    async fn step(&mut self) -> Result<pb::MoveMessagesResponse, Status> {
+        let mut steps = match self.steps.take() {
+            Some(steps) => steps,
+            None => Box::pin(self.attempt()).await?,
+        };
+        let step = steps.try_next().await?.ok_or_else(ended)?;
+        let checkpoint = step.checkpoint.ok_or_else(ended)?;
+        (self.steps, self.checkpoint) = (Some(steps), Some(checkpoint));
+        Ok(sum(&self.earlier, step.progress.unwrap_or_default()))
+    }
+
+    async fn next(mut self) -> Result<Option<(pb::MoveMessagesResponse, Self)>, Status> {
+        while self.progress.as_ref().is_none_or(|progress| !progress.done) {
+            match self.step().await {
+                Ok(progress) => (self.progress, self.failing_since) = (Some(progress), None),
+                Err(status) if !is_outage(&status) => return Err(status),
+                Err(_) => {
+                    let since = *self.failing_since.get_or_insert_with(Instant::now);
+                    if since.elapsed() > PATIENCE || self.service.server.host().is_stopping() {
+                        let text = format!(
+                            "{} lost its active replica, and no other took over in time; when it is back, repeat the operation for the remaining messages",
+                            self.request.queue_manager
+                        );
+                        let error = call_error_with(ReasonCode::Q_MGR_NOT_AVAILABLE, text);
+                        return Err(error.to_status());
+                    }
+                    sleep(RETRY_INTERVAL).await;
+                }
+            }
+            // While it waits, the same progress again lets the caller cancel.
+            if let Some(progress) = self.progress.clone() {
+                return Ok(Some((progress, self)));
+            }
+        }
+        Ok(None)
+    }
+}
+
+fn ended() -> Status {
+    Status::unavailable("the queue manager ended the operation early")
+}
+
+fn is_outage(status: &Status) -> bool {
+    // Only a status that the connection caused has a source.
+    std::error::Error::source(status).is_some()
+        || status.code() == Code::Unavailable
+        || matches!(
+            CallError::from_status(status).reason,
+            ReasonCode::CONNECTION_BROKEN
+                | ReasonCode::Q_MGR_NOT_AVAILABLE
+                | ReasonCode::Q_MGR_STOPPING
+                | ReasonCode::NO_QUORUM
+                | ReasonCode::IN_DOUBT
+        )
+}
+
+/// The counts of two consecutive parts of a move.
+pub(super) fn sum(
+    earlier: &pb::MoveMessagesResponse,
+    mut later: pb::MoveMessagesResponse,
+) -> pb::MoveMessagesResponse {
+    later.examined += earlier.examined;
+    later.matched += earlier.matched;
+    later.moved += earlier.moved;
+    later.skipped += earlier.skipped;
+    later.replaced += earlier.replaced;
+    later.depth = later.depth.max(earlier.depth).max(later.examined);
+    later.last_position = later.last_position.max(earlier.last_position);
+    if later.operation.is_empty() {
+        later.operation.clone_from(&earlier.operation);
+    }
+    for target in &earlier.targets {
+        match later.targets.iter_mut().find(|t| t.queue == target.queue) {
+            Some(same) => same.count += target.count,
+            None => later.targets.push(target.clone()),
+        }
+    }
+    for refusal in &earlier.refusals {
+        match later
+            .refusals
+            .iter_mut()
+            .find(|r| r.reason == refusal.reason)
+        {
+            Some(same) => same.count += refusal.count,
+            None => later.refusals.push(refusal.clone()),
+        }
+    }
+    later
+}

@@ -1,0 +1,193 @@
+//! `ferrymq.admin.v1.MoveRelay`: runs a move from a checkpoint, where the queue manager is active.
+//!
+//! A page can be committed although its response is lost. Its log entries are in the same write set, so the move's entries after the
+//! checkpoint say how many messages that was.
+
+use std::collections::BTreeMap;
+
+use ferrymq_engine::{DeadLetterReply, DeadLetterRequest, MoveTo};
+use ferrymq_proto::admin_v1 as pb;
+use ferrymq_proto::admin_v1::move_relay_server::{MoveRelay, MoveRelayServer};
+use futures::StreamExt as _;
+use futures::stream::BoxStream;
+use tonic::{Request, Response, Status};
+
+use super::pages::{Moving, Pages};
+use super::{ask, asked, failover, log_move, operation_text};
+use crate::engine_thread::handle::{Connection, QueueManagerHandle, unexpected};
+use crate::services::admin::{AdminService, Place};
+use crate::services::status;
+
+pub(super) type Steps = BoxStream<'static, Result<pb::ContinueMoveResponse, Status>>;
+
+#[derive(Debug, Clone)]
+pub(crate) struct RelayService(AdminService);
+
+impl RelayService {
+    pub(crate) fn server(admin: AdminService) -> MoveRelayServer<Self> {
+        MoveRelayServer::new(Self(admin))
+    }
+}
+
+#[tonic::async_trait]
+impl MoveRelay for RelayService {
+    type ContinueMoveStream = Steps;
+
+    async fn continue_move(
+        &self,
+        request: Request<pb::ContinueMoveRequest>,
+    ) -> Result<Response<Steps>, Status> {
+        let who = self.0.admit(&request)?;
+        let request = request.into_inner();
+        let mut order = request.request.unwrap_or_default();
+        match self.0.route(&mut order.queue_manager).await? {
+            Place::Here(local) => start(&local.handle, order, request.checkpoint, who)
+                .await
+                .map(Response::new),
+            Place::There(_) => Err(Status::unavailable("it is active on another node")),
+        }
+    }
+}
+
+/// Without a checkpoint, the only step is the first checkpoint.
+pub(super) async fn start(
+    handle: &QueueManagerHandle,
+    request: pb::MoveMessagesRequest,
+    checkpoint: Option<pb::MoveCheckpoint>,
+    who: String,
+) -> Result<Steps, Status> {
+    let asked = asked::move_messages(request, who);
+    let asked = asked.map_err(|failure| *status(failure, handle.name()))?;
+    let connection = handle.connect();
+    let Some(mut checkpoint) = checkpoint else {
+        log_move(handle.name(), &asked);
+        let operation = asked.operation.id.unwrap_or_default();
+        let logged = read_log(&connection, operation, None).await?;
+        let first = pb::ContinueMoveResponse {
+            progress: None,
+            checkpoint: Some(pb::MoveCheckpoint {
+                operation,
+                log_number: logged.last_entry,
+                last_position: logged.last_message,
+                ..Default::default()
+            }),
+        };
+        return Ok(futures::stream::iter([Ok(first)]).boxed());
+    };
+    let order = &asked.order;
+    let is_removal = matches!(order.to, MoveTo::Nowhere { .. });
+    let can_undo = order.to != MoveTo::Back;
+    let mut moving = Moving::from_checkpoint(Pages::new(handle.connect(), asked), &checkpoint);
+    let logged = read_log(
+        &connection,
+        checkpoint.operation,
+        Some(checkpoint.log_number),
+    )
+    .await?;
+    checkpoint.log_number = logged.last_entry;
+    let mut lost = of_earlier_attempt(logged.count());
+    lost.done = moving.deduct(lost.moved);
+    let is_kept = logged.targets.keys().any(|queue| !queue.is_empty());
+    lost.operation = operation_text((can_undo && is_kept).then_some(checkpoint.operation));
+    let targets = logged.targets.into_iter().filter(|_| !is_removal);
+    lost.targets = targets
+        .map(|(queue, count)| pb::MoveTarget { queue, count })
+        .collect();
+    let first = (lost.moved > 0).then(|| {
+        Ok(pb::ContinueMoveResponse {
+            progress: Some(lost.clone()),
+            checkpoint: Some(checkpoint.clone()),
+        })
+    });
+    let relay = Relay {
+        connection,
+        moving: (!lost.done).then_some(moving),
+        checkpoint,
+        lost,
+        moved: 0,
+    };
+    let rest = futures::stream::try_unfold(relay, Relay::next);
+    Ok(futures::stream::iter(first).chain(rest).boxed())
+}
+
+struct Relay {
+    connection: Connection,
+    /// `None` at the end.
+    moving: Option<Moving>,
+    checkpoint: pb::MoveCheckpoint,
+    /// What earlier attempts moved without reporting it.
+    lost: pb::MoveMessagesResponse,
+    /// Messages that this attempt has moved.
+    moved: u64,
+}
+
+impl Relay {
+    async fn next(mut self) -> Result<Option<(pb::ContinueMoveResponse, Self)>, Status> {
+        let Some(moving) = self.moving.take() else {
+            return Ok(None);
+        };
+        let Some((own, mut moving)) = moving.next().await? else {
+            return Ok(None);
+        };
+        let checkpoint = &mut self.checkpoint;
+        let after = Some(checkpoint.log_number);
+        let logged = read_log(&self.connection, checkpoint.operation, after).await?;
+        checkpoint.log_number = logged.last_entry;
+        (checkpoint.queue, checkpoint.after_position) = moving.place();
+        // After a broken link, an earlier attempt can run on here until it notices.
+        let page = own.moved.saturating_sub(self.moved);
+        let surplus = logged.count().saturating_sub(page);
+        self.moved = own.moved;
+        self.lost = failover::sum(&self.lost, of_earlier_attempt(surplus));
+        let mut progress = failover::sum(&self.lost, own);
+        progress.done |= moving.deduct(surplus);
+        self.moving = (!progress.done).then_some(moving);
+        let step = pb::ContinueMoveResponse {
+            progress: Some(progress),
+            checkpoint: Some(self.checkpoint.clone()),
+        };
+        Ok(Some((step, self)))
+    }
+}
+
+fn of_earlier_attempt(moved: u64) -> pb::MoveMessagesResponse {
+    pb::MoveMessagesResponse {
+        examined: moved,
+        matched: moved,
+        moved,
+        ..Default::default()
+    }
+}
+
+struct Logged {
+    targets: BTreeMap<String, u64>,
+    last_entry: u64,
+    last_message: u64,
+}
+
+impl Logged {
+    fn count(&self) -> u64 {
+        self.targets.values().sum()
+    }
+}
+
+async fn read_log(
+    connection: &Connection,
+    operation: u64,
+    after: Option<u64>,
+) -> Result<Logged, Status> {
+    let fail = |failure| *status(failure, connection.queue_manager().name());
+    let reply = ask(connection, DeadLetterRequest::Logged { operation, after }).await;
+    match reply.map_err(fail)? {
+        DeadLetterReply::Logged {
+            targets,
+            last_entry,
+            last_message,
+        } => Ok(Logged {
+            targets,
+            last_entry,
+            last_message: last_message.get(),
+        }),
+        _ => Err(fail(unexpected())),
+    }
+}
