@@ -14,6 +14,7 @@ def add_rule(page: Page, operation: str, action: str) -> None:
     page.get_by_label("(DLQACT)").select_option(label=action)
     for keyword in ["MAXCYCLES", "CYCLEDELAY", "PSNDELAY"]:
         page.get_by_label(f"({keyword})").fill("1")
+    press(page, "Preview")
     press(page, "Save rule")
     expect(row(page, operation)).to_contain_text(action)
 
@@ -22,6 +23,7 @@ def set_poison_action(page: Page, rule: str, action: str) -> None:
     page.goto("/console/rules?qmgr=QM2")
     follow(page, rule)
     page.get_by_label("(PSNACT)").select_option(label=action)
+    press(page, "Preview")
     press(page, "Save rule")
 
 
@@ -84,6 +86,7 @@ def test_a_policy_plots_its_inherited_schedule_and_saves_safely(
     page.goto("/console/rules/policy?qmgr=QM3")
     page.get_by_label("Queue name pattern").fill("PLOT.*.EU")
     page.get_by_label("(MAXFAIL)").fill("5")
+    press(page, "Preview")
     press(page, "Save policy")
     card = page.locator(".card").filter(has_text="PLOT.*.EU")
     expect(card.locator("li strong")).to_have_text(["500 ms", "1 s", "2 s", "3 s"])
@@ -92,10 +95,11 @@ def test_a_policy_plots_its_inherited_schedule_and_saves_safely(
     follow(card, "Settings")
     cluster.mqsc("QM3", "ALTER REDELIVERY('PLOT.*.EU') DLQEXPIRY(77)")
     page.get_by_label("(MAXFAIL)").fill("")
-    button(page, "Save policy").click()
+    button(page, "Preview").click()
     shows(page, "9014")
     page.reload()
     page.get_by_label("(MAXFAIL)").fill("")
+    press(page, "Preview")
     press(page, "Save policy")
     expect(card.locator("li strong")).to_have_text(["500 ms", "1 s"])
     assert "DLQEXPIRY(77)" in cluster.mqsc("QM3", "DISPLAY REDELIVERY('PLOT.*.EU') ALL")

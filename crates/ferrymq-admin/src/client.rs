@@ -261,6 +261,22 @@ impl Client {
     }
 
     /// Entries of the message log, newest first.
+    pub(crate) async fn search_log(
+        &self,
+        search: pb::SearchLogRequest,
+    ) -> Result<Vec<pb::ListAccountResponse>> {
+        if search.event.is_some() || search.user.is_some() || search.until_ms.is_some() {
+            return Ok(call(self.dlq().search_log(search)).await?.entries);
+        }
+        // Nodes of older releases have this call too.
+        self.log(pb::ListAccountRequest {
+            queue_manager: search.queue_manager,
+            ..search.entries.unwrap_or_default()
+        })
+        .await
+    }
+
+    /// Entries of the message log, newest first.
     pub(crate) async fn log(
         &self,
         request: pb::ListAccountRequest,

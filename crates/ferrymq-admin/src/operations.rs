@@ -3,7 +3,7 @@
 //! The queue manager does the moving. Only the progress is kept here, in the memory of this node.
 
 use std::collections::VecDeque;
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
 use axum::http::StatusCode;
@@ -60,6 +60,7 @@ pub(crate) struct Operation {
     pub(crate) request: pb::MoveMessagesRequest,
     /// For a preview that has been confirmed: the address of the resulting operation or job.
     pub(crate) confirmed: OnceCell<String>,
+    causes: OnceLock<Result<pb::CountCausesResponse>>,
     progress: watch::Sender<Progress>,
     cancel: CancellationToken,
 }
@@ -78,6 +79,7 @@ impl Operation {
             started_ms: now_ms(),
             request: request.clone(),
             confirmed: OnceCell::new(),
+            causes: OnceLock::new(),
             progress: watch::Sender::default(),
             cancel: CancellationToken::new(),
         });
@@ -94,7 +96,18 @@ impl Operation {
             Arc::clone(&app.monitor),
         );
         let task = app.tasks.spawn(async move {
-            let state = running.follow(stream, &*user).await;
+            let moving = async {
+                let state = running.follow(stream, &*user).await;
+                if state != State::Done {
+                    // Nobody needs the causes any more.
+                    running.cancel();
+                }
+                state
+            };
+            let counting = running
+                .cancel
+                .run_until_cancelled(running.count_causes(&*user));
+            let (state, _) = tokio::join!(moving, counting);
             if !running.request.dry_run {
                 monitor.resample(&running.request.queue_manager).await;
             }
@@ -128,6 +141,39 @@ impl Operation {
             }
         }
         State::Done
+    }
+
+    /// Counts the exact causes beside a dry run that covers all matching messages of one queue.
+    async fn count_causes(&self, user: &(dyn Principal + 'static)) {
+        let request = &self.request;
+        if !request.dry_run
+            || request.all_queues
+            || request.limit.is_some()
+            || request.queue == REMOVED_QUEUE
+        {
+            return;
+        }
+        let last_position = self.progress().counts.last_position;
+        let request = pb::CountCausesRequest {
+            queue_manager: request.queue_manager.clone(),
+            queue: request.queue.clone(),
+            filter: Some(pb::MoveFilter {
+                last_position: Some(last_position),
+                ..request.filter.clone().unwrap_or_default()
+            }),
+        };
+        let mut client = user.client().dlq();
+        let counted = Box::pin(client.count_causes(request)).await;
+        self.causes.get_or_init(|| {
+            counted
+                .map(tonic::Response::into_inner)
+                .map_err(Error::from)
+        });
+    }
+
+    /// For a finished preview: the most frequent exact causes of its messages.
+    pub(crate) fn causes(&self) -> Option<&Result<pb::CountCausesResponse>> {
+        self.causes.get()
     }
 
     pub(crate) fn progress(&self) -> Progress {

@@ -261,7 +261,7 @@ fn describe(visit: &Visit, qmgr: &str, problem: &Problem<'_>) -> Description {
                 format::plural(total, "dead letter"),
                 group.queue
             ),
-            detail: format!("Main cause: {}", dead_letters::cause(group)),
+            detail: format!("Main cause: {}", ui::cause::headline(dead_letters::cause(group), 160)),
             since_ms: group.oldest_ms,
             action: ui::button(
                 &url("dead-letters", &[("qmgr", qmgr), ("search", &group.queue)]),

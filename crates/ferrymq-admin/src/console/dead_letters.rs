@@ -9,12 +9,10 @@ use ferrymq_types::ReasonCode;
 
 use super::params::{Params, queue_url};
 use super::ui::{self, Html, Table, Tone, cells, chart, format};
-use super::visit::ROWS;
-use super::{Page, Visit, operations, overview};
+use super::{Page, Visit, coverage, operations, overview, queue};
 use crate::error::Result;
 use crate::monitor::{Metric, Snapshot};
 use crate::operations::REMOVED_QUEUE;
-use crate::selection::optional_id;
 
 /// A failure within the last minute suggests that its cause is not fixed yet.
 pub(super) fn is_still_failing(group: &pb::DeadGroup) -> bool {
@@ -82,17 +80,20 @@ async fn list(visit: &Visit, kind: Option<&str>, noun: &str, advice: &str) -> Re
             &queue_url("queues/messages", qmgr, REMOVED_QUEUE),
             &format!("{} discarded on {qmgr}", format::count(removed)),
         )
-        .only_if(removed > 0);
+        .only_if(removed > 0 && visit.may_browse(qmgr, REMOVED_QUEUE));
     }
     let total = groups.iter().map(|(_, group)| group.count).sum();
     let groups = merged(&snapshot, groups);
     let (shown, pager) = visit.paginate(&groups)?;
     let table = table(visit, shown);
     let table = if search.is_empty() {
-        table.or_empty(&format!("No {noun}s"), advice)
+        table.or_empty(
+            &coverage::qualified(visit, &snapshot, &format!("No {noun}s")),
+            advice,
+        )
     } else {
         table.or_empty(
-            "No group matches",
+            &coverage::qualified(visit, &snapshot, "No group matches"),
             ui::link(&visit.url(&visit.page), "Clear the filter"),
         )
     };
@@ -101,6 +102,7 @@ async fn list(visit: &Visit, kind: Option<&str>, noun: &str, advice: &str) -> Re
         format::plural(total, noun),
         format::plural(groups.len() as u64, "group")
     );
+    let title = coverage::qualified(visit, &snapshot, &title);
     let filter = visit
         .filter(&["qmgr"])
         .field(visit.field("search", "Queue or cause"))
@@ -121,7 +123,11 @@ async fn list(visit: &Visit, kind: Option<&str>, noun: &str, advice: &str) -> Re
             format::shorten(&unattended.join(", "), 300)
         ),
     );
-    let body = tabs(visit) + alert.only_if(!unattended.is_empty()) + filter + ui::card_with(&title, discarded + pager, table) + history;
+    let body = tabs(visit)
+        + alert.only_if(!unattended.is_empty())
+        + filter
+        + ui::card_with(&title, discarded + pager, table)
+        + history;
     Ok(Page::new("Dead letters", body)
         .action(visit.qmgr_filter())
         .live())
@@ -177,15 +183,21 @@ pub(super) fn merged<'a>(
 }
 
 pub(super) fn table(visit: &Visit, groups: &[Merged<'_>]) -> Table {
-    let mut rows = Vec::new();
+    let (mut rows, mut keys) = (Vec::new(), Vec::new());
     for merged in groups {
+        let instances = merged.instances.iter();
+        keys.extend(
+            (merged.instances.len() > 1)
+                .then(|| format!("all {}", key(merged.place, &merged.total))),
+        );
+        keys.extend(instances.map(|(qmgr, group)| key(qmgr, group)));
         if let [(qmgr, group)] = merged.instances[..] {
             rows.push(group_row(visit, qmgr, group, false));
             continue;
         }
         let total = &merged.total;
         rows.push(cells![
-            ui::tag("strong", "", format::shorten(cause(total), 160))
+            ui::tag("strong", "", ui::cause::headline(cause(total), 160))
                 + ui::detail(ui::reason(total.reason)),
             origin(merged.place, total),
             ui::tag("strong", "", total.count),
@@ -205,9 +217,18 @@ pub(super) fn table(visit: &Visit, groups: &[Merged<'_>]) -> Table {
         "Actions",
     ];
     Table::new("Groups", labels, rows)
+        .keyed(keys)
         .prose(&["Cause"])
         .numeric(&["Messages"])
         .controls("Actions")
+}
+
+/// Identifies a row across live updates.
+fn key(place: &str, group: &pb::DeadGroup) -> String {
+    format!(
+        "{place} {} {}@{} {} {:?}",
+        group.queue, group.origin_queue, group.origin_queue_manager, group.reason, group.cause_hash
+    )
 }
 
 /// The application's words, or else the meaning of the reason code.
@@ -268,11 +289,18 @@ fn group_row(visit: &Visit, qmgr: &str, group: &pb::DeadGroup, is_instance: bool
     let browse = selection
         .with("after", group.first_position.saturating_sub(1))
         .url("queues/messages");
+    let link = |text: String| {
+        if visit.may_browse(qmgr, &group.queue) {
+            ui::link(&browse, text)
+        } else {
+            text.into()
+        }
+    };
     let (title, origin, weight) = if is_instance {
-        let link = ui::link(&browse, format!("on {qmgr}"));
+        let link = link(format!("on {qmgr}"));
         (ui::tag("span", "instance", link), Html::default(), "span")
     } else {
-        let link = ui::link(&browse, format::shorten(cause(group), 160));
+        let link = link(ui::cause::headline(cause(group), 160));
         let title = link + ui::detail(ui::reason(group.reason));
         (title, origin(qmgr, group), "strong")
     };
@@ -286,69 +314,23 @@ fn group_row(visit: &Visit, qmgr: &str, group: &pb::DeadGroup, is_instance: bool
     ]
 }
 
-pub(super) async fn log(visit: Visit) -> Result<Page> {
-    let request = pb::ListAccountRequest {
-        queue_manager: visit.qmgr().to_owned(),
-        queue: visit.params.owned("queue"),
-        message_id: optional_id(visit.params.get("id"))?,
-        newest: ROWS.into(),
-        before: visit.params.number("before")?.unwrap_or(0),
-        ..Default::default()
+/// The frame of a message list: that of a group if the list is one, or else that of its queue.
+pub(super) fn group_page(visit: &Visit, name: &str, body: Html) -> Page {
+    let Ok(hash) = u64::from_str_radix(visit.params.text("cause"), 16) else {
+        return queue::page(visit, name, body);
     };
-    let entries = visit.client().log(request).await?;
-    let older = entries
-        .get(usize::from(ROWS) - 1)
-        .map(|last| ui::button(&visit.url_with("before", last.number), "Older"));
     let snapshot = visit.app.monitor.snapshot();
-    let mut previous = "";
-    let rows = entries.iter().map(|entry| {
-        let id = hex::encode(&entry.message_id);
-        let history = visit
-            .params
-            .only(&["qmgr"])
-            .with("id", &id)
-            .url(&visit.page);
-        let similar = snapshot
-            .cause(visit.qmgr(), entry.cause_hash)
-            .filter(|cause| !cause.is_empty() && entry.detail.is_empty());
-        let detail =
-            similar.map_or_else(|| entry.detail.clone(), |cause| format!("Group: {}", cause_label(cause)));
-        let is_first_of_operation =
-            std::mem::replace(&mut previous, &entry.operation) != entry.operation;
-        cells![
-            ui::time(entry.time_ms),
-            ui::badge(Tone::Neutral, &entry.reason.replace('_', " ")),
-            Html::from(&entry.from)
-                + ui::detail(format!("to {}", entry.to)).only_if(!entry.to.is_empty()),
-            Html::from(format::shorten(&detail, 160)) + ui::detail(ui::reason(entry.reason_code)),
-            &entry.who,
-            ui::link(&history, short_id(&id)),
-            operations::undo_button(&visit, visit.qmgr(), &entry.operation)
-                .only_if(is_first_of_operation),
-        ]
-    });
-    let table = Table::new(
-        "Message log",
-        [
-            "Time", "Event", "Queue", "Reason", "By", "Message", "Actions",
-        ],
-        rows,
-    )
-    .prose(&["Reason", "By"])
-    .controls("Actions");
-    let table = table.or_empty(
-        "No log entries match",
-        "The log records each message that leaves a queue other than by a committed get.",
-    );
-    let filter = visit
-        .filter(&["qmgr"])
-        .field(visit.field("queue", "Queue"))
-        .field(visit.field("id", "Message id"))
-        .button("Filter", "");
-    let body = tabs(&visit)
-        + filter
-        + ui::card_with(&format!("Message log of {}", visit.qmgr()), older, table);
-    Ok(Page::new("Dead letters", body).action(visit.qmgr_switch()))
+    let title = if let Some(text) = visit.params.get("text") {
+        format!("Causes that contain {}", format::shorten(text, 120))
+    } else if let Some(text) = snapshot.cause(visit.qmgr(), hash) {
+        let reason = visit.params.text("reason").parse().unwrap_or(0);
+        ui::cause::headline(cause_or_meaning(&cause_label(text), reason), 120)
+    } else {
+        "Dead-letter group".to_owned()
+    };
+    let queue = ui::link(&queue_url("queues/status", visit.qmgr(), name), name);
+    let place = ui::note(Html::from("Dead letters on ") + queue + format!(" of {}", visit.qmgr()));
+    Page::new(title, place + body).under(&visit.url("dead-letters"), "Dead letters")
 }
 
 /// The end of an id, which is the part that differs between the messages of a queue manager.

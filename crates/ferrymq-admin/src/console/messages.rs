@@ -6,9 +6,9 @@ use ferrymq_proto::admin_v1 as pb;
 
 use super::operations::Offer;
 use super::params::Params;
-use super::ui::{self, Field, Form, Html, Table, Tone, cause, cells, format};
+use super::ui::{self, Field, Form, Html, Table, Tone, cells, format};
 use super::visit::ROWS;
-use super::{Page, Visit, correlation, dead_letters, operations, queue, states, transmission};
+use super::{Page, Visit, correlation, dead_letters, operations, states, transmission};
 use crate::error::{Error, Result};
 use crate::export::Export;
 use crate::listing::{Queued, QueuedPage};
@@ -18,8 +18,8 @@ use crate::selection::Filter;
 /// Enough for a transmission header, a dead-letter header and the start of the body.
 pub(super) const EXCERPT_BYTES: u32 = 1024;
 const LIST: &str = "queues/messages";
-const FILTERS: [&str; 9] = [
-    "origin", "reason", "cause", "id", "correl", "minutes", "selector", "contains", "state",
+const FILTERS: [&str; 10] = [
+    "origin", "reason", "cause", "text", "id", "correl", "minutes", "selector", "contains", "state",
 ];
 
 /// The messages that the parameters of a form select for an action.
@@ -41,7 +41,9 @@ fn filter(params: &Params) -> Result<pb::MoveFilter> {
         message_id: params.owned("id"),
         origin: params.owned("origin"),
         reason: params.number("reason")?,
-        cause_hash: params.owned("cause"),
+        // A cause text takes the place of the group.
+        cause_hash: params.owned("cause").filter(|_| !params.has("text")),
+        cause_text: params.owned("text"),
         since_ms: params
             .number::<u32>("minutes")?
             .map(|minutes| now_ms().saturating_sub(u64::from(minutes) * 60_000)),
@@ -77,7 +79,7 @@ pub(super) async fn list(visit: Visit) -> Result<Page> {
     )
     .only_if(visit.params.text("state") == "held");
     let body = Html::from(filter_bar(&visit)) + held + results;
-    Ok(queue::page(&visit, name, body))
+    Ok(dead_letters::group_page(&visit, name, body))
 }
 
 /// Leads to the message before or after a position. If none is found, the list says why.
@@ -164,6 +166,7 @@ fn filter_bar(visit: &Visit) -> Form {
     );
     visit
         .filter(&["qmgr", "queue", "reason", "cause"])
+        .field(visit.field("text", "Cause contains"))
         .field(visit.field("contains", "Body contains"))
         .field(visit.field("selector", "Selector").example("region = 'EU'"))
         .field(visit.field("origin", "Origin queue"))
@@ -226,21 +229,6 @@ fn pager(visit: &Visit, page: &QueuedPage) -> Html {
     ui::note(Html::from(shown) + stopped) + start + previous + next
 }
 
-/// Names the cause if the list is a dead-letter group.
-fn title(visit: &Visit) -> String {
-    let Ok(hash) = u64::from_str_radix(visit.params.text("cause"), 16) else {
-        return "Messages".to_owned();
-    };
-    let snapshot = visit.app.monitor.snapshot();
-    match snapshot
-        .cause(visit.qmgr(), hash)
-        .filter(|text| !text.is_empty())
-    {
-        Some(text) => format!("Cause: {}", cause::headline(text, 120)),
-        None => "Messages with one cause".to_owned(),
-    }
-}
-
 fn results(visit: &Visit, page: &QueuedPage) -> Html {
     let skipped = ui::notice(
         Tone::Warn,
@@ -266,7 +254,7 @@ fn results(visit: &Visit, page: &QueuedPage) -> Html {
             (_, false) => ("No further messages", "This is the end of the list."),
         };
         let pager = pager(visit, page).only_if(page.depth > 0);
-        return skipped + ui::card_with(&title(visit), pager, ui::empty(headline, advice));
+        return skipped + ui::card_with("Messages", pager, ui::empty(headline, advice));
     }
     let view = view(visit);
     let rows = page.messages.iter().map(|queued| row(&view, queued));
@@ -297,7 +285,7 @@ fn results(visit: &Visit, page: &QueuedPage) -> Html {
     };
     let all = operations::buttons(visit, &view.without(&["order"]), offer.retry, suffix);
     let all = Html::from(all).only_if(!visit.params.has("state"));
-    skipped + ui::card_with(&title(visit), all, selected)
+    skipped + ui::card_with("Messages", all, selected)
 }
 
 fn row(view: &Params, queued: &Queued) -> [Html; 7] {

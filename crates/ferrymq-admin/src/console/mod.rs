@@ -7,6 +7,8 @@ mod attention;
 mod audit;
 mod backups;
 mod body;
+mod causes;
+mod change_preview;
 mod channel_map;
 mod channels;
 mod clients;
@@ -19,6 +21,7 @@ mod dead_letters;
 mod edit;
 mod find;
 mod jobs;
+mod log;
 mod message;
 mod messages;
 mod mqsc;
@@ -65,7 +68,8 @@ pub(crate) fn routes(app: &Arc<App>) -> Router {
         ("", get(overview::show)),
         ("dead-letters", get(dead_letters::groups)),
         ("dead-letters/poison", get(dead_letters::poison)),
-        ("dead-letters/log", get(dead_letters::log)),
+        ("dead-letters/log", get(log::show)),
+        ("dead-letters/log/export", get(log::export)),
         ("dead-letters/jobs", get(jobs::list)),
         ("dead-letters/job", get(jobs::show).post(jobs::control)),
         ("dead-letters/preview", post(operations::preview)),
@@ -75,9 +79,14 @@ pub(crate) fn routes(app: &Arc<App>) -> Router {
             get(operations::show).post(operations::control),
         ),
         ("rules", get(rules::list)),
-        ("rules/rule", get(rules::edit).post(rules::save)),
+        ("rules/rule", get(rules::edit).post(rules::check)),
+        ("rules/rule/preview", get(rules::preview).post(rules::save)),
+        (
+            "rules/policy/preview",
+            get(policies::preview).post(policies::save),
+        ),
         ("rules/policies", get(policies::list)),
-        ("rules/policy", get(policies::edit).post(policies::save)),
+        ("rules/policy", get(policies::edit).post(policies::check)),
         ("queues", get(queues::list)),
         ("queues/new", get(objects::show)),
         ("queues/status", get(queue::status).post(queue::control)),

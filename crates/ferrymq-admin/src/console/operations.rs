@@ -7,7 +7,7 @@ use ferrymq_proto::admin_v1::move_messages_request::To;
 
 use super::params::{Params, queue_url, url};
 use super::ui::{self, Field, Form, Html, Tone, format, labelled};
-use super::{Page, Visit, dead_letters, jobs, messages};
+use super::{Page, Visit, causes, dead_letters, jobs, messages};
 use crate::error::{Error, Result};
 use crate::operations::{
     Operation, Progress, REMOVED_QUEUE, State, UNDO_SECONDS, job_request, undo_request,
@@ -348,6 +348,7 @@ pub(super) async fn show(visit: Visit) -> Result<Page> {
         jobs::state_badge(state.name()).only_if(!is_ready) + actions,
         bar + summary(&visit, &operation, &counts),
     );
+    body += causes::card(&visit, &operation);
     if let Some(next) = operation.confirmed.get() {
         body += ui::notice(
             Tone::Info,
@@ -369,6 +370,8 @@ pub(super) async fn show(visit: Visit) -> Result<Page> {
 fn summary(visit: &Visit, operation: &Operation, counts: &pb::MoveMessagesResponse) -> Html {
     let request = &operation.request;
     let filter = request.filter.clone().unwrap_or_default();
+    // With a cause text, the hash is only there for older nodes.
+    let group = filter.cause_hash.filter(|_| filter.cause_text.is_none());
     let snapshot = visit.app.monitor.snapshot();
     let targets = counts.targets.iter().map(|target| {
         ui::tag(
@@ -398,17 +401,16 @@ fn summary(visit: &Visit, operation: &Operation, counts: &pb::MoveMessagesRespon
         ),
         (
             "Cause",
-            filter
-                .cause_hash
+            group
                 .and_then(|hash| snapshot.cause(&request.queue_manager, hash))
+                .map(|text| ui::cause::headline(&ferrymq_deadletter::cause_label(text), 160))
         ),
+        ("Cause contains", filter.cause_text),
         ("Origin", filter.origin_queue),
         ("Reason", filter.reason.map(ui::reason)),
         (
             "Cause hash",
-            filter
-                .cause_hash
-                .map(|hash| ui::mono(&format!("{hash:016x}")))
+            group.map(|hash| ui::mono(&format!("{hash:016x}")))
         ),
         (
             "Correlation id",
@@ -431,7 +433,10 @@ fn summary(visit: &Visit, operation: &Operation, counts: &pb::MoveMessagesRespon
 
 fn still_failing(visit: &Visit, operation: &Operation) -> Html {
     let request = &operation.request;
-    let cause = request.filter.as_ref().and_then(|filter| filter.cause_hash);
+    let cause = request
+        .filter
+        .as_ref()
+        .and_then(|filter| filter.cause_hash.filter(|_| filter.cause_text.is_none()));
     let snapshot = visit.app.monitor.snapshot();
     let mut groups = snapshot
         .get(&request.queue_manager)
@@ -480,10 +485,11 @@ fn confirmation(form: Form, operation: &Operation, counts: &pb::MoveMessagesResp
                 .iter()
                 .any(|target| target.queue.contains('@'));
             let can_be_job = !is_remote
-                && request
-                    .filter
-                    .as_ref()
-                    .is_none_or(|filter| filter.positions.is_empty() && filter.contains.is_none());
+                && request.filter.as_ref().is_none_or(|filter| {
+                    filter.positions.is_empty()
+                        && filter.contains.is_none()
+                        && filter.cause_text.is_none()
+                });
             let canaries = [
                 ("", "None: send all now"),
                 ("1,5,25", "1, then 5, then 25 first"),

@@ -200,6 +200,10 @@ impl IntoResponse for Page {
 }
 
 fn section_of(visit: &Visit) -> &str {
+    // The messages of a dead-letter group.
+    if visit.page.starts_with("queues/") && visit.params.has("cause") {
+        return "dead-letters";
+    }
     visit.page.split('/').next().unwrap_or_default()
 }
 

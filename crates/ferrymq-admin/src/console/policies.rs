@@ -7,8 +7,8 @@ use ferrymq_proto::admin_v1 as pb;
 
 use super::params::url;
 use super::settings::Setting::{self, Choice, Heading, Text};
-use super::ui::{self, Field, Html, chart, format};
-use super::{Page, Visit, rules, settings};
+use super::ui::{self, Html, chart, format};
+use super::{Page, Visit, change_preview, rules, settings};
 use crate::client::call;
 use crate::error::Result;
 use crate::mqsc::Object;
@@ -150,7 +150,9 @@ fn card(visit: &Visit, schedule: &pb::RedeliverySchedule) -> Html {
 
 pub(super) async fn edit(visit: Visit) -> Result<Page> {
     let policy = settings::existing(&visit, "REDELIVERY").await?;
-    let name = Field::new("name", "Queue name pattern", "").example("PAYMENTS.>");
+    let name = visit
+        .field("name", "Queue name pattern")
+        .example("PAYMENTS.>");
     let note = "In a pattern, * matches one word and > any number of words. Blank settings are inherited from less specific patterns.";
     let page = settings::editor(
         &visit,
@@ -164,10 +166,24 @@ pub(super) async fn edit(visit: Visit) -> Result<Page> {
     Ok(page.under(&visit.url("rules/policies"), &list))
 }
 
+pub(super) async fn check(visit: Visit) -> Result<Redirect> {
+    change_preview::check(&visit, &command(&visit).await?).await
+}
+
+pub(super) async fn preview(visit: Visit) -> Result<Page> {
+    change_preview::show(&visit, "policy", &command(&visit).await?).await
+}
+
 pub(super) async fn save(visit: Visit) -> Result<Redirect> {
+    let command = command(&visit).await?;
+    visit.execute(command, &visit.url("rules/policies")).await
+}
+
+/// The command that the submitted form stands for.
+async fn command(visit: &Visit) -> Result<Command> {
     let name = visit.params.required("name")?;
     let define = settings::apply(
-        &visit,
+        visit,
         Command::new("DEFINE", "REDELIVERY", name),
         SETTINGS,
         &Object::default(),
@@ -196,5 +212,5 @@ pub(super) async fn save(visit: Visit) -> Result<Redirect> {
         "delete" => Command::new("DELETE", "REDELIVERY", name),
         _ => return Err(visit.unknown_action()),
     };
-    visit.execute(command, &visit.url("rules/policies")).await
+    Ok(command)
 }

@@ -2,11 +2,13 @@
 
 use axum::response::Redirect;
 use ferrymq_mqsc::Command;
+use ferrymq_proto::admin_v1 as pb;
 
 use super::params::url;
 use super::settings::Setting::{self, Choice, Heading, Text};
-use super::ui::{self, Field, Html, Table, Tone, cells, format};
-use super::{Page, Visit, settings};
+use super::ui::{self, Html, Table, Tone, cells, format};
+use super::{Page, Visit, change_preview, settings};
+use crate::client::call;
 use crate::error::Result;
 use crate::mqsc::Object;
 
@@ -83,6 +85,13 @@ pub(super) async fn list(visit: Visit) -> Result<Page> {
         )
         .await?;
     rules.sort_by_cached_key(|rule| (number(rule, "SEQ"), rule.get("DLQRULE").to_owned()));
+    let request = pb::ListRuleHitsRequest {
+        queue_manager: visit.qmgr().to_owned(),
+    };
+    // A node of an older release does not count.
+    let hits = call(visit.client().dlq().list_rule_hits(request))
+        .await
+        .ok();
     let (shown, pager) = visit.paginate(&rules)?;
     let table = Table::new(
         "Rules",
@@ -92,8 +101,9 @@ pub(super) async fn list(visit: Visit) -> Result<Page> {
             "Operation",
             "Dead-letter service",
             "Poison service",
+            "Hits",
         ],
-        shown.iter().map(|rule| row(&visit, rule)),
+        shown.iter().map(|rule| row(&visit, rule, hits.as_ref())),
     )
     .prose(&["Operation", "Dead-letter service"]);
     let table = table.or_empty(
@@ -105,7 +115,7 @@ pub(super) async fn list(visit: Visit) -> Result<Page> {
             + ui::mono("operation")
             + ", or else its queue and format, such as "
             + ui::mono("ORDERS:MQSTR")
-            + ".",
+            + ". Hits count new dead letters that matched, and the rule's actions, since the queue manager started.",
     );
     let add = ui::button(&visit.url("rules/rule"), "Add rule").only_if(visit.is_administrator());
     Ok(section(
@@ -118,7 +128,14 @@ fn number(rule: &Object, keyword: &str) -> u64 {
     rule.get(keyword).parse().unwrap_or(0)
 }
 
-fn row(visit: &Visit, rule: &Object) -> [Html; 5] {
+fn hit_counts(name: &str, hits: &pb::ListRuleHitsResponse) -> Html {
+    let found = hits.rules.iter().find(|hits| hits.rule == name);
+    let (matches, actions) = found.map_or((0, 0), |hits| (hits.matches, hits.actions));
+    Html::from(format!("{} matched", format::count(matches)))
+        + ui::detail(format::plural(actions, "action"))
+}
+
+fn row(visit: &Visit, rule: &Object, hits: Option<&pb::ListRuleHitsResponse>) -> [Html; 6] {
     let name = rule.get("DLQRULE");
     let action = |keyword, choices: &[(&str, &'static str)]| {
         choices
@@ -165,13 +182,17 @@ fn row(visit: &Visit, rule: &Object) -> [Html; 5] {
         Html::from(action("PSNACT", POISON_ACTIONS))
             + ui::detail(cycles("MAXPOISONCYCLES", "PSNDELAY"))
                 .only_if(rule.get("PSNACT") == "REPROCESS"),
+        hits.map_or_else(
+            || ui::detail("not available"),
+            |hits| hit_counts(name, hits)
+        ),
     ]
 }
 
 pub(super) async fn edit(visit: Visit) -> Result<Page> {
     let rule = settings::existing(&visit, "DLQRULE").await?;
-    let name = Field::new("name", "Name", "");
-    let note = "A saved rule applies at once, also to messages that are already on dead-letter and poison queues.";
+    let name = visit.field("name", "Name");
+    let note = "A saved rule applies at once, also to messages that are already on dead-letter and poison queues. The preview counts them. An alert is raised only for messages that arrive later.";
     let page = settings::editor(
         &visit,
         ("Rule", "alter"),
@@ -183,7 +204,21 @@ pub(super) async fn edit(visit: Visit) -> Result<Page> {
     Ok(page.under(&visit.url("rules"), &format!("Rules of {}", visit.qmgr())))
 }
 
-pub(super) async fn save(mut visit: Visit) -> Result<Redirect> {
+pub(super) async fn check(visit: Visit) -> Result<Redirect> {
+    change_preview::check(&visit, &command(visit.clone()).await?).await
+}
+
+pub(super) async fn preview(visit: Visit) -> Result<Page> {
+    change_preview::show(&visit, "rule", &command(visit.clone()).await?).await
+}
+
+pub(super) async fn save(visit: Visit) -> Result<Redirect> {
+    let command = command(visit.clone()).await?;
+    visit.execute(command, &visit.url("rules")).await
+}
+
+/// The command that the submitted form stands for.
+async fn command(mut visit: Visit) -> Result<Command> {
     // A blank field stands for the default that its placeholder shows.
     for setting in SETTINGS {
         if let Text(keyword, _, default) = *setting
@@ -205,5 +240,5 @@ pub(super) async fn save(mut visit: Visit) -> Result<Redirect> {
         "delete" => command("DELETE"),
         _ => return Err(visit.unknown_action()),
     };
-    visit.execute(command, &visit.url("rules")).await
+    Ok(command)
 }

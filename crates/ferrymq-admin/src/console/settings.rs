@@ -1,5 +1,6 @@
-//! Forms that define or alter an object, described by a table of its MQSC attributes.
+//! The forms of rules and policies, described by a table of their MQSC attributes.
 
+use ferrymq_authority::Permission;
 use ferrymq_mqsc::Command;
 
 use super::ui::{self, Field, Form};
@@ -32,8 +33,14 @@ impl Setting {
 /// The object named by the parameter `name`; `None` if the form is for a new one.
 pub(super) async fn existing(visit: &Visit, noun: &'static str) -> Result<Option<Object>> {
     match visit.params.get("name") {
-        Some(name) => Ok(Some(visit.client().object(visit.qmgr(), noun, name).await?)),
-        None => Ok(None),
+        Some(name) if visit.params.text("action") != "define" => {
+            Ok(Some(visit.client().object(visit.qmgr(), noun, name).await?))
+        }
+        _ => visit
+            .session
+            .user
+            .require(Permission::Administer)
+            .map(|()| None),
     }
 }
 
@@ -49,28 +56,44 @@ pub(super) fn editor(
     let form = || visit.form(&visit.page, visit.qmgr());
     let (lower, given) = (noun.to_lowercase(), visit.params.text("name"));
     let named = || form().hidden([("name", given)]);
-    let save = format!("Save {lower}");
     let (title, form) = match object {
-        Some(_) => (format!("{noun} {given}"), named().primary(&save, action)),
+        Some(_) => (
+            format!("{noun} {given}"),
+            named().primary("Preview", action),
+        ),
         None => (
             format!("New {lower}"),
-            form().field(name.required()).primary(&save, "define"),
+            form().field(name.required()).primary("Preview", "define"),
         ),
     };
-    let delete = named()
-        .confirm(format!("Delete {lower} {given}?"))
-        .danger(&format!("Delete {lower}"), "delete");
-    let body = ui::card("Settings", ui::note(note) + fields(form, settings, object));
+    let delete = named().danger(&format!("Delete {lower}"), "delete");
+    // Others may read the settings, so their form has no button.
+    let form = if visit.is_administrator() {
+        form
+    } else {
+        named()
+    };
+    let body = ui::card(
+        "Settings",
+        ui::note(note) + fields(visit, form, settings, object),
+    );
     let may_delete = object.is_some() && visit.is_administrator();
     Page::new(title, body).action(may_delete.then_some(delete))
 }
 
 /// Adds the fields to a form. It carries the object's version, so that saving does not overwrite somebody else's change.
-pub(super) fn fields(mut form: Form, settings: &[Setting], object: Option<&Object>) -> Form {
+fn fields(visit: &Visit, mut form: Form, settings: &[Setting], object: Option<&Object>) -> Form {
+    // The link back from a preview has what the user entered, and the version that it was based on.
+    let is_draft = visit.params.get("action").is_some_and(|it| it != "delete");
     if let Some(object) = object {
-        form = form.hidden([("version", object.version().to_string().as_str())]);
+        let version = visit.params.owned("version");
+        let version = version.unwrap_or_else(|| object.version().to_string());
+        form = form.hidden([("version", version.as_str())]);
     }
-    let value = |keyword| object.map_or("", |object| object.get(keyword));
+    let value = |keyword: &'static str| match object {
+        Some(object) if !is_draft => object.get(keyword),
+        _ => visit.params.text(keyword),
+    };
     settings.iter().fold(form, |form, setting| match *setting {
         Setting::Heading(text) => form.field(ui::tag("h3", "", text)),
         Setting::Text(keyword, label, example) => form.field(

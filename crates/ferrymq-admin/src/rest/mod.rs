@@ -21,7 +21,7 @@ use crate::client::messaging;
 use crate::error::{Error, Result};
 use crate::guard::{header, is_cross_site};
 use crate::{App, Interface, Principal};
-pub(crate) use native::MessageDocument;
+pub(crate) use native::{LogEntry, MessageDocument};
 
 /// The longest request body of an authenticated caller.
 const BODY_BYTES_MAX: usize = 16 << 20;

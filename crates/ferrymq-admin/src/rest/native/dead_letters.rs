@@ -78,7 +78,7 @@ pub(super) async fn list_groups(
 
 /// A message that left a queue other than by a committed get.
 #[derive(Serialize, ToSchema)]
-pub(super) struct LogEntry {
+pub(crate) struct LogEntry {
     time: Option<String>,
     message_id: String,
     /// Such as dead_lettered, retried, moved or removed.
@@ -92,6 +92,22 @@ pub(super) struct LogEntry {
     detail: Option<String>,
 }
 
+impl LogEntry {
+    pub(crate) fn new(entry: pb::ListAccountResponse) -> Self {
+        Self {
+            time: time(entry.time_ms),
+            message_id: hex::encode(entry.message_id),
+            event: entry.reason,
+            from: entry.from,
+            to: non_empty(&entry.to),
+            mqrc: entry.reason_code,
+            by: entry.who,
+            operation: non_empty(&entry.operation),
+            detail: non_empty(&entry.detail),
+        }
+    }
+}
+
 #[derive(Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
@@ -100,6 +116,14 @@ pub(super) struct LogFilter {
     queue: Option<String>,
     /// Only this message.
     message_id: Option<String>,
+    /// Only this event, such as `removed`.
+    event: Option<String>,
+    /// Only entries whose `by` contains this text, ignoring case.
+    user: Option<String>,
+    /// Only entries at or after this time, in milliseconds since 1970.
+    since_ms: Option<u64>,
+    /// Only entries before this time.
+    until_ms: Option<u64>,
 }
 
 /// Read the message log.
@@ -113,29 +137,26 @@ pub(super) async fn read_log(
     Query(paging): Query<Paging>,
 ) -> Result<Json<List<LogEntry>>> {
     let limit = paging.limit()?;
-    let request = pb::ListAccountRequest {
-        queue_manager: call.qmgr,
+    let entries = pb::ListAccountRequest {
+        since_ms: call.options.since_ms.unwrap_or(0),
         queue: call.options.queue,
         message_id: optional_id(call.options.message_id.as_deref())?,
         newest: limit.into(),
         before: paging.position()?,
         ..Default::default()
     };
-    let entries = call.client.log(request).await?;
+    let request = pb::SearchLogRequest {
+        queue_manager: call.qmgr,
+        entries: Some(entries),
+        event: call.options.event,
+        user: call.options.user,
+        until_ms: call.options.until_ms,
+    };
+    let entries = call.client.search_log(request).await?;
     let next_cursor = entries
         .get(usize::from(limit) - 1)
         .map(|last| last.number.to_string());
-    let items = entries.into_iter().map(|entry| LogEntry {
-        time: time(entry.time_ms),
-        message_id: hex::encode(entry.message_id),
-        event: entry.reason,
-        from: entry.from,
-        to: non_empty(&entry.to),
-        mqrc: entry.reason_code,
-        by: entry.who,
-        operation: non_empty(&entry.operation),
-        detail: non_empty(&entry.detail),
-    });
+    let items = entries.into_iter().map(LogEntry::new);
     Ok(Json(List {
         items: items.collect(),
         next_cursor,

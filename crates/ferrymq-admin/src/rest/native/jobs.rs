@@ -45,9 +45,46 @@ pub(super) struct Job {
     /// With canary batches: moved messages that were dead-lettered again.
     failed_again: Option<u64>,
     errors: Vec<String>,
+    /// For a finished dry run on one queue without a limit: the ten most frequent exact causes.
+    causes: Option<Causes>,
+}
+
+#[derive(Serialize, ToSchema)]
+struct Causes {
+    items: Vec<Cause>,
+    /// The counts are lower bounds.
+    partial: bool,
+}
+
+#[derive(Serialize, ToSchema)]
+struct Cause {
+    cause: String,
+    count: u64,
+}
+
+impl Causes {
+    fn new(counted: &pb::CountCausesResponse) -> Self {
+        let items = counted.causes.iter().map(|found| Cause {
+            cause: found.cause.clone(),
+            count: found.count,
+        });
+        Self {
+            items: items.collect(),
+            partial: counted.partial,
+        }
+    }
 }
 
 impl Job {
+    /// Adds the causes, which only the user whose dry run counted them may see.
+    fn for_user(operation: &Operation, user: &str) -> Self {
+        let counted = operation.causes().filter(|_| operation.user == user);
+        Self {
+            causes: counted.and_then(|it| it.as_ref().ok()).map(Causes::new),
+            ..Self::of_operation(operation)
+        }
+    }
+
     pub(super) fn of_operation(operation: &Operation) -> Self {
         let Progress { state, counts } = operation.progress();
         let refusals = counts.refusals.iter().map(|refusal| {
@@ -165,7 +202,8 @@ async fn start(call: Call, path: Option<&str>, job: JobRequest, to: To) -> Resul
         ..Default::default()
     };
     let job = if job.canary.is_empty() || job.dry_run {
-        Job::of_operation(&*Operation::start(&call.caller.app, &call.caller.user, request).await?)
+        let operation = Operation::start(&call.caller.app, &call.caller.user, request).await?;
+        Job::for_user(&operation, call.caller.user.name())
     } else if request.all_queues {
         return Err(Error::invalid(
             "canary batches need a single queue; use /queues/{queue}:retry",
@@ -295,7 +333,10 @@ pub(super) async fn get_job(call: Call, Path(id): Path<String>) -> Result<Json<J
         Ok(number) => Job::of_redrive(&call.qmgr, call.client.job(&call.qmgr, number).await?),
         Err(_) => {
             call.caller.require_cached_status()?;
-            Job::of_operation(&*call.caller.app.operations.get(&id)?)
+            Job::for_user(
+                &*call.caller.app.operations.get(&id)?,
+                call.caller.user.name(),
+            )
         }
     }))
 }

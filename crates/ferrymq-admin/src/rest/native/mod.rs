@@ -30,6 +30,7 @@ use crate::error::{Error, Result};
 use crate::guard::read_body;
 use crate::secret::Digest;
 use crate::{App, replay};
+pub(crate) use dead_letters::LogEntry;
 pub(crate) use messages::MessageDocument;
 
 const PROBLEM_JSON: &str = "application/problem+json";

@@ -111,7 +111,13 @@ impl Run {
             match self.step().await {
                 Ok(progress) => (self.progress, self.failing_since) = (Some(progress), None),
                 Err(status) if !is_outage(&status) => return Err(status),
-                Err(_) => {
+                Err(status) => {
+                    if self.failing_since.is_none() {
+                        tracing::info!(
+                            id = "FMQ9683I", qmgr = %self.request.queue_manager, cause = status.message(),
+                            "a move was interrupted and continues at the next active replica"
+                        );
+                    }
                     let since = *self.failing_since.get_or_insert_with(Instant::now);
                     if since.elapsed() > PATIENCE || self.service.server.host().is_stopping() {
                         let text = format!(

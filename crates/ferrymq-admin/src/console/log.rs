@@ -1,0 +1,177 @@
+//! The message log: its filters and its export.
+
+use axum::body::Body;
+use axum::response::Response;
+use ferrymq_deadletter::cause_label;
+use ferrymq_proto::admin_v1 as pb;
+use futures::StreamExt as _;
+use time::OffsetDateTime;
+use time::format_description::well_known::Rfc3339;
+
+use super::ui::{self, Form, Html, Table, Tone, cause, cells, format};
+use super::visit::ROWS;
+use super::{Page, Visit, dead_letters, operations};
+use crate::download::download;
+use crate::error::{Error, Result};
+use crate::monitor::Snapshot;
+use crate::rest::LogEntry;
+use crate::selection::optional_id;
+
+/// Entries that an export asks for at once.
+const EXPORT_PAGE: u16 = 10_000;
+const EVENTS: [(&str, &str); 17] = [
+    ("", "Any event"),
+    ("backed_out", "backed out"),
+    ("cleared", "cleared"),
+    ("dead_lettered", "dead lettered"),
+    ("discarded", "discarded"),
+    ("expired", "expired"),
+    ("faulted", "faulted"),
+    ("forwarded", "forwarded"),
+    ("held", "held"),
+    ("lapsed", "lapsed"),
+    ("moved", "moved"),
+    ("quarantined", "quarantined"),
+    ("rejected", "rejected"),
+    ("removed", "removed"),
+    ("restored", "restored"),
+    ("retried", "retried"),
+    ("waiting", "waiting"),
+];
+
+/// The value of a date and time field, which is in UTC, as milliseconds since 1970.
+fn moment(visit: &Visit, name: &str) -> Result<Option<u64>> {
+    let Some(text) = visit.params.get(name) else {
+        return Ok(None);
+    };
+    let parsed = OffsetDateTime::parse(&format!("{text}:00Z"), &Rfc3339).map_err(|_| {
+        Error::invalid(format!(
+            "the field \"{name}\" needs a time such as 2026-03-01T14:30, not {text:?}"
+        ))
+    })?;
+    Ok(Some(
+        u64::try_from(parsed.unix_timestamp()).unwrap_or(0) * 1000,
+    ))
+}
+
+/// The newest `limit` entries before a number that match the page's filter.
+async fn search(visit: &Visit, before: u64, limit: u16) -> Result<Vec<pb::ListAccountResponse>> {
+    let request = pb::SearchLogRequest {
+        queue_manager: visit.qmgr().to_owned(),
+        entries: Some(pb::ListAccountRequest {
+            queue: visit.params.owned("queue"),
+            message_id: optional_id(visit.params.get("id"))?,
+            since_ms: moment(visit, "from")?.unwrap_or(0),
+            newest: limit.into(),
+            before,
+            ..Default::default()
+        }),
+        event: visit.params.owned("event"),
+        user: visit.params.owned("user"),
+        until_ms: moment(visit, "until")?,
+    };
+    visit.client().search_log(request).await
+}
+
+pub(super) async fn show(visit: Visit) -> Result<Page> {
+    let entries = search(&visit, visit.params.number("before")?.unwrap_or(0), ROWS).await?;
+    let older = entries
+        .get(usize::from(ROWS) - 1)
+        .map(|last| ui::button(&visit.url_with("before", last.number), "Older"));
+    let all = visit.params.without(&["before"]);
+    let export = ui::button(&all.url("dead-letters/log/export"), "Export");
+    let snapshot = visit.app.monitor.snapshot();
+    let mut previous = "";
+    let rows = entries.iter().map(|entry| {
+        let is_first_of_operation =
+            std::mem::replace(&mut previous, &entry.operation) != entry.operation;
+        row(&visit, &snapshot, entry, is_first_of_operation)
+    });
+    let labels = [
+        "Time", "Event", "Queue", "Reason", "By", "Message", "Actions",
+    ];
+    let table = Table::new("Message log", labels, rows)
+        .prose(&["Reason", "By"])
+        .controls("Actions")
+        .or_empty(
+            "No log entries match",
+            "The log records each message that leaves a queue other than by a committed get. When it is full, it drops old entries.",
+        );
+    let title = format!("Message log of {}", visit.qmgr());
+    let card = ui::card_with(&title, export.only_if(!entries.is_empty()) + older, table);
+    let body = dead_letters::tabs(&visit) + filter_bar(&visit) + card;
+    Ok(Page::new("Dead letters", body).action(visit.qmgr_switch()))
+}
+
+fn filter_bar(visit: &Visit) -> Form {
+    visit
+        .filter(&["qmgr"])
+        .field(visit.field("queue", "Queue"))
+        .field(visit.field("id", "Message id"))
+        .field(visit.field("event", "Event").select(&EVENTS))
+        .field(visit.field("user", "User or rule"))
+        .field(
+            visit
+                .field("from", "From (UTC)")
+                .input("datetime-local", "off"),
+        )
+        .field(
+            visit
+                .field("until", "Before (UTC)")
+                .input("datetime-local", "off"),
+        )
+        .button("Filter", "")
+}
+
+fn row(
+    visit: &Visit,
+    snapshot: &Snapshot,
+    entry: &pb::ListAccountResponse,
+    offers_undo: bool,
+) -> [Html; 7] {
+    let id = hex::encode(&entry.message_id);
+    let history = visit.params.only(&["qmgr"]).with("id", &id);
+    // An entry has only the hash of its cause, so the numbers are unknown.
+    let group = snapshot
+        .cause(visit.qmgr(), entry.cause_hash)
+        .filter(|text| !text.is_empty() && entry.detail.is_empty());
+    let detail = group.map_or_else(
+        || format::shorten(&entry.detail, 160),
+        |text| format!("Group: {}", cause::headline(&cause_label(text), 160)),
+    );
+    cells![
+        ui::time(entry.time_ms),
+        ui::badge(Tone::Neutral, &entry.reason.replace('_', " ")),
+        Html::from(&entry.from)
+            + ui::detail(format!("to {}", entry.to)).only_if(!entry.to.is_empty()),
+        Html::from(detail) + ui::detail(ui::reason(entry.reason_code)),
+        &entry.who,
+        ui::link(&history.url(&visit.page), dead_letters::short_id(&id)),
+        operations::undo_button(visit, visit.qmgr(), &entry.operation).only_if(offers_undo),
+    ]
+}
+
+/// All matching entries, newest first, one JSON object per line. A failure halfway aborts the response.
+pub(super) async fn export(visit: Visit) -> Result<Response> {
+    let file_name = format!("{}.log.ndjson", visit.qmgr());
+    let (first, before) = export_page(&visit, 0).await?;
+    let rest = futures::stream::try_unfold((visit, before), |(visit, before)| async move {
+        let Some(before) = before else {
+            return Ok::<_, Error>(None);
+        };
+        let (lines, next) = export_page(&visit, before).await?;
+        Ok(Some((lines, (visit, next))))
+    });
+    let body = Body::from_stream(futures::stream::iter([Ok(first)]).chain(rest));
+    Ok(download(&file_name, "application/x-ndjson", body))
+}
+
+/// The lines, and where the next page begins.
+async fn export_page(visit: &Visit, before: u64) -> Result<(String, Option<u64>)> {
+    let entries = search(visit, before, EXPORT_PAGE).await?;
+    let next = entries
+        .get(usize::from(EXPORT_PAGE) - 1)
+        .map(|last| last.number);
+    let line = |entry| serde_json::json!(LogEntry::new(entry)).to_string() + "\n";
+    Ok((entries.into_iter().map(line).collect(), next))
+}

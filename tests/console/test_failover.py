@@ -1,0 +1,54 @@
+"""A long operation on a replicated queue manager outlives its active replica."""
+
+from collections.abc import Iterator
+from pathlib import Path
+from tempfile import TemporaryDirectory
+
+import pytest
+
+from nodes import PASSWORD, Cluster, Http, eventually
+
+
+@pytest.fixture(scope="module")
+def cluster() -> Iterator[Cluster]:
+    with TemporaryDirectory(prefix="ferrymq-console-") as directory:
+        cluster = Cluster(Path(directory), 3, "--replicas", "3")
+        try:
+            cluster.start()
+            cluster.add_user("administrator", "administrator")
+            yield cluster
+        finally:
+            cluster.kill(*cluster.processes)
+
+
+def test_a_retry_continues_after_a_failover_and_is_undone_as_one(cluster: Cluster) -> None:
+    queue = cluster.queue("QM1")
+    bodies = [f"m{number}" for number in range(127)]
+    queue.dead_letter("ledger down", *bodies)
+    rest = Http(cluster.origins["QM2"], cluster.ca)
+    rest.auth = (b"administrator", PASSWORD.encode())
+    rest.headers["ibm-mq-rest-csrf-token"] = ""
+
+    def on(name: str) -> list[str]:
+        page = rest.get(f"/api/v1/queues/{name}/messages?qmgr=QM1&limit=200").json()
+        return [message["body"] for message in page["items"]]
+
+    def finished(started) -> dict:
+        assert started.status_code == 202, started.text
+        location = started.headers["location"]
+        eventually(lambda: rest.get(location).json()["state"] != "running", True)
+        return rest.get(location).json()
+
+    with rest:
+        retry = f"/api/v1/queues/{queue.dlq.name}:retry?qmgr=QM1"
+        started = rest.post(retry, json={"rate": 40, "limit": 120})
+        eventually(lambda: rest.get(started.headers["location"]).json()["moved"] > 4, True)
+        cluster.kill("QM1")
+        job = finished(started)
+        assert (job["state"], job["moved"], job["errors"]) == ("done", 120, [])
+        assert "continues" in cluster.log("QM2").read_text()
+        assert (on(queue.name), on(queue.dlq.name)) == (bodies[:120], bodies[120:])
+
+        undone = finished(rest.post(f"/api/v1/jobs/{job['id']}:undo?qmgr=QM1"))
+        assert (undone["state"], undone["moved"]) == ("done", 120)
+        assert (on(queue.name), on(queue.dlq.name)) == ([], bodies)
