@@ -57,4 +57,3 @@ pub use handlers::queue_admin::SETTABLE;
 pub use handlers::routing::{REPORT_DATA_LENGTH, report_about};
 pub use journal::account_name;
 pub use limits::{Limits, OUTCOME_KEPT};
-pub use redistribution::transit::MOVING as MOVING_MARKER;

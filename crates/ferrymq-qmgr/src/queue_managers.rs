@@ -2,10 +2,11 @@
 
 pub(crate) mod supervisor;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, PoisonError, RwLock};
 use std::time::Duration;
 
+use ferrymq_engine::{ClientRequest, Request};
 use ferrymq_metadata::AppliedDefinitions;
 use ferrymq_objects::{Action, Command, QueueManager};
 use ferrymq_types::{QueueManagerName, ReasonCode};
@@ -114,17 +115,37 @@ impl QueueManagers {
         let mut definitions = self.host.metadata().watch();
         self.host.tasks().spawn(async move {
             let mut served = BTreeMap::new();
+            let mut deleted = BTreeSet::new();
             let mut restarts = this.failed.subscribe();
             loop {
                 let current = definitions.borrow_and_update().clone();
                 this.serve_definitions(&current, &mut served).await;
+                this.serve_deletions(&mut deleted);
                 tokio::select! {
                     () = this.host.cancelled() => return,
                     changed = definitions.changed() => if changed.is_err() { return },
-                    _ = restarts.changed() => served.clear(),
+                    _ = restarts.changed() => {
+                        served.clear();
+                        deleted.clear();
+                    }
                 }
             }
         });
+    }
+
+    /// Tells the local queue managers which others were deleted, unless that is still `told`.
+    fn serve_deletions(&self, told: &mut BTreeSet<QueueManagerName>) {
+        // In this order: a name that was given again meanwhile must not count.
+        let placements = self.host.metadata().placements();
+        let names = placements.deleted().map(|(_, name)| name);
+        let names = BTreeSet::from_iter(names.filter(|name| self.host.id_of(name).is_none()));
+        if names != *told {
+            for local in self.all_local() {
+                let request = ClientRequest::SetDeleted(names.clone());
+                local.handle.connect().tell(Request::Client(request));
+            }
+            *told = names;
+        }
     }
 
     /// `served` is what each queue manager was given last, without what it knows of others.

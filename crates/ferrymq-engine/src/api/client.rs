@@ -165,6 +165,9 @@ pub enum ClientRequest {
     WatchPresence(Option<Arc<Presence>>),
     /// Record the presence of another member of the uniform cluster; `None` if it is down. Reply: [`crate::Reply::Done`].
     SetPresence(QueueManagerName, Option<Arc<Presence>>),
+    /// Record the names of the queue managers that were deleted, and discard the publications that wait for them.
+    /// Reply: [`crate::Reply::Done`].
+    SetDeleted(BTreeSet<QueueManagerName>),
     /// Count the messages that have moved to other members. Reply: [`ClientReply::MoveCounts`].
     MoveCounts,
     /// Count the messages in open units of work. Reply: [`ClientReply::Uncommitted`].

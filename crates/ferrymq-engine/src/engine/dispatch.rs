@@ -518,6 +518,11 @@ impl Engine {
                 let counts = ClientReply::Uncommitted(self.transactions.uncommitted());
                 Ok((Position::ZERO, Reply::Client(counts)))
             }
+            ClientRequest::SetDeleted(names) => {
+                self.routes.set_deleted(names);
+                move_handler!(self).reroute_all(step);
+                Ok((Position::ZERO, Reply::Done))
+            }
             ClientRequest::MoveCounts => {
                 let counts = ClientReply::MoveCounts(self.redistribution.counts(&self.queues));
                 Ok((Position::ZERO, Reply::Client(counts)))

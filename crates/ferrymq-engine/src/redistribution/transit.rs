@@ -8,7 +8,7 @@ use ferrymq_types::{
 use crate::entry::{Entry, hash_id};
 
 /// `CorrelId` on a transmission queue of the messages that move. Their own is in the transmission header.
-pub const MOVING: CorrelationId = CorrelationId::new(*b"FERRYMQ UNIFORM MOVE    ");
+pub(crate) const MOVING: CorrelationId = CorrelationId::new(*b"FERRYMQ UNIFORM MOVE    ");
 
 /// The backout count in four bytes and the due time in eight, big-endian. A due time of 0 is none.
 const STATE_PROPERTY: &str = "mqext.ferrymq.delivery";

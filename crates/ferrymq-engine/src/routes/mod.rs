@@ -7,10 +7,10 @@
 mod channel_status;
 mod choice;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use ferrymq_objects::{Clusters, Place, QueueManager, Resolution, Target};
-use ferrymq_types::{ChannelName, CorrelationId, ObjectId, ReasonCode, Standing};
+use ferrymq_types::{ChannelName, CorrelationId, ObjectId, QueueManagerName, ReasonCode, Standing};
 
 use crate::api::{ChannelHealth, Failure, ObjectName};
 use crate::entry::Key;
@@ -25,6 +25,8 @@ pub(crate) struct Routes {
     /// Transmission queues that are being checked for better routes, and how far that has come.
     rerouting: BTreeMap<ObjectId, Option<Key>>,
     standings: BTreeMap<ChannelName, Stands>,
+    /// Queue managers that were deleted, and not created again.
+    deleted: BTreeSet<QueueManagerName>,
 }
 
 /// `CorrelId` on a transmission queue of messages whose queue manager may be chosen again: they are found by it. That of the message
@@ -56,6 +58,14 @@ impl Routes {
     /// Forgets the queues and channels that have left the clusters.
     pub(crate) fn retain_turns(&mut self, clusters: &Clusters) {
         self.turns.keep(clusters);
+    }
+
+    pub(crate) fn set_deleted(&mut self, names: BTreeSet<QueueManagerName>) {
+        self.deleted = names;
+    }
+
+    pub(crate) fn is_deleted(&self, name: &QueueManagerName) -> bool {
+        self.deleted.contains(name)
     }
 
     /// Has the messages of a transmission queue behind `after` checked for a better route.

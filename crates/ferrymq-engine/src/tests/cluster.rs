@@ -99,7 +99,7 @@ impl Bench {
         self.apply(qmgr, action);
     }
 
-    fn delete(&mut self, qmgr: &str, kind: ObjectKind, name: &str) {
+    pub(super) fn delete(&mut self, qmgr: &str, kind: ObjectKind, name: &str) {
         let kind = ferrymq_objects::DeleteKind::Kind(kind);
         let name = name.to_owned();
         self.apply(qmgr, Action::Delete { kind, name });

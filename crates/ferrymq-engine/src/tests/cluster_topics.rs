@@ -1,13 +1,16 @@
 //! Publications on topics of a cluster: they reach whoever subscribes at any of its queue managers, once.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use ferrymq_objects::{KeptKind, ObjectKind};
 use ferrymq_types::{Message, ReasonCode, TransmissionHeader};
 
 use super::cluster::{Bench, text, transmission_queue, word};
 use super::harness::*;
-use crate::{Input, Limits, Object, ObjectName, Put, Reply, Request, Subscribe, TopicName};
+use crate::{
+    ClientRequest, Input, Limits, Object, ObjectName, Put, Reply, Request, Subscribe, TopicName,
+};
 
 const TOPIC: ObjectKind = ObjectKind::Kept(KeptKind::Topic);
 const SUB: ObjectKind = ObjectKind::Kept(KeptKind::Subscription);
@@ -150,4 +153,37 @@ fn a_scope_keeps_publications_where_they_are() {
     assert!(qm2.is_empty("OWN"));
     qm2.put(publication("ferry/tides", "low"));
     assert_eq!(qm2.browse_texts("OWN"), ["low"]);
+}
+
+#[test]
+fn only_publications_for_a_deleted_queue_manager_are_discarded() {
+    for (is_told_first, restarts) in [(false, false), (true, false), (false, true)] {
+        let mut b = bench();
+        b.w.put(publication("ferry/dover", "late"));
+        b.w.put(Put {
+            object: Object::Named(ObjectName::parse("Q", "QM2").unwrap()),
+            ..put("Q", "bound")
+        });
+        let tell = |b: &mut Bench| {
+            let deleted = ClientRequest::SetDeleted([qmgr_name("QM2")].into());
+            b.w.done(C1, Request::Client(deleted));
+        };
+        if is_told_first {
+            tell(&mut b);
+        }
+        // QM4 only leaves the cluster, and may return.
+        b.delete("QM2", ObjectKind::ClusterReceiverChannel, "TO.QM2");
+        b.delete("QM4", ObjectKind::ClusterReceiverChannel, "TO.QM4");
+        if restarts {
+            b.w.crash();
+        }
+        if !is_told_first {
+            assert_eq!(b.waiting(), [2, 1, 1]);
+            tell(&mut b);
+        }
+        b.w.pass(Duration::ZERO);
+        assert_eq!(b.waiting(), [1, 1, 1]);
+        b.w.crash();
+        assert_eq!(b.w.browse_texts(&transmission_queue("QM2")), ["bound"]);
+    }
 }

@@ -91,31 +91,6 @@ macro_rules! here {
 }
 
 impl DlqService {
-    /// Makes a move that is authorised already, wherever its queue manager runs, and waits for its end.
-    pub(super) async fn move_all(
-        &self,
-        mut request: pb::MoveMessagesRequest,
-        who: &str,
-    ) -> Result<(), Status> {
-        match self.0.route(&mut request.queue_manager).await? {
-            Place::Here(local) => {
-                let asked = asked::move_messages(request, who.to_owned());
-                let asked = asked.map_err(|failure| *status(failure, local.handle.name()))?;
-                let mut moving = Moving::new(Pages::new(local.handle.connect(), asked));
-                while let Some((_, rest)) = moving.next().await? {
-                    moving = rest;
-                }
-            }
-            Place::There(member) => {
-                let mut dlq = self.0.dlq_of(&member).await?;
-                let answer = dlq.move_messages(passed_on(request, who)).await?;
-                let mut progress = answer.into_inner();
-                while progress.message().await?.is_some() {}
-            }
-        }
-        Ok(())
-    }
-
     async fn find_message(
         &self,
         request: Request<pb::ReadMessageRequest>,

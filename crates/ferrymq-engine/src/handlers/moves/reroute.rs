@@ -9,6 +9,7 @@ use crate::api::{ChannelHealth, MatchIds, Step};
 use crate::handlers::planning::{Plan, planning_handler};
 use crate::limits::SELECTION_ROWS_MAX;
 use crate::queues::{Leaving, Wanted};
+use crate::redistribution::transit::may_be_moving;
 use crate::routes::NOT_FIXED;
 
 impl MoveHandler<'_> {
@@ -44,8 +45,10 @@ impl MoveHandler<'_> {
         let Some((queue, mut after)) = self.routes.next_reroute() else {
             return;
         };
+        // A queue without a channel may also hold publications for a deleted queue manager.
+        let has_channel = !self.catalog.queues_without_channel().contains(&queue);
         let wanted = Wanted::new(MatchIds {
-            correlation_id: Some(NOT_FIXED),
+            correlation_id: has_channel.then_some(NOT_FIXED),
             ..MatchIds::default()
         });
         let mut plan = Plan::default();
@@ -62,6 +65,9 @@ impl MoveHandler<'_> {
                 break;
             };
             after = Some(key);
+            if may_be_moving(&entry) {
+                continue;
+            }
             match self.bodies.row_at_hand(key.sequence, &entry, None) {
                 Some(row) => planning_handler!(self).plan_reroute(
                     step,

@@ -1,17 +1,19 @@
-//! Plans a better route for a message that waits for a failing cluster channel.
+//! Plans a better route for a message that waits for a failing cluster channel, or the end of a publication that nobody can get.
 
 use std::sync::Arc;
 
 use ferrymq_objects::{Enabled, LocalQueue, Target};
 use ferrymq_types::{
-    AccountReason, MessageDescriptor, MessageRow, ObjectId, Position, Sequence, TransmissionHeader,
+    AccountReason, MessageDescriptor, MessageRow, ObjectId, Position, QueueManagerName, ReasonCode,
+    Sequence, TransmissionHeader,
 };
 
 use super::{Moved, Plan, PlanningHandler};
 use crate::api::{ChannelHealth, ObjectName, State, Step};
 use crate::entry::length_of;
 use crate::handlers::availability::availability_handler;
-use crate::routes::Wish;
+use crate::routes::{NOT_FIXED, Wish};
+use crate::topics::PUBLICATIONS;
 
 impl PlanningHandler<'_> {
     /// Plans that a message goes to a better place, if there is one. Otherwise it stays where it is.
@@ -22,6 +24,12 @@ impl PlanningHandler<'_> {
         row: &MessageRow,
         plan: &mut Plan,
     ) {
+        if let Some(deleted) = self.deleted_subscriber(step, row) {
+            let reason = AccountReason::Discarded(ReasonCode::UNKNOWN_REMOTE_Q_MGR);
+            let who = format!("publication for deleted queue manager {deleted}");
+            self.plan_removal(queue, sequence, reason, who, plan);
+            return;
+        }
         match self.better_place(step, queue, row) {
             Some((target, moved)) => {
                 self.plan_move(queue, sequence, row, &target, moved, plan);
@@ -35,6 +43,15 @@ impl PlanningHandler<'_> {
         }
     }
 
+    /// The queue manager that a copy of a publication is for, if it was deleted with all its subscriptions.
+    fn deleted_subscriber(&self, step: &Step<'_>, row: &MessageRow) -> Option<QueueManagerName> {
+        let (header, _) = TransmissionHeader::read(&row.header, step.now).ok()?;
+        let name = ObjectName::parse(&header.remote_queue, &header.remote_queue_manager).ok()?;
+        let is_publication = name.queue.as_str() == PUBLICATIONS;
+        name.queue_manager
+            .filter(|name| is_publication && self.routes.is_deleted(name))
+    }
+
     fn better_place(
         &mut self,
         step: &Step<'_>,
@@ -42,7 +59,9 @@ impl PlanningHandler<'_> {
         row: &MessageRow,
     ) -> Option<(LocalQueue, Moved)> {
         let (header, length) = TransmissionHeader::read(&row.header, step.now).ok()?;
-        if !header.remote_queue_manager.trim().is_empty() {
+        if row.descriptor.correlation_id != NOT_FIXED
+            || !header.remote_queue_manager.trim().is_empty()
+        {
             return None;
         }
         let name = ObjectName::parse(&header.remote_queue, "").ok()?;

@@ -2,7 +2,6 @@
 //! that cluster find it only when it has all its replicas and the cluster's security.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 
 use ferrymq_mqsc::Command;
 use ferrymq_objects::{CommandError, Definitions, QueueManager, UNICLUS};
@@ -18,14 +17,6 @@ use super::{PlacementService, check_copies, command_error, not_proposed};
 use crate::ids;
 use crate::replication::TAKEOVER_WAIT;
 use crate::services::cluster::{find_member, refused};
-
-fn members<'a>(
-    definitions: &'a Definitions,
-    cluster: &'a str,
-) -> impl Iterator<Item = &'a Arc<QueueManager>> {
-    let all = definitions.queue_managers.values();
-    all.filter(move |q| (q.attributes.uniform_cluster()).is_some_and(|c| c.as_str() == cluster))
-}
 
 /// The uniform cluster that a request means; empty for none.
 fn uniform_cluster(definitions: &Definitions, asked: Option<&str>) -> Result<String, Status> {
@@ -52,7 +43,8 @@ fn uniform_cluster(definitions: &Definitions, asked: Option<&str>) -> Result<Str
 /// As many copies as most members have; of two numbers that are equally common, the higher.
 fn usual_copies(definitions: &Definitions, cluster: &str) -> usize {
     let mut votes = BTreeMap::<usize, usize>::new();
-    for member in members(definitions, cluster) {
+    let cluster = ClusterName::new(cluster).ok();
+    for member in cluster.iter().flat_map(|c| definitions.uniform_members(c)) {
         let copies = member.attributes.replicas().len().max(1);
         *votes.entry(copies).or_default() += 1;
     }

@@ -152,7 +152,7 @@ impl PlacementService {
             } else if let Some(obstacles) = self.delete_if_unused(&local).await? {
                 return Err(in_use(&defined, &obstacles));
             }
-            warnings.extend(Box::pin(self.clear_publications(&senders, who)).await);
+            warnings.extend(Box::pin(self.late_messages(&senders)).await);
         }
         info!(id = "FMQ9632I", qmgr = %name, who, warnings = warnings.join("; "), "queue manager deleted");
         warnings.extend(self.reset_senders(&defined, who).await);

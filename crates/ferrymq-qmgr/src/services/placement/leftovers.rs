@@ -1,9 +1,7 @@
-//! The cluster senders to a queue manager vanish with it. This deals with what is on their transmission queues.
+//! The cluster senders to a queue manager vanish with it. This reports what stays on their transmission queues.
 
 use std::time::Duration;
 
-use ferrymq_authority::TOPIC_PROPERTY;
-use ferrymq_engine::MOVING_MARKER;
 use ferrymq_objects::QueueManager;
 use ferrymq_proto::admin_v1 as pb;
 use ferrymq_types::QueueManagerName;
@@ -11,9 +9,8 @@ use tokio::time::Instant;
 use tonic::Status;
 
 use super::PlacementService;
-use crate::services::dlq::DlqService;
 
-/// How long another queue manager may take to end its sender.
+/// How long another queue manager may take to end its sender and empty its queue.
 const SENDER_WAIT: Duration = Duration::from_secs(5);
 
 /// A cluster sender of another queue manager.
@@ -47,17 +44,12 @@ impl PlacementService {
         senders
     }
 
-    /// Removes the copies of publications that were addressed to a queue manager between its last check and its deletion. It had no
-    /// subscriber. Returns warnings of other messages.
-    pub(super) async fn clear_publications(
-        &self,
-        senders: &[ClusterSender],
-        who: &str,
-    ) -> Vec<String> {
+    /// Warns of messages that were addressed to a queue manager between its last check and its deletion.
+    pub(super) async fn late_messages(&self, senders: &[ClusterSender]) -> Vec<String> {
         let mut warnings = Vec::new();
         for sender in senders {
             let (owner, queue) = (&sender.owner, &sender.queue);
-            match self.purge_publications(sender, who).await {
+            match self.final_depth(sender).await {
                 Ok(0) => {}
                 Ok(depth) => warnings.push(format!(
                     "{owner} has messages for the deleted queue manager on {queue} (depth {depth}); browse them, then move or purge them"
@@ -71,35 +63,17 @@ impl PlacementService {
         warnings
     }
 
-    /// Returns how many other messages there are.
-    async fn purge_publications(&self, sender: &ClusterSender, who: &str) -> Result<u64, Status> {
+    /// Once its owner has learnt of the deletion, it reroutes unbound messages and discards publications.
+    async fn final_depth(&self, sender: &ClusterSender) -> Result<u64, Status> {
         let deadline = Instant::now() + SENDER_WAIT;
-        let mut status = self.status(&sender.owner, &sender.queue).await?;
-        // Publications arrive until its owner has learnt of the deletion.
-        while status.channels.iter().any(|c| c.name == sender.channel) && Instant::now() < deadline
-        {
+        loop {
+            let status = self.status(&sender.owner, &sender.queue).await?;
+            let has_ended = status.channels.iter().all(|c| c.name != sender.channel);
+            let depth = sender.depth(&status);
+            if (has_ended && depth == 0) || Instant::now() >= deadline {
+                return Ok(depth);
+            }
             self.pause().await?;
-            status = self.status(&sender.owner, &sender.queue).await?;
         }
-        if sender.depth(&status) == 0 {
-            return Ok(0);
-        }
-        // A message that moves may have come from a subscription, and has a topic too.
-        let copies =
-            format!("{TOPIC_PROPERTY} IS NOT NULL AND Root.MQMD.CorrelId <> \"0x{MOVING_MARKER}\"");
-        let for_good = pb::ToNowhere::default();
-        let request = pb::MoveMessagesRequest {
-            queue_manager: sender.owner.to_string(),
-            queue: sender.queue.clone(),
-            to: Some(pb::move_messages_request::To::Nowhere(for_good)),
-            filter: Some(pb::MoveFilter {
-                selector: Some(copies),
-                ..pb::MoveFilter::default()
-            }),
-            ..pb::MoveMessagesRequest::default()
-        };
-        let service = DlqService(self.anywhere());
-        Box::pin(service.move_all(request, who)).await?;
-        Ok(sender.depth(&self.status(&sender.owner, &sender.queue).await?))
     }
 }
