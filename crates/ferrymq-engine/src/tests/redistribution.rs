@@ -6,8 +6,8 @@ use std::time::Duration;
 use ferrymq_objects::{Action, Command, ObjectKind};
 use ferrymq_types::{ClusterName, MessageDescriptor};
 
-use super::cluster::{Bench, text, word};
-use super::harness::{C1, C2, correlation, get, put, qmgr_name, queue_name};
+use super::cluster::{Bench, text, transmission_queue, word};
+use super::harness::{C1, C2, correlation, get, put, qmgr_name, queue_name, unit};
 use crate::limits::{
     INCOMPLETE_GROUP_WAIT, MOVE_REST, MOVE_STALL, MOVE_WINDOW, POLLING_PERIOD, PRESENCE_INTERVAL,
 };
@@ -195,4 +195,32 @@ fn dead_letter_and_system_queues_take_no_part() {
         bench.w.put(put(queue, "x"));
         assert_eq!((bench.waiting(), bench.w.depth(queue)), ([0, 0, 0], 1));
     }
+}
+
+#[test]
+fn a_message_that_failed_and_expires_on_its_way_is_dead_lettered() {
+    let mut bench = bench();
+    bench.define("QM1", ObjectKind::LocalQueue, "DEAD", &[]);
+    let attributes = [("DEADQ", text("DEAD"))].into_iter().collect();
+    bench.apply("QM1", Action::AlterQueueManager { attributes });
+    let lifetime = POLLING_PERIOD.saturating_mul(2);
+    for body in ["failed", "fresh"] {
+        let mut put = put("U", body);
+        put.descriptor.expires_at = bench.w.until(lifetime);
+        bench.w.put(put);
+    }
+    bench.w.begin(C1, unit(1));
+    bench.w.get_in("U", unit(1));
+    bench.w.back_out(C1, unit(1));
+    pass(
+        &mut bench,
+        lifetime.saturating_sub(PRESENCE_INTERVAL.saturating_mul(2)),
+    );
+    offer(&mut bench, "QM2", "U", Readiness::Waiting);
+    assert_eq!(bench.waiting(), [2, 0, 0]);
+
+    bench.w.pass(PRESENCE_INTERVAL.saturating_mul(3));
+    assert!(bench.w.is_empty(&transmission_queue("QM2")));
+    assert_eq!(bench.w.browse_texts("DEAD"), ["failed"]);
+    assert_eq!((bench.waiting(), bench.w.depth("U")), ([0, 0, 0], 0));
 }

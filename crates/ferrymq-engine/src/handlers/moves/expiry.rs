@@ -11,6 +11,7 @@ use crate::handlers::messages::message_handler;
 use crate::handlers::planning::{Apart, Plan, planning_handler};
 use crate::handlers::routing::routing_handler;
 use crate::queues::Leaving;
+use crate::redistribution::transit::may_be_moving;
 use crate::requests::FetchedFor;
 
 impl MoveHandler<'_> {
@@ -34,7 +35,9 @@ impl MoveHandler<'_> {
                         self.requests.fetch_for(step, what_for, queue, sequence);
                     }
                 }
-            } else if self.queues.is_kept_expired(self.catalog, queue, &entry) {
+            } else if may_be_moving(&entry)
+                || self.queues.is_kept_expired(self.catalog, queue, &entry)
+            {
                 match self.bodies.row_at_hand(sequence, &entry, None) {
                     Some(row) => {
                         planning_handler!(self).plan_expired(step, queue, sequence, row, &mut plan)

@@ -19,6 +19,7 @@ use crate::handlers::provisioning::provisioning_handler;
 use crate::handlers::routing::{Destination, Report, on_way_as_dead, routing_handler};
 use crate::limits::BACKOUT_THRESHOLD_REACHED;
 use crate::queues::{EXPIRED, Failed, Place, goes_in_circles};
+use crate::redistribution::transit;
 
 impl PlanningHandler<'_> {
     /// Plans a move that may lead to another queue manager.
@@ -354,17 +355,14 @@ impl PlanningHandler<'_> {
         step: &mut Step<'_>,
         queue: ObjectId,
         sequence: Sequence,
-        row: Box<MessageRow>,
+        mut row: Box<MessageRow>,
         plan: &mut Plan,
     ) {
         let Some(entry) = self.queues.entry(queue, sequence) else {
             return;
         };
-        if self.queues.expires_as_failed(self.catalog, queue, &entry) {
-            let failed = Failed::expired(ReasonCode::EXPIRED_AFTER_FAILURE);
-            self.plan_failed(step, queue, sequence, row, failed, plan);
-            return;
-        }
+        let failed_before_moving =
+            transit::may_be_moving(&entry) && transit::unpack(&mut row.descriptor).count > 0;
         let who = self.catalog.myself();
         let addressed = self
             .queues
@@ -372,6 +370,19 @@ impl PlanningHandler<'_> {
         let redelivery =
             self.queues
                 .policy_for(self.catalog, queue, addressed.as_ref().map(|(_, to)| to));
+        let has_dead_letter_queue = self
+            .catalog
+            .qmgr()
+            .attributes
+            .dead_letter_queue_name
+            .is_some();
+        if self.queues.expires_as_failed(self.catalog, queue, &entry)
+            || (failed_before_moving && (redelivery.is_some() || has_dead_letter_queue))
+        {
+            let failed = Failed::expired(ReasonCode::EXPIRED_AFTER_FAILURE);
+            self.plan_failed(step, queue, sequence, row, failed, plan);
+            return;
+        }
         let failed = Failed::expired(EXPIRED);
         match redelivery {
             Some(r) if r.expiry_action == ExpiryAction::ExpiryQueue => {
