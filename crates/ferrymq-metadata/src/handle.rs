@@ -128,7 +128,7 @@ impl Inner {
 
     /// Asks a node how it is.
     pub(crate) async fn probe(&self, member: &Member) -> Result<wire::GetStatusResponse, String> {
-        if let Some(problem) = self.nodes().get(&member.id).and_then(PeerNode::exclusion) {
+        if let Some(problem) = self.node(member.id).as_ref().and_then(PeerNode::exclusion) {
             return Err(problem);
         }
         let answered = timeout(PROBE_TIMEOUT, async {

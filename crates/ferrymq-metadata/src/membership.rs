@@ -83,25 +83,32 @@ impl Inner {
     /// The nodes of the cluster as this node knows them: by its log, or as others told it while it lagged. Until its log reaches its own
     /// admission, those that it was configured or joined with: the members of earlier entries may all be gone.
     pub(crate) fn nodes(&self) -> BTreeMap<u64, PeerNode> {
+        self.nodes_among(|_| true)
+    }
+
+    /// One of [`Self::nodes`]. Each call from another node looks its caller up, so the others are not copied.
+    pub(crate) fn node(&self, id: u64) -> Option<PeerNode> {
+        self.nodes_among(|other| other == id).remove(&id)
+    }
+
+    fn nodes_among(&self, is_wanted: impl Fn(u64) -> bool) -> BTreeMap<u64, PeerNode> {
         let own = Arc::clone(&self.raft.metrics().borrow_watched().membership_config);
-        let told = lock(&self.told_members).clone();
-        let newest = told.filter(|told| told.log_id() > own.log_id());
-        let newest = newest.as_ref().unwrap_or(&own);
-        let nodes: BTreeMap<u64, PeerNode> =
-            newest.nodes().map(|(id, n)| (*id, n.clone())).collect();
-        let own_id = self.config.node;
-        let is_before_join =
-            !nodes.contains_key(&own_id) && self.applied.borrow().highest_node < own_id;
-        if nodes.is_empty() || is_before_join {
-            let configured = self.config.members.iter();
+        let (own_id, highest) = (self.config.node, self.applied.borrow().highest_node);
+        let told = lock(&self.told_members);
+        let newest = told.as_ref().filter(|told| told.log_id() > own.log_id());
+        let newest = newest.unwrap_or(&own);
+        let is_before_join = newest.get_node(&own_id).is_none() && highest < own_id;
+        if newest.nodes().next().is_none() || is_before_join {
+            let configured = self.config.members.iter().filter(|m| is_wanted(m.id));
             return configured.map(|m| (m.id, PeerNode::from(m))).collect();
         }
-        nodes
+        let wanted = newest.nodes().filter(|(id, _)| is_wanted(**id));
+        wanted.map(|(id, n)| (*id, n.clone())).collect()
     }
 
     /// A node of the cluster.
     pub(crate) fn member(&self, id: u64) -> Option<Member> {
-        self.nodes().get(&id).map(|node| node.member(id))
+        self.node(id).map(|node| node.member(id))
     }
 
     /// Whether a node was part of the cluster and surely is no more: every number up to the highest was some node's.
@@ -609,6 +616,12 @@ impl Metadata {
     pub fn nodes(&self) -> Vec<Member> {
         let nodes = self.inner.nodes();
         nodes.iter().map(|(id, node)| node.member(*id)).collect()
+    }
+
+    /// One of [`Metadata::nodes`].
+    #[must_use]
+    pub fn member(&self, id: u64) -> Option<Member> {
+        self.inner.member(id)
     }
 
     /// Takes a node out of the cluster, wherever the leader is. The others go on; if it leads, another one leads first.

@@ -20,7 +20,7 @@ impl Metadata {
     /// Opens a new connection to the peer listener of `node`.
     #[must_use]
     pub fn connect_peer(&self, node: u64) -> Connecting {
-        match self.inner.nodes().get(&node) {
+        match self.inner.node(node) {
             Some(peer) => match peer.exclusion() {
                 Some(problem) => Box::pin(ready(Err(problem.into()))),
                 None => self.inner.peers.network().connect(&peer.member(node)),

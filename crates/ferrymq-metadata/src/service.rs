@@ -134,10 +134,10 @@ impl PeerService {
         if self.inner.was_removed(who.node) {
             return Err(removed(who.node));
         }
-        let mut node = self.inner.nodes().remove(&who.node);
+        let mut node = self.inner.node(who.node);
         if node.is_none() {
             self.inner.ask_for_members().await;
-            node = self.inner.nodes().remove(&who.node);
+            node = self.inner.node(who.node);
         }
         let Some(node) = node.filter(|_| who.node != identity.node) else {
             let reason = "no other node of this cluster has its number";

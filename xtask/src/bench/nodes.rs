@@ -55,10 +55,10 @@ impl Nodes {
     }
 
     /// Adds a node with a token.
-    pub(super) fn join(&mut self, qmgrs: Vec<String>) -> Result<(), String> {
+    pub(super) fn join(&mut self, qmgrs: Vec<String>, more: &str) -> Result<(), String> {
         let node = self.servers.len();
         self.qmgrs.push(qmgrs);
-        self.configure(node, free_address()?, "", "")?;
+        self.configure(node, free_address()?, "", more)?;
         let (token, config) = (format!("{node}.token"), format!("{}.toml", name(node)));
         let issue = ["cluster", "token", "--out", &token];
         run(&mut self.servers[0].command(&issue), "")?;

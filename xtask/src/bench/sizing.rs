@@ -21,6 +21,9 @@ const CONNECTIONS: u64 = 1000;
 const NODES: u64 = 50;
 const QMGRS_OF_A_NODE: usize = 4;
 
+/// All nodes share this machine's cores, so one may wait for them longer than the default timeout.
+const PATIENT_ELECTIONS: &str = "[replication]\nelection_timeout = \"2s\"\n";
+
 /// Compares idle clusters of three nodes that differ in one thing.
 pub(super) fn costs(binary: &Path, directory: &Path, plan: &Plan) -> Result<Value, String> {
     let mean =
@@ -91,10 +94,15 @@ pub(super) fn scale(binary: &Path, directory: &Path, plan: &Plan) -> Result<Valu
         println!("{step}: {took:.1} s");
         seconds.insert(step.to_owned(), took.into());
     };
-    let mut nodes = Nodes::start(binary, directory, numbered(QMGRS_OF_A_NODE), "")?;
+    let mut nodes = Nodes::start(
+        binary,
+        directory,
+        numbered(QMGRS_OF_A_NODE),
+        PATIENT_ELECTIONS,
+    )?;
     check_disk(&nodes, count)?;
     for node in FOUNDERS..count {
-        nodes.join(numbered(QMGRS_OF_A_NODE)(node))?;
+        nodes.join(numbered(QMGRS_OF_A_NODE)(node), PATIENT_ELECTIONS)?;
     }
     done(&format!("start {count} nodes"), &start);
 

@@ -38,7 +38,7 @@ impl OpenLink {
         let frames = stream::unfold(state, move |(gossip, mut changed, mut pace)| async move {
             loop {
                 changed.changed().await.ok()?;
-                pace.wait().await;
+                pace.wait(&gossip).await;
                 changed.mark_unchanged();
                 if let Some(frame) = gossip.with(|it| it.is_open(id).then(|| it.next_frame(id)))? {
                     return Some((frame, (gossip, changed, pace)));

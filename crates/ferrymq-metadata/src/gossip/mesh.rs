@@ -90,6 +90,10 @@ impl Mesh {
         self.revision
     }
 
+    pub(super) fn member_count(&self) -> usize {
+        self.members.len()
+    }
+
     pub(super) fn publish(
         &mut self,
         now_micros: u64,

@@ -31,8 +31,11 @@ use mesh::Mesh;
 pub const NODE_BYTES_MAX: usize = 2 * 1024 * 1024;
 
 const TICK: Duration = Duration::from_secs(1);
-/// Changes within this time share a frame, or an update of the watchers.
-const COALESCE: Duration = Duration::from_millis(10);
+/// Changes within this time for each member share a frame, or an update of the watchers. Every change reaches every node, so at
+/// a fixed rate many elections at once would keep a large cluster too busy to end them.
+const COALESCE_FOR_A_MEMBER: Duration = Duration::from_millis(3);
+const COALESCE_MIN: Duration = Duration::from_millis(10);
+const COALESCE_MAX: Duration = Duration::from_millis(200);
 /// The least time between two warnings about [`NODE_BYTES_MAX`].
 const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 
@@ -148,7 +151,7 @@ impl Gossip {
                     let members = members(&self.0.metadata);
                     self.with(|mesh| mesh.tick(members));
                 }
-                _ = changed.changed() => pace.wait().await,
+                _ = changed.changed() => pace.wait(&self).await,
             }
             changed.mark_unchanged();
             while links.try_join_next().is_some() {}
@@ -183,16 +186,18 @@ impl Gossip {
     }
 }
 
-/// Keeps [`COALESCE`] between two rounds of a loop. A round after a quiet time starts at once.
+/// Keeps some time between two rounds of a loop. A round after a quiet time starts at once.
 #[derive(Debug, Default)]
 struct Pace(Option<Instant>);
 
 impl Pace {
-    async fn wait(&mut self) {
+    async fn wait(&mut self, gossip: &Gossip) {
         if let Some(next) = self.0.filter(|next| *next > Instant::now()) {
             tokio::time::sleep_until(next).await;
         }
-        self.0 = Some(Instant::now() + COALESCE);
+        let members = u32::try_from(gossip.with(|mesh| mesh.member_count())).unwrap_or(u32::MAX);
+        let pause = COALESCE_FOR_A_MEMBER.saturating_mul(members);
+        self.0 = Some(Instant::now() + pause.clamp(COALESCE_MIN, COALESCE_MAX));
     }
 }
 

@@ -72,34 +72,49 @@ pub(super) async fn follow(replication: &Replication) {
     let (mut gossip, mut definitions) = (host.gossip().watch(TOPIC), host.metadata().watch());
     // The entries from which each status was made.
     let mut sources: BTreeMap<QueueManagerName, Vec<Entry>> = BTreeMap::new();
+    let mut nodes = host.metadata().nodes();
+    // The open replicas at the last pass; `None` if the gossip or the definitions have changed since.
+    let mut seen = None;
     loop {
         let current = definitions.borrow_and_update().definitions.clone();
         let entries = gossip.borrow_and_update().clone();
+        let open = registry.open();
+        let has_gossip = current.command_version >= Command::VERSION_OF_UNIFORM_CLUSTERS;
         let all = current.queue_managers.iter();
         let replicated = all.filter(|(_, q)| q.attributes.is_replicated());
-        let others: Vec<_> = replicated
+        let others = replicated
             .map(|(name, _)| name)
-            .filter(|name| !registry.is_open(name))
-            .collect();
-        sources.retain(|name, _| others.binary_search(&name).is_ok());
-        // Until this version is enabled, a replica may run a release without gossip.
-        if current.command_version < Command::VERSION_OF_UNIFORM_CLUSTERS {
-            let polls = others.iter().map(|name| poll(replication, name));
+            .filter(|name| open.binary_search(name).is_err());
+        // Until then, a replica may run a release without gossip.
+        if !has_gossip {
+            let polls = Vec::from_iter(others.map(|name| poll(replication, name)));
             futures::future::join_all(polls).await;
-        } else {
+        } else if seen.as_ref() != Some(&open) {
+            let mut before = std::mem::take(&mut sources);
             for name in others {
                 let views = || views_of(&entries, name);
-                if sources.get(name).is_none_or(|old| !old.iter().eq(views())) {
+                let same = before.remove_entry(name);
+                let same = same.filter(|(_, old)| old.iter().eq(views()));
+                let (name, source) = same.unwrap_or_else(|| {
                     let decoded = views().filter_map(|entry| GroupStatus::decode(&entry.value));
                     set_status(replication, name, decoded.max_by_key(authority));
-                    sources.insert(name.clone(), views().cloned().collect());
-                }
+                    (name.clone(), views().cloned().collect())
+                });
+                sources.insert(name, source);
             }
+            seen = Some(open.clone());
         }
         tokio::select! {
-            Ok(()) = gossip.changed() => {}
-            // The names of nodes may have changed.
-            Ok(()) = definitions.changed() => sources.clear(),
+            Ok(()) = gossip.changed() => seen = None,
+            Ok(()) = definitions.changed() => {
+                seen = None;
+                // A status has the names of nodes.
+                let now = host.metadata().nodes();
+                if now != nodes {
+                    nodes = now;
+                    sources.clear();
+                }
+            }
             () = next_poll() => {}
         }
     }

@@ -1,5 +1,6 @@
 //! Which nodes hold replicas: follows `REPLICAS` on this node, and checks changes to it and to the cluster's members.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use ferrymq_objects::{Action, AttributeValue, REPLICAS};
@@ -53,19 +54,22 @@ async fn start_replicas(replication: &Arc<Replication>, mut hosting: Hosting) {
         let held = replication.held();
         // One listing, because a node has few of a large cluster's queue managers.
         let stored = store_files::directories(&host.config().node.data_dir);
+        let stored = BTreeSet::from_iter(stored.iter().filter_map(|path| path.file_name()));
         for (name, defined) in &current.queue_managers {
-            let (name, id) = (name.clone(), defined.attributes.id);
-            if !defined.attributes.is_replicated()
-                || held.contains(&name)
-                || !hosting.may_start(replication, defined)
-            {
+            let nodes = defined.attributes.replicas();
+            if nodes.is_empty() || held.contains(name) {
                 continue;
             }
-            let directory = store_files::directory(&host.config().node.data_dir, &name);
-            let nodes = defined.attributes.replicas();
-            let is_wanted = nodes.contains(&host.config().node.name)
-                && wanted(replication, &name).contains(&host.config().node_id());
-            if (is_wanted || (stored.contains(&directory) && store_files::has_store(&directory)))
+            let directory = store_files::directory(&host.config().node.data_dir, name);
+            let is_stored = directory.file_name().is_some_and(|it| stored.contains(it));
+            let is_named = nodes.contains(&host.config().node.name);
+            if !(is_named || is_stored) || !hosting.may_start(replication, defined) {
+                continue;
+            }
+            let (name, id) = (name.clone(), defined.attributes.id);
+            let is_wanted =
+                is_named && wanted(replication, &name).contains(&host.config().node_id());
+            if (is_wanted || (is_stored && store_files::has_store(&directory)))
                 && let Some(orders) = replication.registry().claim(&name)
             {
                 let single = hosting.take_single(&name);

@@ -131,6 +131,13 @@ impl Registry {
         Some(self.entries().get(name)?.open.as_ref()?.0.clone())
     }
 
+    /// The replicas whose stores are open, by name.
+    pub(super) fn open(&self) -> Vec<QueueManagerName> {
+        let entries = self.entries();
+        let open = entries.iter().filter(|(_, entry)| entry.open.is_some());
+        open.map(|(name, _)| name.clone()).collect()
+    }
+
     pub(super) fn is_open(&self, name: &QueueManagerName) -> bool {
         self.copier(name).is_some()
     }

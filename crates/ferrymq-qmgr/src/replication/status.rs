@@ -1,7 +1,6 @@
 //! The state of a replicated queue manager, as operators and clients are told it.
 
 use ferrymq_channel::{Address, parse_connection_name};
-use ferrymq_metadata::Member;
 use ferrymq_proto::admin_v1 as pb;
 use ferrymq_replica::{GroupStatus, Role};
 use ferrymq_transport::Target;
@@ -50,23 +49,18 @@ pub(crate) enum ReplicaRole {
 
 /// The name of a node; its number if it has left the cluster.
 pub(super) fn node_name(replication: &Replication, id: u64) -> String {
-    name_among(&replication.host().metadata().nodes(), id)
-}
-
-fn name_among(members: &[Member], id: u64) -> String {
-    let member = members.iter().find(|m| m.id == id);
-    member.map_or_else(|| format!("#{id}"), |member| member.name.clone())
+    let member = replication.host().metadata().member(id);
+    member.map_or_else(|| format!("#{id}"), |member| member.name)
 }
 
 impl ReplicationStatus {
     pub(super) fn of(replication: &Replication, group: &GroupStatus) -> Self {
-        let nodes = replication.host().metadata().nodes();
         let active = group
             .members
             .iter()
             .find(|m| Some(m.node) == group.active && m.connected && !m.client_address.is_empty());
         let replicas = group.members.iter().map(|member| ReplicaStatus {
-            node: name_among(&nodes, member.node),
+            node: node_name(replication, member.node),
             address: member.client_address.clone(),
             amqp_address: member.amqp_address.parse().ok(),
             role: match member.role {
@@ -82,7 +76,7 @@ impl ReplicationStatus {
             problem: member.problem.clone(),
         });
         Self {
-            active: group.active.map(|id| name_among(&nodes, id)),
+            active: group.active.map(|id| node_name(replication, id)),
             active_address: active.map(|member| member.client_address.clone()),
             quorum: group.quorum,
             epoch: group.epoch,
