@@ -11,7 +11,7 @@ use super::visit::Visit;
 use crate::error::Error;
 
 /// Each section's first path segment, label, shortcut key and icon.
-const SECTIONS: [(&str, &str, char, &str); 10] = [
+const SECTIONS: [(&str, &str, char, &str); 11] = [
     ("", "Overview", 'o', "M3 12h4l3-8 4 16 3-8h4"),
     (
         "dead-letters",
