@@ -3,6 +3,8 @@
 use ferrymq_authority::Permission;
 
 use super::Visit;
+use super::params::queue_url;
+use super::ui::{self, Html};
 
 impl Visit {
     /// Whether the user may list, read and export the queue's messages.
@@ -15,6 +17,16 @@ impl Visit {
     pub(super) fn may_manage(&self, qmgr: &str, queue: &str) -> bool {
         self.is_administrator()
             || self.may_on_dead_letters(Permission::ManageDeadLetters, qmgr, queue)
+    }
+
+    /// A link to the queue's messages, or to its status if the user may not browse them.
+    pub(super) fn queue_link(&self, qmgr: &str, queue: &str) -> Html {
+        let page = if self.may_browse(qmgr, queue) {
+            "queues/messages"
+        } else {
+            "queues/status"
+        };
+        ui::link(&queue_url(page, qmgr, queue), queue)
     }
 
     fn may_on_dead_letters(&self, permission: Permission, qmgr: &str, queue: &str) -> bool {

@@ -3,6 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
+use ferrymq_authority::Permission;
 use ferrymq_proto::admin_v1 as pb;
 
 use super::params::{queue_url, url};
@@ -251,7 +252,11 @@ fn describe(visit: &Visit, qmgr: &str, problem: &Problem<'_>) -> Description {
             since_ms: queue.oldest_ms,
             action: ui::button(
                 &queue_url("queues/settings", qmgr, &queue.name),
-                "Raise the limit",
+                if visit.is_administrator() {
+                    "Raise the limit"
+                } else {
+                    "View settings"
+                },
             ),
         },
         Problem::Alert(alert, _) => describe_alert(visit, qmgr, alert),
@@ -265,7 +270,11 @@ fn describe(visit: &Visit, qmgr: &str, problem: &Problem<'_>) -> Description {
             since_ms: group.oldest_ms,
             action: ui::button(
                 &url("dead-letters", &[("qmgr", qmgr), ("search", &group.queue)]),
-                "Review and retry",
+                if visit.may_manage(qmgr, &group.queue) {
+                    "Review and retry"
+                } else {
+                    "Review"
+                },
             ),
         },
         Problem::Job(job) => Description {
@@ -276,14 +285,22 @@ fn describe(visit: &Visit, qmgr: &str, problem: &Problem<'_>) -> Description {
                 format::plural(job.moved, "message")
             ),
             since_ms: job.started_ms,
-            action: ui::button(&jobs::address(qmgr, job.id), "Resume or cancel"),
+            action: ui::button(
+                &jobs::address(qmgr, job.id),
+                if visit.may(Permission::ManageDeadLetters) {
+                    "Resume or cancel"
+                } else {
+                    "View job"
+                },
+            ),
         },
     }
 }
 
 fn describe_alert(visit: &Visit, qmgr: &str, alert: &pb::Alert) -> Description {
     let open = |page, label| ui::button(&queue_url(page, qmgr, &alert.queue), label);
-    let review = open("queues/messages", "Review messages");
+    let review =
+        open("queues/messages", "Review messages").only_if(visit.may_browse(qmgr, &alert.queue));
     let (detail, action) = match alert.alert.as_str() {
         "faulted" => (
             "A poison message stopped the queue.",
@@ -307,7 +324,7 @@ fn describe_alert(visit: &Visit, qmgr: &str, alert: &pb::Alert) -> Description {
         ),
         "looping" => (
             "Backout queues form a loop.",
-            open("queues/settings", "Change backout queue"),
+            open("queues/settings", "Change backout queue").only_if(visit.is_administrator()),
         ),
         "growing" => ("Dead letters arrive faster than they leave.", review),
         "urgent" => ("A dead letter matched a rule with ALERT(YES).", review),

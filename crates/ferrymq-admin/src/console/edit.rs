@@ -2,6 +2,7 @@
 
 use axum::response::Redirect;
 use bytes::Bytes;
+use ferrymq_authority::Permission;
 use ferrymq_message::{Message, is_shown, parse_property, property_text};
 use ferrymq_proto::admin_v1 as pb;
 use ferrymq_types::DeadLetterHeader;
@@ -86,6 +87,7 @@ fn single_line(value: &str) -> String {
 }
 
 pub(super) async fn show(visit: Visit) -> Result<Page> {
+    visit.session.user.require(Permission::ManageDeadLetters)?;
     let message = original(&visit).await?;
     let mut values = Params::default().with("body", Notation::of(&message).write(&message.body));
     for (index, property) in message.shown_properties().enumerate() {

@@ -6,7 +6,7 @@ use axum::response::Redirect;
 use ferrymq_authority::Permission;
 use ferrymq_proto::admin_v1 as pb;
 
-use super::params::{queue_url, url};
+use super::params::url;
 use super::ui::{self, Form, Html, Table, Tone, cells, labelled};
 use super::{Page, Visit, dead_letters, operations};
 use crate::error::Result;
@@ -146,13 +146,7 @@ pub(super) async fn show(visit: Visit) -> Result<Page> {
     };
     let facts = ui::facts(labelled![
         ("Queue manager", visit.qmgr()),
-        (
-            "Source",
-            ui::link(
-                &queue_url("queues/messages", visit.qmgr(), &job.queue),
-                &job.queue
-            )
-        ),
+        ("Source", visit.queue_link(visit.qmgr(), &job.queue)),
         (
             "Destination",
             if job.target.is_empty() {

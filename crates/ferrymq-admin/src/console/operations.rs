@@ -140,6 +140,7 @@ fn request(visit: &Visit, to: To) -> Result<pb::MoveMessagesRequest> {
 }
 
 pub(super) async fn choose_target(visit: Visit) -> Result<Page> {
+    visit.session.user.require(Permission::ManageDeadLetters)?;
     let queue = visit.params.required("queue")?;
     let form = form(&visit, &visit.params.without(&["action", "target"]))
         .field(Field::new("target", "Target queue", "").required())
@@ -388,11 +389,9 @@ fn summary(visit: &Visit, operation: &Operation, counts: &pb::MoveMessagesRespon
         ("Queue manager", &request.queue_manager),
         (
             "Source",
-            ui::link(
-                &queue_url("queues/messages", &request.queue_manager, &request.queue),
-                &request.queue
-            )
-            .only_if(!request.queue.is_empty())
+            visit
+                .queue_link(&request.queue_manager, &request.queue)
+                .only_if(!request.queue.is_empty())
         ),
         ("Destination", targets.collect::<Html>()),
         (
