@@ -160,4 +160,4 @@ def test_an_error_of_a_running_channel_has_a_time_and_is_not_red(
     senders = page.locator(".stats > div").filter(has_text="Senders")
     expect(senders).to_contain_text("running")
     expect(senders).not_to_contain_text(" of ")
-    cluster.mqsc("QM1", "CLEAR QLOCAL(SYSTEM.DEAD.LETTER.QUEUE)")
+    cluster.mqsc("QM1", "CLEAR QLOCAL(DEAD.LETTER.QUEUE)")
