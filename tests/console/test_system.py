@@ -6,6 +6,7 @@ from pathlib import Path
 from playwright.sync_api import Page, expect
 
 from nodes import Cluster
+from test_applications import connect
 from ui import button, check_page, follow, press, row, shows
 
 
@@ -16,24 +17,23 @@ def test_a_consumer_is_named_with_its_certificate_and_unit_of_work(
     page.goto(queue.page("status"))
     shows(page, "No consumers")
     queue.put("held")
-    # It holds the first message while it waits for a second.
-    arguments = ["get", queue.name, "--count", "2", "--wait", "10m", "--rollback"]
-    with cluster.spawn("QM2", *arguments) as client:
-        try:
-            consumer = row(page, "Shared")
-            expect(consumer).to_contain_text("ferrymq")
-            expect(consumer).to_contain_text("CN=admin")
-            expect(consumer).to_contain_text("1 get, 0 puts")
-            expect(page.get_by_role("img", name="Messages per second")).to_be_visible()
-            check_page(page, "queue-status")
-            follow(page, "All clients")
-            connection = row(page, queue.name)
-            expect(connection).to_contain_text("CN=admin")
-            expect(connection).to_contain_text("1 get, 0 puts")
-            expect(connection.locator("time")).to_have_count(1)
-            check_page(page, "clients")
-        finally:
-            client.kill()
+    with (
+        connect(cluster, "QM2", "billing <i>") as client,
+        client.open(queue.name, get=True) as handle,
+        client.transaction() as transaction,
+    ):
+        assert transaction.get(handle).text == "held"
+        consumer = row(page, "billing <i>")
+        expect(consumer).to_contain_text("CN=")
+        expect(consumer).to_contain_text("1 get, 0 puts")
+        expect(page.get_by_role("img", name="Messages per second")).to_be_visible()
+        check_page(page, "queue-status")
+        follow(page, "All clients")
+        expect(consumer).to_contain_text(queue.name)
+        expect(consumer).to_contain_text("OU=Applications")
+        expect(consumer).to_contain_text("1 get, 0 puts")
+        expect(consumer.locator("time")).to_have_count(1)
+        check_page(page, "clients")
 
 
 def test_disks_certificates_and_the_export_cover_every_node(page: Page, cluster: Cluster) -> None:

@@ -105,7 +105,7 @@ pub(super) async fn list(visit: Visit) -> Result<Page> {
         .prose(&["Job", "By"])
         .numeric(&["Messages", "Failed again"])
         .or_empty(
-            "No jobs yet",
+            &super::coverage::qualified(&visit, &snapshot, "No jobs yet"),
             "Retry, move or discard messages, and follow the progress here.",
         );
     Ok(Page::new(
