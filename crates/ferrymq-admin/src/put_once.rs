@@ -128,13 +128,15 @@ async fn resolve(
             ..Default::default()
         })),
         v1::UnitOfWorkState::BackedOut => Ok(None),
-        v1::UnitOfWorkState::Unknown | v1::UnitOfWorkState::Unspecified => Err(Error::of(
-            ReasonCode::IN_DOUBT,
-            format!(
+        v1::UnitOfWorkState::Unknown | v1::UnitOfWorkState::Unspecified => {
+            // Not 503: another repetition would learn no more.
+            let mut error = Error::conflict(format!(
                 "{} no longer knows whether the first put took effect, so it was not repeated; check with the consumer before you send it as a new request",
                 put.queue_manager
-            ),
-        )),
+            ));
+            error.reason = Some(ReasonCode::IN_DOUBT);
+            Err(error)
+        }
     }
 }
 
