@@ -171,8 +171,10 @@ def test_the_log_is_filtered_by_event_user_and_time_and_exported(
 
 def test_a_preview_says_that_it_left_out_locked_messages(page: Page, cluster: Cluster) -> None:
     queue = cluster.queue("QM3")
-    queue.put("locked", "free")
-    with cluster.spawn("QM3", "get", queue.name, "--hold", "10m") as consumer:
+    queue.put("locked", lock="yes")
+    queue.put("free")
+    options = ["--count=2", "--wait=10m", "--rollback", "--where=lock = 'yes'"]
+    with cluster.spawn("QM3", "get", queue.name, *options) as consumer:
         try:
             eventually(queue.bodies, ["free"])
             page.goto(f"/console/rules/policy?qmgr=QM3&name={queue.name}")
