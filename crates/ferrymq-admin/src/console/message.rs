@@ -172,7 +172,9 @@ fn history(visit: &Visit, message: &Message, record: &v1::FailureRecord) -> Html
         ]
     });
     let table = Html::from(
-        Table::new("Failures", ["Dead-lettered from", "Times", "Last"], rows).numeric(&["Times"]),
+        Table::new("Failures", ["Dead-lettered from", "Times", "Last"], rows)
+            .prose(&["Dead-lettered from"])
+            .numeric(&["Times"]),
     )
     .only_if(!record.deaths.is_empty());
     let log = ui::button(

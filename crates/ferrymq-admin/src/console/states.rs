@@ -103,7 +103,12 @@ async fn refusal(visit: &Visit, queued: &Queued) -> Html {
             .find(|entry| entry.reason.starts_with("held"))
             .map_or_else(
                 || "The message log no longer has the reason.".into(),
-                |entry| Html::from("It was refused with ") + ui::reason(entry.reason_code) + ".",
+                |entry| {
+                    Html::from(
+                        "The last one tried, which is normally the queue manager's DEADQ, gave ",
+                    ) + ui::reason(entry.reason_code)
+                        + "."
+                },
             ),
         Err(error) => format!("The reason could not be read from the message log: {error}").into(),
     }
