@@ -158,6 +158,6 @@ def test_an_error_of_a_running_channel_has_a_time_and_is_not_red(
     expect(page.locator(".links li").filter(has_text="QM2.TO.QM1")).to_be_visible()
     page.goto("/console/?qmgr=QM2")
     senders = page.locator(".stats > div").filter(has_text="Senders")
-    expect(senders).to_contain_text("running")
-    expect(senders).not_to_contain_text(" of ")
+    expect(senders.locator("dd")).not_to_contain_text(" of ")
+    expect(senders.locator(".error")).to_have_count(0)
     cluster.mqsc("QM1", "CLEAR QLOCAL(DEAD.LETTER.QUEUE)")

@@ -44,7 +44,7 @@ pub(super) async fn show(visit: Visit) -> Result<Page> {
     let count = |page, of: fn(&Sample) -> u64| {
         total(ui::link(&visit.url(page), samples().map(of).sum::<u64>()))
     };
-    let senders = ui::link(&visit.url("channels"), format!("{running} running"))
+    let senders = ui::link(&visit.url("channels"), running.to_string())
         + ui::detail(format!("{idle} idle")).only_if(idle > 0)
         + ui::tag("small", "error", format!("{failing} stopped or retrying")).only_if(failing > 0);
     let stats = ui::stats(labelled![
@@ -55,7 +55,7 @@ pub(super) async fn show(visit: Visit) -> Result<Page> {
             "Dead letters",
             count("dead-letters", |sample| sample.dead_letters)
         ),
-        ("Senders", total(senders)),
+        ("Senders running", total(senders)),
         ("Nodes up", nodes_up(&visit)),
     ]);
     let charts = CHARTS
