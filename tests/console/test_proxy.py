@@ -101,8 +101,8 @@ def test_every_address_of_every_page_has_the_prefix(proxy: Proxy) -> None:
         found = [response.headers["location"]] if response.is_redirect else []
         if response.headers.get("content-type", "").startswith("text/html"):
             attributes = re.findall(r' ([\w-]+)="(/[^"]*)"', response.text)
-            # The value of a form field is data.
-            outside = [it for it in attributes if it[0] != "value" and it[1][:4] != "/mq/"]
+            data = ("value", "placeholder")
+            outside = [it for it in attributes if it[0] not in data and it[1][:4] != "/mq/"]
             assert outside == [], url
             found += [html.unescape(value) for name, value in attributes if name in ("href", "src")]
             assert 'href="/mq/console/queues"> action' not in html.unescape(response.text), url

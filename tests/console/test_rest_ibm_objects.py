@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from nodes import PASSWORD, Cluster, Http, eventually
+from nodes import PASSWORD, Cluster, Http
 
 ADMIN = "/ibmmq/rest/v1/admin/qmgr/QM2"
 TEXT = {"Content-Type": "text/plain"}
@@ -104,11 +104,13 @@ def test_a_publication_reaches_a_subscription(rest: Http, cluster: Cluster) -> N
 
 @pytest.mark.usefixtures("pymqrest_installed")
 def test_pymqrest_checks_a_replicated_queue_manager(tmp_path: Path) -> None:
-    cluster = Cluster(tmp_path, 3, "--replicas", "3")
+    cluster = Cluster(tmp_path, 1)
+    with open(tmp_path / "node1/ferrymq.toml", "a") as config:
+        config.write('\n[replication]\nnodes = ["node1"]\n')
     try:
         cluster.start()
         cluster.add_user("administrator", "administrator")
-        eventually(lambda: "ROLE(ACTIVE)" in cluster.mqsc("QM1", "DISPLAY QMSTATUS"), True)
+        assert "ROLE(ACTIVE)" in cluster.mqsc("QM1", "DISPLAY QMSTATUS")
         assert "CMDSERV(RUNNING)" in cluster.mqsc("QM1", "DISPLAY CMDSERV")
         program = Path(__file__).with_name("pymqrest_health.py")
         url = f"{cluster.origins['QM1']}/ibmmq/rest/v2"

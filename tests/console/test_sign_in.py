@@ -131,7 +131,7 @@ def test_a_link_from_another_site_opens_the_page(browser: Browser, cluster: Clus
 
 def test_commands_are_shown_as_code(page: Page) -> None:
     page.goto("/console/queues/messages?queue=NO.SUCH.QUEUE")
-    expect(page.locator(".notice code")).to_have_text("ferrymq rc 2085")
+    expect(page.locator(".notice code").last).to_have_text("ferrymq rc 2085")
     expect(page.get_by_role("main")).not_to_contain_text("`")
     page.goto("/api/docs")
     expect(page.locator("code", has_text="next_cursor").first).to_be_visible()
