@@ -106,8 +106,11 @@ class Cluster:
         assert done.returncode in (0, no_message), (arguments, done.stdout[-2000:], done.stderr)
         return done.stdout.decode(errors="replace")
 
+    def url(self, qmgr: str) -> str:
+        return f"https://{self._nodes[qmgr]['address']}"
+
     def _connection(self, qmgr: str, asks_for: str = "") -> list[str]:
-        return ["--url", f"https://{self._nodes[qmgr]['address']}", "-m", asks_for or qmgr]
+        return ["--url", self.url(qmgr), "-m", asks_for or qmgr]
 
     def cli(self, qmgr: str, *arguments: str, stdin: bytes = b"") -> str:
         return self.run(*self._connection(qmgr), *arguments, stdin=stdin)
