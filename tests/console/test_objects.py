@@ -210,10 +210,10 @@ def test_a_queue_with_messages_is_changed_and_deleted_only_as_previewed(cluster,
     delete = form(console, "queues/settings", "delete", queue=queue.name)
     assert delete.submit(typed="another").status_code == 400
     text, confirm = delete.preview(typed=queue.name)
-    assert "discard 2 messages" in text
+    assert "erase 2 messages" in text
     queue.put("c")
     text, confirm = confirm.preview()
-    assert "discard 3 messages" in text
+    assert "erase 3 messages" in text
     assert queue.bodies() == ["a", "b", "c"]
     confirm.save()
     assert console.get(queue.page("settings")).status_code == 404
@@ -235,7 +235,7 @@ def test_whatever_would_delete_a_managed_queue_has_a_preview(cluster, console):
         ("topics/subscription", "delete", name, {"typed": name}),
     ]:
         text, confirm = form(console, page, action, name=of).preview(**changes)
-        assert "discard 2 messages" in text
+        assert "erase 2 messages" in text
     confirm.save()
     assert "copy*" not in console.get("/console/topics/subscriptions?qmgr=QM2").text
 
@@ -330,7 +330,7 @@ def test_a_subscription_is_created_found_and_deleted_in_the_browser(page: Page, 
     page.get_by_label("to confirm").fill("Billing: EU prices")
     press(page, "Delete subscription")
     check_page(page, "subscription-preview")
-    press(page, "Delete subscription and discard 3 messages")
+    press(page, "Delete subscription and erase 3 messages")
     shows(page, "subscription deleted")
     expect(row(page, "Billing")).to_have_count(0)
 

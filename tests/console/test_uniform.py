@@ -41,7 +41,7 @@ def test_a_form_says_which_members_a_change_reaches(page: Page, cluster: Cluster
     press(page, "Delete queue")
     shows(page, "every member of the uniform cluster")
     shows(page, f"{name} on QM3 holds 2 messages")
-    press(page, "Delete queue and discard 2 messages")
+    press(page, "Delete queue and erase 2 messages")
     assert name not in cluster.mqsc("QM3", "DISPLAY QLOCAL(*)")
 
 

@@ -188,7 +188,7 @@ impl<'a> Editor<'a> {
         let label = match effects.lost() {
             0 => format!("{verb} {}", family.label()),
             lost => format!(
-                "{verb} {} and discard {}",
+                "{verb} {} and erase {}",
                 family.label(),
                 format::plural(lost, "message")
             ),

@@ -190,7 +190,7 @@ impl Effects {
         let depth = Depth::read(subject, qmgr, queue).await;
         if depth.count != Ok(0) {
             let consequence = format!(
-                "It is the managed queue of subscription {}. They will be deleted permanently, with any that arrive until you confirm.",
+                "It is the managed queue of subscription {}. Its messages will be deleted permanently, with any that arrive until you confirm.",
                 subscription.get("SUB")
             );
             self.lose(&depth, &consequence);
