@@ -24,7 +24,9 @@ def cluster() -> Iterator[Cluster]:
 def test_a_retry_continues_after_a_failover_and_is_undone_as_one(cluster: Cluster) -> None:
     queue = cluster.queue("QM1")
     bodies = [f"m{number}" for number in range(127)]
-    queue.dead_letter("ledger down", *bodies)
+    queue.dead_letter("ledger down", bodies[0])
+    queue.put(*bodies[1:])
+    cluster.cli("QM1", "dlq", "move", queue.name, queue.dlq.name, "--all", "--yes")
     rest = Http(cluster.origins["QM2"], cluster.ca)
     rest.auth = (b"administrator", PASSWORD.encode())
     rest.headers["ibm-mq-rest-csrf-token"] = ""

@@ -2,10 +2,12 @@
 
 import json
 import re
+from pathlib import Path
 
+import ferrymq
 from playwright.sync_api import Page, expect
 
-from nodes import Cluster, Http, Queue, eventually
+from nodes import PATIENCE, Cluster, Http, eventually
 from ui import button, check_page, follow, press, reaches, row, shows
 
 
@@ -136,7 +138,7 @@ def test_a_group_names_its_pattern_and_a_preview_its_exact_causes(
 def test_the_log_is_filtered_by_event_user_and_time_and_exported(
     page: Page, cluster: Cluster, rest: Http
 ) -> None:
-    queue: Queue = cluster.queue("QM2")
+    queue = cluster.queue("QM2")
     queue.dead_letter("code 17", "a", "b")
     rest.post(f"/api/v1/queues/{queue.dlq.name}:purge?qmgr=QM2", json={"limit": 1})
     eventually(queue.dlq.bodies, ["b"])
@@ -171,15 +173,21 @@ def test_the_log_is_filtered_by_event_user_and_time_and_exported(
 
 def test_a_preview_says_that_it_left_out_locked_messages(page: Page, cluster: Cluster) -> None:
     queue = cluster.queue("QM3")
-    queue.put("locked", lock="yes")
-    queue.put("free")
-    options = ["--count=2", "--wait=10m", "--rollback", "--where=lock = 'yes'"]
-    with cluster.spawn("QM3", "get", queue.name, *options) as consumer:
-        try:
-            eventually(queue.bodies, ["free"])
-            page.goto(f"/console/rules/policy?qmgr=QM3&name={queue.name}")
-            press(page, "Delete policy")
-            shows(page, "Not counted: 1 message on QM3")
-            shows(page, "at least 1")
-        finally:
-            consumer.kill()
+    queue.put("locked", "free")
+    certs = Path(cluster.ca).parent
+    connection = ferrymq.connect(
+        "QM3",
+        url=cluster.url("QM3"),
+        channel="ADMIN.SVRCONN",
+        ca=cluster.ca,
+        cert=certs / "admin.crt",
+        key=certs / "admin.key",
+        connect_timeout=PATIENCE,
+        heartbeat_timeout=PATIENCE,
+    )
+    with connection, connection.transaction() as transaction:
+        assert transaction.get(queue.name)
+        page.goto(f"/console/rules/policy?qmgr=QM3&name={queue.name}")
+        press(page, "Delete policy")
+        shows(page, "Not counted: 1 message on QM3")
+        shows(page, "at least 1")

@@ -71,7 +71,15 @@ def test_a_queue_and_its_dead_letters_are_one_with_the_instances_beneath(
     expect(row(page, "on QM3").get_by_role("cell").nth(2)).to_have_text("2")
     check_accessibility(page)
 
+    preview = f"/console/rules/rule/preview?name=R&action=define&DLQACT=KILL&ORIGQ={name}"
+    preview += "&ALERT=NO&OBSERVE=NO&POISONACT=MOVE&PSNACT=IGNORE"
+    page.goto(preview)
+    expect(page.locator("tbody tr")).to_contain_text(["QM32Kill", "QM21Kill"])
+
     cluster.kill("QM3")
+    page.goto(preview)
+    shows(page, "The change applies to QM3, but its messages could not be counted")
+    shows(page, "at least 1")
     page.goto("/console/queues?search=ORDERS")
     expect(orders).to_contain_text("2 of 3 members")
     follow(orders, "ORDERS")

@@ -56,7 +56,7 @@ async fn list(visit: &Visit, kind: Option<&str>, noun: &str, advice: &str) -> Re
     let search = visit.params.text("search").to_lowercase();
     let mut groups = Vec::new();
     let mut discarded = Html::default();
-    let mut unattended = Vec::new();
+    let mut alerts = Vec::new();
     for (qmgr, sample) in snapshot
         .available()
         .filter(|(qmgr, _)| visit.includes(qmgr))
@@ -73,8 +73,7 @@ async fn list(visit: &Visit, kind: Option<&str>, noun: &str, advice: &str) -> Re
                 || may_contain(group, &search))
         });
         groups.extend(matching.map(|group| (qmgr, group)));
-        let alerts = sample.alerts.iter().filter(|a| a.alert == "unattended");
-        unattended.extend(alerts.map(|alert| format!("{} on {qmgr}", alert.queue)));
+        alerts.extend(sample.alerts.iter().map(|alert| (qmgr, alert)));
         let removed = sample.depth_of(REMOVED_QUEUE);
         discarded += ui::button(
             &queue_url("queues/messages", qmgr, REMOVED_QUEUE),
@@ -115,22 +114,29 @@ async fn list(visit: &Visit, kind: Option<&str>, noun: &str, advice: &str) -> Re
             &Metric::DeadLetters,
         )
     });
-    let alert = ui::notice(
-        Tone::Warn,
-        format!(
-            "{} unattended for 15 minutes or more: {}. Retry or discard the dead letters, or add a rule for them.",
-            format::plural(unattended.len() as u64, "queue"),
-            format::shorten(&unattended.join(", "), 300)
-        ),
-    );
     let body = tabs(visit)
-        + alert.only_if(!unattended.is_empty())
+        + unattended(&alerts)
         + filter
         + ui::card_with(&title, discarded + pager, table)
         + history;
     Ok(Page::new("Dead letters", body)
         .action(visit.qmgr_filter())
         .live())
+}
+
+/// Names the queues whose dead letters no rule or operator handles.
+fn unattended(alerts: &[(&str, &pb::Alert)]) -> Html {
+    let queues: Vec<_> = alerts
+        .iter()
+        .filter(|(_, alert)| alert.alert == "unattended")
+        .map(|(qmgr, alert)| format!("{} on {qmgr}", alert.queue))
+        .collect();
+    let text = format!(
+        "{} unattended for 15 minutes or more: {}. Retry or discard the dead letters, or add a rule for them.",
+        format::plural(queues.len() as u64, "queue"),
+        format::shorten(&queues.join(", "), 300)
+    );
+    ui::notice(Tone::Warn, text).only_if(!queues.is_empty())
 }
 
 /// Whether a search text with numbers, such as `HTTP 503`, fits the group's label. Only the messages have the numbers.
@@ -336,4 +342,22 @@ pub(super) fn group_page(visit: &Visit, name: &str, body: Html) -> Page {
 /// The end of an id, which is the part that differs between the messages of a queue manager.
 pub(super) fn short_id(id: &str) -> Html {
     ui::mono(&format!("…{}", &id[id.len().saturating_sub(10)..]))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_unattended_alert_names_its_queues() {
+        let alert = |queue: &str, alert: &str| pb::Alert {
+            queue: queue.to_owned(),
+            alert: alert.to_owned(),
+            since_ms: 1,
+        };
+        let (old, growing) = (alert("DLQ.A", "unattended"), alert("DLQ.B", "growing"));
+        let shown = unattended(&[("QM1", &old), ("QM2", &growing)]).to_string();
+        assert!(shown.contains("1 queue unattended for 15 minutes or more: DLQ.A on QM1."));
+        assert!(unattended(&[("QM2", &growing)]).is_empty());
+    }
 }
