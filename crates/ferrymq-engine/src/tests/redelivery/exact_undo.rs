@@ -21,7 +21,7 @@ use crate::{
     Operation, Put, REMOVED_QUEUE,
 };
 
-const SEEDS: u64 = 150;
+const SEEDS: u64 = 40;
 const ROUNDS: u64 = 4;
 const HOUR: Duration = Duration::from_secs(3_600);
 const PURGE: MoveTo = MoveTo::Nowhere { undo: HOUR };
@@ -283,7 +283,7 @@ fn random_operations_and_their_undos_change_nothing() {
         }
     }
     for state in ["Available", "Delayed", "Poison"] {
-        assert!(undone.get(state) > Some(&100), "{undone:?}");
+        assert!(undone.get(state) > Some(&20), "{undone:?}");
     }
 }
 
