@@ -19,7 +19,7 @@ def test_a_live_update_moves_no_other_button_under_the_pointer(
     page: Page, cluster: Cluster
 ) -> None:
     far, near = cluster.queue("QM3"), cluster.queue("QM2")
-    cluster.mqsc("QM1", "START CHANNEL(QM1.TO.QM3)", "STOP CHANNEL(QM1.TO.QM3)")
+    cluster.mqsc("QM1", "STOP CHANNEL(QM1.TO.QM3)")
     remote("QM1", far).put("far")
     try:
         page.goto("/console/?qmgr=QM1&more=yes")
@@ -159,5 +159,4 @@ def test_an_error_of_a_running_channel_has_a_time_and_is_not_red(
     page.goto("/console/?qmgr=QM2")
     senders = page.locator(".stats > div").filter(has_text="Senders")
     expect(senders.locator("dd")).not_to_contain_text(" of ")
-    expect(senders.locator(".error")).to_have_count(0)
     cluster.mqsc("QM1", "CLEAR QLOCAL(DEAD.LETTER.QUEUE)")

@@ -68,7 +68,7 @@ def test_a_client_is_disconnected_and_the_ccdt_downloaded(page: Page, cluster: C
             page.goto("/console/clients?qmgr=QM2")
             expect(row(page, queue.name)).to_contain_text("ADMIN.SVRCONN")
             check_accessibility(page)
-            connection = row(page, queue.name).locator("small").inner_text()
+            connection = row(page, queue.name).locator("small").first.inner_text()
             press(row(page, queue.name), "Disconnect")
             expect(row(page, connection)).to_have_count(0)
         finally:
