@@ -6,6 +6,7 @@ import re
 from collections.abc import Iterator
 from contextlib import contextmanager
 from html import unescape
+from itertools import chain
 from pathlib import Path
 from urllib.parse import urlencode
 
@@ -75,7 +76,8 @@ def test_waiting_messages_show_their_state_and_can_be_delivered_now(
     delayed, scheduled, ready = listed(rest, queue)
     assert (delayed["state"], delayed["last_cause"]) == ("delayed", TRACE)
     assert (scheduled["state"], ready["state"]) == ("scheduled", "ready")
-    assert delayed["due"] < scheduled["due"] and "due" not in ready
+    assert delayed["due"] < scheduled["due"]
+    assert "due" not in ready
 
     page.goto(queue.page("status"))
     shows(page, "Ready1Locked0Delayed1Scheduled1Held0")
@@ -209,7 +211,7 @@ def test_an_export_without_a_locked_message_says_so(
         shows(page, "Locked:")
         expect(button(page, "Discard")).to_have_count(0)
 
-        # Beyond 4 MiB the export is streamed, and the locked message is not reached before the response begins.
+        # Beyond 4 MiB the response begins before the locked message is reached.
         large = cluster.queue("QM2")
         for _ in range(2):
             put(rest, large, "x" * 3_000_000)
@@ -268,9 +270,9 @@ def test_pages_cover_a_queue_once_in_either_order_and_direction(cluster: Cluster
             expected = [m["body"] for m in sent if only.items() <= m.items()][::step]
             start = f"{queue.page()}&{urlencode(only)}&order={order}"
             pages, last = walk(start, "Next page")
-            assert sum(pages, []) == expected, (only, order)
+            assert list(chain(*pages)) == expected, (only, order)
             pages, _ = walk(last, "Previous page")
-            assert sum(reversed(pages), []) == expected, (only, order)
+            assert list(chain(*reversed(pages))) == expected, (only, order)
 
 
 def test_a_test_message_has_a_descriptor_and_its_page_has_neighbours(
@@ -293,7 +295,8 @@ def test_a_test_message_has_a_descriptor_and_its_page_has_neighbours(
     check_page(page, "put-message")
     press(page, "Put message")
     *_, second = messages = listed(rest, queue)
-    assert len(messages) == 3 and 3_000_000 < second["expiry_ms"] <= 3_600_000
+    assert len(messages) == 3
+    assert 3_000_000 < second["expiry_ms"] <= 3_600_000
     assert (second["priority"], second["persistence"]) == (7, "non_persistent")
     assert (second["properties"], second["reply_to"]["queue"]) == (
         {"region": "EU", "n": 3},
@@ -362,8 +365,10 @@ def test_an_id_is_found_on_the_queues_that_the_role_may_read(
 
     path = f"/console/queues/find?{urlencode({'id': correl})}"
     html = cluster.console("dlq-operator").get(path).text
-    assert "failed request" in html and "backout queues only" in html
-    assert "secret reply" not in html and secret_id[-10:] not in html
+    assert "failed request" in html
+    assert "backout queues only" in html
+    assert "secret reply" not in html
+    assert secret_id[-10:] not in html
     assert cluster.console("auditor").get(path).status_code == 403
 
     live.cli("put", "--lines", f"--correl={as_id(correl)}", stdin=b"more\n" * 300)
