@@ -1,5 +1,6 @@
 """A long operation on a replicated queue manager outlives its active replica."""
 
+import json
 from collections.abc import Iterator
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -27,7 +28,11 @@ def test_a_retry_continues_after_a_failover_and_is_undone_as_one(cluster: Cluste
     queue.dead_letter("ledger down", bodies[0])
     queue.put(*bodies[1:])
     cluster.cli("QM1", "dlq", "move", queue.name, queue.dlq.name, "--all", "--yes")
-    rest = Http(cluster.origins["QM2"], cluster.ca)
+    # On a busy machine, QM1 may have left its first node by now.
+    status = json.loads(cluster.cli("QM1", "replica", "status", "QM1", "-o", "json"))
+    active = status["qmgrs"][0]["active"].replace("node", "QM")
+    survivor = "QM3" if active == "QM2" else "QM2"
+    rest = Http(cluster.origins[survivor], cluster.ca)
     rest.auth = (b"administrator", PASSWORD.encode())
     rest.headers["ibm-mq-rest-csrf-token"] = ""
 
@@ -43,12 +48,12 @@ def test_a_retry_continues_after_a_failover_and_is_undone_as_one(cluster: Cluste
 
     with rest:
         retry = f"/api/v1/queues/{queue.dlq.name}:retry?qmgr=QM1"
-        started = rest.post(retry, json={"rate": 40, "limit": 120})
-        eventually(lambda: rest.get(started.headers["location"]).json()["moved"] > 4, True)
-        cluster.kill("QM1")
+        # The response follows the first page.
+        started = rest.post(retry, json={"rate": 20, "limit": 120})
+        cluster.kill(active)
         job = finished(started)
         assert (job["state"], job["moved"], job["errors"]) == ("done", 120, [])
-        assert "continues" in cluster.log("QM2").read_text()
+        assert "FMQ9683I" in cluster.log(survivor).read_text()
         assert (on(queue.name), on(queue.dlq.name)) == (bodies[:120], bodies[120:])
 
         undone = finished(rest.post(f"/api/v1/jobs/{job['id']}:undo?qmgr=QM1"))
