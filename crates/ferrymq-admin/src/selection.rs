@@ -41,7 +41,10 @@ impl Filter {
             return Err(Error::invalid("give cause_hash or cause_text, not both"));
         }
         // A node of an older release ignores the text, and without a hash would select every message.
-        let of_text = self.cause_text.as_deref().map(ferrymq_deadletter::cause_hash);
+        let of_text = self
+            .cause_text
+            .as_deref()
+            .map(ferrymq_deadletter::cause_hash);
         let cause_hash = self
             .cause_hash
             .map(|hash| u64::from_str_radix(&hash, 16))
