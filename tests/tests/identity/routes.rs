@@ -115,7 +115,7 @@ const ROUTES: &[(Route, &str)] = &[
 /// Calls that neither name a queue for a message nor return one.
 const NO_ROUTE: &str = "Messaging/Handshake Messaging/GetChannelTable Messaging/Session Messaging/GetUnitOfWork \
     Messaging/ResolveUnitOfWork Channel/Ping Admin/ListMembers Admin/ExportDefinitions Admin/GetAutoconfig Admin/DescribeBackup \
-    Dlq/CountMessages Dlq/ListJobs Dlq/ListAlerts Dlq/DescribeLog \
+    Admin/ListBackups Dlq/CountMessages Dlq/ListJobs Dlq/ListAlerts Dlq/DescribeLog \
     Dlq/PreviewDefinition Dlq/CountCauses Dlq/SearchLog Dlq/ListRuleHits SessionCall/begin SessionCall/commit SessionCall/credit SessionCall/cancel \
     SessionCall/close SessionCall/unlock SessionCall/inquire SessionCall/set";
 

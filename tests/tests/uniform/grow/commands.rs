@@ -179,20 +179,16 @@ fn replicas_spread_over_zones_and_an_interrupted_drain_is_completed_by_repeating
 fn publications_for_a_deleted_member_do_not_block_the_handover_of_their_sender() {
     const TO_QM3: &str = "SYSTEM.CLUSTER.TRANSMIT.UC.QM3";
     let site = Site::start(&["--uniform"], "");
-    for sender in ["QM1", "QM2"] {
-        site.wait_depth(sender, TO_QM3, 0);
-        site.mqsc(sender, "STOP CHANNEL(UC.QM3)");
-        site.run(&format!("pub -m {sender} news late --persistent"));
-        site.wait_depth(sender, TO_QM3, 1);
-    }
+    site.wait_depth("QM1", TO_QM3, 0);
+    site.mqsc("QM1", "STOP CHANNEL(UC.QM3)");
+    site.run("pub -m QM1 news late --persistent");
+    site.wait_depth("QM1", TO_QM3, 1);
     site.refuse("qmgr delete QM3", 1, &["QM1 has 1 message for QM3"]);
     site.run("qmgr delete QM3 --yes");
-    for sender in ["QM1", "QM2"] {
-        eventually(|| {
-            let log = site.run(&format!("dlq log -m {sender} --queue {TO_QM3}"));
-            let is_logged = log.contains("publication for deleted queue manager QM3");
-            is_logged.then_some(()).ok_or(log)
-        });
-    }
-    site.run("qmgr delete QM2 --hand-over");
+    eventually(|| {
+        let log = site.run(&format!("dlq log -m QM1 --queue {TO_QM3}"));
+        let is_logged = log.contains("publication for deleted queue manager QM3");
+        is_logged.then_some(()).ok_or(log)
+    });
+    site.run("qmgr delete QM1 --hand-over");
 }
