@@ -42,7 +42,7 @@ never read");
     assert_eq!(
         text,
         "\
-FerryMQ 0.2.0.
+FerryMQ 0.3.0.
 Starting MQSC for queue manager QM1.
 
 
