@@ -3,11 +3,11 @@
 //! A program finds the listener in `AMQP_URL`, and its credentials in `AMQP_USER`, `AMQP_PASSWORD`, `AMQP_CA`, `AMQP_CERT` and `AMQP_KEY`.
 //! Java gets the certificates as its default key store and trust store. `FERRYMQ_BIN` runs as an administrator of the node.
 
+use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
-use std::sync::OnceLock;
 
 use ferrymq_client::ClientFiles;
 
@@ -65,7 +65,7 @@ pub enum Library {
     Rhea,
 }
 
-/// A library that `cargo xtask test` has installed.
+/// A library that `cargo xtask test --all` has installed.
 #[derive(Debug)]
 pub struct StockClient {
     library: Library,
@@ -87,7 +87,7 @@ impl StockClient {
             .filter(|installation| installation.is_dir());
         if installation.is_none() {
             skipped(format!(
-                "FERRYMQ_AMQP_CLIENTS lacks {name}; `cargo xtask test` installs it with Maven, pip or npm"
+                "FERRYMQ_AMQP_CLIENTS lacks {name}; `cargo xtask test --all` installs it with Maven, pip or npm"
             ));
         }
         Some(Self {
@@ -196,13 +196,7 @@ impl StockClient {
     }
 
     fn java(&self, endpoint: &Endpoint) -> Command {
-        static JAKARTA: OnceLock<PathBuf> = OnceLock::new();
-        static JAVAX: OnceLock<PathBuf> = OnceLock::new();
-        let classes = if self.library == Library::JavaxJms {
-            JAVAX.get_or_init(|| self.compile("javax"))
-        } else {
-            JAKARTA.get_or_init(|| self.compile("jakarta"))
-        };
+        let classes = self.classes();
         let path = format!("{}:{}/*", classes.display(), self.installation.display());
         let mut command = Command::new("java");
         command.args(JVM_OPTIONS).args(["-cp", &path]);
@@ -220,10 +214,25 @@ impl StockClient {
         command
     }
 
-    /// Compiles the Java sources for `api`.jms, into a folder beside the test executable.
-    fn compile(&self, api: &str) -> PathBuf {
-        let test = std::env::current_exe().expect("a test knows its own path");
-        let classes = test.with_extension(api);
+    /// The compiled Java sources. The first test that finds them outdated compiles them for all.
+    fn classes(&self) -> PathBuf {
+        let api = match self.library {
+            Library::JavaxJms => "javax.jms",
+            _ => "jakarta.jms",
+        };
+        let mut sources = BTreeMap::new();
+        for source in fs::read_dir(Path::new(SOURCES).join("jms/src")).expect("list the sources") {
+            let source = source.expect("list the sources");
+            let text = fs::read_to_string(source.path()).expect("read a source");
+            sources.insert(source.file_name(), text.replace("jakarta.jms", api));
+        }
+        let lock = fs::File::open(&self.installation).expect("open the installation");
+        lock.lock().expect("lock the installation");
+        let classes = self.installation.join("classes");
+        let (stamp, inputs) = (classes.join("inputs"), format!("{sources:?}"));
+        if fs::read_to_string(&stamp).is_ok_and(|compiled| compiled == inputs) {
+            return classes;
+        }
         if classes.exists() {
             fs::remove_dir_all(&classes).expect("remove the old classes");
         }
@@ -232,14 +241,12 @@ impl StockClient {
         javac.args(JVM_OPTIONS.map(|option| format!("-J{option}")));
         javac.args(["-encoding", "UTF-8", "-proc:none", "-cp"]);
         javac.arg(self.installation.join("*"));
-        for source in fs::read_dir(Path::new(SOURCES).join("jms/src")).expect("list the sources") {
-            let source = source.expect("list the sources");
-            let text = fs::read_to_string(source.path()).expect("read a source");
-            let copy = classes.join(source.file_name());
-            fs::write(&copy, text.replace("jakarta.jms", &format!("{api}.jms"))).expect("write");
-            javac.arg(copy);
+        for (name, text) in &sources {
+            fs::write(classes.join(name), text).expect("copy a source");
+            javac.arg(classes.join(name));
         }
         run(&mut javac);
+        fs::write(stamp, inputs).expect("record the compiled sources");
         classes
     }
 }

@@ -31,8 +31,8 @@ static NEXT_PORT: AtomicU16 = AtomicU16::new(21_000);
 fn address() -> IpAddr {
     let id = std::process::id();
     let [_, a, b, c] = id.to_be_bytes();
-    // 127.0.0.x is everybody's.
-    IpAddr::V4(Ipv4Addr::new(127, 64 | (a & 0x3f), b, c.max(1)))
+    // A process id has at most 22 bits. In a /8 network, a last byte of 0 or 255 is an ordinary host.
+    IpAddr::V4(Ipv4Addr::new(127, 64 | a, b, c))
 }
 
 fn port() -> u16 {
@@ -68,16 +68,21 @@ pub fn binary() -> PathBuf {
     beside
 }
 
-/// The executable with crash points, if `FERRYMQ_CRASH_POINTS_BIN` names it; a test without it says that it is skipped.
+/// [`binary`], for a test that uses its crash points.
+///
+/// # Panics
+/// If it has none.
 #[must_use]
-pub fn crash_points_binary() -> Option<PathBuf> {
-    let binary = std::env::var_os("FERRYMQ_CRASH_POINTS_BIN").map(PathBuf::from);
-    if binary.is_none() {
-        crate::skip::skipped(
-            "FERRYMQ_CRASH_POINTS_BIN names no binary with crash points; `cargo xtask test` makes one",
-        );
-    }
-    binary
+pub fn crash_points_binary() -> PathBuf {
+    let listed = Command::new(binary())
+        .args(["rc", "--crash-points"])
+        .output();
+    assert!(
+        listed.expect("run ferrymq").status.success(),
+        "{} has no crash points; build it with --features ferrymq/crash-points",
+        binary().display()
+    );
+    binary()
 }
 
 /// Certificates, configuration and processes of some nodes, in a directory of their own.

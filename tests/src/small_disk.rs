@@ -12,7 +12,7 @@ use crate::skip::skipped;
 pub struct SmallDisk(PathBuf);
 
 impl SmallDisk {
-    /// `None`, and the test counts as [`skipped`], where this process may not mount.
+    /// `None` where this process may not mount. The test has then passed in a user namespace, or counts as [`skipped`].
     ///
     /// # Panics
     /// If there cannot be such a directory.
@@ -26,6 +26,7 @@ impl SmallDisk {
             .output();
         match mounted {
             Ok(output) if output.status.success() => Some(Self(at)),
+            Ok(_) if run_test_in_user_namespace() => None,
             Ok(output) => {
                 skipped(format!(
                     "cannot mount a small file system: {}",
@@ -48,6 +49,25 @@ impl SmallDisk {
     pub fn fill(&self) -> PathBuf {
         fill(&self.0)
     }
+}
+
+/// Runs the current test as the root of a new user namespace, who may mount a tmpfs. False if there can be none.
+fn run_test_in_user_namespace() -> bool {
+    let unshare = || {
+        let mut command = Command::new("unshare");
+        command.args(["--map-root-user", "--mount"]);
+        command
+    };
+    let probe = unshare().arg("true").output();
+    if nix::unistd::geteuid().is_root() || !probe.is_ok_and(|probe| probe.status.success()) {
+        return false;
+    }
+    let program = std::env::current_exe().expect("a test knows its own path");
+    let thread = std::thread::current();
+    let test = thread.name().expect("the thread has the test's name");
+    let report = crate::amqp::run(unshare().arg(program).args(["--exact", test]));
+    assert!(report.contains(" 1 passed;"), "{test}: {report}");
+    true
 }
 
 /// Fills the file system of a directory to the last byte. Returns the file that does.

@@ -254,8 +254,8 @@ async fn regression_a_node_that_ends_says_which_fast_messages_are_lost_with_its_
 }
 
 /// A sender that was killed after it asked for the confirmation of a batch: whether the partner has it is not known here.
-async fn in_doubt() -> Option<Nodes> {
-    let binary = crash_points_binary()?;
+async fn in_doubt() -> Nodes {
+    let binary = crash_points_binary();
     let mut nodes = Nodes::pair().await;
     let other = "DEFINE CHANNEL(OTHER) CHLTYPE(SDR) LIKE(QM1.TO.QM2) XMITQ(ANOTHER)";
     nodes.define(1, other).await;
@@ -292,14 +292,12 @@ async fn in_doubt() -> Option<Nodes> {
         let answer = refused(nodes.mqsc(1, 1, command).await);
         assert!(answer.contains("AMQ9507E"), "{command}: {answer}");
     }
-    Some(nodes)
+    nodes
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn rule_12_resolve_backout_sends_the_batch_in_doubt_again() {
-    let Some(mut nodes) = in_doubt().await else {
-        return;
-    };
+    let mut nodes = in_doubt().await;
     let done = nodes
         .define(1, "RESOLVE CHANNEL(QM1.TO.QM2) ACTION(BACKOUT)")
         .await;
@@ -315,9 +313,7 @@ async fn rule_12_resolve_backout_sends_the_batch_in_doubt_again() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn rule_12_resolve_commit_deletes_the_batch_in_doubt_and_a_wrong_choice_is_found() {
-    let Some(mut nodes) = in_doubt().await else {
-        return;
-    };
+    let mut nodes = in_doubt().await;
     nodes.expect_logged(&["AMQ9526E"]);
     let done = nodes
         .define(1, "RESOLVE CHANNEL(QM1.TO.QM2) ACTION(COMMIT)")

@@ -128,9 +128,7 @@ async fn messages_of_100_mib_pass_with_default_settings_and_survive() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn u20_a_message_whose_parts_were_cut_short_is_not_there_and_those_before_are() {
-    let Some(binary) = crash_points_binary() else {
-        return;
-    };
+    let binary = crash_points_binary();
     // Twelve MiB go in six or seven parts; the second message does not get through.
     for point in [
         "store.between_parts:9",

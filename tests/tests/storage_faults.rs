@@ -201,9 +201,7 @@ fn last_record(segment: &Path) -> (u64, u64) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn inv_s3_a_record_that_was_torn_in_itself_is_cut_off() {
-    let Some(binary) = crash_points_binary() else {
-        return;
-    };
+    let binary = crash_points_binary();
     // Bytes of the last record that reached the disk: its first block, most of it, a part of its header.
     for kept in [4096, 16_384, 40] {
         let mut nodes = started().await;
@@ -231,9 +229,7 @@ async fn inv_s3_a_record_that_was_torn_in_itself_is_cut_off() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn inv_s2_a_failed_sync_is_not_tried_again_and_the_queue_manager_recovers() {
-    let Some(binary) = crash_points_binary() else {
-        return;
-    };
+    let binary = crash_points_binary();
     for (fault, said) in [
         ("journal.sync:40", "sync a segment of"),
         ("journal.guard_sync:6", "guard.bin"),

@@ -4,30 +4,23 @@ use crate::python::Python;
 use crate::run::{Outcome, Workspace};
 use crate::{Options, amqp_clients, suites};
 
-/// In the name of the test of replicated queue managers.
-const REPLICATED: &str = "replicated";
-
 pub(crate) fn run(workspace: &Workspace, options: &Options) -> Result<(), Outcome> {
-    let (crash_points, binary) = match &options.binary {
-        Some(binary) => (binary.clone(), binary.clone()),
-        None => (
-            suites::build_crash_points(workspace)?,
-            suites::build_binary(workspace)?,
-        ),
+    let binary = match &options.binary {
+        Some(binary) => binary.clone(),
+        None => suites::build_binary(workspace)?,
     };
     let seconds = options.minutes.unwrap_or(1).saturating_mul(60);
     let python = Python::prepare(workspace)?;
-    let mut command = workspace.cargo(&["test", "--workspace", "--test", "chaos"]);
+    let mut command = workspace.cargo(&["test", "--workspace", "--test", "nodes"]);
     command
         .args(["--", "--nocapture"])
         .env("FERRYMQ_BIN", binary)
-        .env("FERRYMQ_CRASH_POINTS_BIN", crash_points)
         .env("FERRYMQ_PYTHON", python.interpreter())
         .env("FERRYMQ_CHAOS_SECONDS", seconds.to_string())
         .env("FERRYMQ_SEED", options.seed.unwrap_or(1).to_string());
     if options.replicated {
         command
-            .arg(REPLICATED)
+            .arg("chaos::inv_c1_c4_f1")
             .env(
                 "FERRYMQ_AMQP_CLIENTS",
                 amqp_clients::install(workspace, &python),
@@ -45,7 +38,7 @@ pub(crate) fn run(workspace: &Workspace, options: &Options) -> Result<(), Outcom
                 options.replicas.unwrap_or(3).to_string(),
             );
     } else {
-        command.args(["--skip", REPLICATED]);
+        command.arg("chaos::inv_c1_c4_a2");
     }
     workspace.step(&mut command)
 }

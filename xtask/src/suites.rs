@@ -19,7 +19,14 @@ const SIMULATION_SEEDS: &str = "200";
 
 /// Selects the binary alone, with the features of the whole workspace and its tests (`--examples` asks for the
 /// tests' dependencies and builds next to nothing).
-const BUILD_BINARY: &[&str] = &["build", "--workspace", "--bin", "ferrymq", "--examples"];
+const BUILD_BINARY: &[&str] = &[
+    "build",
+    "--workspace",
+    "--bin",
+    "ferrymq",
+    "--examples",
+    "--features=ferrymq/crash-points",
+];
 
 /// Builds `ferrymq` and answers where it is.
 pub(crate) fn build_binary(workspace: &Workspace) -> Result<PathBuf, Outcome> {
@@ -56,24 +63,8 @@ fn built_as(workspace: &Workspace, profile: &str) -> Result<PathBuf, Outcome> {
     )))
 }
 
-/// Builds `ferrymq` with crash points and keeps it beside the target directory's profiles.
-///
-/// The feature touches our own crates only, so RocksDB and the other dependencies are not built again.
-pub(crate) fn build_crash_points(workspace: &Workspace) -> Result<PathBuf, Outcome> {
-    let mut command = workspace.cargo(BUILD_BINARY);
-    workspace.step(command.args(["--features", "ferrymq/crash-points"]))?;
-    let kept = workspace.target.join("ferrymq-crash-points");
-    let fresh = workspace.target.join("ferrymq-crash-points.new");
-    // Renamed into place: a copy over a binary that still runs would be refused.
-    fs::copy(built(workspace)?, &fresh)
-        .and_then(|_| fs::rename(&fresh, &kept))
-        .map_err(|error| format!("keep {}: {error}", kept.display()))?;
-    Ok(kept)
-}
-
 /// Unit, conformance, simulation and cluster suites.
 pub(crate) fn test(workspace: &Workspace) -> Result<(), Outcome> {
-    let crash_points = build_crash_points(workspace)?;
     let binary = build_binary(workspace)?;
     documented_commands_answer(workspace, &binary)?;
     let python = Python::prepare(workspace)?;
@@ -94,7 +85,6 @@ pub(crate) fn test(workspace: &Workspace) -> Result<(), Outcome> {
             command.env("FERRYMQ_SIM_SEEDS", SIMULATION_SEEDS);
         }
         command.env("FERRYMQ_BIN", &binary);
-        command.env("FERRYMQ_CRASH_POINTS_BIN", &crash_points);
         command.env("FERRYMQ_PYTHON", python.interpreter());
         command.env("FERRYMQ_AMQP_CLIENTS", &amqp_clients);
         command.env("FERRYMQ_SKIPPED", &skipped);

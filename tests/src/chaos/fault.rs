@@ -72,8 +72,8 @@ pub enum ProcessFault {
 /// What a run has beside its nodes.
 #[derive(Debug)]
 pub struct Equipment {
-    /// A binary with crash points, if there is one.
-    pub crash_points: Option<PathBuf>,
+    /// A binary with crash points.
+    pub crash_points: PathBuf,
     /// The disk of each node, if it has one of its own.
     pub disks: Vec<PoweredDisk>,
     /// The number of nodes.
@@ -131,7 +131,6 @@ impl ProcessFault {
             4 | 5 if equipment.disks.is_empty() => return None,
             4 => Self::PowerLoss(some(random)),
             5 => Self::FullDisk(node, moment(random)),
-            _ if equipment.crash_points.is_none() => return None,
             6 => {
                 let hour = 3600;
                 let jumps = [2 * hour, -2 * hour, 24 * 365 * hour];
@@ -167,7 +166,7 @@ impl ProcessFault {
     /// # Panics
     /// If a signal cannot be sent, or a disk does not come back.
     pub fn happen(&self, nodes: &mut Nodes, equipment: &Equipment) -> bool {
-        let crash_points = equipment.crash_points.as_deref();
+        let crash_points = &equipment.crash_points;
         match self {
             Self::Kill(which) => {
                 for node in which {
@@ -179,9 +178,8 @@ impl ProcessFault {
                 true
             }
             Self::CrashPoint(node, point) => {
-                let with_points = crash_points.expect("chosen only where there is one");
                 nodes.kill(*node);
-                nodes.start_with(*node, with_points, &[("FERRYMQ_CRASH_AT", point)]);
+                nodes.start_with(*node, crash_points, &[("FERRYMQ_CRASH_AT", point)]);
                 let start = Instant::now();
                 while nodes.runs(*node) && start.elapsed() < CRASH_WITHIN {
                     std::thread::sleep(Duration::from_millis(10));
@@ -254,10 +252,9 @@ impl ProcessFault {
                 true
             }
             Self::ClockJump(node, seconds) => {
-                let with_clock = crash_points.expect("chosen only where there is one");
                 let shift = seconds.to_string();
                 nodes.kill(*node);
-                nodes.start_with(*node, with_clock, &[("FERRYMQ_CLOCK_SHIFT_S", &shift)]);
+                nodes.start_with(*node, crash_points, &[("FERRYMQ_CLOCK_SHIFT_S", &shift)]);
                 true
             }
         }

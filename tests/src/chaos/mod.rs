@@ -75,8 +75,8 @@ pub struct Plan {
     pub seed: u64,
     /// How long random faults go on, after one pass through the scenarios. In a replicated run it includes that pass.
     pub time: Duration,
-    /// A binary with crash points, if there is one.
-    pub crash_points: Option<PathBuf>,
+    /// A binary with crash points.
+    pub crash_points: PathBuf,
 }
 
 /// The address of a host: 0 is where clients are.

@@ -16,7 +16,7 @@ use super::history::{Flow, Name, Outcome};
 use super::poison::{self, Symptom};
 use super::workload::World;
 use super::{Chaos, HOSTS, Verdict};
-use crate::cluster::{Nodes, PATIENCE, binary, wall_clock};
+use crate::cluster::{Nodes, PATIENCE, wall_clock};
 use crate::traffic::{get_from, put_to};
 
 const BACKLOG_MESSAGE_BYTES: usize = 1_000_000;
@@ -190,7 +190,7 @@ async fn blocked_log(chaos: &mut Chaos, nodes: &mut Nodes, node: usize) -> Verdi
 /// Steps the wall clock of a running node away and back.
 async fn clock_step(chaos: &mut Chaos, nodes: &mut Nodes, node: usize) -> Verdict {
     let path = nodes.log(node).with_extension("clock");
-    let executable = chaos.equipment.crash_points.clone().unwrap_or_else(binary);
+    let executable = chaos.equipment.crash_points.clone();
     nodes.define(node, "DEFINE QLOCAL(CLOCK) REPLACE").await;
     nodes.kill(node);
     nodes.start_with(

@@ -1,5 +1,4 @@
 //! The AMQP 1.0 listener of real nodes, with Qpid JMS, Proton and rhea. The clients' side is in `tests/amqp-clients`.
-#![cfg(test)]
 
 mod bad_input;
 mod stock_clients;

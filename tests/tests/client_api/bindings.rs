@@ -11,7 +11,7 @@ use ferrymq_tests::command_line::{Home, check};
 use ferrymq_tests::traffic::put_to;
 use nix::unistd::{Uid, User};
 
-use crate::support::*;
+use crate::client_api::support::*;
 
 /// A node with a socket in `directory`, and its URL.
 async fn node_with_socket(directory: &Path) -> (Nodes, String) {

@@ -5,7 +5,7 @@ use ferrymq_tests::cluster::Nodes;
 use ferrymq_tests::traffic::{get_from, put_to};
 use serde_json::json;
 
-use crate::support::*;
+use crate::client_api::support::*;
 
 fn get_at(queue_manager: &str) -> v1::GetRequest {
     v1::GetRequest {

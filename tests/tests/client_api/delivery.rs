@@ -6,7 +6,7 @@ use ferrymq_proto::v1::{self, session_answer::Answer};
 use ferrymq_tests::traffic::{get_from, put_to};
 use nix::sys::signal::Signal;
 
-use crate::support::*;
+use crate::client_api::support::*;
 
 fn waiting_get(deadline: Duration) -> tonic::Request<v1::GetRequest> {
     let mut request = tonic::Request::new(v1::GetRequest {

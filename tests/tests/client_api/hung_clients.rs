@@ -6,7 +6,7 @@ use ferrymq_tests::traffic::{get_from, put_to};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
-use crate::support::*;
+use crate::client_api::support::*;
 
 #[tokio::test]
 async fn a_standby_takes_over_from_an_exclusive_consumer_that_timed_out() {

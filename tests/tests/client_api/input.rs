@@ -4,7 +4,7 @@ use ferrymq_proto::v1::{self, session_answer::Answer, session_call::Call};
 use ferrymq_tests::traffic::{get_from, put_to};
 use ferrymq_types::{MessageDescriptor, Properties, Property, PropertyValue, rfh2};
 
-use crate::support::*;
+use crate::client_api::support::*;
 
 fn put_with(descriptor: v1::MessageDescriptor, data: impl Into<bytes::Bytes>) -> v1::PutRequest {
     let mut put = put_to("A", data);

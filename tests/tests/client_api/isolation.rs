@@ -4,7 +4,7 @@ use ferrymq_proto::v1::{self, session_call::Call};
 use ferrymq_tests::cluster::Nodes;
 use ferrymq_tests::traffic::get_from;
 
-use crate::support::*;
+use crate::client_api::support::*;
 
 async fn hundred_messages(threshold: u32) -> (Nodes, Stub) {
     let (nodes, mut stub) =

@@ -4,7 +4,7 @@ use ferrymq_proto::v1::UnitOfWorkState::{BackedOut, Committed, Unknown};
 use ferrymq_proto::v1::{self, session_call::Call};
 use ferrymq_tests::traffic::put_to;
 
-use crate::support::*;
+use crate::client_api::support::*;
 
 fn put_once(queue: &str, data: &'static str, unit: u8) -> v1::PutRequest {
     v1::PutRequest {

@@ -9,8 +9,8 @@ use serde_json::Value;
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader, Lines};
 use tokio::process::{Child, ChildStdout, Command};
 
-use crate::relay::{Fault, Relay};
-use crate::support::{Site, assert_has, command, entry, path, run};
+use crate::clients::relay::{Fault, Relay};
+use crate::clients::support::{Site, assert_has, command, entry, path, run};
 
 /// A command that runs beside the test and prints JSON records.
 struct Running {

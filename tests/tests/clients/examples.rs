@@ -11,7 +11,7 @@ use std::process::Command;
 
 use ferrymq_tests::command_line::check;
 
-use crate::support::{Site, assert_has};
+use crate::clients::support::{Site, assert_has};
 
 /// The examples read the environment, so the test runs them in a copy of itself that has this variable.
 const CHILD: &str = "FERRYMQ_TEST_EXAMPLES";
@@ -29,7 +29,11 @@ fn the_examples_work() {
         .block_on(Site::start(1));
     let mut child = Command::new(std::env::current_exe().unwrap());
     child
-        .args(["--exact", "examples::the_examples_work", "--nocapture"])
+        .args([
+            "--exact",
+            "clients::examples::the_examples_work",
+            "--nocapture",
+        ])
         .env_clear();
     child.envs(
         site.command("version")

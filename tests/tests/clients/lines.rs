@@ -2,7 +2,7 @@
 
 use ferrymq_tests::command_line::{Dev, Home, check};
 
-use crate::support::{assert_has, run};
+use crate::clients::support::{assert_has, run};
 
 #[test]
 fn regression_lines_that_were_put_come_back_unchanged() {

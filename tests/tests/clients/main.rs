@@ -1,5 +1,4 @@
 //! The Rust client and the command line against real nodes: CCDT, contexts, reconnect and failover.
-#![cfg(test)]
 
 mod ccdt;
 mod commands;

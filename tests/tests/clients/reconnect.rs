@@ -10,8 +10,8 @@ use futures::poll;
 use nix::sys::signal::Signal;
 use serde_json::json;
 
-use crate::relay::{Fault, Relay};
-use crate::support::{Site, assert_has, entry, order};
+use crate::clients::relay::{Fault, Relay};
+use crate::clients::support::{Site, assert_has, entry, order};
 
 async fn relayed() -> (Site, Relay, Connection) {
     let site = Site::start(1).await;

@@ -22,9 +22,7 @@ const POINTS: [(usize, &str); 10] = [
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn fault_p2_an_abort_at_a_named_point_loses_and_repeats_nothing() {
-    let Some(binary) = crash_points_binary() else {
-        return;
-    };
+    let binary = crash_points_binary();
     for (node, point) in POINTS {
         println!("{point} on node {node}");
         let mut nodes = Nodes::pair().await;

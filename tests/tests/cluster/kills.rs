@@ -20,7 +20,7 @@ async fn inv_c1_kills_at_random_moments_lose_and_repeat_nothing() {
     let kills = u32::try_from(number("FERRYMQ_KILLS", u64::from(KILLS))).expect("a small number");
     let seed = number("FERRYMQ_SEED", 1);
     println!(
-        "repeat with FERRYMQ_KILLS={kills} FERRYMQ_SEED={seed} cargo test -p ferrymq-tests --test cluster"
+        "repeat with FERRYMQ_KILLS={kills} FERRYMQ_SEED={seed} cargo xtask test cluster::kills"
     );
     let mut random = rand::rngs::StdRng::seed_from_u64(seed);
     let mut nodes = Nodes::pair().await;

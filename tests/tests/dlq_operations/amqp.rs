@@ -4,7 +4,7 @@ use ferrymq_tests::cluster::Nodes;
 use ferrymq_tests::command_line::{check, json};
 use serde_json::json;
 
-use crate::assert_has;
+use crate::dlq_operations::assert_has;
 
 /// The body section of the map `{"n": 1}`.
 const MAP: &[u8] = b"\x00\x53\x77\xc1\x06\x02\xa1\x01n\x54\x01";

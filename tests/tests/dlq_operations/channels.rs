@@ -6,7 +6,7 @@ use ferrymq_tests::cluster::Nodes;
 use ferrymq_tests::command_line::{check, json};
 use ferrymq_tests::traffic::put_to;
 
-use crate::{assert_has, eventually};
+use crate::dlq_operations::{assert_has, eventually};
 
 fn run(nodes: &Nodes, on: usize, command: &str, code: i32) -> (String, String) {
     check(

@@ -2,8 +2,8 @@
 
 use ferrymq_tests::command_line::{Home, check, text};
 
-use crate::messages::with_header;
-use crate::{Node, assert_has, eventually};
+use crate::dlq_operations::messages::with_header;
+use crate::dlq_operations::{Node, assert_has, eventually};
 
 #[test]
 fn a_shorter_retention_warns_and_can_be_undone() {

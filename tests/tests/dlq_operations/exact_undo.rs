@@ -1,6 +1,6 @@
 //! An undo, a move and an import keep the position and the due time of a message.
 
-use crate::{Node, assert_has};
+use crate::dlq_operations::{Node, assert_has};
 
 #[test]
 fn undoing_a_purge_keeps_scheduled_and_delayed_messages_waiting() {

@@ -1,6 +1,6 @@
 //! Filters of the message log.
 
-use crate::{Node, assert_has};
+use crate::dlq_operations::{Node, assert_has};
 
 #[test]
 fn the_log_is_filtered_by_cause_text_or_hash() {

@@ -1,6 +1,6 @@
 //! Dead letters of applications and subscriptions, and messages that wait for redelivery.
 
-use crate::{Node, assert_has, eventually};
+use crate::dlq_operations::{Node, assert_has, eventually};
 
 /// `hello` behind an MQDLH as an application writes it: reason 2053, for queue `Q`, in the year 2020.
 pub(crate) fn with_header(integer: fn(u32) -> [u8; 4], queue_manager: &str) -> Vec<u8> {

@@ -1,6 +1,6 @@
 //! Previews give the answers of the real run, and refusals say what to do.
 
-use crate::{Node, assert_has, eventually};
+use crate::dlq_operations::{Node, assert_has, eventually};
 
 #[test]
 fn a_dry_run_fills_its_target_as_the_real_run_does() {

@@ -5,7 +5,7 @@ use std::process::Stdio;
 
 use ferrymq_tests::command_line::check;
 
-use crate::{Node, assert_has};
+use crate::dlq_operations::{Node, assert_has};
 
 fn write_table(node: &Node, text: &str) -> String {
     let path = node.home.directory.path().join("table.rul");

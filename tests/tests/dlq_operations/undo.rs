@@ -1,6 +1,6 @@
 //! Operations are undone one by one.
 
-use crate::{Node, assert_has, eventually};
+use crate::dlq_operations::{Node, assert_has, eventually};
 
 #[test]
 fn undoing_a_purge_restores_neither_other_purges_nor_edited_originals() {

@@ -7,7 +7,7 @@ use ferrymq_tests::amqp::{self, Endpoint, Library, StockClient};
 use ferrymq_tests::cluster::{Nodes, private_address};
 use serde_json::{Value, json};
 
-use crate::support::{cli, cli_error, eventually, file, run, start};
+use crate::identity::support::{cli, cli_error, eventually, file, run, start};
 
 /// As channel `APP` of gRPC callers.
 pub(crate) const CHANNEL: &str = "DEFINE CHANNEL(AMQP) CHLTYPE(AMQP) SSLCAUTH(OPTIONAL)";

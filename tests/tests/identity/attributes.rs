@@ -12,7 +12,7 @@ use ferrymq_tests::amqp::{Library, StockClient};
 use ferrymq_tests::cluster::Nodes;
 use ferrymq_tests::traffic::put_to;
 
-use crate::support::{Caller, PASSWORD, add_user, eventually, run, start};
+use crate::identity::support::{Caller, PASSWORD, add_user, eventually, run, start};
 
 const TABLE: &str = include_str!("attributes.txt");
 
@@ -74,7 +74,7 @@ fn every_attribute_has_a_row() {
 async fn attempt(nodes: &Nodes, who: &str) -> Result<(), String> {
     if let Some(who) = who.strip_prefix("amqp-") {
         let rhea = StockClient::find(Library::Rhea).expect("such lines are skipped without it");
-        let endpoint = crate::amqp::endpoint(nodes, who);
+        let endpoint = crate::identity::amqp::endpoint(nodes, who);
         return rhea
             .attempt(&endpoint, &serde_json::json!({}), "send Q")
             .map(drop);
@@ -98,8 +98,8 @@ async fn every_restriction_is_enforced_or_fails_closed() {
     let nodes = Nodes::prepare(2, false).await;
     nodes.listen_amqp(1);
     let nodes = start(nodes, 2).await;
-    run(&nodes, 1, crate::amqp::CHANNEL).await;
-    crate::amqp::add_bob(&nodes);
+    run(&nodes, 1, crate::identity::amqp::CHANNEL).await;
+    crate::identity::amqp::add_bob(&nodes);
     let has_rhea = StockClient::find(Library::Rhea).is_some();
     nodes.link(2, 1).await;
     add_user(&nodes, "alice");
@@ -155,7 +155,7 @@ async fn every_restriction_is_enforced_or_fails_closed() {
                 })
                 .await
             }
-            "checks-local-connections" => crate::users::check_local_connections(),
+            "checks-local-connections" => crate::identity::users::check_local_connections(),
             other => panic!("unknown instruction {other}"),
         }
     }

@@ -3,8 +3,8 @@
 use ferrymq_tests::cluster::Nodes;
 use ferrymq_tests::command_line::json;
 
-use crate::support::{Caller, PASSWORD, add_user, cli, cli_error, file, one_node};
-use crate::web::Web;
+use crate::identity::support::{Caller, PASSWORD, add_user, cli, cli_error, file, one_node};
+use crate::identity::web::Web;
 
 #[tokio::test]
 async fn the_log_survives_a_kill_and_reveals_an_edit() {

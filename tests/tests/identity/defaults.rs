@@ -2,7 +2,7 @@
 
 use ferrymq_tests::command_line::json;
 
-use crate::support::{add_user, cli, cli_error, one_node, run};
+use crate::identity::support::{add_user, cli, cli_error, one_node, run};
 
 #[tokio::test]
 async fn regression_init_closes_queues_of_failed_messages_and_keeps_administrators_to_their_channel()

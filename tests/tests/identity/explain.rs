@@ -2,7 +2,7 @@
 
 use ferrymq_tests::command_line::json;
 
-use crate::support::{Caller, PASSWORD, add_user, cli, one_node, run};
+use crate::identity::support::{Caller, PASSWORD, add_user, cli, one_node, run};
 
 const OBSTACLES: &str = "ALTER CHANNEL(APP) CHLTYPE(SVRCONN) SSLPEER('CN=other') SCYEXIT('check');\
     SET CHLAUTH(*) TYPE(BLOCKADDR) ADDRLIST('127.*');\

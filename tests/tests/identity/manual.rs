@@ -2,8 +2,8 @@
 
 use ferrymq_tests::cluster::Nodes;
 
-use crate::support::{cli, cli_error, file};
-use crate::web::Web;
+use crate::identity::support::{cli, cli_error, file};
+use crate::identity::web::Web;
 
 const MANUAL: &str = include_str!("../../../docs/security.md");
 

@@ -6,7 +6,7 @@ use ferrymq_tests::command_line::text;
 use ferrymq_tests::traffic::put_to;
 use ferrymq_tests::warnings::REFUSALS;
 
-use crate::support::{cli, file, run};
+use crate::identity::support::{cli, file, run};
 
 const MANUAL: &str = include_str!("../../../docs/security.md");
 
@@ -209,7 +209,7 @@ async fn a_partners_ca_issues_no_node_and_a_narrowed_ca_loses_its_connections() 
         nodes.wait_up(1).await;
         nodes
     };
-    run(&nodes, 1, crate::support::OBJECTS).await;
+    run(&nodes, 1, crate::identity::support::OBJECTS).await;
 
     let cluster = std::fs::read_to_string(file(&nodes, "cluster.toml")).unwrap();
     let peer = cluster
@@ -229,7 +229,7 @@ async fn a_partners_ca_issues_no_node_and_a_narrowed_ca_loses_its_connections() 
         "{allowed:?} {refused:?}"
     );
 
-    let caller = crate::support::Caller::connect(&nodes, 1, Some("app2")).await;
+    let caller = crate::identity::support::Caller::connect(&nodes, 1, Some("app2")).await;
     assert_eq!(caller.put().await, 0);
     let session = caller.session().await;
     cli(&nodes, "cert ca CN=New-CA --dir new");
@@ -240,7 +240,7 @@ async fn a_partners_ca_issues_no_node_and_a_narrowed_ca_loses_its_connections() 
     .unwrap();
     session.assert_cut_off().await;
     assert_eq!(
-        crate::support::Caller::connect(&nodes, 1, Some("app2"))
+        crate::identity::support::Caller::connect(&nodes, 1, Some("app2"))
             .await
             .put()
             .await,

@@ -3,7 +3,7 @@
 use ferrymq_tests::cluster::Nodes;
 use ferrymq_tests::command_line::json;
 
-use crate::support::{Caller, cli, file, one_node, run};
+use crate::identity::support::{Caller, cli, file, one_node, run};
 
 const EXPLAIN: &str = "auth explain - Q --via APP --client-cert app.crt";
 

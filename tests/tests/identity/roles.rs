@@ -10,7 +10,7 @@ use prost::Message;
 use tonic::Status;
 use tonic_prost::ProstCodec;
 
-use crate::support::{Caller, PASSWORD, add_user, file, one_node, reason, run, start};
+use crate::identity::support::{Caller, PASSWORD, add_user, file, one_node, reason, run, start};
 
 /// Who is allowed: `A`dministrator, `R`ead-only, `D`ead-letter operator, a`U`ditor, a user with `N`o role, or anonymous (`-`).
 /// Authority records are enabled and grant nothing.

@@ -14,7 +14,7 @@ use ferrymq_tests::warnings::REFUSALS;
 use ferrymq_types::{DeadLetterHeader, MessageDescriptor, ReasonCode, Timestamp};
 use prost::Message as _;
 
-use crate::support::{PASSWORD, add_user, file, run};
+use crate::identity::support::{PASSWORD, add_user, file, run};
 
 const SECRET: &str = "salary of the director";
 const APP: &str = "--cert app.crt --key app.key --channel APP.SVRCONN";

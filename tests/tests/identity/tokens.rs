@@ -9,8 +9,10 @@ use jsonwebtoken::{Algorithm, EncodingKey, Header, get_current_timestamp};
 use rcgen::KeyPair;
 use serde_json::{Value, json};
 
-use crate::support::{Caller, add_user, cli, cli_error, eventually, file, reason, run, start};
-use crate::web::Web;
+use crate::identity::support::{
+    Caller, add_user, cli, cli_error, eventually, file, reason, run, start,
+};
+use crate::identity::web::Web;
 
 const CONFIG: &str = r#"jwt = { issuer = "idp", audience = "mq", keys = ["idp.pem"], jwks = "jwks.json", groups_claim = "groups", roles_claim = "/realm/roles" }"#;
 
@@ -61,12 +63,12 @@ async fn tokens_are_verified_and_keys_rotate_without_a_restart() {
         [0, 0, 2035]
     );
     if let Some(rhea) = StockClient::find(Library::Rhea) {
-        run(&nodes, 1, crate::amqp::CHANNEL).await;
+        run(&nodes, 1, crate::identity::amqp::CHANNEL).await;
         let by_xoauth2 = |key| {
             let token = bearer(key, &json!({})).replace("Bearer ", "");
             let options = json!({"username": "ignored", "token": token});
             rhea.attempt(
-                &crate::amqp::endpoint(&nodes, "anonymous"),
+                &crate::identity::amqp::endpoint(&nodes, "anonymous"),
                 &options,
                 "send Q",
             )

@@ -3,7 +3,7 @@
 use ferrymq_tests::cluster::Nodes;
 use ferrymq_tests::command_line::{Dev, Home, check, json};
 
-use crate::support::{
+use crate::identity::support::{
     Caller, PASSWORD, add_user, cli, cli_error, eventually, file, one_node, reason, run, start,
 };
 

@@ -5,7 +5,7 @@ use std::process::{Command, Stdio};
 
 use ferrymq_tests::cluster::{Nodes, private_address};
 
-use crate::support::{PASSWORD, add_user, file, run, start};
+use crate::identity::support::{PASSWORD, add_user, file, run, start};
 
 /// Node 1 with a console.
 pub(crate) struct Web {

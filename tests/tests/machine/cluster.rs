@@ -9,7 +9,7 @@ use ferrymq_tests::traffic::put_to;
 use ferrymq_tests::warnings::MEMBERS_CHANGE;
 use ferrymq_types::ReasonCode;
 
-use crate::support::{drain, eventually, http, put_all};
+use crate::machine::support::{drain, eventually, http, put_all};
 
 async fn start(nodes: &mut Nodes, numbers: &[usize]) {
     for number in numbers {

@@ -4,7 +4,7 @@ use std::fs;
 use std::os::unix::fs::FileExt as _;
 use std::path::Path;
 
-use crate::support::{Node, body, drain, eventually, put_all};
+use crate::machine::support::{Node, body, drain, eventually, put_all};
 
 /// Flips a bit in the body of a message, if the file has it.
 fn flip(file: &Path, number: u32) -> bool {

@@ -12,7 +12,7 @@ use ferrymq_types::ReasonCode;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
-use crate::support::{Node, body, drain, eventually, http, put_all};
+use crate::machine::support::{Node, body, drain, eventually, http, put_all};
 
 fn on_small_disk(mebibytes: u32) -> Option<(Node, SmallDisk)> {
     let mut node = Node::new();

@@ -4,7 +4,7 @@ use std::fs;
 
 use ferrymq_tests::traffic::put_to;
 
-use crate::support::{Node, drain, put_all};
+use crate::machine::support::{Node, drain, put_all};
 
 /// "Lost definitions" of docs/backup.md.
 fn redefine(node: &mut Node, queues: &[&str]) {

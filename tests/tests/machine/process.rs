@@ -12,7 +12,7 @@ use tonic_health::pb::{
     HealthCheckRequest, health_check_response::ServingStatus, health_client::HealthClient,
 };
 
-use crate::support::{Node, body, drain, eventually, http, put_all};
+use crate::machine::support::{Node, body, drain, eventually, http, put_all};
 
 fn put_with(
     queue: &str,

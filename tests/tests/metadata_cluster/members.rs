@@ -7,7 +7,7 @@ use ferrymq_metadata::{
 use ferrymq_tests::warnings::MEMBERS_CHANGE;
 use ferrymq_types::ReasonCode;
 
-use crate::support::*;
+use crate::metadata_cluster::support::*;
 
 fn voters(status: &ClusterStatus) -> Vec<u64> {
     let voters = status.members.iter().filter(|m| m.voter);

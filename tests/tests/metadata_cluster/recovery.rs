@@ -9,7 +9,7 @@ use ferrymq_metadata::{ForcedRecovery, ForcedRecoveryError, RecoveryOptions, for
 use ferrymq_tests::warnings::MEMBERS_CHANGE;
 use ferrymq_types::ReasonCode;
 
-use crate::support::*;
+use crate::metadata_cluster::support::*;
 
 /// Copies a stopped node's directory.
 fn keep_copy(cluster: &Cluster, id: u64) -> PathBuf {

@@ -6,7 +6,7 @@ use std::time::Duration;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 
-use crate::support::{Cluster, LONG, as_configured, bind, create, name, taken};
+use crate::metadata_cluster::support::{Cluster, LONG, as_configured, bind, create, name, taken};
 
 const LATENCY: Duration = Duration::from_millis(300);
 

@@ -26,7 +26,7 @@ use ferrymq_transport::{
 use ferrymq_types::{QueueManagerId, QueueManagerName, Timestamp};
 use tonic::transport::Channel;
 
-use crate::log::Log;
+use crate::metadata_cluster::log::Log;
 
 /// Long enough for any machine: a test that waits so long has failed.
 pub(crate) const LONG: Duration = Duration::from_secs(60);

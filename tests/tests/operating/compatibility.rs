@@ -8,7 +8,7 @@ use prost::Message as _;
 use prost_types::{DescriptorProto, EnumDescriptorProto, FileDescriptorSet};
 use serde_json::Value;
 
-use crate::shell::{self, repository};
+use crate::operating::shell::{self, repository};
 
 const RELEASE: &str = "tests/fixtures/release-0.1";
 

@@ -6,7 +6,7 @@ use std::os::unix::net::UnixDatagram;
 use ferrymq_tests::command_line::{Home, json};
 use ferrymq_tests::skip::skipped;
 
-use crate::shell::{self, repository};
+use crate::operating::shell::{self, repository};
 
 #[test]
 fn only_a_node_that_serves_reports_readiness_to_systemd() {

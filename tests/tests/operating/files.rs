@@ -4,7 +4,7 @@ use std::fs;
 
 use ferrymq_tests::command_line::{Dev, Home, check};
 
-use crate::shell::{self, repository};
+use crate::operating::shell::{self, repository};
 
 fn file(home: &Home, name: &str, content: impl AsRef<[u8]>) -> String {
     let path = home.directory.path().join(name);

@@ -7,7 +7,7 @@ use std::process::Stdio;
 
 use ferrymq_tests::command_line::{Dev, Home, check, json};
 
-use crate::shell::{self, repository};
+use crate::operating::shell::{self, repository};
 
 fn read(home: &Home, name: &str) -> String {
     fs::read_to_string(home.directory.path().join(name)).unwrap()

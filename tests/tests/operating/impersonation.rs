@@ -2,7 +2,7 @@
 
 use ferrymq_tests::command_line::Home;
 
-use crate::shell;
+use crate::operating::shell;
 
 #[test]
 fn sec_p11_p13_p14_p15_nobody_gains_the_rights_of_another() {

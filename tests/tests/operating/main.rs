@@ -9,4 +9,4 @@ mod helm;
 mod impersonation;
 mod manual;
 mod memory;
-mod shell;
+pub(crate) mod shell;

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use ferrymq_tests::command_line::Home;
 
-use crate::shell::{self, repository};
+use crate::operating::shell::{self, repository};
 
 const SCENARIOS: &str = "tests/tests/operating/manual";
 

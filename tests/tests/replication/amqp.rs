@@ -7,7 +7,7 @@ use ferrymq_tests::cluster::{Nodes, PATIENCE, private_address};
 use serde_json::{Value, json};
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
 
-use crate::support::{Group, QUICK, STEADY, eventually};
+use crate::replication::support::{Group, QUICK, STEADY, eventually};
 
 /// Three replicas with AMQP listeners. `advertise` gives the lines of `[advertise]` of a node.
 async fn start(election_timeout: &str, advertise: impl Fn(&Nodes, usize) -> String) -> Group {

@@ -9,7 +9,7 @@ use ferrymq_client::{Client, wire};
 use ferrymq_tests::traffic::{get_from, put_to};
 use ferrymq_tests::warnings::REPLICA_REBUILT;
 
-use crate::support::{Group, eventually, numbered};
+use crate::replication::support::{Group, eventually, numbered};
 
 const MIB: u64 = 1 << 20;
 

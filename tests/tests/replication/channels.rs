@@ -6,7 +6,7 @@ use ferrymq_proto::channel_v1::{Bind, CloseReason, RunRequest, run_request, run_
 use ferrymq_tests::command_line::{Dev, Home};
 use futures::{StreamExt as _, stream};
 
-use crate::site::{Flow, Site, eventually};
+use crate::replication::site::{Flow, Site, eventually};
 
 /// Starts traffic over a sender in each direction, a requester and a cluster channel. `one` is connected to QM1.
 pub(crate) async fn start_flows(site: &Site, one: &Connection) -> [Flow; 4] {

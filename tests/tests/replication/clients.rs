@@ -11,8 +11,8 @@ use nix::sys::signal::Signal;
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::process::Child;
 
-use crate::channels::start_flows;
-use crate::site::{FAULTS, Site, eventually};
+use crate::replication::channels::start_flows;
+use crate::replication::site::{FAULTS, Site, eventually};
 
 fn start_python(site: &Site, node: usize) -> Option<Child> {
     start_python_with(&site.url(node), |command| site.identify(command, "app"))

@@ -5,7 +5,7 @@ use ferrymq_tests::cluster::Nodes;
 use ferrymq_tests::traffic::{get_from, put_to};
 use ferrymq_tests::warnings::MEMBERS_CHANGE;
 
-use crate::support::{Group, eventually, number_of, numbered};
+use crate::replication::support::{Group, eventually, number_of, numbered};
 
 async fn single_copy(count: usize) -> Group {
     let nodes = Nodes::prepare(count, true).await;

@@ -8,7 +8,7 @@ use std::process::Command;
 use ferrymq_tests::command_line::text;
 use ferrymq_tests::warnings::REPLICA_REBUILT;
 
-use crate::support::{Group, eventually};
+use crate::replication::support::{Group, eventually};
 
 const BLOCK: usize = 4096;
 

@@ -7,7 +7,7 @@ use ferrymq_tests::command_line::json;
 use ferrymq_tests::traffic::{get_from, put_to};
 use ferrymq_types::ReasonCode;
 
-use crate::support::{Group, eventually, is_failover, numbered};
+use crate::replication::support::{Group, eventually, is_failover, numbered};
 
 // Starting a group takes longer than a failover, so each test runs two scenarios.
 

@@ -8,7 +8,7 @@ use ferrymq_tests::slow_disk::{HUNG, SlowDisks};
 use ferrymq_tests::traffic::put_to;
 use futures::future::join_all;
 
-use crate::support::{Group, STEADY, eventually};
+use crate::replication::support::{Group, STEADY, eventually};
 
 const STORAGE: &str = "max_message = '1MiB'\nsegment = '1MiB'\njournal = '8MiB'\n";
 

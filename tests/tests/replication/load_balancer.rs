@@ -6,9 +6,9 @@ use ferrymq_client::{Client, Connection, ConnectionOptions, Route};
 use ferrymq_tests::cluster::{Nodes, PATIENCE, private_address};
 use tokio::net::{TcpListener, TcpStream};
 
-use crate::clients::{advance, start_python_with};
-use crate::site::Flow;
-use crate::support::{Group, QUICK, eventually};
+use crate::replication::clients::{advance, start_python_with};
+use crate::replication::site::Flow;
+use crate::replication::support::{Group, QUICK, eventually};
 
 /// Three nodes that clients can reach only at the returned address. A connection to a node that is down is closed.
 async fn behind_a_balancer() -> (Nodes, SocketAddr) {

@@ -1,9 +1,8 @@
 //! Runs the commands of docs/high-availability.md as printed, with local addresses.
 
-#[path = "../operating/shell.rs"]
-mod shell;
-
 use ferrymq_tests::command_line::{Home, check};
+
+use crate::operating::shell;
 
 /// An overloaded machine can cause an election at any time, during which a command is refused.
 fn repeated(line: &str) -> String {

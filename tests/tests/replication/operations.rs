@@ -13,7 +13,7 @@ use serde_json::Value;
 use tonic::transport::server::TcpIncoming;
 use tonic::{Request, Response, Status};
 
-use crate::support::{Group, STEADY, eventually, reconfigure};
+use crate::replication::support::{Group, STEADY, eventually, reconfigure};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn regression_a_node_that_joins_again_with_its_stores_gets_its_replica_back() {

@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use ferrymq_tests::cluster::private_address;
 use ferrymq_tests::warnings::{MEMBERS_CHANGE, REPLICA_REBUILT};
 
-use crate::support::{Group, configure_replica, eventually};
+use crate::replication::support::{Group, configure_replica, eventually};
 
 fn store(group: &Group, number: usize) -> PathBuf {
     group.nodes.data(number).join("qmgrs/QM1")

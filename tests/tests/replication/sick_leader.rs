@@ -8,7 +8,7 @@ use ferrymq_tests::slow_disk::HUNG;
 use ferrymq_tests::small_disk::SmallDisk;
 use ferrymq_tests::warnings::DISK_FULL;
 
-use crate::support::{Group, QUICK, eventually, numbered};
+use crate::replication::support::{Group, QUICK, eventually, numbered};
 
 const HANDED_OVER: &str = "FMQ9862W";
 

@@ -2,8 +2,8 @@
 
 use ferrymq_tests::command_line::{check, code};
 
-use crate::pki::{APPLICATION, AUTHORITY, EXPIRED, Spec};
-use crate::site::{Site, assert_contains};
+use crate::tls::pki::{APPLICATION, AUTHORITY, EXPIRED, Spec};
+use crate::tls::site::{Site, assert_contains};
 
 #[tokio::test]
 async fn sec_p1_to_p9_sslpeer_and_match_peer_compare_attributes_and_not_printed_names() {

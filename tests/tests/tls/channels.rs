@@ -2,8 +2,8 @@
 
 use ferrymq_tests::command_line::{check, text};
 
-use crate::pki::Spec;
-use crate::site::{NODE, Site, assert_contains, eventually};
+use crate::tls::pki::Spec;
+use crate::tls::site::{NODE, Site, assert_contains, eventually};
 
 const CHANNEL: &str = "CHANNEL(QM1.TO.QM2)";
 const STATUS: &str = "DISPLAY CHSTATUS(QM1.TO.QM2) ALL";

@@ -2,8 +2,8 @@
 
 use ferrymq_tests::command_line::{check, json};
 
-use crate::pki::{AUTHORITY, EXPIRED, OUTDATED, Spec};
-use crate::site::{NODE, Site, assert_contains};
+use crate::tls::pki::{AUTHORITY, EXPIRED, OUTDATED, Spec};
+use crate::tls::site::{NODE, Site, assert_contains};
 
 const CHECK: &str = "serve --check --config n1.toml";
 

@@ -20,7 +20,7 @@ use tonic::Status;
 use tonic::transport::Channel;
 use tower::ServiceExt as _;
 
-use crate::site::{Site, assert_contains, eventually};
+use crate::tls::site::{Site, assert_contains, eventually};
 
 async fn start_with(limits: &str) -> Site {
     let mut site = Site::prepare(1, false).await;

@@ -3,7 +3,7 @@
 use ferrymq_client::{Client, ConsumeMode};
 use ferrymq_tests::traffic::{get_from, put_to};
 
-use crate::site::{Site, assert_contains, eventually, works};
+use crate::tls::site::{Site, assert_contains, eventually, works};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn regression_revocation_and_blocking_end_the_affected_connections_only() {

@@ -7,8 +7,8 @@ use ferrymq_tests::cluster::wall_clock;
 use ferrymq_tests::command_line::check;
 use nix::sys::signal::Signal;
 
-use crate::pki::{APPLICATION, AUTHORITY, EXPIRED, OUTDATED, Spec};
-use crate::site::{NODE, Site, assert_contains, eventually, works};
+use crate::tls::pki::{APPLICATION, AUTHORITY, EXPIRED, OUTDATED, Spec};
+use crate::tls::site::{NODE, Site, assert_contains, eventually, works};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn regression_a_bad_renewal_is_refused_and_does_not_hold_back_a_revocation() {

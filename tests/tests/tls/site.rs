@@ -8,7 +8,7 @@ use ferrymq_tests::cluster::{Nodes, PATIENCE, binary};
 use ferrymq_tests::traffic::put_to;
 use ferrymq_tests::warnings::REFUSALS;
 
-use crate::pki::{APPLICATION, Pki, Spec};
+use crate::tls::pki::{APPLICATION, Pki, Spec};
 
 /// A gRPC message with a `PutRequest` for queue `Q`.
 const PUT: &[u8] = b"\0\0\0\0\x05\x12\x01Q\x22\0";

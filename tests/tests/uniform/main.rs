@@ -1,5 +1,4 @@
 //! Uniform clusters, with real nodes.
-#![cfg(test)]
 
 mod balancing;
 mod definitions;

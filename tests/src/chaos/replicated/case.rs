@@ -188,10 +188,6 @@ impl Case {
 
     pub(super) fn is_possible(&self, equipment: &Equipment) -> bool {
         match self.1 {
-            Fault::FounderCrashes
-            | Fault::LearnerCrashes
-            | Fault::InstallCrashes
-            | Fault::CheckpointCrashes => equipment.crash_points.is_some(),
             Fault::PowerLoss | Fault::FullFollower | Fault::FullLeader => {
                 !equipment.disks.is_empty()
             }

@@ -59,7 +59,7 @@ async fn convert(
     points: &[&str],
 ) -> Verdict<bool> {
     cluster.nodes.kill(node);
-    arm(cluster, node, points[0])?;
+    arm(cluster, node, points[0]);
     cluster.recover().await;
     let command = conversion(cluster);
     eventually(
@@ -95,7 +95,7 @@ pub(super) async fn checkpoint(cluster: &mut Cluster, qmgr: usize) -> Verdict<bo
     let node = cluster.others(cluster.active(qmgr).await.node)[0];
     cluster.nodes.kill(node);
     for point in CHECKPOINT {
-        arm(cluster, node, point)?;
+        arm(cluster, node, point);
         for _ in 0..ROUNDS_MAX {
             if cluster.nodes.runs(node) {
                 cluster.put_filler(qmgr, ROUND_MIB).await?;
@@ -111,24 +111,18 @@ pub(super) async fn checkpoint(cluster: &mut Cluster, qmgr: usize) -> Verdict<bo
 
 async fn crash_at_each(cluster: &mut Cluster, node: usize, points: &[&str]) -> Verdict {
     for point in points {
-        arm(cluster, node, point)?;
+        arm(cluster, node, point);
         wait_for_crash(cluster, node, point).await?;
     }
     cluster.nodes.start(node);
     Ok(())
 }
 
-fn arm(cluster: &mut Cluster, node: usize, point: &str) -> Verdict {
-    let binary = cluster
-        .chaos
-        .equipment
-        .crash_points
-        .as_ref()
-        .ok_or("no binary with crash points")?;
+fn arm(cluster: &mut Cluster, node: usize, point: &str) {
+    let binary = &cluster.chaos.equipment.crash_points;
     cluster
         .nodes
         .start_with(node, binary, &[("FERRYMQ_CRASH_AT", point)]);
-    Ok(())
 }
 
 /// Half of the crashes also lose all unsynced writes.
