@@ -16,6 +16,10 @@ if ldd "$binary" | grep -q librocksdb; then
     echo "$0: $binary loads a shared RocksDB, but packages link it statically; build without ROCKSDB_LIB_DIR" >&2
     exit 1
 fi
+if grep -qF FERRYMQ_CRASH_AT "$binary"; then
+    echo "$0: $binary has crash points; build it with 'cargo xtask dist'" >&2
+    exit 1
+fi
 umask 022
 mkdir -p "$2"
 out=$(realpath "$2")

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use crate::python::Python;
-use crate::run::{Outcome, Workspace};
+use crate::run::{Outcome, Workspace, on_path};
 
 const JMS: &str = "tests/amqp-clients/jms/pom.xml";
 const PROTON: &str = "tests/amqp-clients/proton/requirements.txt";
@@ -43,12 +43,34 @@ pub(crate) fn install(workspace: &Workspace, python: &Python) -> PathBuf {
 
 /// PMD on Java, the compiler on the Spring Boot example, ESLint on JavaScript.
 pub(crate) fn lint(workspace: &Workspace) -> Result<(), Outcome> {
-    workspace.step(maven(workspace, JMS).args(PMD))?;
-    workspace.step(maven(workspace, SPRING_BOOT).arg("compile").args(PMD))?;
-    let modules = install_rhea(workspace)?.join("node_modules");
-    let mut eslint = workspace.command(modules.join(".bin/eslint"));
-    eslint.current_dir(workspace.root.join(RHEA).with_file_name(""));
-    workspace.step(eslint.env("NODE_PATH", modules))
+    let lint = |program: &str, inputs: &[&str], work: &dyn Fn() -> Result<(), Outcome>| {
+        if on_path(program).is_none() && std::env::var_os("CI").is_none() {
+            eprintln!(
+                "xtask: skipped the linter of {}: {program} is missing",
+                inputs.join(" and ")
+            );
+            return Ok(());
+        }
+        workspace.if_changed(
+            &format!("lint-{program}"),
+            &[inputs, &[file!()]].concat(),
+            work,
+        )
+    };
+    lint(
+        "mvn",
+        &["tests/amqp-clients/jms", "clients/spring-boot"],
+        &|| {
+            workspace.step(maven(workspace, JMS).args(PMD))?;
+            workspace.step(maven(workspace, SPRING_BOOT).arg("compile").args(PMD))
+        },
+    )?;
+    lint("npm", &["tests/amqp-clients/rhea"], &|| {
+        let modules = install_rhea(workspace)?.join("node_modules");
+        let mut eslint = workspace.command(modules.join(".bin/eslint"));
+        eslint.current_dir(workspace.root.join(RHEA).with_file_name(""));
+        workspace.step(eslint.env("NODE_PATH", modules))
+    })
 }
 
 fn maven(workspace: &Workspace, project: &str) -> Command {

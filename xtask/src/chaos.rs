@@ -2,17 +2,18 @@
 
 use crate::python::Python;
 use crate::run::{Outcome, Workspace};
-use crate::{Options, amqp_clients, suites};
+use crate::{Options, amqp_clients, build};
 
 pub(crate) fn run(workspace: &Workspace, options: &Options) -> Result<(), Outcome> {
     let binary = match &options.binary {
         Some(binary) => binary.clone(),
-        None => suites::build_binary(workspace)?,
+        None => build::development(workspace)?,
     };
     let seconds = options.minutes.unwrap_or(1).saturating_mul(60);
     let python = Python::prepare(workspace)?;
-    let mut command = workspace.cargo(&["test", "--workspace", "--test", "nodes"]);
+    let mut command = workspace.cargo(&["test", "--test", "nodes"]);
     command
+        .args(build::WORKSPACE)
         .args(["--", "--nocapture"])
         .env("FERRYMQ_BIN", binary)
         .env("FERRYMQ_PYTHON", python.interpreter())

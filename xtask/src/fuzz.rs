@@ -28,6 +28,7 @@ pub(crate) fn run(workspace: &Workspace, minutes: u64) -> Result<(), Outcome> {
     build.args(["--target", &machine]);
     build.env("RUSTFLAGS", FLAGS);
     build.env("CARGO_TARGET_DIR", &target);
+    build.env("CARGO_BUILD_BUILD_DIR", &target);
     workspace.step(&mut build)?;
 
     for name in TARGETS {

@@ -19,10 +19,10 @@ const BASELINE: &str = crate::release::FIRST;
 pub(crate) fn run(workspace: &Workspace) -> Result<(), Outcome> {
     let new = NewCode::since_baseline(workspace);
     let mut findings = BTreeSet::new();
-    for file in unformatted(workspace, &new)? {
+    for file in workspace.timed("rustfmt", || unformatted(workspace, &new))? {
         findings.insert(format!("{file} is not formatted; run `cargo xtask fix`"));
     }
-    let (messages, compiles) = clippy(workspace)?;
+    let (messages, compiles) = workspace.timed("clippy", || clippy(workspace))?;
     for message in &messages {
         if list(&message["spans"]).any(|span| new.has_span(span)) || message["level"] == "error" {
             findings.extend(message["rendered"].as_str().map(str::to_owned));
@@ -37,7 +37,17 @@ pub(crate) fn run(workspace: &Workspace) -> Result<(), Outcome> {
     let python = Python::prepare(workspace)?;
     python.lint()?;
     crate::amqp_clients::lint(workspace)?;
-    crate::api::check(workspace, &python)
+    let api = [
+        "Cargo.lock",
+        "Cargo.toml",
+        "clients/python",
+        "crates",
+        "proto",
+        "xtask",
+    ];
+    workspace.if_changed("api", &api, || crate::api::check(workspace, &python))?;
+    workspace.print_times();
+    Ok(())
 }
 
 /// Applies clippy's safe suggestions to new lines, and formats the files that have new lines.
@@ -68,8 +78,8 @@ pub(crate) fn fix(workspace: &Workspace) -> Result<(), Outcome> {
 
 /// The files with new lines that rustfmt would change.
 fn unformatted(workspace: &Workspace, new: &NewCode) -> Result<BTreeSet<String>, String> {
-    let (files, is_formatted) =
-        capture(&mut workspace.cargo(&["fmt", "--all", "--check", "--", "-l"]))?;
+    let mut check = workspace.cargo(&["fmt", "--all", "--check", "--", "-l"]);
+    let (files, is_formatted) = capture(check.current_dir(&workspace.root))?;
     if !is_formatted && files.is_empty() {
         return Err("rustfmt did not run; install it with `rustup component add rustfmt`".into());
     }

@@ -3,12 +3,14 @@
 mod amqp_clients;
 mod api;
 mod bench;
+mod build;
 mod chaos;
 mod compare;
 mod demo;
 mod dist;
 mod fuzz;
 mod lint;
+mod mirror;
 mod python;
 mod release;
 mod rocksdb;
@@ -16,12 +18,15 @@ mod run;
 mod setup;
 mod suites;
 mod tidy;
+mod timing;
+mod tools;
 mod upgrade;
 
 use std::path::PathBuf;
 use std::process::ExitCode;
 
 use run::{Outcome, Workspace};
+use suites::Tier;
 
 /// Every command and what it does, in the order in which the usage lists them.
 const COMMANDS: &[(&str, &str)] = &[
@@ -33,11 +38,11 @@ const COMMANDS: &[(&str, &str)] = &[
     ),
     (
         "test",
-        "run tidy, build, then run every test suite (as CI does)",
+        "run tidy, build and test: [--quick, changed crates only] [--all, as CI does] [PART_OF_A_NAME ...]",
     ),
     (
         "ci",
-        "run lint, docs, tidy, cargo-deny if installed, then test",
+        "run lint, docs, tidy, cargo-deny if installed, then test --all",
     ),
     (
         "lint",
@@ -53,7 +58,8 @@ const COMMANDS: &[(&str, &str)] = &[
     ),
     (
         "sim",
-        "run the simulator: --seeds N [--first S] [--release] [--storage, only storage faults]",
+        "run the simulators with fresh seeds: [--seeds N] [--first S] [--release] [--storage, only storage faults] \
+         [--properties, the unit and property tests instead]",
     ),
     (
         "chaos",
@@ -80,6 +86,10 @@ const COMMANDS: &[(&str, &str)] = &[
         "dist",
         "write a tarball, a Debian package and the Python wheel to dist/",
     ),
+    (
+        "cargo",
+        "run cargo with these arguments on the build that the other commands use",
+    ),
     ("setup", "install missing build dependencies"),
     ("docs", "build the documentation of the workspace"),
 ];
@@ -99,6 +109,8 @@ struct Options {
     story: demo::Story,
     release: bool,
     storage: bool,
+    properties: bool,
+    tier: Tier,
     seeds: Option<u64>,
     first: Option<u64>,
     minutes: Option<u64>,
@@ -116,7 +128,7 @@ struct Options {
     from: Option<PathBuf>,
     to: Option<PathBuf>,
     binary: Option<PathBuf>,
-    /// The arguments of `compare`, which checks them itself.
+    /// Arguments for another program, which checks them.
     passed_on: Vec<String>,
 }
 
@@ -137,13 +149,22 @@ fn parse(command: &str, arguments: &[String]) -> Result<Options, String> {
                 .map_err(|_| format!("{argument} needs a number, not {text:?}"))
         };
         match (command, argument.as_str()) {
-            ("compare", _) => options.passed_on.push(argument.clone()),
+            ("compare" | "cargo", _) => options.passed_on.push(argument.clone()),
+            ("test", "--quick" | "--all") if options.tier != Tier::Standard => {
+                return Err("give either --quick or --all".to_owned());
+            }
+            ("test", "--quick") => options.tier = Tier::Quick,
+            ("test", "--all") => options.tier = Tier::All,
+            ("test", filter) if !filter.starts_with('-') => {
+                options.passed_on.push(argument.clone())
+            }
             ("demo", "--keep") => options.keep = true,
             ("demo", "deadletter") => options.story = demo::Story::DeadLetters,
             ("demo", "console") => options.story = demo::Story::Console,
             ("demo", "scale") => options.story = demo::Story::Scale,
             ("sim", "--release") => options.release = true,
             ("sim", "--storage") => options.storage = true,
+            ("sim", "--properties") => options.properties = true,
             ("sim", "--seeds") => options.seeds = Some(number()?),
             ("sim", "--first") => options.first = Some(number()?),
             ("chaos", "--minutes") => options.minutes = Some(number()?.max(1)),
@@ -186,6 +207,9 @@ fn parse(command: &str, arguments: &[String]) -> Result<Options, String> {
     {
         return Err("--replicas, --messages and --cases need --replicated".to_owned());
     }
+    if options.storage && options.properties {
+        return Err("give either --storage or --properties".to_owned());
+    }
     Ok(options)
 }
 
@@ -198,15 +222,23 @@ fn execute(command: &str, options: &Options) -> Result<ExitCode, Outcome> {
         _ => COMMANDS.iter().any(|(name, _)| *name == command),
     };
     // First, since what it installs decides how everything is built.
-    if builds {
+    if matches!(command, "test" | "ci" | "lint" | "chaos") {
+        setup::ensure_for_tests()?;
+    } else if builds {
         setup::ensure()?;
     }
     let mut workspace = Workspace::find();
-    if matches!(command, "test" | "ci" | "lint" | "chaos") {
-        setup::ensure_test_tools(&mut workspace)?;
+    // `compare` builds its load generator in any case.
+    if builds || command == "compare" {
+        workspace.prepare_build()?;
+    }
+    if matches!(command, "ci" | "lint" | "chaos") || options.tier == Tier::All {
+        setup::ensure_clients(&mut workspace)?;
     }
     if builds && command != "fuzz" {
-        let release = options.release || matches!(command, "bench" | "compare" | "dist");
+        let release = options.release
+            || options.passed_on.iter().any(|word| word == "--release")
+            || matches!(command, "bench" | "compare" | "dist");
         workspace.set(rocksdb::environment(&workspace, release)?);
     }
     match command {
@@ -214,34 +246,33 @@ fn execute(command: &str, options: &Options) -> Result<ExitCode, Outcome> {
         "demo" => {
             let binary = match &options.binary {
                 Some(binary) => binary.clone(),
-                None => suites::build_demo_binary(&workspace)?,
+                None => build::demo(&workspace)?,
             };
+            if options.story == demo::Story::Console {
+                // It runs until it is interrupted, and must not keep the target directory locked.
+                drop(workspace);
+            }
             return Ok(demo::run(&binary, options.story, options.keep));
         }
         "test" => {
-            tidy::check(&workspace)?;
-            suites::test(&workspace)?;
+            workspace.timed("tidy", || tidy::check(&workspace))?;
+            suites::test(&workspace, options.tier, &options.passed_on)?;
         }
         "ci" => {
             suites::static_checks(&workspace)?;
             tidy::check(&workspace)?;
-            suites::test(&workspace)?;
+            suites::test(&workspace, Tier::All, &[])?;
         }
         "lint" => lint::run(&workspace)?,
         "tidy" => tidy::check(&workspace)?,
         "fix" => lint::fix(&workspace)?,
-        "sim" => suites::simulate(
-            &workspace,
-            options.seeds,
-            options.first,
-            options.release,
-            options.storage,
-        )?,
+        "sim" => suites::simulate(&workspace, options)?,
+        "cargo" => workspace.step(workspace.cargo(&[]).args(&options.passed_on))?,
         "chaos" => chaos::run(&workspace, options)?,
         "bench" => {
             let binary = match &options.binary {
                 Some(binary) => binary.clone(),
-                None => suites::build_release_binary(&workspace)?,
+                None => build::release(&workspace)?,
             };
             let plan = bench::Plan {
                 runs: options.runs.unwrap_or(5),
@@ -254,7 +285,7 @@ fn execute(command: &str, options: &Options) -> Result<ExitCode, Outcome> {
             bench::run(&binary, &workspace.target, &plan)?;
         }
         "compare" => compare::run(&workspace, &options.passed_on)?,
-        "dist" => dist::run(&workspace, &suites::build_release_binary(&workspace)?)?,
+        "dist" => dist::run(&workspace, &build::release(&workspace)?)?,
         "fuzz" => fuzz::run(&workspace, options.minutes.unwrap_or(1))?,
         "upgrade" => {
             let Some(old) = &options.from else {
@@ -262,7 +293,7 @@ fn execute(command: &str, options: &Options) -> Result<ExitCode, Outcome> {
             };
             let new = match &options.to {
                 Some(binary) => binary.clone(),
-                None => suites::build_binary(&workspace)?,
+                None => build::development(&workspace)?,
             };
             upgrade::run(&workspace, old, &new)?;
         }

@@ -7,8 +7,7 @@ use crate::run::{Outcome, Workspace};
 
 const CLIENT: &str = "clients/python";
 
-/// Folders with a pytest suite.
-pub(crate) const SUITES: &[&str] = &[CLIENT, "tests/console"];
+const REQUIREMENTS: &str = "tests/console/requirements.txt";
 
 /// A virtual environment in the target directory, with the client and all test dependencies installed.
 pub(crate) struct Python<'a> {
@@ -34,10 +33,10 @@ impl<'a> Python<'a> {
             ".",
             &["pip", "install", "--quiet", "-e", &format!("{CLIENT}[dev]")],
         );
-        for suite in SUITES.iter().filter(|suite| **suite != CLIENT) {
-            install.arg("-r").arg(format!("{suite}/requirements.txt"));
-        }
-        workspace.step(&mut install)?;
+        let inputs = [&format!("{CLIENT}/pyproject.toml"), REQUIREMENTS, file!()];
+        workspace.if_changed("python/pip", &inputs, || {
+            workspace.step(install.args(["-r", REQUIREMENTS]))
+        })?;
         Ok(python)
     }
 
@@ -49,7 +48,7 @@ impl<'a> Python<'a> {
     pub(crate) fn module(&self, folder: &str, arguments: &[&str]) -> Command {
         let mut command = self.workspace.command(&self.interpreter);
         command
-            .current_dir(self.workspace.root.join(folder))
+            .current_dir(self.workspace.source().join(folder))
             .arg("-m")
             .args(arguments);
         command
@@ -63,18 +62,20 @@ impl<'a> Python<'a> {
 
     /// ruff on all Python code, mypy on the client's source and the generator of the reference.
     pub(crate) fn lint(&self) -> Result<(), Outcome> {
+        let mut ruff = self.module(".", &["ruff", "check"]);
         self.workspace
-            .step(&mut self.module(".", &["ruff", "check"]))?;
+            .step(ruff.current_dir(&self.workspace.root))?;
         self.workspace.step(&mut self.module(CLIENT, &["mypy"]))
     }
 
     /// The command that fails if the client's public API breaks that of `commit`.
     pub(crate) fn compare_api(&self, commit: &str) -> Command {
         let source = format!("--search={CLIENT}/src");
-        self.module(
-            ".",
-            &["griffe", "check", "ferrymq", &source, "--against", commit],
-        )
+        let mut griffe = self.module(".", &["griffe", "check", "ferrymq", &source]);
+        griffe
+            .args(["--against", commit])
+            .current_dir(&self.workspace.root);
+        griffe
     }
 }
 

@@ -1,4 +1,4 @@
-//! A quick build of RocksDB as a static library.
+//! Provides RocksDB: conda-forge's library for development where it can be installed, or else a quick static build.
 //!
 //! The `librocksdb-sys` crate compiles some 340 files one by one, and most of that time goes into parsing the same headers again.
 //! This module compiles the same bundled source in a few large units (a unity build, which RocksDB supports), shows progress, and
@@ -37,23 +37,40 @@ pub(crate) fn environment(
         if env::var_os("ROCKSDB_STATIC").is_some() {
             return Ok(Vec::new());
         }
-        // Tests start the binary with an empty environment, so it has to find a shared library by itself.
-        let mut flags = env::var_os("RUSTFLAGS").unwrap_or_default();
-        flags.push(" -Clink-arg=-Wl,-rpath,");
-        flags.push(folder);
-        return Ok(vec![("RUSTFLAGS", flags)]);
+        return Ok(shared_library(folder));
     }
     if !cfg!(target_os = "linux") {
         return Ok(Vec::new());
     }
     let build = Build::plan(workspace, release)?;
+    // The crate's version ends in that of the bundled source, as in 0.19.0+11.8.1.
+    if !release
+        && let Some((_, version)) = build.source.to_string_lossy().rsplit_once('+')
+        && let Some(prefix) = crate::tools::conda(workspace, &format!("rocksdb={version}"))
+    {
+        return Ok(shared_library(prefix.join("lib").into()));
+    }
     if !build.folder.join("librocksdb.a").is_file() {
-        build.run()?;
+        workspace.timed("compile RocksDB", || build.run())?;
     }
     Ok(vec![
         ("ROCKSDB_LIB_DIR", build.folder.into()),
         ("ROCKSDB_STATIC", "1".into()),
     ])
+}
+
+fn shared_library(folder: OsString) -> Vec<(&'static str, OsString)> {
+    // Tests start the binary with an empty environment, so it has to find the library by itself.
+    // The encoded form of the flags allows a space in the path.
+    let mut flags = OsString::from("-Clink-arg=-Wl,-rpath,");
+    flags.push(&folder);
+    for flag in env::var("RUSTFLAGS").unwrap_or_default().split_whitespace() {
+        flags.push(format!("\x1f{flag}"));
+    }
+    vec![
+        ("ROCKSDB_LIB_DIR", folder),
+        ("CARGO_ENCODED_RUSTFLAGS", flags),
+    ]
 }
 
 struct Build {

@@ -1,12 +1,15 @@
 //! Running cargo and others: one place for the environment of every child, so that nothing is built twice.
 
-use std::env;
+use std::cell::RefCell;
 use std::ffi::{OsStr, OsString};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
-use std::time::Instant;
+use std::{env, fs};
 
 use ferrymq_launcher::quote;
+
+use crate::mirror::Mirror;
+use crate::timing::{Stopwatch, Timing};
 
 /// Why a command ended early.
 #[derive(Debug, PartialEq, Eq)]
@@ -32,6 +35,9 @@ pub(crate) struct Workspace {
     /// takes many minutes).
     pub(crate) target: PathBuf,
     environment: Vec<(&'static str, OsString)>,
+    mirror: Option<Mirror>,
+    total: Stopwatch,
+    steps: RefCell<Vec<Timing>>,
 }
 
 impl Workspace {
@@ -58,7 +64,50 @@ impl Workspace {
             root,
             target,
             environment,
+            mirror: None,
+            total: Stopwatch::start(),
+            steps: RefCell::default(),
         }
+    }
+
+    /// Locks the target directory and updates its mirror of the sources, in which cargo runs from now on.
+    pub(crate) fn prepare_build(&mut self) -> Result<(), String> {
+        let failed = |error| format!("copy the sources to {}: {error}", self.target.display());
+        self.mirror = Some(Mirror::update(&self.root, &self.target).map_err(failed)?);
+        // Apart from the artifacts of a plain cargo that has the same target directory.
+        self.set(vec![(
+            "CARGO_BUILD_BUILD_DIR",
+            self.target.join("build").into(),
+        )]);
+        Ok(())
+    }
+
+    /// The sources that are built and tested.
+    pub(crate) fn source(&self) -> &Path {
+        self.mirror.as_ref().map_or(&self.root, Mirror::path)
+    }
+
+    /// Calls `work` unless its last call succeeded with the same `inputs`: files and folders of the workspace.
+    /// `stamp` is the file in the target directory that records them.
+    pub(crate) fn if_changed(
+        &self,
+        stamp: &str,
+        inputs: &[&str],
+        work: impl FnOnce() -> Result<(), Outcome>,
+    ) -> Result<(), Outcome> {
+        let Some(mirror) = &self.mirror else {
+            return work();
+        };
+        let path = self.target.join(stamp).with_added_extension("inputs");
+        let failed = |error| format!("{}: {error}", path.display());
+        let fingerprint = mirror.fingerprint(inputs).map_err(failed)?.to_string();
+        if fs::read_to_string(&path).is_ok_and(|recorded| recorded == fingerprint) {
+            eprintln!("xtask: {stamp}: its inputs have not changed");
+            return Ok(());
+        }
+        fs::write(&path, "").map_err(failed)?;
+        work()?;
+        Ok(fs::write(&path, fingerprint).map_err(failed)?)
     }
 
     /// Adds variables to the environment of every child.
@@ -83,7 +132,7 @@ impl Workspace {
     pub(crate) fn cargo(&self, arguments: &[&str]) -> Command {
         let cargo = env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
         let mut command = self.command(cargo);
-        command.args(arguments);
+        command.current_dir(self.source()).args(arguments);
         command
     }
 
@@ -98,33 +147,54 @@ impl Workspace {
     pub(crate) fn step(&self, command: &mut Command) -> Result<(), Outcome> {
         let shown = self.show(command);
         eprintln!("xtask: $ {shown}");
-        let start = Instant::now();
-        let status = command
-            .status()
-            .map_err(|error| format!("run {shown}: {error}"))?;
-        let seconds = start.elapsed().as_secs_f32();
-        if status.success() {
-            eprintln!("xtask: done in {seconds:.1} s");
-            return Ok(());
+        let name = format!("{:.100}", command_line(command));
+        match self.timed(&name, || command.status()) {
+            Ok(status) if status.success() => Ok(()),
+            Ok(status) => Err(format!("failed ({status}): {name}").into()),
+            Err(error) => Err(format!("run {name}: {error}").into()),
         }
-        Err(Outcome::Failed(format!(
-            "failed ({status}) after {seconds:.1} s: {shown}"
-        )))
     }
 
-    /// The command as somebody could type it.
+    /// Calls `work`, and prints and records its time.
+    pub(crate) fn timed<T>(&self, name: &str, work: impl FnOnce() -> T) -> T {
+        let (stopwatch, result) = (Stopwatch::start(), work());
+        let timing = stopwatch.read(name);
+        eprintln!("xtask: {timing}");
+        self.steps.borrow_mut().push(timing);
+        result
+    }
+
+    /// Prints the time of each step so far.
+    pub(crate) fn print_times(&self) {
+        eprintln!("xtask: the steps:");
+        for timing in self
+            .steps
+            .borrow()
+            .iter()
+            .chain([&self.total.read("total")])
+        {
+            eprintln!("{timing}");
+        }
+    }
+
+    /// The command with its own variables.
     fn show(&self, command: &Command) -> String {
         let mut words: Vec<String> = command
             .get_envs()
+            .filter(|(name, _)| self.environment.iter().all(|(shared, _)| name != shared))
             .filter_map(|(name, value)| {
                 Some(format!("{}={}", name.to_str()?, quote([value?.to_str()?])))
             })
             .collect();
-        let program = Path::new(command.get_program()).file_name();
-        words.extend(program.map(|name| name.to_string_lossy().into_owned()));
-        words.extend(command.get_args().map(|a| quote([a.to_string_lossy()])));
+        words.push(command_line(command));
         words.join(" ")
     }
+}
+
+fn command_line(command: &Command) -> String {
+    let program = Path::new(command.get_program()).file_name();
+    let words = program.into_iter().chain(command.get_args());
+    quote(words.map(OsStr::to_string_lossy))
 }
 
 /// The output of a command that may fail.

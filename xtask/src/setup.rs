@@ -75,20 +75,6 @@ const TEST_NEEDS: &[Need] = &[
         present: || on_path("curl").is_some(),
     },
     Need {
-        name: "chromium",
-        why: "the console is tested in a browser",
-        packages: &[&["chromium"]],
-        required: false,
-        present: || on_path("chromium").is_some(),
-    },
-    Need {
-        name: "jq",
-        why: "the grpcurl examples use it",
-        packages: &[&["jq"]],
-        required: false,
-        present: || on_path("jq").is_some(),
-    },
-    Need {
         name: "strace",
         why: "a test checks which directories are synced",
         packages: &[&["strace"]],
@@ -102,12 +88,23 @@ const TEST_NEEDS: &[Need] = &[
         required: false,
         present: || on_path("mkfs.ext4").is_some(),
     },
+];
+
+/// For `test --all` only.
+const CLIENT_NEEDS: &[Need] = &[
     Need {
-        name: "ip",
-        why: "the chaos suite builds its own network",
-        packages: &[&["iproute2"]],
+        name: "chromium",
+        why: "the console is tested in a browser",
+        packages: &[&["chromium"]],
         required: false,
-        present: || on_path("ip").is_some(),
+        present: || on_path("chromium").is_some(),
+    },
+    Need {
+        name: "jq",
+        why: "the grpcurl examples use it",
+        packages: &[&["jq"]],
+        required: false,
+        present: || on_path("jq").is_some(),
     },
     Need {
         name: "a JDK and Maven",
@@ -137,28 +134,24 @@ pub(crate) fn ensure() -> Result<(), Outcome> {
     install(NEEDS)
 }
 
-/// As [`ensure`], for the programs that tests run.
-pub(crate) fn ensure_test_tools(workspace: &mut Workspace) -> Result<(), Outcome> {
-    install(TEST_NEEDS)?;
+/// As [`ensure`], and for the programs that the default tier of tests runs.
+pub(crate) fn ensure_for_tests() -> Result<(), Outcome> {
+    install(NEEDS.iter().chain(TEST_NEEDS))
+}
+
+/// As [`ensure`], for the browser, the other languages and the stock clients.
+pub(crate) fn ensure_clients(workspace: &mut Workspace) -> Result<(), Outcome> {
+    install(CLIENT_NEEDS)?;
     // If one of these cannot be installed, its tests are listed as skipped.
     let mut path = env::var_os("PATH").unwrap_or_default();
     // Debian does not package them.
     for (program, package) in [("grpcurl", "grpcurl"), ("helm", "kubernetes-helm")] {
-        let tools = workspace.target.join("tools").join(program);
         if on_path(program).is_none()
-            && !tools.join("bin").join(program).is_file()
-            && let Some(conda) = ["micromamba", "mamba", "conda"]
-                .into_iter()
-                .find_map(on_path)
+            && let Some(prefix) = crate::tools::conda(workspace, package)
         {
-            workspace.step(
-                Command::new(conda)
-                    .args(["create", "-qy", "-c", "conda-forge", package, "-p"])
-                    .arg(&tools),
-            )?;
+            path.push(":");
+            path.push(prefix.join("bin"));
         }
-        path.push(":");
-        path.push(tools.join("bin"));
     }
     for (program, folder, packages) in UNPACKED {
         let tools = workspace.target.join("tools").join(program);
@@ -192,8 +185,8 @@ download() { apt-get -q download "$first" || apt-get -q download "$second"; }
 download || { apt-get -q update && download; }
 dpkg-deb -x ./*.deb . && rm ./*.deb"#;
 
-fn install(needs: &[Need]) -> Result<(), Outcome> {
-    let missing: Vec<&Need> = needs.iter().filter(|need| !(need.present)()).collect();
+fn install(needs: impl IntoIterator<Item = &'static Need>) -> Result<(), Outcome> {
+    let missing: Vec<&Need> = needs.into_iter().filter(|need| !(need.present)()).collect();
     if missing.is_empty() {
         return Ok(());
     }

@@ -1,121 +1,201 @@
-//! Building and testing.
-//!
-//! Every build in the dev profile selects the whole workspace with its tests' dependencies. Cargo unites features over what is
-//! selected, so a step that selected less (`-p ferrymq`) would build many dependencies a second time.
+//! The three tiers of tests, which cargo-nextest runs as `.config/nextest.toml` says, and the long run with fresh seeds.
 
-mod runner;
-
-use std::env;
-use std::fs;
-use std::path::{Path, PathBuf};
+use std::collections::BTreeSet;
+use std::hash::{BuildHasher as _, RandomState};
+use std::path::Path;
 use std::process::{Command, Stdio};
+use std::{env, fs, thread};
 
-use crate::python::{self, Python};
-use crate::run::{Outcome, Workspace, on_path};
+use crate::python::Python;
+use crate::run::{Outcome, Workspace, on_path, stdout};
 use crate::tidy::documents;
+use crate::timing::Timing;
+use crate::{Options, amqp_clients, build, tools};
 
-/// Simulation seeds of `cargo xtask test` unless `FERRYMQ_SIM_SEEDS` says otherwise.
-const SIMULATION_SEEDS: &str = "200";
+const NEXTEST_VERSION: &str = "0.9.132";
 
-/// Selects the binary alone, with the features of the whole workspace and its tests (`--examples` asks for the
-/// tests' dependencies and builds next to nothing).
-const BUILD_BINARY: &[&str] = &[
-    "build",
-    "--workspace",
-    "--bin",
-    "ferrymq",
-    "--examples",
-    "--features=ferrymq/crash-points",
-];
+/// Simulation seeds unless `FERRYMQ_SIM_SEEDS` or `--seeds` says otherwise.
+const SIMULATION_SEEDS: u64 = 200;
 
-/// Builds `ferrymq` and answers where it is.
-pub(crate) fn build_binary(workspace: &Workspace) -> Result<PathBuf, Outcome> {
-    workspace.step(&mut workspace.cargo(BUILD_BINARY))?;
-    built(workspace)
+/// Tests that run at once for each core. A test of nodes mostly waits.
+const TESTS_PER_CORE: usize = 3;
+
+/// The groups that only `--all` runs, each with its nextest filter.
+const ONLY_IN_ALL: &[(&str, &str)] = &[(
+    "JMS, rhea and Proton",
+    "test(/^(amqp::stock_clients|(identity|replication)::amqp)::/)",
+)];
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) enum Tier {
+    Quick,
+    #[default]
+    Standard,
+    All,
 }
 
-/// Builds `ferrymq` in the least time and answers where it is.
-pub(crate) fn build_demo_binary(workspace: &Workspace) -> Result<PathBuf, Outcome> {
-    workspace.step(&mut workspace.cargo(&["build", "--profile=demo", "--package", "ferrymq"]))?;
-    built_as(workspace, "demo")
-}
-
-/// Builds `ferrymq` as it is released and answers where it is.
-pub(crate) fn build_release_binary(workspace: &Workspace) -> Result<PathBuf, Outcome> {
-    // Without the tests' dependencies, whose features must not reach a released binary.
-    let build = ["build", "--locked", "--release", "--package", "ferrymq"];
-    workspace.step(&mut workspace.cargo(&build))?;
-    built_as(workspace, "release")
-}
-
-fn built(workspace: &Workspace) -> Result<PathBuf, Outcome> {
-    built_as(workspace, "debug")
-}
-
-fn built_as(workspace: &Workspace, profile: &str) -> Result<PathBuf, Outcome> {
-    let binary = workspace.target.join(profile).join("ferrymq");
-    if binary.is_file() {
-        return Ok(binary);
+/// Runs the tests of `tier`. With `filters`, only those whose name contains one of them.
+pub(crate) fn test(workspace: &Workspace, tier: Tier, filters: &[String]) -> Result<(), Outcome> {
+    // A test that cannot set itself up adds a line to the first file. Every test adds one to the second.
+    let [skipped, times] =
+        ["skipped-tests.txt", "test-times.txt"].map(|f| workspace.target.join(f));
+    let failed = |error| format!("test reports in {}: {error}", workspace.target.display());
+    fs::write(&skipped, "")
+        .and(fs::write(&times, ""))
+        .map_err(failed)?;
+    let mut nextest = nextest(workspace)?;
+    nextest
+        .args(filters)
+        .env("FERRYMQ_SKIPPED", &skipped)
+        .env("FERRYMQ_TEST_TIMES", &times);
+    let result = match tier {
+        Tier::Quick => quick(workspace, nextest),
+        _ => full(workspace, nextest, tier, filters.is_empty()),
+    };
+    eprintln!("xtask: the slowest tests (all are in {}):", times.display());
+    for timing in Timing::slowest(&fs::read_to_string(&times).map_err(failed)?, 15) {
+        eprintln!("{timing}");
     }
-    Err(Outcome::Failed(format!(
-        "{} was not built; is another build target configured?",
-        binary.display()
-    )))
-}
-
-/// Unit, conformance, simulation and cluster suites.
-pub(crate) fn test(workspace: &Workspace) -> Result<(), Outcome> {
-    let binary = build_binary(workspace)?;
-    documented_commands_answer(workspace, &binary)?;
-    let python = Python::prepare(workspace)?;
-    let amqp_clients = crate::amqp_clients::install(workspace, &python);
-    let pytest = |suite: &&str| ((*suite).to_owned(), python.module(suite, &["pytest", "-q"]));
-    let mut suites: Vec<_> = python::SUITES.iter().map(pytest).collect();
-    suites.extend(runner::rust_suites(workspace)?);
-    suites.push((
-        "doc tests".to_owned(),
-        workspace.cargo(&["test", "--workspace", "--doc"]),
-    ));
-    // A test that cannot set itself up fails with CI=true. Elsewhere it adds a line to this file.
-    let skipped = workspace.target.join("skipped-tests.txt");
-    let failed = |error| format!("{}: {error}", skipped.display());
-    fs::write(&skipped, "").map_err(failed)?;
-    for (_, command) in &mut suites {
-        if env::var_os("FERRYMQ_SIM_SEEDS").is_none() {
-            command.env("FERRYMQ_SIM_SEEDS", SIMULATION_SEEDS);
-        }
-        command.env("FERRYMQ_BIN", &binary);
-        command.env("FERRYMQ_PYTHON", python.interpreter());
-        command.env("FERRYMQ_AMQP_CLIENTS", &amqp_clients);
-        command.env("FERRYMQ_SKIPPED", &skipped);
-    }
-    let result = runner::run(workspace, suites);
-    for line in fs::read_to_string(&skipped).map_err(failed)?.lines() {
+    workspace.print_times();
+    for line in BTreeSet::from_iter(fs::read_to_string(&skipped).map_err(failed)?.lines()) {
         eprintln!("xtask: skipped {line}");
+    }
+    if tier == Tier::Quick {
+        eprintln!(
+            "xtask: left to `cargo xtask test`: unit tests of unchanged crates; doc, conformance, \
+             simulator, cluster, Python and REST tests"
+        );
+    }
+    if tier != Tier::All {
+        let groups = Vec::from_iter(ONLY_IN_ALL.iter().map(|(name, _)| *name)).join("; ");
+        eprintln!(
+            "xtask: left to `cargo xtask test --all`: browsers, Spring, nginx, grpcurl and pymqrest; {groups}"
+        );
     }
     result
 }
 
-/// The simulator alone, over `seeds` seeds from `first` on.
-pub(crate) fn simulate(
-    workspace: &Workspace,
-    seeds: Option<u64>,
-    first: Option<u64>,
-    release: bool,
-    only_storage: bool,
-) -> Result<(), Outcome> {
-    let mut command = workspace.cargo(&["test", "--workspace", "--test", "sim"]);
-    command.args(only_storage.then_some("storage::"));
-    if release {
-        command.arg("--release");
-    }
-    match seeds {
-        Some(seeds) => command.env("FERRYMQ_SIM_SEEDS", seeds.to_string()),
-        None => command.env("FERRYMQ_SIM_SEEDS", SIMULATION_SEEDS),
+fn nextest(workspace: &Workspace) -> Result<Command, Outcome> {
+    let program = match tools::conda(workspace, &format!("cargo-nextest={NEXTEST_VERSION}")) {
+        Some(prefix) => prefix.join("bin/cargo-nextest"),
+        None => tools::compiled(workspace, "cargo-nextest", NEXTEST_VERSION)?,
     };
-    if let Some(first) = first {
-        command.env("FERRYMQ_SIM_FIRST", first.to_string());
+    let mut command = workspace.command(program);
+    command
+        .current_dir(workspace.source())
+        .args(["nextest", "run"]);
+    let tests = thread::available_parallelism().map_or(1, usize::from) * TESTS_PER_CORE;
+    for (variable, default) in [
+        ("NEXTEST_TEST_THREADS", tests.to_string()),
+        ("FERRYMQ_SIM_SEEDS", SIMULATION_SEEDS.to_string()),
+    ] {
+        command.env(variable, env::var(variable).unwrap_or(default));
     }
+    Ok(command)
+}
+
+fn quick(workspace: &Workspace, mut nextest: Command) -> Result<(), Outcome> {
+    workspace.step(&mut workspace.cargo(&["check", "--workspace", "--all-targets"]))?;
+    let git = |arguments: &[&str]| stdout(workspace.command("git").args(arguments));
+    let pushed = git(&["merge-base", "HEAD", "@{upstream}"])
+        .or_else(|_| git(&["merge-base", "HEAD", "main"]))
+        .unwrap_or_else(|_| "HEAD".to_owned());
+    let files = git(&["diff", "--name-only", "--no-renames", pushed.trim()])?
+        + &git(&["ls-files", "--others", "--exclude-standard"])?;
+    let packages = packages_of(&workspace.root, &files);
+    if packages.is_empty() {
+        eprintln!("xtask: no crate differs from {pushed:.8}, so no test runs");
+        return Ok(());
+    }
+    // `ferrymq` has no library, so selecting it adds only its features: those with which the dependencies are built already.
+    nextest.args(["--package=ferrymq", build::CRASH_POINTS, "--no-tests=warn"]);
+    let mut arguments = BTreeSet::new();
+    for name in packages {
+        arguments.insert(format!("--package={name}"));
+        arguments.insert(match name {
+            "ferrymq" | "ferrymq-compare" | "xtask" => format!("--bin={name}"),
+            _ => "--lib".to_owned(),
+        });
+    }
+    workspace.step(nextest.args(arguments))
+}
+
+/// The packages that contain the listed files.
+fn packages_of<'a>(root: &Path, files: &'a str) -> BTreeSet<&'a str> {
+    let package = |file: &'a str| match Vec::from_iter(file.split('/'))[..] {
+        ["crates", name, ..] if root.join("crates").join(name).is_dir() => Some(name),
+        ["proto", ..] => Some("ferrymq-proto"),
+        ["tests", "src", ..] => Some("ferrymq-tests"),
+        ["xtask", ..] => Some("xtask"),
+        _ => None,
+    };
+    files.lines().filter_map(package).collect()
+}
+
+fn full(
+    workspace: &Workspace,
+    mut nextest: Command,
+    tier: Tier,
+    with_doc_tests: bool,
+) -> Result<(), Outcome> {
+    let python = Python::prepare(workspace)?;
+    if tier == Tier::All {
+        nextest.env(
+            "FERRYMQ_AMQP_CLIENTS",
+            amqp_clients::install(workspace, &python),
+        );
+    } else {
+        let groups = Vec::from_iter(ONLY_IN_ALL.iter().map(|(_, filter)| *filter));
+        nextest.arg(format!("--filterset=not ({})", groups.join(" | ")));
+        let options = env::var("PYTEST_ADDOPTS").unwrap_or_default();
+        nextest.env("PYTEST_ADDOPTS", format!("-m 'not tools' {options}"));
+        // With CI=true a skipped test fails, but this tier needs neither root nor the AMQP clients.
+        nextest.env_remove("CI");
+    }
+    // In one step, so that the test programs use the cores that the binary's last crates leave idle.
+    workspace.step(
+        workspace
+            .cargo(&["build", "--bin=ferrymq", "--tests"])
+            .args(build::WORKSPACE),
+    )?;
+    let binary = build::development(workspace)?;
+    documented_commands_answer(workspace, &binary)?;
+    nextest
+        .env("FERRYMQ_BIN", binary)
+        .env("FERRYMQ_PYTHON", python.interpreter());
+    workspace.step(nextest.args(build::WORKSPACE).arg("--tests"))?;
+    if with_doc_tests {
+        workspace.step(
+            workspace
+                .cargo(&["test", "--quiet", "--doc"])
+                .args(build::WORKSPACE),
+        )?;
+    }
+    Ok(())
+}
+
+/// The simulators, or the crates' property tests, with fresh seeds unless `--first` gives one.
+pub(crate) fn simulate(workspace: &Workspace, options: &Options) -> Result<(), Outcome> {
+    let first = options
+        .first
+        .unwrap_or_else(|| RandomState::new().hash_one(()) >> 32);
+    let seeds = options.seeds.unwrap_or(SIMULATION_SEEDS);
+    eprintln!("xtask: repeat this run with --first {first} --seeds {seeds}");
+    let mut command = workspace.cargo(&["test"]);
+    command
+        .args(build::WORKSPACE)
+        .args(options.release.then_some("--release"));
+    if options.properties {
+        command.args(["--quiet", "--lib"]);
+        return (first..first.saturating_add(seeds)).try_for_each(|seed| {
+            workspace.step(command.env("PROPTEST_RNG_SEED", seed.to_string()))
+        });
+    }
+    command
+        .args(["--test", "sim"])
+        .args(options.storage.then_some("storage::"));
+    command.env("FERRYMQ_SIM_FIRST", first.to_string());
+    command.env("FERRYMQ_SIM_SEEDS", seeds.to_string());
     workspace.step(command.args(["--", "--nocapture"]))
 }
 
@@ -156,4 +236,18 @@ fn documented_commands_answer(workspace: &Workspace, binary: &Path) -> Result<()
         }
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_quick_tier_tests_the_crates_of_the_changed_files() {
+        let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
+        let files =
+            "README.md\ncrates/ferrymq-engine/src/lib.rs\ncrates/deleted/Cargo.toml\nproto/a.proto";
+        let packages = Vec::from_iter(packages_of(&root, files));
+        assert_eq!(packages, ["ferrymq-engine", "ferrymq-proto"]);
+    }
 }
