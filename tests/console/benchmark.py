@@ -16,12 +16,11 @@ from contextlib import contextmanager
 from html import unescape
 from pathlib import Path
 from statistics import median
-from tempfile import TemporaryDirectory
 from urllib.parse import urlsplit
 
 import requests
 
-from nodes import Cluster, Http, Queue, eventually
+from nodes import Cluster, Http, Queue, wait_until
 
 GROUPS = 20
 # After this time without viewers, the node samples at its idle interval.
@@ -34,7 +33,7 @@ STREAMS = {"events", "queues/export", "queues/download", "settings/export", "cli
 
 
 def populate(cluster: Cluster, queues: int, dead_letters: int) -> Queue:
-    cluster.add_user("administrator", "administrator")
+    cluster.user("administrator")
     origins = [f"APP.{number}" for number in range(queues)]
     cluster.mqsc(
         "QM1",
@@ -178,7 +177,7 @@ def watching(consoles: list[Http]) -> Iterator[None]:
 
 def measure_throughput(cluster: Cluster, rounds: int, seconds: int) -> None:
     def cpu_ticks() -> int:
-        fields = Path(f"/proc/{cluster.processes['QM1'].pid}/stat").read_text().split()
+        fields = Path(f"/proc/{cluster.nodes[0].process.pid}/stat").read_text().split()
         return int(fields[13]) + int(fields[14])
 
     def idle_percent() -> float:
@@ -223,25 +222,22 @@ def main() -> None:
     parser.add_argument("--seconds", type=int, default=20)
     parser.add_argument("--uniform", action="store_true", help="as a uniform cluster of one")
     options = parser.parse_args()
-    with TemporaryDirectory(prefix="ferrymq-bench-") as directory:
-        cluster = Cluster(Path(directory), 1, *(["--uniform"] if options.uniform else []))
-        try:
-            cluster.start()
-            dlq = populate(cluster, options.queues, options.dead_letters)
-            console = cluster.console("administrator")
-            total = f"{options.dead_letters:,} dead letters"
-            eventually(lambda: total in console.get("/console/dead-letters").text, True)
-            print(f"{options.queues:,} queues, {total}")
-            with cluster.spawn("QM1", "reply", "REQUESTS", "--echo") as client:
-                try:
-                    eventually(lambda: "REQUESTS" in console.get("/console/clients").text, True)
-                    is_fast = measure_pages(console, dlq, directory, options.uniform)
-                finally:
-                    client.kill()
-            if options.rounds:
-                measure_throughput(cluster, options.rounds, options.seconds)
-        finally:
-            cluster.kill(*cluster.processes)
+    with Cluster(1, *(["--uniform"] if options.uniform else [])) as cluster:
+        directory = str(cluster.directory)
+        cluster.start()
+        dlq = populate(cluster, options.queues, options.dead_letters)
+        console = cluster.console("administrator")
+        total = f"{options.dead_letters:,} dead letters"
+        wait_until(lambda: total in console.get("/console/dead-letters").text, True)
+        print(f"{options.queues:,} queues, {total}")
+        with cluster.spawn("QM1", "reply", "REQUESTS", "--echo") as client:
+            try:
+                wait_until(lambda: "REQUESTS" in console.get("/console/clients").text, True)
+                is_fast = measure_pages(console, dlq, directory, options.uniform)
+            finally:
+                client.kill()
+        if options.rounds:
+            measure_throughput(cluster, options.rounds, options.seconds)
     sys.exit(0 if is_fast else 1)
 
 

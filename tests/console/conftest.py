@@ -1,20 +1,23 @@
-"""One three-node cluster and one Chromium for all tests. Set FERRYMQ_BIN to the binary."""
+"""One cluster for each test file, and one Chromium. Set FERRYMQ_BIN to the binary."""
 
 import os
 import shutil
-from collections.abc import Callable, Iterator
-from functools import cache
+from collections.abc import Iterator
 from importlib.util import find_spec
-from pathlib import Path
-from tempfile import TemporaryDirectory
 from typing import NoReturn
 
 import pytest
 from playwright.sync_api import Browser, BrowserContext, Page, expect, sync_playwright
 
-from nodes import PASSWORD, PATIENCE, Cluster, Http
+from nodes import PASSWORD, PATIENCE, QUICK, Cluster, Http
+from ui import new_context
 
 expect.set_options(timeout=PATIENCE * 1000)
+
+
+def pytest_itemcollected(item: pytest.Function) -> None:
+    if {"browser", "nginx", "pymqrest_installed"} & set(item.fixturenames):
+        item.add_marker("tools")
 
 
 def unavailable(name: str, reason: str) -> NoReturn:
@@ -27,20 +30,30 @@ def unavailable(name: str, reason: str) -> NoReturn:
     pytest.skip(reason)
 
 
-@pytest.fixture(scope="session")
-def cluster() -> Iterator[Cluster]:
-    with TemporaryDirectory(prefix="ferrymq-console-") as directory:
-        cluster = Cluster(Path(directory), 3)
-        try:
-            cluster.start()
-            for role in ["administrator", "read-only", "dlq-operator", "auditor"]:
-                cluster.add_user(role, role)
-            cluster.add_user("no-role")
-            yield cluster
-            for qmgr in cluster.processes:
-                assert "panicked" not in cluster.log(qmgr).read_text()
-        finally:
-            cluster.kill(*cluster.processes)
+@pytest.fixture(scope="module")
+def cluster(request: pytest.FixtureRequest) -> Iterator[Cluster]:
+    """Three nodes, unless the test file sets `NODES`. It may also set `INIT_OPTIONS`."""
+    options = getattr(request.module, "INIT_OPTIONS", [])
+    with Cluster(getattr(request.module, "NODES", 3), *options) as cluster:
+        cluster.start()
+        cluster.user("administrator")
+        yield cluster
+
+
+@pytest.fixture
+def replicated() -> Iterator[Cluster]:
+    """Three nodes with three replicas, for a test that waits for a failover."""
+    with Cluster(3, "--replicas=3", election_timeout=QUICK) as cluster:
+        cluster.start()
+        cluster.user("administrator")
+        yield cluster
+
+
+@pytest.fixture
+def single() -> Iterator[Cluster]:
+    """One node for this test alone, not yet started."""
+    with Cluster(1) as cluster:
+        yield cluster
 
 
 @pytest.fixture
@@ -56,10 +69,15 @@ def pymqrest_installed() -> None:
 
 
 @pytest.fixture(scope="session")
+def nginx() -> str:
+    return shutil.which("nginx") or unavailable("console behind a proxy", "nginx is not on PATH")
+
+
+@pytest.fixture(scope="session")
 def browser() -> Iterator[Browser]:
-    path = next(
-        filter(None, map(shutil.which, ["chromium", "chromium-browser", "google-chrome"])), None
-    )
+    # The headless shell takes the least CPU time.
+    names = ["chromium-headless-shell", "chromium", "chromium-browser", "google-chrome"]
+    path = next(filter(None, map(shutil.which, names)), None)
     if not path:
         unavailable("console browser tests", "chromium is not on PATH")
     with sync_playwright() as playwright:
@@ -68,25 +86,17 @@ def browser() -> Iterator[Browser]:
         )
 
 
-@pytest.fixture(scope="session")
-def context_of(browser: Browser) -> Callable[[str], BrowserContext]:
-    """One browser context for each origin, because a new one takes longer than many a test."""
-
-    @cache
-    def context_of(origin: str) -> BrowserContext:
-        # Chromium does not know the test CA. The REST tests verify the certificate.
-        context = browser.new_context(base_url=origin, ignore_https_errors=True)
-        context.set_default_timeout(PATIENCE * 1000)
-        return context
-
-    return context_of
+@pytest.fixture(scope="module")
+def context(browser: Browser, cluster: Cluster) -> Iterator[BrowserContext]:
+    """Shared, because a new one takes longer than many a test."""
+    with new_context(browser, base_url=cluster.origins["QM1"]) as context:
+        yield context
 
 
 @pytest.fixture
-def page(context_of: Callable[[str], BrowserContext], cluster: Cluster) -> Iterator[Page]:
+def page(context: BrowserContext, cluster: Cluster) -> Iterator[Page]:
     """An administrator on the first node. Script errors and external requests fail the test."""
     origin = cluster.origins["QM1"]
-    context = context_of(origin)
     context.clear_cookies()
     credentials = {"user": "administrator", "password": PASSWORD}
     context.request.post("/console/sign-in", form=credentials, max_redirects=0)

@@ -1,32 +1,23 @@
 """Real nodes with TLS, set up and inspected through the command line."""
 
 import json
-import os
 import subprocess
-import time
-from collections.abc import Callable
+import sys
 from itertools import count
 from pathlib import Path
 from typing import Any
 
+import ferrymq
 import requests
 
+sys.path.append(str(Path(__file__).parents[2] / "clients/python/tests"))
+import launcher
+from launcher import BINARY, PATIENCE, QUICK, Dev, environment, listens, wait_until
+
+__all__ = ["BINARY", "PATIENCE", "QUICK", "Dev", "environment", "listens", "wait_until"]
+
 PASSWORD = "correct horse: battery ü"
-PATIENCE = 90
-
-
-def eventually(observe: Callable[[], object], expected: object) -> None:
-    """Polls until the observation has the expected value."""
-    deadline = time.monotonic() + PATIENCE
-    while (actual := observe()) != expected and time.monotonic() < deadline:
-        time.sleep(0.1)
-    assert actual == expected, f"expected {expected!r}, but still {actual!r}"
-
-
-def environment(home: Path) -> dict[str, str]:
-    """Without the developer's own contexts and connection settings."""
-    kept = {k: v for k, v in os.environ.items() if not k.startswith(("FERRYMQ_", "MQ", "XDG_"))}
-    return kept | {"HOME": str(home)}
+ROLES = ["administrator", "read-only", "dlq-operator", "auditor"]
 
 
 class Http(requests.Session):
@@ -41,24 +32,16 @@ class Http(requests.Session):
         return super().request(method, self.origin + url, **options)
 
 
-class Cluster:
-    """The nodes that `ferrymq init` configures."""
+class Cluster(launcher.Cluster):
+    """Nodes are named by their queue managers."""
 
-    def __init__(self, directory: Path, size: int, *options: str) -> None:
-        self.binary = os.environ["FERRYMQ_BIN"]
-        self.ca = str(directory / "certs/ca.crt")
-        self.processes: dict[str, subprocess.Popen[bytes]] = {}
-        self.origins: dict[str, str] = {}
+    def __init__(self, size: int, *options: str, **settings: int) -> None:
+        super().__init__(size, *options, **settings)
+        directory = self.directory
+        self.ca = str(self.tls["ca"])
         self._numbers = count(1)
-        self._env = environment(directory)
-        layout = self.run(
-            "init", str(directory), "--nodes", str(size), "--port", "0", "-o", "json", *options
-        )
-        self._nodes = {node["qmgr"]: node for node in json.loads(layout)["nodes"]}
-        for node in self._nodes.values():
-            with open(node["config"], "a") as config:
-                config.write('\n[storage]\nsegment = "32MiB"\njournal = "1GiB"\n')
-        self._env |= {
+        self._users_to_add = {role: [role] for role in ROLES} | {"no-role": []}
+        self._env = environment(directory) | {
             "FERRYMQ_CA": self.ca,
             "FERRYMQ_CERT": str(directory / "certs/admin.crt"),
             "FERRYMQ_KEY": str(directory / "certs/admin.key"),
@@ -68,46 +51,23 @@ class Cluster:
         self._password_file.touch(0o600)
         self._password_file.write_text(PASSWORD)
 
-    def start(self) -> None:
-        """Starts the nodes that are not running, and waits until they serve."""
-        stopped = [qmgr for qmgr in self._nodes if qmgr not in self.processes]
-        for qmgr in stopped:
-            command = [
-                self.binary,
-                "serve",
-                "--stop-with-parent",
-                "-o",
-                "ndjson",
-                "--config",
-                self._nodes[qmgr]["config"],
-            ]
-            with self.log(qmgr).open("ab") as log:
-                self.processes[qmgr] = subprocess.Popen(
-                    command, env=self._env, stdout=subprocess.PIPE, stderr=log
-                )
-        for qmgr in stopped:
-            ready = self.processes[qmgr].stdout.readline()
-            assert ready, self.log(qmgr).read_text()
-            self.origins[qmgr] = json.loads(ready)["console_url"].removesuffix("/console/")
+    def node(self, qmgr: str) -> launcher.Node:
+        return next(node for node in self.nodes if node.name == qmgr)
 
-    def log(self, qmgr: str) -> Path:
-        return Path(self._nodes[qmgr]["config"]).with_name("node.log")
-
-    def kill(self, *qmgrs: str) -> None:
-        for qmgr in qmgrs:
-            with self.processes.pop(qmgr) as process:
-                process.kill()
+    @property
+    def origins(self) -> dict[str, str]:
+        return {n.name: n.ready["console_url"].removesuffix("/console/") for n in self.nodes}
 
     def run(self, *arguments: str, stdin: bytes = b"") -> str:
         done = subprocess.run(
-            [self.binary, *arguments], env=self._env, input=stdin, capture_output=True, timeout=600
+            [BINARY, *arguments], env=self._env, input=stdin, capture_output=True, timeout=600
         )
         no_message = 4
         assert done.returncode in (0, no_message), (arguments, done.stdout[-2000:], done.stderr)
         return done.stdout.decode(errors="replace")
 
     def url(self, qmgr: str) -> str:
-        return f"https://{self._nodes[qmgr]['address']}"
+        return f"https://{self.node(qmgr).address}"
 
     def _connection(self, qmgr: str, asks_for: str = "") -> list[str]:
         return ["--url", self.url(qmgr), "-m", asks_for or qmgr]
@@ -116,7 +76,7 @@ class Cluster:
         return self.run(*self._connection(qmgr), *arguments, stdin=stdin)
 
     def spawn(self, qmgr: str, *arguments: str, asks_for: str = "") -> subprocess.Popen[bytes]:
-        command = [self.binary, *self._connection(qmgr, asks_for), *arguments]
+        command = [BINARY, *self._connection(qmgr, asks_for), *arguments]
         return subprocess.Popen(command, env=self._env)
 
     def mqsc(self, qmgr: str, *commands: str) -> str:
@@ -135,6 +95,12 @@ class Cluster:
             *options,
         )
 
+    def user(self, name: str) -> str:
+        """Adds `no-role`, or the user who is named after a role, on first use. Returns the name."""
+        if name in self._users_to_add:
+            self.add_user(name, *self._users_to_add.pop(name))
+        return name
+
     def queue(self, qmgr: str, attributes: str = "") -> "Queue":
         """A new queue whose messages are dead-lettered at their first failure."""
         name = f"TEST.Q{next(self._numbers):03}"
@@ -149,14 +115,14 @@ class Cluster:
         """A REST client of the first node."""
         session = Http(self.origins["QM1"], self.ca)
         if user:
-            session.auth = (user.encode(), PASSWORD.encode())
+            session.auth = (self.user(user).encode(), PASSWORD.encode())
             session.headers["ibm-mq-rest-csrf-token"] = ""
         return session
 
     def console(self, user: str) -> Http:
         """A session that is signed in to the first node's console."""
         session = self.http()
-        response = session.post("/console/sign-in", data={"user": user, "password": PASSWORD})
+        response = session.post("/console/sign-in", {"user": self.user(user), "password": PASSWORD})
         assert response.status_code == 303, response.text
         return session
 
@@ -174,6 +140,11 @@ class Queue:
 
     def cli(self, command: str, *options: str, stdin: bytes = b"") -> str:
         return self.cluster.cli(self.qmgr, command, self.name, *options, stdin=stdin)
+
+    def connect(self) -> ferrymq.Connection:
+        """An administrator's connection to its queue manager."""
+        url, tls = self.cluster.url(self.qmgr), self.cluster.certificate("admin")
+        return self.cluster.connect(self.qmgr, url=url, channel="ADMIN.SVRCONN", **tls)
 
     def put(self, *bodies: str, **properties: str) -> None:
         options = [f"--property={name}={value}" for name, value in properties.items()]

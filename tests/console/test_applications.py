@@ -1,44 +1,15 @@
 """The pages that show how applications are spread over a uniform cluster."""
 
-from collections.abc import Iterator
 from contextlib import ExitStack
-from pathlib import Path
-from tempfile import TemporaryDirectory
 
-import ferrymq
-import pytest
 from playwright.sync_api import Page, expect
 
-from nodes import PATIENCE, Cluster
+from nodes import Cluster
 from ui import check_accessibility, follow, row, shows
 
+NODES = 2
+INIT_OPTIONS = ["--uniform"]
 MARKUP = "<b>it's</b> a*"
-
-
-@pytest.fixture(scope="module")
-def cluster() -> Iterator[Cluster]:
-    with TemporaryDirectory(prefix="ferrymq-console-") as directory:
-        cluster = Cluster(Path(directory), 2, "--uniform")
-        try:
-            cluster.start()
-            cluster.add_user("administrator", "administrator")
-            yield cluster
-        finally:
-            cluster.kill(*cluster.processes)
-
-
-def connect(cluster: Cluster, name: str, application: str) -> ferrymq.Connection:
-    certs = Path(cluster.ca).parent
-    return ferrymq.connect(
-        name,
-        ccdt=certs.with_name("ccdt.json"),
-        application=application,
-        ca=cluster.ca,
-        cert=certs / "app.crt",
-        key=certs / "app.key",
-        connect_timeout=PATIENCE,
-        heartbeat_timeout=PATIENCE,
-    )
 
 
 def test_the_spread_and_the_reasons_for_staying_are_shown(page: Page, cluster: Cluster) -> None:
@@ -50,7 +21,7 @@ def test_the_spread_and_the_reasons_for_staying_are_shown(page: Page, cluster: C
             command = cluster.spawn("QM1", "reply", "ORDERS", "--echo", asks_for="*UNIFORM")
             stack.enter_context(command)
             stack.callback(command.kill)
-        stack.enter_context(connect(cluster, "QM1", MARKUP))
+        stack.enter_context(cluster.connect("QM1", application=MARKUP))
         expect(row(page, "ferrymq").locator(".badge")).to_have_text(["even", "QM1: 1", "QM2: 1"])
         expect(row(page, MARKUP)).to_contain_text("not movable")
         check_accessibility(page)

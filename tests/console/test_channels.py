@@ -1,12 +1,10 @@
 """The live map, channel control, and a node that is down."""
 
-import os
-import signal
 from itertools import combinations
 
 from playwright.sync_api import Locator, Page, expect
 
-from nodes import Cluster, Queue, eventually
+from nodes import Cluster, Queue, wait_until
 from ui import check_accessibility, follow, press, row, shows
 
 
@@ -48,7 +46,7 @@ def test_a_channel_is_stopped_pinged_and_started(page: Page, cluster: Cluster) -
     problem = row(page, "Channel QM2.TO.QM3 is stopped")
     press(problem, "Start channel")
     expect(problem).to_have_count(0)
-    eventually(target.bodies, ["first", "second", "third"])
+    wait_until(target.bodies, ["first", "second", "third"])
 
 
 def test_the_last_error_is_shown_as_text(page: Page, cluster: Cluster) -> None:
@@ -70,17 +68,16 @@ def test_a_dead_node_is_shown_and_its_in_doubt_batch_is_resolved(
     target = cluster.queue("QM3")
     source = remote("QM1", target)
     source.put("confirmed")
-    eventually(target.bodies, ["confirmed"])
-    eventually(in_doubt, False)
-    cluster.processes["QM3"].send_signal(signal.SIGSTOP)
-    os.waitpid(cluster.processes["QM3"].pid, os.WUNTRACED)
+    wait_until(target.bodies, ["confirmed"])
+    wait_until(in_doubt, False)
+    cluster.node("QM3").freeze()
     try:
         source.put("in doubt")
-        eventually(in_doubt, True)
+        wait_until(in_doubt, True)
         page.goto("/console/channels")
         expect(page.locator(".vertex").filter(has_text="QM3")).to_contain_text("down")
         expect(page.locator(".vertex").filter(has_text="QM2")).to_contain_text("queued")
-        cluster.kill("QM3")
+        cluster.node("QM3").stop()
         follow(row(page, "SDR on QM1, to QM3"), "QM1.TO.QM3")
         shows(page, "QM3 is not available")
         press(page, "Stop")
@@ -91,8 +88,8 @@ def test_a_dead_node_is_shown_and_its_in_doubt_batch_is_resolved(
         assert not in_doubt()
         assert cluster.console("read-only").get(target.page()).status_code == 503
     finally:
-        cluster.kill(*cluster.processes.keys() & {"QM3"})
+        cluster.node("QM3").stop()
         cluster.start()
     press(page, "Start")
-    eventually(target.bodies, ["confirmed", "in doubt"])
+    wait_until(target.bodies, ["confirmed", "in doubt"])
     expect(page.locator("#outages")).to_be_empty()

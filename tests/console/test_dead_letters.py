@@ -4,7 +4,7 @@ from pathlib import Path
 
 from playwright.sync_api import Page, expect
 
-from nodes import Cluster, Http, Queue, eventually
+from nodes import Cluster, Http, Queue, wait_until
 from ui import button, check_accessibility, follow, press, reaches, row, shows
 
 MARKUP = "<img src=x onerror=\"document.title='run'\"></textarea></code>"
@@ -77,7 +77,7 @@ def test_a_slow_retry_shows_progress_and_can_be_stopped(page: Page, cluster: Clu
     press(page, f"Retry 300 messages from {queue.dlq.name}")
     progress = page.get_by_role("progressbar")
     expect(progress).not_to_have_attribute("value", progress.get_attribute("value"))
-    eventually(lambda: len(queue.bodies()) > 1, True)
+    wait_until(lambda: len(queue.bodies()) > 1, True)
     press(page, "Stop")
     reaches(page, "cancelled")
     moved = queue.bodies()

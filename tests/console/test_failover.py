@@ -1,28 +1,12 @@
 """A long operation on a replicated queue manager outlives its active replica."""
 
 import json
-from collections.abc import Iterator
-from pathlib import Path
-from tempfile import TemporaryDirectory
 
-import pytest
-
-from nodes import PASSWORD, Cluster, Http, eventually
+from nodes import PASSWORD, Cluster, Http, wait_until
 
 
-@pytest.fixture(scope="module")
-def cluster() -> Iterator[Cluster]:
-    with TemporaryDirectory(prefix="ferrymq-console-") as directory:
-        cluster = Cluster(Path(directory), 3, "--replicas", "3")
-        try:
-            cluster.start()
-            cluster.add_user("administrator", "administrator")
-            yield cluster
-        finally:
-            cluster.kill(*cluster.processes)
-
-
-def test_a_retry_continues_after_a_failover_and_is_undone_as_one(cluster: Cluster) -> None:
+def test_a_retry_continues_after_a_failover_and_is_undone_as_one(replicated: Cluster) -> None:
+    cluster = replicated
     queue = cluster.queue("QM1")
     bodies = [f"m{number}" for number in range(127)]
     queue.dead_letter("ledger down", bodies[0])
@@ -43,17 +27,17 @@ def test_a_retry_continues_after_a_failover_and_is_undone_as_one(cluster: Cluste
     def finished(started) -> dict:
         assert started.status_code == 202, started.text
         location = started.headers["location"]
-        eventually(lambda: rest.get(location).json()["state"] != "running", True)
+        wait_until(lambda: rest.get(location).json()["state"] != "running", True)
         return rest.get(location).json()
 
     with rest:
         retry = f"/api/v1/queues/{queue.dlq.name}:retry?qmgr=QM1"
         # The response follows the first page.
         started = rest.post(retry, json={"rate": 20, "limit": 120})
-        cluster.kill(active)
+        cluster.node(active).stop()
         job = finished(started)
         assert (job["state"], job["moved"], job["errors"]) == ("done", 120, [])
-        assert "FMQ9683I" in cluster.log(survivor).read_text()
+        assert "FMQ9683I" in cluster.node(survivor).log.read_text()
         assert (on(queue.name), on(queue.dlq.name)) == (bodies[:120], bodies[120:])
 
         undone = finished(rest.post(f"/api/v1/jobs/{job['id']}:undo?qmgr=QM1"))

@@ -1,13 +1,22 @@
 """Live tables, the order of problems, partial figures, and the phone layout."""
 
-from pathlib import Path
-
 import pytest
 from playwright.sync_api import Browser, Locator, Page, expect
 
-from nodes import PASSWORD, PATIENCE, Cluster, eventually
+from nodes import PASSWORD, Cluster, wait_until
 from test_channels import remote
-from ui import PHONE, button, check_on_screen, check_page, follow, press, reaches, row, shows
+from ui import (
+    PHONE,
+    button,
+    check_on_screen,
+    check_page,
+    follow,
+    new_context,
+    press,
+    reaches,
+    row,
+    shows,
+)
 
 
 def centre(control: Locator) -> tuple[float, float]:
@@ -33,11 +42,11 @@ def test_a_live_update_moves_no_other_button_under_the_pointer(
         assert centre(button(pointed, "Start channel")) == pytest.approx(place, abs=1)
         with page.expect_navigation():
             page.mouse.click(*place)
-        eventually(far.bodies, ["far"])
+        wait_until(far.bodies, ["far"])
         assert near.bodies() == []
     finally:
         cluster.mqsc("QM1", "START CHANNEL(QM1.TO.QM2)")
-    eventually(near.bodies, ["first", "second"])
+    wait_until(near.bodies, ["first", "second"])
 
 
 @pytest.mark.parametrize("holder", ["finger", "keyboard"])
@@ -71,36 +80,28 @@ def test_rows_keep_their_places_while_they_are_in_use(
 
 
 def test_a_dead_node_comes_first_and_larger_problems_precede_smaller_ones(
-    browser: Browser, tmp_path: Path
+    browser: Browser, replicated: Cluster
 ) -> None:
-    cluster = Cluster(tmp_path, 3, "--replicas", "3")
-    try:
-        cluster.start()
-        cluster.add_user("administrator", "administrator")
-        queues = [cluster.queue("QM1") for _ in range(9)]
-        for number, queue in enumerate(queues, 1):
-            queue.dead_letter("timeout", *"x" * number)
-        cluster.kill("QM3")
-        with browser.new_context(base_url=cluster.origins["QM2"], ignore_https_errors=True) as tab:
-            tab.set_default_timeout(PATIENCE * 1000)
-            tab.request.post(
-                "/console/sign-in", form={"user": "administrator", "password": PASSWORD}
-            )
-            page = tab.new_page()
-            page.goto("/console/?qmgr=QM1")
-            expect(page.locator("tbody strong")).to_have_text(
-                ["Node node3 is down or unreachable"]
-                + [f"{n} dead letters on {queues[n - 1].dlq.name}" for n in range(9, 2, -1)]
-            )
-            expect(page.locator("#outages")).to_contain_text("Down or unreachable: node3")
-            expect(page.locator(".stats .error").last).to_have_text("2 of 3")
-            check_page(page, "overview")
-    finally:
-        cluster.kill(*cluster.processes)
+    cluster = replicated
+    queues = [cluster.queue("QM1") for _ in range(9)]
+    for number, queue in enumerate(queues, 1):
+        queue.dead_letter("timeout", *"x" * number)
+    cluster.node("QM3").stop()
+    with new_context(browser, base_url=cluster.origins["QM2"]) as tab:
+        tab.request.post("/console/sign-in", form={"user": "administrator", "password": PASSWORD})
+        page = tab.new_page()
+        page.goto("/console/?qmgr=QM1")
+        expect(page.locator("tbody strong")).to_have_text(
+            ["Node node3 is down or unreachable"]
+            + [f"{n} dead letters on {queues[n - 1].dlq.name}" for n in range(9, 2, -1)]
+        )
+        expect(page.locator("#outages")).to_contain_text("Down or unreachable: node3")
+        expect(page.locator(".stats .error").last).to_have_text("2 of 3")
+        check_page(page, "overview")
 
 
 def test_no_page_says_that_all_is_well_when_it_could_not_ask(page: Page, cluster: Cluster) -> None:
-    cluster.kill("QM3")
+    cluster.node("QM3").stop()
     try:
         page.goto("/console/")
         expect(page.locator(".stats > div").filter(has_text="Dead letters")).to_contain_text(

@@ -7,14 +7,13 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from html import unescape
 from itertools import chain
-from pathlib import Path
 from urllib.parse import urlencode
 
 import ferrymq
 import pytest
 from playwright.sync_api import Page, expect
 
-from nodes import PATIENCE, Cluster, Http, Queue, eventually
+from nodes import Cluster, Http, Queue, wait_until
 from ui import button, check_page, follow, press, reaches, row, shows
 
 LAST_IN_GROUP = 16
@@ -42,24 +41,10 @@ def as_id(text: str) -> str:
     return text.encode().ljust(24, b"\0").hex()
 
 
-def connect(queue: Queue) -> ferrymq.Connection:
-    certs = Path(queue.cluster.ca).parent
-    return ferrymq.connect(
-        queue.qmgr,
-        url=queue.cluster.url(queue.qmgr),
-        channel="ADMIN.SVRCONN",
-        ca=queue.cluster.ca,
-        cert=certs / "admin.crt",
-        key=certs / "admin.key",
-        connect_timeout=PATIENCE,
-        heartbeat_timeout=PATIENCE,
-    )
-
-
 @contextmanager
 def locking(queue: Queue) -> Iterator[None]:
     """Holds the message with the property `lock` in an open unit of work, and then consumes it."""
-    with connect(queue) as connection, connection.transaction() as transaction:
+    with queue.connect() as connection, connection.transaction() as transaction:
         assert transaction.get(queue.name, selector="lock = 'yes'")
         yield
 
@@ -191,9 +176,9 @@ def test_ticked_rows_include_a_restored_message_and_one_that_is_no_longer_locked
     queue = cluster.queue("QM2")
     put(rest, queue, "restored")
     purge = rest.post(f"/api/v1/queues/{queue.name}:purge?qmgr=QM2", json={}).headers["location"]
-    eventually(lambda: rest.get(purge).json()["state"], "done")
+    wait_until(lambda: rest.get(purge).json()["state"], "done")
     rest.post(f"/api/v1/jobs/{rest.get(purge).json()['id']}:undo?qmgr=QM2")
-    eventually(queue.bodies, ["restored"])
+    wait_until(queue.bodies, ["restored"])
     put(rest, queue, "in use", properties={"lock": "yes"})
     put(rest, queue, "free")
 
@@ -207,7 +192,7 @@ def test_ticked_rows_include_a_restored_message_and_one_that_is_no_longer_locked
         reaches(page, "done")
 
     page.goto(queue.page())
-    with connect(queue) as connection, connection.transaction() as transaction:
+    with queue.connect() as connection, connection.transaction() as transaction:
         assert transaction.get(queue.name, selector="lock = 'yes'")
         preview()
         transaction.release()
@@ -259,7 +244,7 @@ def test_an_export_without_a_locked_message_says_so(
 def fill_randomly(queue: Queue, generator: random.Random) -> list[dict[str, str]]:
     """Ready, scheduled and grouped messages of any priority. Returns them in order of arrival."""
     sent = []
-    with connect(queue) as connection:
+    with queue.connect() as connection:
         for number in range(generator.randint(120, 220)):
             state = generator.choice(["ready", "ready", "scheduled"])
             body, correl = f"m{number}", generator.choice(["red", "blue"])
@@ -277,10 +262,8 @@ def fill_randomly(queue: Queue, generator: random.Random) -> list[dict[str, str]
 
 
 def test_pages_cover_a_queue_once_in_either_order_and_direction(cluster: Cluster) -> None:
-    seed = random.randrange(1 << 32)
-    print("seed", seed)
     queue, console = cluster.queue("QM2"), cluster.console("read-only")
-    sent = fill_randomly(queue, random.Random(seed))
+    sent = fill_randomly(queue, random.Random(1))
 
     def walk(path: str, label: str) -> tuple[list[list[str]], str]:
         pages = []

@@ -134,7 +134,9 @@ def test_a_form_defines_what_mqsc_defines_alters_one_attribute_and_deletes(
     text = "USERDATA" if kind == "SUB" else "DESCR"
     form(console, page, "alter", **{key: name}).save(**{text: MQSC_TEXT})
     assert attributes(cluster, f"{noun}('{name}')") == expected | {text: MQSC_TEXT}
-    sent = [line for line in cluster.log("QM2").read_text().splitlines() if "MQSC: ALTER" in line]
+    sent = [
+        line for line in cluster.node("QM2").log.read_text().splitlines() if "MQSC: ALTER" in line
+    ]
     assert set(re.findall(r"\b([A-Z]+)\('", sent[-1])) - {"CHLTYPE"} == {noun, text}
 
     form(console, page, "delete", **{key: name}).save(typed=name)

@@ -7,15 +7,15 @@ from pathlib import Path
 import requests
 from playwright.sync_api import Browser, Page, expect
 
-from nodes import PASSWORD, PATIENCE, Cluster, Queue, environment
+from nodes import BINARY, PASSWORD, PATIENCE, Cluster, Queue, environment
 from ui import check_accessibility, follow, press, row, shows, sign_in
 
 
-def test_sign_in_returns_to_the_page_that_was_asked_for(page: Page) -> None:
+def test_sign_in_returns_to_the_page_that_was_asked_for(page: Page, cluster: Cluster) -> None:
     page.goto("/console/")
     press(page, "Sign out")
     page.goto("/console/queues?search=ORDERS.BACK")
-    sign_in(page, "read-only", "wrong")
+    sign_in(page, cluster.user("read-only"), "wrong")
     shows(page, "not valid")
     check_accessibility(page)
     sign_in(page, "read-only")
@@ -125,11 +125,9 @@ def test_the_other_pages_are_accessible_on_a_narrow_screen(page: Page) -> None:
         check_accessibility(page)
 
 
-def test_dev_prints_a_link_that_signs_in(
-    browser: Browser, cluster: Cluster, tmp_path: Path
-) -> None:
+def test_dev_prints_a_link_that_signs_in(browser: Browser, tmp_path: Path) -> None:
     env = environment(tmp_path) | {"FERRYMQ_ADMIN_PASSWORD": "from the environment"}
-    command = [cluster.binary, "dev", "--ephemeral", "--port", "0"]
+    command = [BINARY, "dev", "--ephemeral", "--port=0", "--amqp=127.0.0.1:0"]
     with (
         subprocess.Popen(command, env=env, stdout=subprocess.PIPE, text=True) as dev,
         browser.new_page(java_script_enabled=False) as page,

@@ -2,8 +2,6 @@
 
 import html
 import re
-import shutil
-import socket
 import subprocess
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -14,8 +12,7 @@ import pytest
 from playwright.sync_api import Browser, expect
 
 import ui
-from conftest import unavailable
-from nodes import PASSWORD, PATIENCE, Cluster, Http, eventually
+from nodes import PASSWORD, Cluster, Http, listens, wait_until
 
 MANUAL = (Path(__file__).parents[2] / "docs/console.md").read_text()
 LOOKS_LIKE_A_LINK = 'see <a href="/console/queues"> action="/x"'
@@ -30,17 +27,15 @@ class Proxy:
         return Http(self.origin, self.cluster.ca)
 
 
-def listens(port: int) -> bool:
-    with socket.socket() as probe:
-        return probe.connect_ex(("127.0.0.1", port)) == 0
+@pytest.fixture(scope="module")
+def cluster() -> Iterator[Cluster]:
+    with Cluster(1) as cluster:
+        yield cluster
 
 
 @pytest.fixture(scope="module")
-def proxy(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Proxy]:
-    if not (nginx := shutil.which("nginx")):
-        unavailable("console behind a proxy", "nginx is not on PATH")
-    directory = tmp_path_factory.mktemp("proxy")
-    cluster, config = Cluster(directory, 1), directory / "node1/ferrymq.toml"
+def proxy(nginx: str, cluster: Cluster) -> Iterator[Proxy]:
+    directory, config, port = cluster.directory, cluster.nodes[0].config, cluster.spare_port
     original = config.read_text()
     for wrong in ["mq", "/a b", "/a//b", "/..", "/console"]:
         config.write_text(original.replace("[listen]", f'[listen]\nhttps_prefix = "{wrong}"'))
@@ -48,36 +43,31 @@ def proxy(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Proxy]:
             cluster.run("serve", "--check", "--config", str(config))
     [listen] = re.findall(r"```toml\n(\[listen\][^`]*https_prefix[^`]*)```", MANUAL)
     config.write_text(original.replace("[listen]", listen))
-    try:
-        cluster.start()
-        cluster.add_user("administrator", "administrator")
-        with socket.create_server(("127.0.0.1", 0)) as free:
-            port = free.getsockname()[1]
-        [server] = re.findall(r"```nginx\n(.*?)```", MANUAL, re.DOTALL)
-        for example, actual in {
-            "listen 8443": f"listen 127.0.0.1:{port}",
-            "mq1.example.com:9443": f"127.0.0.1:{urlsplit(cluster.origins['QM1']).port}",
-            "mq1.example.com": "localhost",
-            "/etc/nginx/mq.": f"{directory}/node1/node.",
-            "/etc/nginx/ferrymq-ca.crt": cluster.ca,
-        }.items():
-            assert example in server
-            server = server.replace(example, actual)
-        kinds = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"]
-        paths = "".join(f"{kind}_temp_path {directory}/{kind};" for kind in kinds)
-        (directory / "nginx.conf").write_text(
-            f"daemon off; master_process off; pid {directory}/nginx.pid; error_log stderr;"
-            f"events {{}} http {{ access_log off; {paths}\n{server} }}"
-        )
-        with subprocess.Popen([nginx, "-e", "stderr", "-c", directory / "nginx.conf"]) as process:
-            try:
-                eventually(lambda: listens(port) or process.poll(), True)
-                assert process.poll() is None
-                yield Proxy(cluster, f"https://localhost:{port}")
-            finally:
-                process.kill()
-    finally:
-        cluster.kill(*cluster.processes)
+    cluster.start()
+    cluster.user("administrator")
+    [server] = re.findall(r"```nginx\n(.*?)```", MANUAL, re.DOTALL)
+    for example, actual in {
+        "listen 8443": f"listen 127.0.0.1:{port}",
+        "mq1.example.com:9443": f"127.0.0.1:{urlsplit(cluster.origins['QM1']).port}",
+        "mq1.example.com": "localhost",
+        "/etc/nginx/mq.": f"{directory}/node1/node.",
+        "/etc/nginx/ferrymq-ca.crt": cluster.ca,
+    }.items():
+        assert example in server
+        server = server.replace(example, actual)
+    kinds = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"]
+    paths = "".join(f"{kind}_temp_path {directory}/{kind};" for kind in kinds)
+    (directory / "nginx.conf").write_text(
+        f"daemon off; master_process off; pid {directory}/nginx.pid; error_log stderr;"
+        f"events {{}} http {{ access_log off; {paths}\n{server} }}"
+    )
+    with subprocess.Popen([nginx, "-e", "stderr", "-c", directory / "nginx.conf"]) as process:
+        try:
+            wait_until(lambda: listens(port) or process.poll(), True)
+            assert process.poll() is None
+            yield Proxy(cluster, f"https://localhost:{port}")
+        finally:
+            process.kill()
 
 
 def test_every_address_of_every_page_has_the_prefix(proxy: Proxy) -> None:
@@ -117,8 +107,7 @@ def test_every_address_of_every_page_has_the_prefix(proxy: Proxy) -> None:
 
 def test_a_browser_submits_forms_and_gets_live_updates(proxy: Proxy, browser: Browser) -> None:
     queue = proxy.cluster.queue("QM1")
-    with browser.new_context(base_url=proxy.origin, ignore_https_errors=True) as context:
-        context.set_default_timeout(PATIENCE * 1000)
+    with ui.new_context(browser, base_url=proxy.origin) as context:
         page, urls = context.new_page(), []
         page.on("request", lambda request: urls.append(request.url))
         page.goto(f"/mq{queue.page('put')}")
@@ -128,7 +117,7 @@ def test_a_browser_submits_forms_and_gets_live_updates(proxy: Proxy, browser: Br
         assert queue.bodies() == ["through the proxy"]
         page.goto("/mq/console/")
         page.evaluate("() => { new EventSource(EVENTS_URL).onmessage = () => window.hit = true; }")
-        eventually(lambda: page.evaluate("() => window.hit"), True)
+        wait_until(lambda: page.evaluate("() => window.hit"), True)
 
         # Without events, a successful refresh clears the banner.
         page.route("**/console/events", lambda route: route.abort())

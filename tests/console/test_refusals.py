@@ -2,11 +2,12 @@
 
 import re
 from concurrent.futures import ThreadPoolExecutor
-from pathlib import Path
 
 import pytest
 
-from nodes import PASSWORD, Cluster, Http, eventually
+from nodes import PASSWORD, Cluster, Http, wait_until
+
+NODES = 2
 
 
 def tokens(console: Http) -> dict[str, str]:
@@ -34,22 +35,15 @@ def test_a_post_needs_the_token_host_and_origin_and_acts_once(cluster: Cluster) 
     assert queue.bodies() == ["once"]
 
 
-def test_https_hosts_admits_the_name_of_a_proxy(tmp_path: Path) -> None:
-    cluster, config = Cluster(tmp_path, 1), tmp_path / "node1/ferrymq.toml"
-    config.write_text(
-        config.read_text().replace("[listen]", '[listen]\nhttps_hosts = ["mq.test:443"]')
-    )
+def test_https_hosts_admits_the_name_of_a_proxy(single: Cluster) -> None:
+    cluster, config = single, single.nodes[0].config
+    cluster.nodes[0].configure("listen", 'https_hosts = ["mq.test:443"]')
     with pytest.raises(AssertionError, match="without scheme, port or wildcard"):
         cluster.run("serve", "--check", "--config", str(config))
     config.write_text(config.read_text().replace("mq.test:443", "mq.test"))
-    try:
-        cluster.start()
-        for host, status in [("MQ.test:443", 200), ("mq.test.example", 403)]:
-            assert (
-                cluster.http().get("/console/sign-in", headers={"Host": host}).status_code == status
-            )
-    finally:
-        cluster.kill(*cluster.processes)
+    cluster.start()
+    for host, status in [("MQ.test:443", 200), ("mq.test.example", 403)]:
+        assert cluster.http().get("/console/sign-in", headers={"Host": host}).status_code == status
 
 
 def test_an_empty_selection_does_not_mean_every_message(cluster: Cluster) -> None:
@@ -60,7 +54,11 @@ def test_an_empty_selection_does_not_mean_every_message(cluster: Cluster) -> Non
 
 def test_a_session_is_protected_and_ends_at_sign_out(cluster: Cluster) -> None:
     console = cluster.http()
-    form = {"user": "auditor", "password": PASSWORD, "next": "//other.example/console/"}
+    form = {
+        "user": cluster.user("auditor"),
+        "password": PASSWORD,
+        "next": "//other.example/console/",
+    }
     headers = console.post("/console/sign-in", data=form).headers
     assert headers["location"] == "/console/"
     assert "frame-ancestors 'none'" in headers["content-security-policy"]
@@ -119,4 +117,4 @@ def test_each_role_has_the_same_rights_in_console_and_rest(
             with response:
                 expected = response.ok if action in allowed else response.status_code == 403
                 assert expected, (action, response.url, response.status_code)
-    eventually(queue.dlq.bodies, [] if "retry" in allowed else ["secret"])
+    wait_until(queue.dlq.bodies, [] if "retry" in allowed else ["secret"])

@@ -27,6 +27,7 @@ def test_pymqrest_administers_queues_and_channels(cluster: Cluster) -> None:
 
 
 def test_login_cookie_and_csrf_header(cluster: Cluster) -> None:
+    cluster.user("read-only")
     http, login = cluster.http(), f"{BASE}/login"
     assert http.get(login).json()["error"][0]["msgId"] == "MQWB0104E"
     assert http.post(login, json={"username": "read-only", "password": "no"}).status_code == 401

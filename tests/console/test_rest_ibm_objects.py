@@ -9,6 +9,7 @@ import pytest
 
 from nodes import PASSWORD, Cluster, Http
 
+NODES = 2
 ADMIN = "/ibmmq/rest/v1/admin/qmgr/QM2"
 TEXT = {"Content-Type": "text/plain"}
 
@@ -103,24 +104,20 @@ def test_a_publication_reaches_a_subscription(rest: Http, cluster: Cluster) -> N
 
 
 @pytest.mark.usefixtures("pymqrest_installed")
-def test_pymqrest_checks_a_replicated_queue_manager(tmp_path: Path) -> None:
-    cluster = Cluster(tmp_path, 1)
-    with open(tmp_path / "node1/ferrymq.toml", "a") as config:
-        config.write('\n[replication]\nnodes = ["node1"]\n')
-    try:
-        cluster.start()
-        cluster.add_user("administrator", "administrator")
-        assert "ROLE(ACTIVE)" in cluster.mqsc("QM1", "DISPLAY QMSTATUS")
-        assert "CMDSERV(RUNNING)" in cluster.mqsc("QM1", "DISPLAY CMDSERV")
-        program = Path(__file__).with_name("pymqrest_health.py")
-        url = f"{cluster.origins['QM1']}/ibmmq/rest/v2"
-        command = [sys.executable, program, url, "administrator", PASSWORD, tmp_path / "certs"]
-        subprocess.run(command, env=os.environ | {"REQUESTS_CA_BUNDLE": cluster.ca}, check=True)
-        status = {"type": "runCommandJSON", "command": "display", "qualifier": "qmstatus"}
-        answer = cluster.http("administrator").post(
-            "/ibmmq/rest/v2/admin/action/qmgr/QM1/mqsc",
-            json=status | {"responseParameters": ["role"]},
-        )
-        assert answer.json()["commandResponse"][0]["parameters"]["role"] == "ACTIVE"
-    finally:
-        cluster.kill(*cluster.processes)
+def test_pymqrest_checks_a_replicated_queue_manager(single: Cluster) -> None:
+    cluster = single
+    cluster.nodes[0].configure("replication", 'nodes = ["node1"]')
+    cluster.start()
+    cluster.user("administrator")
+    assert "ROLE(ACTIVE)" in cluster.mqsc("QM1", "DISPLAY QMSTATUS")
+    assert "CMDSERV(RUNNING)" in cluster.mqsc("QM1", "DISPLAY CMDSERV")
+    program = Path(__file__).with_name("pymqrest_health.py")
+    url = f"{cluster.origins['QM1']}/ibmmq/rest/v2"
+    command = [sys.executable, program, url, "administrator", PASSWORD, cluster.directory / "certs"]
+    subprocess.run(command, env=os.environ | {"REQUESTS_CA_BUNDLE": cluster.ca}, check=True)
+    status = {"type": "runCommandJSON", "command": "display", "qualifier": "qmstatus"}
+    answer = cluster.http("administrator").post(
+        "/ibmmq/rest/v2/admin/action/qmgr/QM1/mqsc",
+        json=status | {"responseParameters": ["role"]},
+    )
+    assert answer.json()["commandResponse"][0]["parameters"]["role"] == "ACTIVE"

@@ -10,12 +10,14 @@ from typing import Any
 
 from requests import Response
 
-from nodes import PASSWORD, Cluster, Http, eventually
+from nodes import PASSWORD, Cluster, Http, wait_until
+
+NODES = 2
 
 
 def finished(rest: Http, accepted: Response) -> dict[str, Any]:
     assert accepted.status_code == 202, accepted.text
-    eventually(lambda: rest.get(accepted.headers["location"]).json()["state"], "done")
+    wait_until(lambda: rest.get(accepted.headers["location"]).json()["state"], "done")
     return rest.get(accepted.headers["location"]).json()
 
 
@@ -30,7 +32,7 @@ def every(rest: Http, path: str) -> Iterator[dict[str, Any]]:
 
 
 def test_queues_are_defined_listed_altered_and_deleted(rest: Http) -> None:
-    rest.params = {"qmgr": "QM3"}
+    rest.params = {"qmgr": "QM2"}
     url = "/api/v1/queues/REST."
     for name in "CAB":
         assert rest.put(url + name, json={"attributes": {"maxdepth": 5}}).status_code == 204
@@ -120,37 +122,34 @@ def test_the_event_stream_resumes(rest: Http, cluster: Cluster) -> None:
     assert live["event"] == "queue"
 
 
-def test_schemathesis_finds_no_server_error(tmp_path: Path) -> None:
+def test_schemathesis_finds_no_server_error(single: Cluster, tmp_path: Path) -> None:
     # Its own node, because it purges and deletes whatever it finds.
-    cluster = Cluster(tmp_path / "cluster", 1)
-    try:
-        cluster.start()
-        cluster.add_user("administrator", "administrator")
-        queue = cluster.queue("QM1")
-        queue.dead_letter("failed", *"abcdef")
-        # A real queue takes the requests past the 404. A get would wait for up to a minute.
-        (tmp_path / "schemathesis.toml").write_text(
-            '[parameters]\n"query.wait" = 0\n'
-            '[[operations]]\ninclude-path-regex = "^/queues/.queue.[/:]"\n'
-            f'parameters = {{ queue = "{queue.dlq.name}", qmgr = "QM1", wait = 0 }}\n'
-            '[[operations]]\ninclude-path = "/queues/{queue}"\n'
-            'parameters = { queue = "ORDERS", qmgr = "QM1" }\n'
-        )
-        credentials = base64.b64encode(f"administrator:{PASSWORD}".encode()).decode()
-        command = [
-            Path(sys.executable).with_name("schemathesis"),
-            "run",
-            f"{cluster.origins['QM1']}/api/openapi.json",
-            f"--header=Authorization: Basic {credentials}",
-            f"--tls-verify={cluster.ca}",
-            "--checks=not_a_server_error,content_type_conformance,response_schema_conformance",
-            "--exclude-path=/events/stream",
-            "--phases=coverage,fuzzing",
-            "--max-examples=15",
-            "--request-timeout=90",
-            "--suppress-health-check=all",
-            "--seed=1",
-        ]
-        subprocess.run(command, cwd=tmp_path, check=True)
-    finally:
-        cluster.kill(*cluster.processes)
+    cluster = single
+    cluster.start()
+    cluster.user("administrator")
+    queue = cluster.queue("QM1")
+    queue.dead_letter("failed", *"abcdef")
+    # A real queue takes the requests past the 404. A get would wait for up to a minute.
+    (tmp_path / "schemathesis.toml").write_text(
+        '[parameters]\n"query.wait" = 0\n'
+        '[[operations]]\ninclude-path-regex = "^/queues/.queue.[/:]"\n'
+        f'parameters = {{ queue = "{queue.dlq.name}", qmgr = "QM1", wait = 0 }}\n'
+        '[[operations]]\ninclude-path = "/queues/{queue}"\n'
+        'parameters = { queue = "ORDERS", qmgr = "QM1" }\n'
+    )
+    credentials = base64.b64encode(f"administrator:{PASSWORD}".encode()).decode()
+    command = [
+        Path(sys.executable).with_name("schemathesis"),
+        "run",
+        f"{cluster.origins['QM1']}/api/openapi.json",
+        f"--header=Authorization: Basic {credentials}",
+        f"--tls-verify={cluster.ca}",
+        "--checks=not_a_server_error,content_type_conformance,response_schema_conformance",
+        "--exclude-path=/events/stream",
+        "--phases=coverage,fuzzing",
+        "--max-examples=15",
+        "--request-timeout=90",
+        "--suppress-health-check=all",
+        "--seed=1",
+    ]
+    subprocess.run(command, cwd=tmp_path, check=True)

@@ -6,7 +6,7 @@ from itertools import count
 
 import pytest
 
-from nodes import Cluster, Http, eventually
+from nodes import Cluster, Http, wait_until
 
 
 def test_a_request_that_met_an_outage_can_be_repeated_and_acts_once(
@@ -35,9 +35,9 @@ def test_a_request_that_met_an_outage_can_be_repeated_and_acts_once(
         with ThreadPoolExecutor(8) as pool:
             producers = [pool.submit(produce, name) for name in "abcdefgh"]
             try:
-                eventually(lambda: len(answered) > 40, True)
+                wait_until(lambda: len(answered) > 40, True)
             finally:
-                cluster.kill("QM3")
+                cluster.node("QM3").stop()
             for producer in producers:
                 producer.result()
         failed.append(("late", put(rest, "late")))
@@ -51,7 +51,7 @@ def test_a_request_that_met_an_outage_can_be_repeated_and_acts_once(
             )
     finally:
         cluster.start()
-    eventually(lambda: rest.get(url).status_code, 200)
+    wait_until(lambda: rest.get(url).status_code, 200)
 
     for body, _ in failed * 2:
         assert put(rest, body) == 201
@@ -60,7 +60,7 @@ def test_a_request_that_met_an_outage_can_be_repeated_and_acts_once(
         assert put(other, answered[0]) == put(other, failed[0][0]) == 201
     assert sorted(queue.bodies()) == sorted(answered + [body for body, _ in failed])
     assert rest.post(retry, json={}, headers={"Idempotency-Key": "r"}).status_code == 202
-    eventually(dead.bodies, ["dead"])
+    wait_until(dead.bodies, ["dead"])
 
 
 @pytest.mark.parametrize("action", ["Q:purge", "Q:move", "Q:retry", "dlq:retry"])

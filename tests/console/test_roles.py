@@ -8,6 +8,7 @@ import pytest
 
 from nodes import Cluster
 
+NODES = 2
 EVERYBODY = {"sign-out", "mqsc"}
 DEAD_LETTERS = {"dead-letters/preview", "dead-letters/job", "dead-letters/operation", "queues/edit"}
 # The pages that each role may post to, besides exporting.

@@ -2,7 +2,7 @@
 
 from playwright.sync_api import Page, expect
 
-from nodes import Cluster, Queue, eventually
+from nodes import Cluster, Queue, wait_until
 from ui import button, check_accessibility, follow, press, reaches, row, shows
 
 
@@ -35,7 +35,7 @@ def test_both_services_act_per_operation_and_the_log_shows_it(page: Page, cluste
     add_rule(page, "quote", "Kill the message")
     add_rule(page, "charge", "Start a new retry cycle")
     check_accessibility(page)
-    eventually(queue.dlq.bodies, ["refund"])
+    wait_until(queue.dlq.bodies, ["refund"])
     assert queue.fail("down") == ["charge"]
 
     page.goto("/console/dead-letters/poison")
@@ -43,9 +43,9 @@ def test_both_services_act_per_operation_and_the_log_shows_it(page: Page, cluste
     assert poison.bodies() == ["charge"]
     set_poison_action(page, "CHARGE", "Start another retry cycle")
     assert queue.fail("down") + queue.fail("down") == ["charge", "charge"]
-    eventually(poison.bodies, ["charge"])
+    wait_until(poison.bodies, ["charge"])
     set_poison_action(page, "CHARGE", "Kill the message")
-    eventually(poison.bodies, [])
+    wait_until(poison.bodies, [])
     assert (queue.bodies(), queue.dlq.bodies()) == ([], ["refund"])
 
     page.goto("/console/dead-letters/log?qmgr=QM2")

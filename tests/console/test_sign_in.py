@@ -7,8 +7,9 @@ import pytest
 from playwright.sync_api import Browser, Page, expect
 
 import ui
-from nodes import PASSWORD, Cluster, Http, eventually
+from nodes import PASSWORD, Cluster, Http, wait_until
 
+NODES = 2
 CSRF = {"ibm-mq-rest-csrf-token": ""}
 WITH_CERTIFICATE = {"action": "certificate"}
 
@@ -31,7 +32,7 @@ def test_a_certificate_signs_in_to_rest_but_not_for_another_site(cluster: Cluste
     assert http.post(url, json=message, headers=CSRF).status_code == 201
     assert http.get(url, headers={"Sec-Fetch-Site": "cross-site"}).status_code == 401
     for user, password, status in [("auditor", PASSWORD, 403), ("auditor", "wrong", 401)]:
-        assert http.get(url, auth=(user, password.encode())).status_code == status
+        assert http.get(url, auth=(cluster.user(user), password.encode())).status_code == status
     assert queue.bodies() == ["once"]
 
 
@@ -50,7 +51,7 @@ def test_a_stored_response_is_only_for_the_same_caller_with_the_same_roles(clust
     leaver = cluster.http("leaver")
     assert leaver.post(url, headers=key).json()["body"] == "secret 2"
     cluster.cli("QM1", "auth", "role", "revoke", "leaver", "administrator")
-    eventually(lambda: leaver.post(url, headers=key).status_code, 422)
+    wait_until(lambda: leaver.post(url, headers=key).status_code, 422)
 
 
 @pytest.mark.parametrize("qmgr", ["QM1", "QM2"])
@@ -61,14 +62,14 @@ def test_a_certificate_without_a_role_needs_a_record(cluster: Cluster, qmgr: str
     cluster.mqsc(
         qmgr, f"SET CHLAUTH(SYSTEM.REST) TYPE(USERMAP) CLNTUSER('shop{qmgr}') USERSRC(CHANNEL)"
     )
-    eventually(lambda: http.post(url, json={"body": "allowed"}, headers=CSRF).status_code, 201)
+    wait_until(lambda: http.post(url, json={"body": "allowed"}, headers=CSRF).status_code, 201)
     assert queue.bodies() == ["allowed"]
     assert http.get("/api/v1/queues").status_code == 403
     assert http.post("/console/sign-in", WITH_CERTIFICATE).status_code == 401
 
 
-def test_a_certificate_counts_within_its_scope_and_until_it_is_revoked(tmp_path: Path) -> None:
-    cluster, certs, partner = Cluster(tmp_path, 1), tmp_path / "certs", tmp_path / "partner"
+def test_a_certificate_counts_within_its_scope_and_until_it_is_revoked(single: Cluster) -> None:
+    cluster, certs, partner = single, single.directory / "certs", single.directory / "partner"
     (certs / "index").touch()
     (certs / "ca.cnf").write_text(
         "[ca]\ndefault_ca=own\n[own]\ndatabase=index\ncertificate=ca.crt\nprivate_key=ca.key\n"
@@ -82,38 +83,35 @@ def test_a_certificate_counts_within_its_scope_and_until_it_is_revoked(tmp_path:
     ca("-gencrl", "-out", "ca.crl")
     partner.mkdir()
     cluster.run("cert", "ca", "CN=Partner", "--dir", str(partner))
-    config = tmp_path / "node1/ferrymq.toml"
+    config = cluster.nodes[0].config
     revocation = f'[tls]\ncrl = ["{certs}/ca.crl"]\ncrl_missing = "accept"\n'
     config.write_text(
         config.read_text().replace("[tls]\n", revocation)
         + f'[[trust]]\nca = "{partner}/ca.crt"\nchannels = ["PARTNER.*"]\n'
     )
-    try:
-        cluster.start()
-        subject = "CN=ops,OU=Administrators,O=FerryMQ"
-        outsider = holder(cluster, subject, partner)
-        assert outsider.get("/api/v1/queues").status_code == 401
-        assert outsider.post("/console/sign-in", WITH_CERTIFICATE).status_code == 401
+    cluster.start()
+    subject = "CN=ops,OU=Administrators,O=FerryMQ"
+    outsider = holder(cluster, subject, partner)
+    assert outsider.get("/api/v1/queues").status_code == 401
+    assert outsider.post("/console/sign-in", WITH_CERTIFICATE).status_code == 401
 
-        http = holder(cluster, subject)
-        assert http.get("/console/").status_code == 303
-        foreign = {"Origin": "https://other.example"}
-        assert http.post("/console/sign-in", WITH_CERTIFICATE, headers=foreign).status_code == 403
-        assert http.post("/console/sign-in", WITH_CERTIFICATE).status_code == 303
-        cookie_only = cluster.http()
-        cookie_only.cookies = http.cookies
-        assert cookie_only.get("/console/queues").status_code == 200
-        ca("-revoke", "ops.crt")
-        ca("-gencrl", "-out", "ca.crl")
-        eventually(lambda: cookie_only.get("/console/queues").status_code, 303)
-    finally:
-        cluster.kill(*cluster.processes)
+    http = holder(cluster, subject)
+    assert http.get("/console/").status_code == 303
+    foreign = {"Origin": "https://other.example"}
+    assert http.post("/console/sign-in", WITH_CERTIFICATE, headers=foreign).status_code == 403
+    assert http.post("/console/sign-in", WITH_CERTIFICATE).status_code == 303
+    cookie_only = cluster.http()
+    cookie_only.cookies = http.cookies
+    assert cookie_only.get("/console/queues").status_code == 200
+    ca("-revoke", "ops.crt")
+    ca("-gencrl", "-out", "ca.crl")
+    wait_until(lambda: cookie_only.get("/console/queues").status_code, 303)
 
 
 def test_a_browser_signs_in_with_its_certificate(browser: Browser, cluster: Cluster) -> None:
     origin, certs = cluster.origins["QM1"], Path(cluster.ca).parent
     own = {"origin": origin, "certPath": certs / "admin.crt", "keyPath": certs / "admin.key"}
-    with browser.new_context(ignore_https_errors=True, client_certificates=[own]) as context:
+    with ui.new_context(browser, client_certificates=[own]) as context:
         page = context.new_page()
         page.goto(f"{origin}/console/queues")
         ui.check_page(page, screenshot="sign-in")
@@ -127,7 +125,7 @@ def test_a_browser_signs_in_with_its_certificate(browser: Browser, cluster: Clus
 def test_a_link_from_another_site_opens_the_page(browser: Browser, cluster: Cluster) -> None:
     origin, queue = cluster.origins["QM1"], cluster.queue("QM1")
     links = " ".join(f'<a href="{origin}{queue.page(it)}">{it}</a>' for it in ["status", "export"])
-    with browser.new_context(ignore_https_errors=True) as context:
+    with ui.new_context(browser) as context:
         # The browser answers for this site itself.
         context.route(
             "https://alerts.test/", lambda it: it.fulfill(body=links, content_type="text/html")

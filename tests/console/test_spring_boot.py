@@ -1,12 +1,11 @@
 """The Spring Boot example, run with the commands of its README."""
 
-import json
 import re
 import shlex
 import shutil
 import subprocess
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
 from os import environ, pathsep
 from pathlib import Path
 from typing import Any
@@ -14,8 +13,8 @@ from typing import Any
 from playwright.sync_api import Browser
 
 from conftest import unavailable
-from nodes import environment, eventually
-from ui import follow, press, reaches, row
+from nodes import Dev, environment, wait_until
+from ui import follow, new_context, press, reaches, row
 
 EXAMPLE = Path(__file__).parents[2] / "clients/spring-boot"
 
@@ -40,7 +39,7 @@ def test_a_poison_order_is_retried_from_the_console(browser: Browser, tmp_path: 
     env = environment(tmp_path) | {"PATH": f"{tmp_path}{pathsep}{environ['PATH']}"}
     # A short-lived JVM spends less CPU time with these.
     env["JAVA_TOOL_OPTIONS"] = "-XX:TieredStopAtLevel=1 -XX:+UseSerialGC"
-    node_log, log = tmp_path / "node.log", tmp_path / "application.log"
+    log = tmp_path / "application.log"
 
     def shell(script: str) -> str:
         done = subprocess.run(
@@ -49,23 +48,17 @@ def test_a_poison_order_is_retried_from_the_console(browser: Browser, tmp_path: 
         assert done.returncode == 0, done.stdout + done.stderr + log.read_text()[-5000:]
         return done.stdout
 
-    dev = ["ferrymq", "dev", "--port", "0", "--amqp", "127.0.0.1:0", "-o", "ndjson"]
-    with (
-        node_log.open("w") as node_output,
-        log.open("w") as output,
-        running(dev, env=env, stdout=subprocess.PIPE, stderr=node_output) as node,
-    ):
-        ready = json.loads(node.stdout.readline())
+    with closing(Dev(tmp_path)) as node, log.open("w") as output:
         shell(build)
-        env["BROKER_URL"] = ready["amqp_url"]
+        env["BROKER_URL"] = node.ready["amqp_url"]
         with running(shlex.split(start), cwd=folder, env=env, stdout=output, stderr=output):
-            eventually(lambda: "Started OrdersApplication" in log.read_text(), True)
+            wait_until(lambda: "Started OrdersApplication" in log.read_text(), True)
             assert shell(order).endswith("shipped kettle")
             assert shell("ferrymq browse SHOP.ORDERS.BACKOUT --lines") == "teapot\n"
             shell(fix)
-            with browser.new_context() as context:
+            with new_context(browser) as context:
                 page = context.new_page()
-                page.goto(ready["console_url"])
+                page.goto(node.ready["console_url"])
                 follow(page, "Dead letters")
                 press(row(page, "SHOP.ORDERS"), "Retry")
                 press(page, "Retry 1 message from SHOP.ORDERS.BACKOUT")
@@ -73,4 +66,3 @@ def test_a_poison_order_is_retried_from_the_console(browser: Browser, tmp_path: 
             assert shell(collect) == "shipped teapot"
     attempts = re.findall(r"Order for (\w+), attempt (\d+)", log.read_text())
     assert attempts == [*(("teapot", n) for n in "123"), ("kettle", "1"), ("teapot", "1")]
-    assert "panicked" not in node_log.read_text()

@@ -6,7 +6,6 @@ from pathlib import Path
 from playwright.sync_api import Page, expect
 
 from nodes import Cluster
-from test_applications import connect
 from ui import button, check_page, follow, press, row, shows
 
 
@@ -18,7 +17,7 @@ def test_a_consumer_is_named_with_its_certificate_and_unit_of_work(
     shows(page, "No consumers")
     queue.put("held")
     with (
-        connect(cluster, "QM2", "billing <i>") as client,
+        cluster.connect("QM2", application="billing <i>") as client,
         client.open(queue.name, get=True) as handle,
         client.transaction() as transaction,
     ):

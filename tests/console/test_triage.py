@@ -2,12 +2,10 @@
 
 import json
 import re
-from pathlib import Path
 
-import ferrymq
 from playwright.sync_api import Page, expect
 
-from nodes import PATIENCE, Cluster, Http, eventually
+from nodes import Cluster, Http, wait_until
 from ui import button, check_page, follow, press, reaches, row, shows
 
 
@@ -54,10 +52,10 @@ def test_a_rule_starts_from_the_defaults_and_every_change_is_previewed(
     check_page(page, screenshot="rule-preview")
     assert queue.dlq.bodies() == ["a", "b", "c"]
     press(page, "Save rule")
-    eventually(lambda: (queue.bodies(), queue.dlq.bodies()), (["a", "b"], []))
+    wait_until(lambda: (queue.bodies(), queue.dlq.bodies()), (["a", "b"], []))
 
     assert queue.fail("ledger locked") == ["a"]
-    eventually(queue.bodies, ["b", "a"])
+    wait_until(queue.bodies, ["b", "a"])
     page.reload()
     expect(row(page, "ALARM")).to_contain_text("1 matched3 actions")
     follow(page, "ALARM")
@@ -90,7 +88,7 @@ def test_a_policy_change_is_previewed_for_dead_letters_and_waiting_messages(
     press(page, "Save policy")
     shown = cluster.mqsc("QM3", f"DISPLAY REDELIVERY('{queue.name}') ALL")
     assert all(f"{keyword}({value})" in shown for keyword, value in (typed | chosen).items())
-    eventually(queue.dlq.bodies, [])
+    wait_until(queue.dlq.bodies, [])
     assert queue.get() == ["fresh"]
 
     page.goto(f"/console/rules/policy?qmgr=QM3&name={queue.name}")
@@ -111,7 +109,7 @@ def test_a_group_names_its_pattern_and_a_preview_its_exact_causes(
     purge = f"/api/v1/queues/{queue.dlq.name}:purge?qmgr=QM2"
     job = rest.post(purge, json={"dry_run": True, "filter": {"cause_text": "503"}})
     causes = {"items": [{"cause": "HTTP 503", "count": 2}], "partial": False}
-    eventually(lambda: rest.get(job.headers["location"]).json()["causes"], causes)
+    wait_until(lambda: rest.get(job.headers["location"]).json()["causes"], causes)
     both = {"cause_text": "503", "cause_hash": group["cause_hash"]}
     assert rest.post(purge, json={"filter": both}).status_code == 400
 
@@ -141,7 +139,7 @@ def test_the_log_is_filtered_by_event_user_and_time_and_exported(
     queue = cluster.queue("QM2")
     queue.dead_letter("code 17", "a", "b")
     rest.post(f"/api/v1/queues/{queue.dlq.name}:purge?qmgr=QM2", json={"limit": 1})
-    eventually(queue.dlq.bodies, ["b"])
+    wait_until(queue.dlq.bodies, ["b"])
     log = f"/console/dead-letters/log?qmgr=QM2&queue={queue.dlq.name}"
     rows = page.locator("tbody tr")
     for query, count in [
@@ -174,18 +172,7 @@ def test_the_log_is_filtered_by_event_user_and_time_and_exported(
 def test_a_preview_says_that_it_left_out_locked_messages(page: Page, cluster: Cluster) -> None:
     queue = cluster.queue("QM3")
     queue.put("locked", "free")
-    certs = Path(cluster.ca).parent
-    connection = ferrymq.connect(
-        "QM3",
-        url=cluster.url("QM3"),
-        channel="ADMIN.SVRCONN",
-        ca=cluster.ca,
-        cert=certs / "admin.crt",
-        key=certs / "admin.key",
-        connect_timeout=PATIENCE,
-        heartbeat_timeout=PATIENCE,
-    )
-    with connection, connection.transaction() as transaction:
+    with queue.connect() as connection, connection.transaction() as transaction:
         assert transaction.get(queue.name)
         page.goto(f"/console/rules/policy?qmgr=QM3&name={queue.name}")
         press(page, "Delete policy")

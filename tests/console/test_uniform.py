@@ -1,26 +1,11 @@
 """The queues and dead letters of a uniform cluster, shown as one."""
 
-from collections.abc import Iterator
-from pathlib import Path
-from tempfile import TemporaryDirectory
-
-import pytest
 from playwright.sync_api import Page, expect
 
 from nodes import Cluster, Queue
 from ui import check_accessibility, follow, press, row, shows
 
-
-@pytest.fixture(scope="module")
-def cluster() -> Iterator[Cluster]:
-    with TemporaryDirectory(prefix="ferrymq-console-") as directory:
-        cluster = Cluster(Path(directory), 3, "--uniform")
-        try:
-            cluster.start()
-            cluster.add_user("administrator", "administrator")
-            yield cluster
-        finally:
-            cluster.kill(*cluster.processes)
+INIT_OPTIONS = ["--uniform"]
 
 
 def test_a_form_says_which_members_a_change_reaches(page: Page, cluster: Cluster) -> None:
@@ -76,7 +61,7 @@ def test_a_queue_and_its_dead_letters_are_one_with_the_instances_beneath(
     page.goto(preview)
     expect(page.locator("tbody tr")).to_contain_text(["QM32Kill", "QM21Kill"])
 
-    cluster.kill("QM3")
+    cluster.node("QM3").stop()
     page.goto(preview)
     shows(page, "The change applies to QM3, but its messages could not be counted")
     shows(page, "at least 1")

@@ -4,9 +4,9 @@ import os
 from pathlib import Path
 
 from axe_playwright_python.base import AXE_SCRIPT
-from playwright.sync_api import Locator, Page, expect
+from playwright.sync_api import Browser, BrowserContext, Locator, Page, expect
 
-from nodes import PASSWORD
+from nodes import PASSWORD, PATIENCE
 
 DESKTOP = {"width": 1280, "height": 720}
 PHONE = {"width": 390, "height": 844}
@@ -37,6 +37,13 @@ _AXE = """async (only) => {
     .filter((violation) => ["serious", "critical"].includes(violation.impact))
     .map(({ id, nodes }) => [id, nodes[0].html, nodes[0].failureSummary]);
 }"""
+
+
+def new_context(browser: Browser, **options: object) -> BrowserContext:
+    # Chromium does not know the test CA. The REST tests verify the certificate.
+    context = browser.new_context(ignore_https_errors=True, **options)
+    context.set_default_timeout(PATIENCE * 1000)
+    return context
 
 
 def sign_in(page: Page, user: str, password: str = PASSWORD) -> None:

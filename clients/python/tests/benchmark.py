@@ -3,12 +3,11 @@
 import contextlib
 import json
 import statistics
-import tempfile
 import time
 import timeit
-from pathlib import Path
 
 from harness import Cluster, entry
+from launcher import QUICK
 
 import ferrymq
 from ferrymq._tls import TlsFiles
@@ -51,10 +50,7 @@ def resolution(directory):
 
 
 def main():
-    with (
-        tempfile.TemporaryDirectory() as path,
-        contextlib.closing(Cluster(Path(path), 3)) as cluster,
-    ):
+    with Cluster(3, election_timeout=QUICK) as cluster:
         show("choose among 10,000 CCDT entries", resolution(cluster.directory))
         cluster.start()
         for label, fault in [("killed", killed), ("frozen", lambda node: node.frozen())]:

@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 from harness import Cluster, DevNode, Proxy
+from launcher import STEADY
 
 _queue_numbers = itertools.count()
 
@@ -21,16 +22,11 @@ def clean_environment(monkeypatch, tmp_path):
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
 
 
-@contextlib.contextmanager
-def _new_cluster(nodes):
-    # pytest's own directories can be too long for a Unix socket.
-    with tempfile.TemporaryDirectory() as path, contextlib.closing(Cluster(Path(path), nodes)) as c:
-        yield c
-
-
-@pytest.fixture(scope="session")
-def shared_cluster():
-    with _new_cluster(3) as cluster:
+@pytest.fixture(scope="module")
+def shared_cluster(request):
+    """One node, unless the test file sets `NODES`. It may also set `ELECTION_TIMEOUT`."""
+    timeout = getattr(request.module, "ELECTION_TIMEOUT", STEADY)
+    with Cluster(getattr(request.module, "NODES", 1), election_timeout=timeout) as cluster:
         yield cluster
 
 
@@ -43,7 +39,7 @@ def cluster(shared_cluster):
 @pytest.fixture
 def own_node():
     """A node that has not started yet, for tests that change its configuration."""
-    with _new_cluster(1) as cluster:
+    with Cluster(1) as cluster:
         yield cluster.nodes[0]
 
 
@@ -74,12 +70,12 @@ def qm2(cluster):
 
 
 @pytest.fixture
-def define(qm1, qm2):
-    """Defines a new persistent queue on QM1 and QM2, and returns its name."""
+def define(cluster):
+    """Defines a new persistent queue on QM1 and any QM2, and returns its name."""
 
     def define_queue(attributes=""):
         name = f"TEST.Q{next(_queue_numbers)}"
-        for node in (qm1, qm2):
+        for node in cluster.nodes[:2]:
             node.mqsc(f"DEFINE QLOCAL({name}) REPLACE DEFPSIST(YES) {attributes}")
         return name
 

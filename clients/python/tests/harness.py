@@ -1,12 +1,8 @@
-"""Real nodes from `ferrymq init`, and a proxy that loses traffic on demand."""
+"""Commands for nodes, and a proxy that loses traffic on demand."""
 
 import contextlib
 import itertools
-import json
-import os
 import re
-import shlex
-import signal
 import socket
 import subprocess
 import sys
@@ -15,21 +11,13 @@ import time
 from concurrent.futures import Future
 from pathlib import Path
 
+import launcher
 import pytest
+from launcher import BINARY, PATIENCE, wait_until
 
 import ferrymq
 
 ROOT = Path(__file__).parents[3]
-BINARY = os.environ.get("FERRYMQ_BIN")
-PATIENCE = 60
-
-
-def wait_until(condition):
-    deadline = time.monotonic() + PATIENCE
-    while not (value := condition()):
-        assert time.monotonic() < deadline, "the condition did not become true"
-        time.sleep(0.01)
-    return value
 
 
 def background(function, *arguments, **keywords):
@@ -63,47 +51,10 @@ def entry(*ports, name="ANY", channel="APP.SVRCONN", host="127.0.0.1", **securit
     }
 
 
-class Node:
-    def __init__(self, cluster, qmgr, address, config):
-        self.cluster, self.name, self.address, self.config = cluster, qmgr, address, Path(config)
-        self.port = int(address.rpartition(":")[2])
-        self.bindings = self.config.with_name("s")
-        self.process = None
-
-    def configure(self, section, line):
-        heading = f"[{section}]\n"
-        self.config.write_text(self.config.read_text().replace(heading, f"{heading}{line}\n"))
-
-    def start(self):
-        if self.process is None:
-            with self.config.with_name("log").open("a") as log:
-                command = [BINARY, "serve", "--config", self.config]
-                self.process = subprocess.Popen(command, stdout=log, stderr=log)
-
-    def is_ready(self):
-        assert self.process.poll() is None, self.config.with_name("log").read_text()
-        display = "DISPLAY CHANNEL(APP.ANY.SVRCONN) CHLTYPE(CLNTCONN)"
-        return self.run("mqsc", "-e", display).returncode == 0
-
-    def stop(self, how=signal.SIGKILL):
-        if self.process:
-            self.process.send_signal(how)
-            self.process.wait()
-            self.process = None
-
-    def restart(self, how=signal.SIGKILL):
-        self.stop(how)
-        self.start()
-        wait_until(self.is_ready)
-
-    @contextlib.contextmanager
-    def frozen(self):
-        self.process.send_signal(signal.SIGSTOP)
-        os.waitpid(self.process.pid, os.WUNTRACED)
-        try:
-            yield
-        finally:
-            self.process.send_signal(signal.SIGCONT)
+class Node(launcher.Node):
+    @property
+    def bindings(self):
+        return self.config.with_name("s")
 
     def run(self, *arguments, stdin=""):
         environment = self.cluster.environment("admin")
@@ -131,42 +82,8 @@ class Node:
             return [message.text for message in connection.browse(queue)]
 
 
-class Cluster:
-    def __init__(self, directory, nodes, *, uniform=False):
-        assert BINARY, "set FERRYMQ_BIN to the ferrymq executable, or run `cargo xtask test`"
-        self.directory = directory
-        command = [BINARY, "init", directory, "--nodes", str(nodes), "--port", "0", "-o", "json"]
-        command += ["--uniform"] if uniform else []
-        layout = json.loads(subprocess.check_output(command))
-        self.nodes = [Node(self, n["qmgr"], n["address"], n["config"]) for n in layout["nodes"]]
-        certs = directory / "certs"
-        self.tls = {"ca": certs / "ca.crt", "cert": certs / "app.crt", "key": certs / "app.key"}
-
-    def start(self):
-        stopped = [node for node in self.nodes if node.process is None]
-        for node in stopped:
-            node.start()
-        for node in stopped:
-            wait_until(node.is_ready)
-
-    def close(self):
-        for node in self.nodes:
-            node.stop()
-
-    def environment(self, name):
-        words = shlex.split((self.directory / f"{name}.env").read_text(), comments=True)
-        variables = dict(word.split("=", 1) for word in words if "=" in word)
-        inherited = {name: os.environ.get(name, "") for name in ("PATH", "PYTHONPATH")}
-        return {"HOME": str(self.directory), **inherited, **variables}
-
-    def connect(self, name="QM1", **options):
-        """Connect as the application, with timeouts that suit an overloaded machine."""
-        defaults = {f"{kind}_timeout": PATIENCE for kind in ("connect", "heartbeat", "in_doubt")}
-        if "url" in options:
-            defaults["channel"] = "APP.SVRCONN"
-        else:
-            defaults["ccdt"] = self.directory / "ccdt.json"
-        return ferrymq.connect(name, **(defaults | self.tls | options))
+class Cluster(launcher.Cluster):
+    node_type = Node
 
 
 class Proxy:
@@ -222,28 +139,13 @@ class Proxy:
             sink.shutdown(socket.SHUT_RDWR)
 
 
-class DevNode:
-    """`ferrymq dev`: one queue manager without TLS."""
-
+class DevNode(launcher.Dev):
     def __init__(self, directory):
-        self.environment = {"PATH": os.environ["PATH"], "HOME": str(directory)}
-        self.environment["PYTHONPATH"] = os.environ.get("PYTHONPATH", "")
-        command = [BINARY, "dev", "--dir", directory / "data", "--port", "0"]
-        log = directory / "log"
-        with log.open("w") as output:
-            self.process = subprocess.Popen(
-                command, env=self.environment, stdout=output, stderr=output
-            )
-        self.port = int(wait_until(lambda: re.search(r"listens on \S+:(\d+)", log.read_text()))[1])
-        self.url = self.environment["FERRYMQ_URL"] = f"http://127.0.0.1:{self.port}"
+        super().__init__(directory)
+        self.url = self.environment["FERRYMQ_URL"] = self.ready["url"]
+        self.port = int(self.url.rpartition(":")[2])
         self.options = {"url": self.url, "connect_timeout": PATIENCE, "heartbeat_timeout": PATIENCE}
         self._names = (f"TEST.Q{number}" for number in itertools.count())
-
-    def close(self):
-        self.process.kill()
-        self.process.wait()
-
-    frozen = Node.frozen
 
     def mqsc(self, command):
         arguments = [BINARY, "mqsc", "-e", command]
@@ -265,7 +167,7 @@ class DevNode:
     def python(self, script, *arguments):
         """Run a program that connects to this node, and return its output."""
         command = [sys.executable, "-c", script, *arguments]
-        return subprocess.check_output(command, env=self.environment, text=True, timeout=150)
+        return subprocess.check_output(command, env=self.environment, text=True)
 
 
 def contents(connection, queue):

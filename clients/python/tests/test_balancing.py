@@ -4,9 +4,7 @@ import asyncio
 import contextlib
 import itertools
 import re
-import tempfile
 import threading
-from pathlib import Path
 
 import pytest
 from harness import PATIENCE, Cluster, background, entry, wait_until
@@ -17,11 +15,9 @@ from ferrymq import aio
 
 @pytest.fixture(scope="module")
 def members():
-    with tempfile.TemporaryDirectory() as path:
-        cluster = Cluster(Path(path), 2, uniform=True)
-        with contextlib.closing(cluster):
-            cluster.start()
-            yield cluster
+    with Cluster(2, "--uniform") as cluster:
+        cluster.start()
+        yield cluster
 
 
 class Site:

@@ -14,6 +14,8 @@ from harness import PATIENCE, background, entry, fails, wait_until
 import ferrymq
 from ferrymq.ccdt import download, source
 
+NODES = 3
+
 
 def reached(cluster, ccdt, name="*ANY"):
     with cluster.connect(name, ccdt=ccdt) as connection:

@@ -13,6 +13,8 @@ from harness import PATIENCE, ROOT, contents, fails, wait_until
 
 from ferrymq import Message
 
+NODES = 2
+
 
 @pytest.fixture
 def run(cluster, qm1):
@@ -45,6 +47,7 @@ def test_python_examples(run, cluster, qm1):
         assert connection.get("ORDERS", timeout=PATIENCE).text == "checked order 1001"
 
 
+@pytest.mark.tools
 def test_grpcurl_examples(run, qm1):
     qm1.mqsc("DEFINE QLOCAL(REPLIES)")
     assert '"resolvedQueue":"ORDERS"' in run("put.sh")

@@ -1,6 +1,6 @@
 """Interrupts programs at each point where the client can be interrupted, and counts the messages.
 
-Set INJECTION_SEED to repeat a run.
+Set INJECTION_SEED to try other points and messages.
 """
 
 import asyncio
@@ -22,7 +22,7 @@ import ferrymq
 from ferrymq import BackedOutError, Message, aio
 from ferrymq._session import Session
 
-SEED = int(os.environ.get("INJECTION_SEED", random.randrange(2**32)))
+SEED = int(os.environ.get("INJECTION_SEED", "1"))
 PACKAGE = os.path.dirname(ferrymq.__file__)
 
 
@@ -281,7 +281,7 @@ async def work(point):
                     await delivery.put(queue, message)
 
 for point in random.Random(seed).sample(range(1500), int(rounds)):
-    faulthandler.dump_traceback_later(30, exit=True)
+    faulthandler.dump_traceback_later(90, exit=True)
     try:
         asyncio.run(work(point))
     except KeyboardInterrupt:

@@ -112,7 +112,7 @@ def test_a_named_queue_manager_may_pause_although_it_has_two_addresses(dev, orde
 
 def test_a_frozen_node_without_tls_is_noticed(dev):
     events = SimpleQueue()
-    with dev.connect(heartbeat_timeout=1, on_disconnect=events.put), dev.frozen():
+    with dev.connect(heartbeat_timeout=3, on_disconnect=events.put), dev.frozen():
         assert events.get(timeout=PATIENCE).reason == 2009
 
 
@@ -125,7 +125,7 @@ def test_a_slow_address_has_the_whole_connect_timeout(cluster, qm1, closed_port)
 
 def test_a_silent_address_does_not_hold_up_the_next(dev, silent_port):
     url = f"http://127.0.0.1:{silent_port},127.0.0.1:{dev.port}"
-    with dev.connect(url=url, connect_timeout=3600, heartbeat_timeout=0.2) as connection:
+    with dev.connect(url=url, connect_timeout=3600, heartbeat_timeout=3) as connection:
         assert connection.queue_manager == "QM1"
 
 

@@ -11,6 +11,8 @@ from harness import PATIENCE, background, fails, wait_until
 from ferrymq import Message
 from ferrymq._direct_stream import DirectStream
 
+NODES = 2
+
 
 def test_descriptor_and_properties_round_trip(connection, queue):
     properties = {"a": True, "b": -7, "c": 2**40, "d": 1.5, "e": "é", "f": b"\0", "g": None}
@@ -163,8 +165,7 @@ def test_a_consumer_resumes_after_get_was_inhibited(connection, qm1, queue):
 
 
 def test_a_consumer_carries_on_after_the_idle_timeout(own_node):
-    with own_node.config.open("a") as config:
-        config.write('\n[sessions]\nunit_of_work_idle = "2s"\n')
+    own_node.configure("sessions", 'unit_of_work_idle = "5s"')
     own_node.restart()
     with own_node.cluster.connect() as connection:
         for text in "abc":

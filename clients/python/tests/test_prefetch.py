@@ -72,9 +72,7 @@ def test_a_lost_commit_is_settled_by_id(dev, local, orders, lose):
 
 @pytest.mark.parametrize("puts", [False, True])
 def test_a_delivery_that_the_node_took_back_commits_nothing(own_node, puts):
-    own_node.config.write_text(
-        own_node.config.read_text() + '[sessions]\nunit_of_work_idle = "1s"\n'
-    )
+    own_node.configure("sessions", 'unit_of_work_idle = "5s"')
     own_node.restart()
     with own_node.cluster.connect() as connection:
         delivery = next(consumer := started(connection, "ORDERS", "a"))

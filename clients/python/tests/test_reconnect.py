@@ -5,8 +5,12 @@ import threading
 
 import pytest
 from harness import PATIENCE, background, entry, fails, wait_until
+from launcher import QUICK
 
 from ferrymq import InDoubtError, Message
+
+NODES = 3
+ELECTION_TIMEOUT = QUICK
 
 
 @pytest.fixture

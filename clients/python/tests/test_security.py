@@ -11,6 +11,8 @@ from harness import PATIENCE, Proxy, background, entry, fails
 import ferrymq
 from ferrymq._tls import CIPHER_SPECS
 
+NODES = 2
+
 
 @pytest.mark.parametrize("spec", [spec for spec in CIPHER_SPECS if "_RSA_" not in spec])
 def test_each_cipher_spec_connects_to_a_channel_that_requires_it(cluster, qm1, table, spec):
