@@ -136,6 +136,29 @@ fn unlike_types_compare_false_and_what_is_no_boolean_is_unknown() {
     ]);
 }
 
+/// JMS defines `a NOT BETWEEN b AND c` as `a < b OR a > c`, and in Java only `!=` is true of NaN.
+#[test]
+fn regression_nan_is_neither_inside_nor_outside_a_range() {
+    check(&[
+        ("t AND 0 NOT BETWEEN 0 AND (0.0 / 0)", False),
+        ("i BETWEEN 0 AND 0.0 / 0", False),
+        ("i NOT BETWEEN 0.0 / 0 AND 9", False),
+        ("i NOT BETWEEN 0.0 / 0 AND 4", True),
+        ("i NOT BETWEEN 6 AND 0.0 / 0", True),
+        ("0.0 / 0 BETWEEN 0 AND i", False),
+        ("0.0 / 0 NOT BETWEEN 0 AND i", False),
+        ("i BETWEEN x AND 0.0 / 0", False),
+        ("i NOT BETWEEN x AND 0.0 / 0", Unknown),
+        ("x NOT BETWEEN 0 AND 0.0 / 0", Unknown),
+        ("s NOT BETWEEN 0 AND 9", False),
+        ("i = 0.0 / 0", False),
+        ("i <> 0.0 / 0", True),
+        ("x <> 0.0 / 0", Unknown),
+    ]);
+    let never_true = Selector::parse("0 NOT BETWEEN 0 AND (0.0 / 0)").unwrap_err();
+    assert_eq!(never_true.reason().get(), 2504);
+}
+
 #[test]
 fn between_in_like_and_null() {
     check(&[

@@ -120,6 +120,10 @@ fn and(a: Option<bool>, b: Option<bool>) -> Option<bool> {
     Some(a? && b?)
 }
 
+fn or(a: Option<bool>, b: Option<bool>) -> Option<bool> {
+    and(a.map(|a| !a), b.map(|b| !b)).map(|neither| !neither)
+}
+
 /// The slow way: try every split.
 fn like(value: &[char], pattern: &[Piece]) -> bool {
     match pattern.split_first() {
@@ -180,13 +184,15 @@ impl Made {
                 Value::Integer(_) | Value::Float(_) | Value::String(_) | Value::Bytes(_) => None,
             },
             Self::Compare(a, op, b) => compared_or_false(a, op, b, fields),
-            Self::Between(v, a, b, negated) => {
-                let inside = and(
-                    compared_or_false(v, ">=", a, fields),
-                    compared_or_false(v, "<=", b, fields),
-                );
-                inside.map(|inside| inside != *negated)
-            }
+            Self::Between(v, a, b, false) => and(
+                compared_or_false(v, ">=", a, fields),
+                compared_or_false(v, "<=", b, fields),
+            ),
+            // The definition of JMS. With NaN it is not the negation of BETWEEN.
+            Self::Between(v, a, b, true) => or(
+                compared_or_false(v, "<", a, fields),
+                compared_or_false(v, ">", b, fields),
+            ),
             Self::Text(name, negated, text) => string(name, &|s| (s == text) != *negated),
             Self::Like(name, negated, pieces) => string(name, &|s| {
                 like(&s.chars().collect::<Vec<_>>(), pieces) != *negated
@@ -197,13 +203,7 @@ impl Made {
             Self::Null(name, negated) => Some(fields.0.contains_key(*name) == *negated),
             Self::Not(inner) => inner.value(fields).map(|value| !value),
             Self::And(a, b) => and(a.value(fields), b.value(fields)),
-            Self::Or(a, b) => {
-                let neither = and(
-                    a.value(fields).map(|value| !value),
-                    b.value(fields).map(|value| !value),
-                );
-                neither.map(|value| !value)
-            }
+            Self::Or(a, b) => or(a.value(fields), b.value(fields)),
         }
     }
 }
@@ -217,6 +217,12 @@ fn number() -> impl Strategy<Value = Number> {
         any::<i32>().prop_map(Number::Exact),
         (-9..9).prop_map(Number::Exact),
         any::<i16>().prop_map(Number::Quarters),
+        // NaN and both infinities.
+        (-1..=1_i16).prop_map(|n| Number::Joined(
+            Box::new(Number::Quarters(n)),
+            '/',
+            Box::new(Number::Exact(0))
+        )),
         proptest::sample::select(vec!["i", "f", "x", "Root.MQMD.Priority"]).prop_map(Number::Named),
     ];
     leaf.prop_recursive(3, 8, 2, |inner| {
