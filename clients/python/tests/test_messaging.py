@@ -1,6 +1,6 @@
 """Puts, gets, transactions, consumers, topics and request/reply."""
 
-import os
+import random
 import subprocess
 import sys
 import threading
@@ -28,7 +28,7 @@ def test_descriptor_and_properties_round_trip(connection, queue):
 
 @pytest.mark.parametrize("size", [0, 256 << 10, (256 << 10) + 1, 4 << 20])
 def test_bodies_arrive_whole(connection, queue, size):
-    data = os.urandom(size)
+    data = random.Random(1).randbytes(size)
     connection.put(queue, data)
     with connection.transaction() as transaction:
         transaction.put(queue, data)

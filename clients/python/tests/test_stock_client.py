@@ -1,6 +1,7 @@
 """A client generated from messaging.proto, with grpcio's default settings, loses no message."""
 
 import os
+import random
 import runpy
 from queue import SimpleQueue
 
@@ -97,7 +98,7 @@ def test_a_get_that_waits_up_to_its_deadline_loses_nothing(stub, qm1, queue, dea
 
 
 def test_a_message_above_the_default_receive_limit_stays(stub, session, connection, queue):
-    data = os.urandom(4 << 20)
+    data = random.Random(1).randbytes(4 << 20)
     put(stub, queue, data)
     with pytest.raises(grpc.RpcError, match="2080"):
         stub.Get(pb.GetRequest(queue=queue), metadata=METADATA)
@@ -106,7 +107,7 @@ def test_a_message_above_the_default_receive_limit_stays(stub, session, connecti
 
 
 def test_a_session_sends_no_chunks_unasked(stub, session, queue):
-    data = os.urandom(1 << 20)
+    data = random.Random(1).randbytes(1 << 20)
     put(stub, queue, data)
     assert session({"get": {"get": {"queue": queue}}})[0].get.message.data == data
 

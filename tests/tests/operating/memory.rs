@@ -13,6 +13,8 @@ use ferrymq_tests::command_line::{check, text};
 use ferrymq_tests::skip::skipped;
 use ferrymq_tests::traffic::{get_from, put_to};
 use futures::future::join_all;
+use rand::rngs::StdRng;
+use rand::{RngExt as _, SeedableRng as _};
 
 const MIB: u32 = 1024 * 1024;
 
@@ -42,7 +44,8 @@ fn metric(address: SocketAddr, name: &str) -> f64 {
 }
 
 fn data(length: u32) -> Bytes {
-    (0..length).map(|_| rand::random::<u8>()).collect()
+    let mut random = StdRng::seed_from_u64(length.into());
+    (0..length).map(|_| random.random::<u8>()).collect()
 }
 
 fn non_persistent(queue: &str, data: Bytes) -> wire::PutRequest {

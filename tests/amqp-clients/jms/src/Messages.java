@@ -5,13 +5,14 @@ import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
 import java.util.Map;
+import java.util.TreeMap;
 import org.junit.jupiter.api.Test;
 
 /** Bodies, headers and properties from JMS to JMS. */
 class Messages extends Cases {
-    private static final Map<String, Object> PROPERTIES = Map.of(
+    private static final Map<String, Object> PROPERTIES = new TreeMap<>(Map.of(
             "flag", true, "tiny", (byte) 1, "small", (short) 2, "medium", 3, "large", 4L, "single", 5f, "wide", 6d,
-            "mqName", "reserved in IBM MQ", "JMSXGroupID", "group", "JMSXGroupSeq", 2);
+            "mqName", "reserved in IBM MQ", "JMSXGroupID", "group", "JMSXGroupSeq", 2));
 
     /** Sends a message of each body type, with every header and property type. */
     static List<Message> sendSamples(Session on, Destination to) throws JMSException {
