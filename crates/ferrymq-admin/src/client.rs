@@ -4,17 +4,17 @@ use std::time::Duration;
 
 use ferrymq_message::Message;
 use ferrymq_mqsc::Command;
+use ferrymq_proto::admin_v1 as pb;
 use ferrymq_proto::v1::messaging_client::MessagingClient;
-use ferrymq_proto::{admin_v1 as pb, v1};
 use ferrymq_types::{MESSAGE_LENGTH_MAX, ReasonCode};
 use futures::TryStreamExt as _;
 use futures::future::BoxFuture;
 use tonic::service::Routes;
 use tonic::{Response, Status};
 
-use crate::Principal;
 use crate::error::{Error, Result};
 use crate::mqsc::{self, Object};
+use crate::node::Principal;
 
 const CALL_TIMEOUT: Duration = Duration::from_secs(30);
 const RESPONSE_BYTES_MAX: usize = MESSAGE_LENGTH_MAX as usize + (1 << 20);
@@ -38,25 +38,10 @@ pub(crate) async fn messaging(user: &dyn Principal, qmgr: &str) -> Result<Messag
         .max_decoding_message_size(RESPONSE_BYTES_MAX))
 }
 
-/// A put outside a unit of work.
-pub(crate) async fn put(
-    user: &dyn Principal,
-    qmgr: &str,
-    queue: &str,
-    descriptor: v1::MessageDescriptor,
-    data: bytes::Bytes,
-) -> Result<v1::PutResponse> {
-    let message = Some(v1::Message {
-        descriptor: Some(descriptor),
-        data,
-    });
-    let request = v1::PutRequest {
-        queue_manager: qmgr.to_owned(),
-        queue: queue.to_owned(),
-        message,
-        ..Default::default()
-    };
-    crate::put_once::put(messaging(user, qmgr).await?, request).await
+impl dyn Principal {
+    pub(crate) fn client(&self) -> Client {
+        Client::new(self.services())
+    }
 }
 
 /// The administration services, with one caller's identity.

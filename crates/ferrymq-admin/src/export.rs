@@ -9,12 +9,12 @@ use ferrymq_proto::admin_v1 as pb;
 use futures::StreamExt as _;
 use serde_json::json;
 
-use crate::Principal;
 use crate::client::{browse_request, call};
+use crate::documents::MessageDocument;
 use crate::download::download;
 use crate::error::{Error, Result};
 use crate::listing::Queued;
-use crate::rest::MessageDocument;
+use crate::node::Principal;
 
 /// An export of up to this size is read before the response begins, so that its header has the exact count of skipped messages.
 const READ_AHEAD_BYTES: usize = 4 << 20;

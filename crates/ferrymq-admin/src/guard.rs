@@ -15,8 +15,9 @@ use bytes::Bytes;
 use ferrymq_transport::PeerInfo;
 use futures::{StreamExt as _, stream};
 
+use crate::app::App;
 use crate::error::{Error, Result};
-use crate::{App, Interface};
+use crate::node::Interface;
 
 /// The time that a client has to send a request body.
 const BODY_TIMEOUT: Duration = Duration::from_secs(30);

@@ -3,8 +3,10 @@
 //! **Invariant:** this crate holds no queueing logic. It calls the gRPC services that the command line calls, in process and as the
 //! signed-in user, so they authorise and audit each action. Only cached status is authorised here, by the same role table.
 
+mod app;
 mod client;
 mod console;
+mod documents;
 mod download;
 mod error;
 mod export;
@@ -18,13 +20,12 @@ mod prefix;
 mod put_once;
 mod replay;
 mod rest;
+mod runtime;
 mod secret;
 mod selection;
 mod sessions;
 
-use std::net::SocketAddr;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::{SystemTime, UNIX_EPOCH};
+use std::sync::Arc;
 
 use axum::Router;
 use axum::middleware::from_fn_with_state;
@@ -33,58 +34,10 @@ use tokio_util::task::TaskTracker;
 use tonic::Status;
 use tonic::service::Routes;
 
+use app::App;
 pub use ferrymq_authority::Role;
 pub use ferrymq_transport::PeerInfo;
-pub use node::{Interface, Node, Principal};
-
-/// Where the console is served.
-#[derive(Debug, Clone)]
-pub struct Site {
-    /// The listener's address.
-    pub address: SocketAddr,
-    /// Whether the listener uses TLS.
-    pub tls: bool,
-    /// The cluster's name, shown on each page.
-    pub cluster: String,
-    /// The queue manager for requests that name none.
-    pub queue_manager: String,
-}
-
-impl Site {
-    const fn scheme(&self) -> &'static str {
-        if self.tls { "https" } else { "http" }
-    }
-}
-
-/// The state that all requests share.
-#[derive(Debug)]
-struct App {
-    node: Box<dyn Node>,
-    site: Site,
-    sessions: sessions::Sessions,
-    replays: replay::Replays,
-    operations: operations::Operations,
-    monitor: Arc<monitor::Monitor>,
-    tasks: Tasks,
-}
-
-/// Background work, which ends when the node stops.
-#[derive(Debug, Clone)]
-struct Tasks {
-    tracker: TaskTracker,
-    shutdown: CancellationToken,
-}
-
-impl Tasks {
-    fn spawn<T: Send + 'static>(
-        &self,
-        task: impl Future<Output = T> + Send + 'static,
-    ) -> tokio::task::JoinHandle<Option<T>> {
-        let task: futures::future::BoxFuture<'static, T> = Box::pin(task);
-        self.tracker
-            .spawn(self.shutdown.clone().run_until_cancelled_owned(task))
-    }
-}
+pub use node::{Interface, Node, Principal, Site};
 
 /// The console and REST API of one node.
 #[derive(Debug)]
@@ -99,15 +52,16 @@ impl Console {
         tracker: TaskTracker,
         shutdown: CancellationToken,
     ) -> Self {
-        let tasks = Tasks { tracker, shutdown };
+        let tasks = runtime::Tasks::new(tracker, shutdown);
         let client = client::Client::new(node.monitoring_services());
+        let monitor = monitor::Monitor::start(client, &site.queue_manager, tasks.clone());
         Self(Arc::new(App {
-            monitor: monitor::Monitor::start(client, &site.queue_manager, tasks.clone()),
             sessions: sessions::Sessions::new(&site),
-            replays: replay::Replays::default(),
-            operations: operations::Operations::default(),
+            replays: replay::Replays::new(tasks.clone()),
+            operations: operations::Operations::new(Arc::clone(&monitor), tasks.clone()),
             node,
             site,
+            monitor,
             tasks,
         }))
     }
@@ -151,17 +105,4 @@ impl Console {
         let outer = Router::new().fallback_service(router);
         Routes::from(outer.layer(from_fn_with_state(Arc::clone(app), prefix::apply)))
     }
-}
-
-/// Milliseconds since 1970.
-fn now_ms() -> u64 {
-    let elapsed = SystemTime::now()
-        .duration_since(UNIX_EPOCH)
-        .unwrap_or_default();
-    u64::try_from(elapsed.as_millis()).unwrap_or(u64::MAX)
-}
-
-/// The mutexes of this crate guard caches, which stay usable after a panic.
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

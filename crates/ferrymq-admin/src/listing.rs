@@ -9,6 +9,8 @@ use tonic::{Code, Response, Status};
 use crate::client::{Client, browse_request, call};
 use crate::error::{Error, Result};
 
+/// Where discarded messages stay while they can be restored.
+pub(crate) const REMOVED_QUEUE: &str = "SYSTEM.REMOVED.MESSAGES";
 /// How long a node of an older release searches for one page.
 const SCAN_MS: u32 = 100;
 /// The store reads whole bodies even for an excerpt, so its page also ends after this many bytes.

@@ -10,8 +10,26 @@ use ferrymq_transport::PeerInfo;
 use tonic::Status;
 use tonic::service::Routes;
 
-use crate::client::Client;
 use crate::error::{Error, Result};
+
+/// Where the console is served.
+#[derive(Debug, Clone)]
+pub struct Site {
+    /// The listener's address.
+    pub address: SocketAddr,
+    /// Whether the listener uses TLS.
+    pub tls: bool,
+    /// The cluster's name, shown on each page.
+    pub cluster: String,
+    /// The queue manager for requests that name none.
+    pub queue_manager: String,
+}
+
+impl Site {
+    pub(crate) const fn scheme(&self) -> &'static str {
+        if self.tls { "https" } else { "http" }
+    }
+}
 
 /// The interface that a user signs in to, for the audit log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -113,10 +131,6 @@ pub trait Principal: Debug + Send + Sync {
 }
 
 impl dyn Principal {
-    pub(crate) fn client(&self) -> Client {
-        Client::new(self.services())
-    }
-
     pub(crate) fn may(&self, permission: Permission) -> bool {
         self.roles().iter().any(|role| role.allows(permission))
     }

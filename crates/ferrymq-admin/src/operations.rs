@@ -15,11 +15,13 @@ use tokio_util::sync::CancellationToken;
 
 use crate::client::call;
 use crate::error::{Error, Result};
-use crate::{App, Principal, lock, now_ms, secret};
+use crate::listing::REMOVED_QUEUE;
+use crate::monitor::Monitor;
+use crate::node::Principal;
+use crate::runtime::{Tasks, lock, now_ms};
+use crate::secret;
 
-/// Where discarded messages stay while they can be restored.
-pub(crate) const REMOVED_QUEUE: &str = "SYSTEM.REMOVED.MESSAGES";
-/// How long they stay there by default.
+/// How long discarded messages can be restored by default.
 pub(crate) const UNDO_SECONDS: u32 = 86_400;
 const RUNNING_MAX: usize = 32;
 const KEPT_MAX: usize = 500;
@@ -68,11 +70,11 @@ pub(crate) struct Operation {
 impl Operation {
     /// Starts a move as `user`. Fails if the queue manager refuses it at once.
     pub(crate) async fn start(
-        app: &App,
+        operations: &Operations,
         user: &Arc<dyn Principal>,
         request: pb::MoveMessagesRequest,
     ) -> Result<Arc<Self>> {
-        app.operations.check_capacity()?;
+        operations.check_capacity()?;
         let operation = Arc::new(Self {
             id: secret::token()?,
             user: user.name().to_owned(),
@@ -89,13 +91,13 @@ impl Operation {
         operation
             .progress
             .send_modify(|progress| progress.counts = first);
-        app.operations.insert(Arc::clone(&operation));
+        operations.insert(Arc::clone(&operation));
         let (running, user, monitor) = (
             Arc::clone(&operation),
             Arc::clone(user),
-            Arc::clone(&app.monitor),
+            Arc::clone(&operations.monitor),
         );
-        let task = app.tasks.spawn(async move {
+        let task = operations.tasks.spawn(async move {
             let moving = async {
                 let state = running.follow(stream, &*user).await;
                 if state != State::Done {
@@ -239,12 +241,24 @@ pub(crate) fn job_request(
 }
 
 /// The operations started on this node, newest first.
-#[derive(Debug, Default)]
-pub(crate) struct Operations(Mutex<VecDeque<Arc<Operation>>>);
+#[derive(Debug)]
+pub(crate) struct Operations {
+    started: Mutex<VecDeque<Arc<Operation>>>,
+    monitor: Arc<Monitor>,
+    tasks: Tasks,
+}
 
 impl Operations {
+    pub(crate) fn new(monitor: Arc<Monitor>, tasks: Tasks) -> Self {
+        Self {
+            started: Mutex::default(),
+            monitor,
+            tasks,
+        }
+    }
+
     fn check_capacity(&self) -> Result<()> {
-        if lock(&self.0)
+        if lock(&self.started)
             .iter()
             .filter(|operation| operation.is_running())
             .count()
@@ -259,7 +273,7 @@ impl Operations {
     }
 
     fn insert(&self, operation: Arc<Operation>) {
-        let mut operations = lock(&self.0);
+        let mut operations = lock(&self.started);
         operations.push_front(operation);
         if operations.len() > KEPT_MAX
             && let Some(oldest) = operations
@@ -271,7 +285,7 @@ impl Operations {
     }
 
     pub(crate) fn get(&self, id: &str) -> Result<Arc<Operation>> {
-        let found = lock(&self.0)
+        let found = lock(&self.started)
             .iter()
             .find(|operation| operation.id == id)
             .cloned();
@@ -298,7 +312,7 @@ impl Operations {
 
     /// Without previews.
     pub(crate) fn list(&self) -> Vec<Arc<Operation>> {
-        lock(&self.0)
+        lock(&self.started)
             .iter()
             .filter(|operation| !operation.request.dry_run)
             .cloned()

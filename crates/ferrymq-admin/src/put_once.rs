@@ -14,9 +14,10 @@ use ferrymq_proto::v1::messaging_client::MessagingClient;
 use ferrymq_types::ReasonCode;
 use tonic::service::Routes;
 
-use crate::client::call;
+use crate::client::{call, messaging};
 use crate::error::{Error, Result};
-use crate::lock;
+use crate::node::Principal;
+use crate::runtime::lock;
 use crate::secret::Digest;
 
 /// The ids of one put. Each repetition after a lost put uses up one.
@@ -142,9 +143,23 @@ async fn resolve(
 
 /// Puts a message outside a unit of work.
 pub(crate) async fn put(
-    mut client: MessagingClient<Routes>,
-    request: v1::PutRequest,
+    user: &dyn Principal,
+    qmgr: &str,
+    queue: &str,
+    descriptor: v1::MessageDescriptor,
+    data: Bytes,
 ) -> Result<v1::PutResponse> {
+    let message = Some(v1::Message {
+        descriptor: Some(descriptor),
+        data,
+    });
+    let request = v1::PutRequest {
+        queue_manager: qmgr.to_owned(),
+        queue: queue.to_owned(),
+        message,
+        ..Default::default()
+    };
+    let mut client = messaging(user, qmgr).await?;
     match CURRENT.try_with(Arc::clone) {
         Ok(puts) => Box::pin(puts.put(client, request)).await,
         Err(_) => call(client.put(request)).await,

@@ -11,8 +11,8 @@ use tokio::sync::watch;
 
 use crate::error::{Error, Result};
 use crate::put_once::Puts;
+use crate::runtime::{Tasks, lock};
 use crate::secret::Digest;
-use crate::{App, lock};
 
 /// Completed requests that are remembered.
 const REQUESTS_MAX: usize = 50_000;
@@ -131,35 +131,45 @@ impl Table {
     }
 }
 
-#[derive(Debug, Default)]
-pub(crate) struct Replays(Mutex<Table>);
+#[derive(Debug)]
+pub(crate) struct Replays {
+    table: Arc<Mutex<Table>>,
+    tasks: Tasks,
+}
 
-/// Runs `handler` unless `key` has been seen. It runs to its end even if the client disconnects, as a browser does on a double click.
-pub(crate) async fn once(
-    app: &Arc<App>,
-    key: Digest,
-    request: Digest,
-    handler: BoxFuture<'static, Result<Response>>,
-) -> Result<Response> {
-    let begun = lock(&app.replays.0).begin(key, request)?;
-    let outcome = match begun {
-        Begun::Repeated(mut first) => tokio::select! {
-            outcome = first.wait_for(Option::is_some) => outcome.ok().and_then(|outcome| outcome.clone()),
-            () = app.tasks.shutdown.cancelled() => None,
-        },
-        Begun::Run(puts) => {
-            let owner = Arc::clone(app);
-            let task = app.tasks.spawn(async move {
-                let outcome = puts.run(buffer(handler)).await;
-                lock(&owner.replays.0).complete(key, outcome)
-            });
-            task.await.ok().flatten()
-        }
-    };
-    let outcome = outcome.ok_or_else(|| {
-        Error::unavailable("the node is stopping; check whether the request took effect")
-    })?;
-    outcome.map(IntoResponse::into_response)
+impl Replays {
+    pub(crate) fn new(tasks: Tasks) -> Self {
+        let table = Arc::default();
+        Self { table, tasks }
+    }
+
+    /// Runs `handler` unless `key` has been seen. It runs to its end even if the client disconnects, as a browser does on a double click.
+    pub(crate) async fn once(
+        &self,
+        key: Digest,
+        request: Digest,
+        handler: BoxFuture<'static, Result<Response>>,
+    ) -> Result<Response> {
+        let begun = lock(&self.table).begin(key, request)?;
+        let outcome = match begun {
+            Begun::Repeated(mut first) => tokio::select! {
+                outcome = first.wait_for(Option::is_some) => outcome.ok().and_then(|outcome| outcome.clone()),
+                () = self.tasks.stopping() => None,
+            },
+            Begun::Run(puts) => {
+                let table = Arc::clone(&self.table);
+                let task = self.tasks.spawn(async move {
+                    let outcome = puts.run(buffer(handler)).await;
+                    lock(&table).complete(key, outcome)
+                });
+                task.await.ok().flatten()
+            }
+        };
+        let outcome = outcome.ok_or_else(|| {
+            Error::unavailable("the node is stopping; check whether the request took effect")
+        })?;
+        outcome.map(IntoResponse::into_response)
+    }
 }
 
 async fn buffer(handler: BoxFuture<'static, Result<Response>>) -> Outcome {

@@ -9,8 +9,9 @@ use axum::http::{HeaderMap, HeaderName};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 
 use crate::error::Result;
+use crate::node::{Interface, Principal, Site};
+use crate::runtime::lock;
 use crate::secret::{self, Digest};
-use crate::{Interface, Principal, Site, lock};
 
 const IDLE_MAX: Duration = Duration::from_hours(2);
 const AGE_MAX: Duration = Duration::from_hours(12);

@@ -1,4 +1,4 @@
-//! The order of the modules in `ferrymq-engine` and in `ferrymq-qmgr`: each uses only those before it, so they form no cycle.
+//! The order of the modules in `ferrymq-engine`, `ferrymq-qmgr` and `ferrymq-admin`: each uses only those before it, so they form no cycle.
 
 use std::path::Path;
 
@@ -26,6 +26,39 @@ const RUNTIME: Ordered = Ordered {
     order: RUNTIME_ORDER,
     remedy: "move what both need down, or take it as an argument",
 };
+
+const ADMIN: Ordered = Ordered {
+    sources: "crates/ferrymq-admin/src",
+    order: ADMIN_ORDER,
+    ..RUNTIME
+};
+
+const ADMIN_ORDER: &[&str] = &[
+    // Shared types, and calls to the node.
+    "runtime",
+    "error",
+    "secret",
+    "download",
+    "selection",
+    "mqsc",
+    "node",
+    "client",
+    "put_once",
+    "listing",
+    "documents",
+    "export",
+    // State.
+    "sessions",
+    "replay",
+    "monitor",
+    "operations",
+    "app",
+    // HTTP.
+    "guard",
+    "prefix",
+    "console",
+    "rest",
+];
 
 const RUNTIME_ORDER: &[&str] = &[
     // Configuration and the data directory.
@@ -145,6 +178,7 @@ const ENGINE_ORDER: &[&str] = &[
 pub(super) fn check(root: &Path) -> Result<Vec<Finding>, Outcome> {
     let mut findings = check_crate(root, &ENGINE)?;
     findings.extend(check_crate(root, &RUNTIME)?);
+    findings.extend(check_crate(root, &ADMIN)?);
     Ok(findings)
 }
 

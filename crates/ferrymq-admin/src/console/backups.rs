@@ -12,7 +12,7 @@ use super::ui::{self, Field, Html, Table, Tone, cells, format};
 use super::{Page, Visit, system};
 use crate::client::call;
 use crate::error::{Error, Result};
-use crate::now_ms;
+use crate::runtime::now_ms;
 
 fn own_node(visit: &Visit) -> Result<String> {
     let cluster = visit.app.monitor.members().unwrap_or_default();

@@ -9,8 +9,8 @@ use ferrymq_types::{ATTRIBUTE_MAX, MessageDescriptor, PRIORITY_MAX, Properties};
 use super::params::{Params, queue_url};
 use super::ui::{self, Field};
 use super::{Page, Visit, correlation, queue, queues};
-use crate::client;
 use crate::error::{Error, Result};
+use crate::put_once;
 
 const PERSISTENCES: [(&str, &str); 3] = [
     ("", "The queue's default"),
@@ -61,7 +61,7 @@ pub(super) async fn put(visit: Visit) -> Result<Redirect> {
     let name = visit.params.required("queue")?;
     let descriptor = descriptor(&visit.params)?;
     let data = visit.params.raw("body").replace("\r\n", "\n").into();
-    let put = client::put(&*visit.session.user, visit.qmgr(), name, descriptor, data).await?;
+    let put = put_once::put(&*visit.session.user, visit.qmgr(), name, descriptor, data).await?;
     // The message has been put, so a failure to look up the queue must not be reported as its failure.
     let next = match is_local(&visit, name).await {
         Ok(true) => "queues/messages",

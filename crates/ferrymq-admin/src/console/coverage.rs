@@ -3,7 +3,7 @@
 use super::Visit;
 use super::ui::{self, Html, Tone, format};
 use crate::monitor::Snapshot;
-use crate::now_ms;
+use crate::runtime::now_ms;
 
 /// More than the longest pause between samples and the time that one may take.
 const STALE_AFTER_MS: u64 = 20_000;

@@ -11,12 +11,12 @@ use super::params::{Params, queue_url};
 use super::ui::{self, Html, Table, Tone, cells, chart, format};
 use super::{Page, Visit, coverage, operations, overview, queue};
 use crate::error::Result;
+use crate::listing::REMOVED_QUEUE;
 use crate::monitor::{Metric, Snapshot};
-use crate::operations::REMOVED_QUEUE;
 
 /// A failure within the last minute suggests that its cause is not fixed yet.
 pub(super) fn is_still_failing(group: &pb::DeadGroup) -> bool {
-    crate::now_ms().saturating_sub(group.newest_ms) < 60_000
+    crate::runtime::now_ms().saturating_sub(group.newest_ms) < 60_000
 }
 
 pub(super) fn tabs(visit: &Visit) -> Html {

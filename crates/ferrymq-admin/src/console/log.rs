@@ -11,10 +11,10 @@ use time::format_description::well_known::Rfc3339;
 use super::ui::{self, Form, Html, Table, Tone, cause, cells, format};
 use super::visit::ROWS;
 use super::{Page, Visit, dead_letters, operations};
+use crate::documents::LogEntry;
 use crate::download::download;
 use crate::error::{Error, Result};
 use crate::monitor::Snapshot;
-use crate::rest::LogEntry;
 use crate::selection::optional_id;
 
 /// Entries that an export asks for at once.

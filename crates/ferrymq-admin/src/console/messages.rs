@@ -12,7 +12,7 @@ use super::{Page, Visit, correlation, dead_letters, operations, states, transmis
 use crate::error::{Error, Result};
 use crate::export::Export;
 use crate::listing::{Queued, QueuedPage};
-use crate::now_ms;
+use crate::runtime::now_ms;
 use crate::selection::Filter;
 
 /// Enough for a transmission header, a dead-letter header and the start of the body.

@@ -56,7 +56,7 @@ use axum::response::{IntoResponse, Redirect};
 use axum::routing::{any, get, post};
 use futures::StreamExt as _;
 
-use crate::App;
+use crate::app::App;
 use crate::error::Error;
 use crate::monitor::LIVE_INTERVAL;
 pub(crate) use page::Page;
@@ -157,7 +157,7 @@ pub(crate) fn routes(app: &Arc<App>) -> Router {
 
 /// Tells a live page when to update. The events carry no data, and their absence shows that the node is down.
 async fn ticks(visit: Visit) -> impl IntoResponse {
-    let stopped = visit.app.tasks.shutdown.clone().cancelled_owned();
+    let stopped = visit.app.tasks.stopping();
     let ticks = futures::stream::unfold(visit, |visit| async {
         visit.app.monitor.watch();
         tokio::time::sleep(LIVE_INTERVAL).await;

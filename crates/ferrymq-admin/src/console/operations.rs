@@ -9,9 +9,8 @@ use super::params::{Params, queue_url, url};
 use super::ui::{self, Field, Form, Html, Tone, format, labelled};
 use super::{Page, Visit, causes, dead_letters, jobs, messages};
 use crate::error::{Error, Result};
-use crate::operations::{
-    Operation, Progress, REMOVED_QUEUE, State, UNDO_SECONDS, job_request, undo_request,
-};
+use crate::listing::REMOVED_QUEUE;
+use crate::operations::{Operation, Progress, State, UNDO_SECONDS, job_request, undo_request};
 
 const PREVIEW: &str = "dead-letters/preview";
 const OPERATION: &str = "dead-letters/operation";
@@ -118,7 +117,7 @@ pub(super) async fn preview(visit: Visit) -> Result<Redirect> {
     // A preview that the user could not confirm would only mislead.
     visit.session.user.require(Permission::ManageDeadLetters)?;
     let preview = Operation::start(
-        &visit.app,
+        &visit.app.operations,
         &visit.session.user,
         pb::MoveMessagesRequest {
             dry_run: true,
@@ -222,7 +221,7 @@ async fn confirm(visit: &Visit, preview: &Operation) -> Result<String> {
         return Ok(jobs::address(&preview.request.queue_manager, job.id));
     }
     Ok(address(
-        &*Operation::start(&visit.app, &visit.session.user, request).await?,
+        &*Operation::start(&visit.app.operations, &visit.session.user, request).await?,
     ))
 }
 

@@ -13,9 +13,11 @@ use ferrymq_transport::PeerInfo;
 use super::params::Params;
 use super::ui::{self, Field, Form, Html};
 use super::{Page, Visit};
+use crate::app::App;
 use crate::error::{Error, Result};
+use crate::guard;
+use crate::node::{Interface, Principal};
 use crate::sessions::{SIGN_IN_BYTES_MAX, basic_authorization};
-use crate::{App, Interface, Principal, guard};
 
 /// Parts of paths that are no pages. A dot or percent sign could also lead out of the console.
 const DOWNLOADS: [&str; 5] = ["export", "download", "events", ".", "%"];

@@ -15,7 +15,7 @@ use crate::client::call;
 use crate::download::download;
 use crate::error::{Error, Result};
 use crate::monitor::DISK_LOW_BYTES;
-use crate::now_ms;
+use crate::runtime::now_ms;
 
 /// How long the page waits for a node.
 const NODE_WAIT: Duration = Duration::from_secs(3);

@@ -15,12 +15,14 @@ use ferrymq_mqsc::Command;
 use super::page::Page;
 use super::params::{Params, url};
 use super::ui::{self, Field, Form, Html, Tab};
+use crate::app::App;
 use crate::client::Client;
 use crate::error::{Error, Result};
+use crate::guard;
 use crate::monitor::Snapshot;
+use crate::node::Interface;
 use crate::secret::{self, Digest};
 use crate::sessions::Session;
-use crate::{App, Interface, guard, replay};
 
 const FORM_BYTES_MAX: usize = 2 << 20;
 /// Rows on one page.
@@ -210,13 +212,13 @@ impl Visit {
         // The body includes the session's token and the page's nonce.
         let key = Digest::of_parts(&[self.page.as_bytes(), &body]);
         let app = Arc::clone(&self.app);
-        replay::once(
-            &app,
-            key,
-            key,
-            Box::pin(self.run(Request::from_parts(parts, Body::empty()), next)),
-        )
-        .await
+        app.replays
+            .once(
+                key,
+                key,
+                Box::pin(self.run(Request::from_parts(parts, Body::empty()), next)),
+            )
+            .await
     }
 
     async fn run(self, mut request: Request, next: Next) -> Result<Response> {

@@ -7,7 +7,7 @@ use ferrymq_proto::admin_v1 as pb;
 use serde_json::{Value, json};
 
 use super::Sample;
-use crate::{lock, now_ms};
+use crate::runtime::{lock, now_ms};
 
 const EVENTS_MAX: usize = 512;
 /// An event with more changes says `"truncated": true`.

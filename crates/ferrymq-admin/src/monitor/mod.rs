@@ -15,7 +15,7 @@ use tokio::time::{sleep, timeout};
 
 use crate::client::Client;
 use crate::error::{Error, Result};
-use crate::{Tasks, lock};
+use crate::runtime::{Tasks, lock};
 pub(crate) use events::Events;
 pub(crate) use history::{Metric, Point};
 pub(crate) use sample::{Rates, Sample, is_system};

@@ -7,8 +7,8 @@ use ferrymq_proto::admin_v1 as pb;
 
 use crate::client::{Client, call};
 use crate::error::Result;
-use crate::now_ms;
-use crate::operations::REMOVED_QUEUE;
+use crate::listing::REMOVED_QUEUE;
+use crate::runtime::now_ms;
 
 /// Messages per second since the previous sample.
 #[derive(Debug, Clone, Copy, Default)]

@@ -17,11 +17,11 @@ use ferrymq_proto::v1;
 use ferrymq_transport::PeerInfo;
 use ferrymq_types::MESSAGE_LENGTH_MAX;
 
+use crate::app::App;
 use crate::client::messaging;
 use crate::error::{Error, Result};
 use crate::guard::{header, is_cross_site};
-use crate::{App, Interface, Principal};
-pub(crate) use native::{LogEntry, MessageDocument};
+use crate::node::{Interface, Principal};
 
 /// The longest request body of an authenticated caller.
 const BODY_BYTES_MAX: usize = 16 << 20;

@@ -114,7 +114,7 @@ fn has_expired(subscription: &Object) -> bool {
     let lifetime = subscription.get("EXPIRY").parse::<u64>().ok();
     created
         .zip(lifetime)
-        .is_some_and(|(seconds, tenths)| seconds * 1000 + tenths * 100 <= crate::now_ms())
+        .is_some_and(|(seconds, tenths)| seconds * 1000 + tenths * 100 <= crate::runtime::now_ms())
 }
 
 /// A subscription's destination, if it is on this queue manager.

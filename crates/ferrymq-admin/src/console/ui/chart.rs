@@ -4,7 +4,7 @@ use askama::Template;
 
 use super::{Html, format};
 use crate::monitor::Point;
-use crate::now_ms;
+use crate::runtime::now_ms;
 
 const MINUTE_MS: u64 = 60_000;
 /// A longer time without samples is drawn as a gap.

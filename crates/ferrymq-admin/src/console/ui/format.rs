@@ -1,6 +1,6 @@
 //! Numbers, sizes and durations for people.
 
-use crate::now_ms;
+use crate::runtime::now_ms;
 
 /// With thousands separators.
 pub(crate) fn count(number: u64) -> String {

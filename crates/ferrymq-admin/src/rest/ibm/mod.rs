@@ -29,10 +29,11 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::{BODY_BYTES_MAX, Caller, Proof, check_csrf_header, parse_json, with_advice};
+use crate::app::App;
 use crate::error::{Error, Result};
 use crate::guard::{header, read_body};
+use crate::node::Interface;
 use crate::sessions::{SIGN_IN_BYTES_MAX, basic_authorization};
-use crate::{App, Interface};
 
 /// The number in `/ibmmq/rest/vN`.
 #[derive(Debug, Clone, Copy)]

@@ -11,7 +11,7 @@ use futures::{StreamExt as _, stream};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::non_empty;
+use crate::documents::non_empty;
 use crate::error::Result;
 use crate::guard::header;
 use crate::monitor::LIVE_INTERVAL;
@@ -97,7 +97,7 @@ pub(super) async fn transfer_leadership(caller: Caller, body: Bytes) -> Result<S
 )]
 pub(super) async fn stream_events(caller: Caller, headers: HeaderMap) -> Result<Response> {
     caller.require_cached_status()?;
-    let stopped = caller.app.tasks.shutdown.clone().cancelled_owned();
+    let stopped = caller.app.tasks.stopping();
     let last_id = header(&headers, "last-event-id").and_then(|id| id.parse().ok());
     let batches = stream::unfold((caller, last_id), |(caller, last_id)| async move {
         while caller.user.is_current() && caller.require_cached_status().is_ok() {

@@ -8,9 +8,9 @@ use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
 use super::request::{Call, List, Paging, Scope};
-use super::{non_empty, time};
+use crate::documents::{LogEntry, time};
 use crate::error::Result;
-use crate::operations::REMOVED_QUEUE;
+use crate::listing::REMOVED_QUEUE;
 use crate::selection::optional_id;
 
 /// Dead letters on one queue with the same origin and reason, and similar causes.
@@ -74,38 +74,6 @@ pub(super) async fn list_groups(
             group.cause_hash.as_deref().unwrap_or_default()
         )
     })
-}
-
-/// A message that left a queue other than by a committed get.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct LogEntry {
-    time: Option<String>,
-    message_id: String,
-    /// Such as dead_lettered, retried, moved or removed.
-    event: String,
-    from: String,
-    to: Option<String>,
-    mqrc: u32,
-    by: String,
-    /// The id for `ferrymq dlq undo`.
-    operation: Option<String>,
-    detail: Option<String>,
-}
-
-impl LogEntry {
-    pub(crate) fn new(entry: pb::ListAccountResponse) -> Self {
-        Self {
-            time: time(entry.time_ms),
-            message_id: hex::encode(entry.message_id),
-            event: entry.reason,
-            from: entry.from,
-            to: non_empty(&entry.to),
-            mqrc: entry.reason_code,
-            by: entry.who,
-            operation: non_empty(&entry.operation),
-            detail: non_empty(&entry.detail),
-        }
-    }
 }
 
 #[derive(Deserialize, IntoParams)]

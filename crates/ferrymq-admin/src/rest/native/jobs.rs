@@ -14,7 +14,8 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use super::request::{Call, List, Paging, Scope};
-use super::{time, unknown_resource};
+use super::unknown_resource;
+use crate::documents::time;
 use crate::error::{Error, Result};
 use crate::operations::{Operation, Progress, State, UNDO_SECONDS, job_request, undo_request};
 use crate::rest::parse_json;
@@ -202,7 +203,8 @@ async fn start(call: Call, path: Option<&str>, job: JobRequest, to: To) -> Resul
         ..Default::default()
     };
     let job = if job.canary.is_empty() || job.dry_run {
-        let operation = Operation::start(&call.caller.app, &call.caller.user, request).await?;
+        let operation =
+            Operation::start(&call.caller.app.operations, &call.caller.user, request).await?;
         Job::for_user(&operation, call.caller.user.name())
     } else if request.all_queues {
         return Err(Error::invalid(
@@ -369,7 +371,7 @@ pub(super) async fn control_job(call: Call, Path(path): Path<String>) -> Result<
         }
         "undo" => {
             operation = Operation::start(
-                app,
+                &app.operations,
                 user,
                 undo_request(&operation.request.queue_manager, &undo_id),
             )

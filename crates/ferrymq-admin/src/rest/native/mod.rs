@@ -21,17 +21,15 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::{any, get, post};
 use axum::{Extension, Json, Router};
 use ferrymq_transport::PeerInfo;
-use ferrymq_types::{ReasonCode, Timestamp};
+use ferrymq_types::ReasonCode;
 use serde::Serialize;
 use utoipa::ToSchema;
 
 use super::{BODY_BYTES_MAX, Caller, Proof, check_csrf_header, with_advice};
+use crate::app::App;
 use crate::error::{Error, Result};
 use crate::guard::read_body;
 use crate::secret::Digest;
-use crate::{App, replay};
-pub(crate) use dead_letters::LogEntry;
-pub(crate) use messages::MessageDocument;
 
 const PROBLEM_JSON: &str = "application/problem+json";
 
@@ -146,7 +144,7 @@ async fn admit(
         Error::extract(next.run(Request::from_parts(parts, body.into())).await).await
     };
     match digests {
-        Some((key, request)) => replay::once(&app, key, request, Box::pin(handler)).await,
+        Some((key, request)) => app.replays.once(key, request, Box::pin(handler)).await,
         None => handler.await,
     }
 }
@@ -181,13 +179,4 @@ async fn render_error(response: Response) -> Response {
         };
         with_advice((error.status, [(CONTENT_TYPE, PROBLEM_JSON)], Json(problem)).into_response())
     })
-}
-
-/// RFC 3339 in UTC; `None` for 0, which is no time.
-fn time(ms: u64) -> Option<String> {
-    (ms != 0).then(|| Timestamp::from_millis(ms).to_string())
-}
-
-fn non_empty(text: &str) -> Option<String> {
-    (!text.is_empty()).then(|| text.to_owned())
 }

@@ -8,7 +8,7 @@ use serde_json::{Map, Value, json};
 use utoipa::OpenApi;
 
 use super::{PROBLEM_JSON, Problem, cluster, dead_letters, jobs, messages, queues};
-use crate::App;
+use crate::app::App;
 use crate::console::Page;
 use crate::console::ui::prose::markdown;
 use crate::console::ui::{self, Html, Table, cells};

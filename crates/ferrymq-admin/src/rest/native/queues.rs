@@ -15,7 +15,7 @@ use serde_json::Value;
 use utoipa::{IntoParams, ToSchema};
 
 use super::request::{Call, List, Paging, Scope};
-use super::time;
+use crate::documents::time;
 use crate::error::{Error, Result};
 use crate::rest::parse_json;
 
