@@ -14,8 +14,6 @@ pub(crate) type Result<T, E = Error> = std::result::Result<T, E>;
 /// The queue manager is not available, is quiescing, or is a standby.
 const DECLINED: [u32; 3] = [2059, 2161, 2543];
 
-const OLDER_RELEASE: &str = "the node runs an older release, which cannot do this";
-
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Error {
     pub(crate) status: StatusCode,
@@ -25,6 +23,7 @@ pub(crate) struct Error {
     pub(crate) text: String,
     /// A node has answered that it did not carry the request out.
     is_declined: bool,
+    is_of_older_release: bool,
 }
 
 impl Error {
@@ -35,6 +34,7 @@ impl Error {
             object: None,
             text: text.into(),
             is_declined: false,
+            is_of_older_release: false,
         }
     }
 
@@ -102,7 +102,7 @@ impl Error {
 
     /// Whether the node that was asked does not know the call.
     pub(crate) fn is_of_older_release(&self) -> bool {
-        self.text == OLDER_RELEASE
+        self.is_of_older_release
     }
 
     /// False if the request may have taken effect.
@@ -157,7 +157,10 @@ impl std::error::Error for Error {}
 impl From<Status> for Error {
     fn from(status: Status) -> Self {
         if status.code() == Code::Unimplemented {
-            return Self::conflict(OLDER_RELEASE);
+            return Self {
+                is_of_older_release: true,
+                ..Self::conflict("the node runs an older release, which cannot do this")
+            };
         }
         let error = CallError::from_status(&status);
         Self {

@@ -10,6 +10,7 @@ mod hashing;
 mod job;
 mod message_row;
 mod properties;
+pub mod slow_disk;
 pub mod status;
 pub mod storage;
 

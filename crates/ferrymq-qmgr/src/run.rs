@@ -383,9 +383,6 @@ async fn open_metadata(
 fn open_failure(config: &NodeConfig, is_alone: bool, error: &OpenError) -> RunError {
     let cause = with_causes(error);
     let may_be_damage = match error {
-        OpenError::Store(StoreError::Rows { message, .. }) => {
-            message.contains("Corruption") || message.contains("No such file")
-        }
         OpenError::Store(error) => {
             matches!(
                 error,

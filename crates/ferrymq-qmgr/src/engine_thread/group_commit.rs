@@ -193,19 +193,9 @@ impl GroupCommit {
             },
             takes_puts,
             awaits_checkpoint: !takes_puts
-                && !self.is_disk_full()
+                && !self.replica.is_disk_full()
                 && !self.store.pressure(uncommitted).awaits_commits(),
         }
-    }
-
-    /// A replica whose disk is full, and not just its journal, gives its space problem as the reason why it is sick.
-    fn is_disk_full(&self) -> bool {
-        let Some(problem) = self.space_problem() else {
-            return false;
-        };
-        let others = self.replica.status().members.into_iter().map(|m| m.sick);
-        let mut causes = others.chain([self.store.health().disk_problem()]).flatten();
-        causes.any(|cause| problem.ends_with(&cause))
     }
 
     fn space_problem(&self) -> Option<String> {

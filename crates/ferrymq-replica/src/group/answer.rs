@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use openraft::ServerState;
 
 use ferrymq_proto::replica_v1 as pb;
+use ferrymq_proto::slow_disk::SlowDisk;
 use ferrymq_types::Epoch;
 
 use super::replica::Replica;
@@ -25,6 +26,11 @@ impl Answer {
     pub(super) fn status(&self) -> GroupStatus {
         let details = self.state.as_ref().map(|state| &state.members[..]);
         GroupStatus::of(&self.description, details.unwrap_or_default())
+    }
+
+    /// A replica is sick if its disk is full or slow, and reports a full one first.
+    pub(super) fn is_disk_full(&self) -> bool {
+        (self.own().sick).is_some_and(|sick| SlowDisk::decode(&sick).is_none())
     }
 
     /// The node's own entry in that.

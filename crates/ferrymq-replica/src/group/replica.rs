@@ -28,7 +28,7 @@ use super::network::{Network, Peer};
 use super::proposer::Leadership;
 use super::registry::NodeNames;
 use super::snapshot::Incoming;
-use super::status::GroupStatus;
+use super::status::{GroupStatus, SpaceProblem};
 use super::{Metrics, Raft, lock};
 use crate::ReplicaStore;
 use crate::types::Vote;
@@ -82,7 +82,7 @@ struct Inner {
     /// Ends the current [`Leadership`].
     leadership: Mutex<CancellationToken>,
     status: watch::Sender<GroupStatus>,
-    space_problem: Mutex<Option<String>>,
+    space_problem: Mutex<Option<SpaceProblem>>,
     /// Wakes the monitor.
     changed: Notify,
     stopping: CancellationToken,
@@ -162,7 +162,17 @@ impl Replica {
     /// Why puts must be refused, if the leader's majority depends on a follower that is out of space.
     #[must_use]
     pub fn space_problem(&self) -> Option<String> {
-        lock(&self.0.space_problem).clone()
+        Some(lock(&self.0.space_problem).as_ref()?.text.clone())
+    }
+
+    /// Whether this store's lack of space, or else [`Replica::space_problem`], is a full disk, which no checkpoint relieves.
+    #[must_use]
+    pub fn is_disk_full(&self) -> bool {
+        let health = self.local().store.health();
+        if health.problem.is_some() {
+            return health.is_disk_full();
+        }
+        (lock(&self.0.space_problem).as_ref()).is_some_and(|problem| problem.is_disk_full)
     }
 
     /// Ends any earlier [`Leadership`], and waits until this replica is elected and has applied everything that was ever
@@ -328,7 +338,7 @@ impl Replica {
         })
     }
 
-    pub(super) fn publish(&self, status: GroupStatus, space_problem: Option<String>) {
+    pub(super) fn publish(&self, status: GroupStatus, space_problem: Option<SpaceProblem>) {
         *lock(&self.0.space_problem) = space_problem;
         if *self.0.status.borrow() != status {
             self.0.status.send_replace(status);

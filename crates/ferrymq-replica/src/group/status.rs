@@ -57,6 +57,14 @@ pub struct MemberStatus {
     pub copy: Option<CopyStatus>,
 }
 
+/// Why a follower has no room for new messages.
+#[derive(Debug)]
+pub(super) struct SpaceProblem {
+    pub(super) text: String,
+    /// False if only its journal is full.
+    pub(super) is_disk_full: bool,
+}
+
 /// How current the copy of one replica is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 #[non_exhaustive]

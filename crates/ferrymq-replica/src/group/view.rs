@@ -14,7 +14,7 @@ use super::error::Ended;
 use super::membership::{self, Change, Targets};
 use super::recovery::DIFFERENT;
 use super::replica::Replica;
-use super::status::{GroupStatus, MemberStatus, Role};
+use super::status::{GroupStatus, MemberStatus, Role, SpaceProblem};
 use crate::types::{LogId, Members};
 
 /// The result of the last poll of each other node.
@@ -223,7 +223,7 @@ impl<'a> View<'a> {
     }
 
     /// The space problem of a follower without which the leader has no majority.
-    pub(super) fn space_problem(&self) -> Option<String> {
+    pub(super) fn space_problem(&self) -> Option<SpaceProblem> {
         let (mut with_room, mut problem) = (0, None);
         for id in self.members().voter_ids().filter(|id| self.follows(*id)) {
             let node = self.members().get_node(&id)?.node;
@@ -232,8 +232,11 @@ impl<'a> View<'a> {
                 .and_then(|other| other.space_problem.as_ref())
             {
                 Some(cause) => {
-                    let node = self.replica.local().names.of(node);
-                    problem = Some(format!("the replica on node {node}: {cause}"));
+                    let name = self.replica.local().names.of(node);
+                    problem = Some(SpaceProblem {
+                        text: format!("the replica on node {name}: {cause}"),
+                        is_disk_full: self.answer(node).is_some_and(Answer::is_disk_full),
+                    });
                 }
                 None => with_room += 1,
             }

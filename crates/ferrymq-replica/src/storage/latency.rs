@@ -2,6 +2,8 @@
 
 use std::time::{Duration, Instant};
 
+use ferrymq_proto::slow_disk::SlowDisk;
+
 /// A write that takes this long, with its sync, is slow.
 const SLOW: Duration = Duration::from_millis(500);
 /// The disk is slow after this many slow writes in a row.
@@ -43,15 +45,9 @@ impl Latency {
     pub(super) fn problem(&self, now: Instant) -> Option<String> {
         let is_hung = self.writing_since.is_some_and(|since| now - since >= HUNG);
         if self.slow_until.is_some() {
-            Some(format!(
-                "its disk is slow: writes to the journal take over {SLOW:?}"
-            ))
+            Some(SlowDisk::Slow.encode(SLOW))
         } else {
-            is_hung.then(|| {
-                format!(
-                    "its disk is slow or hung: a write to the journal has not ended after {HUNG:?}"
-                )
-            })
+            is_hung.then(|| SlowDisk::Hung.encode(HUNG))
         }
     }
 }

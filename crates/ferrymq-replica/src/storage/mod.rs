@@ -97,6 +97,11 @@ pub struct StoreHealth {
 }
 
 impl StoreHealth {
+    /// Whether the disk is full, and not just the journal.
+    pub(crate) fn is_disk_full(&self) -> bool {
+        self.is_full
+    }
+
     /// Why the disk holds writes up: it is full, slow or hung.
     #[must_use]
     pub fn disk_problem(&self) -> Option<String> {

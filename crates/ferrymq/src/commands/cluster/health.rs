@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use ferrymq_client::Client;
 use ferrymq_client::admin_wire::{ListMembersResponse, Member, ReplicaSet};
+use ferrymq_proto::slow_disk::SlowDisk;
 use serde::Serialize;
 use tokio::time::{Instant, sleep};
 
@@ -85,7 +86,7 @@ impl HealthDocument {
         // A node shows a slow or hung disk in its replicas first, while nobody changes the definitions.
         let has_slow_disk = |member: &Member| {
             let mut all = replicas.iter().flat_map(|set| &set.replicas);
-            all.any(|r| r.node == member.name && r.problem.starts_with("its disk is slow"))
+            all.any(|r| r.node == member.name && SlowDisk::decode(&r.problem).is_some())
         };
         let is_up = |m| problem(m).is_none() && !has_slow_disk(m);
         let up = voters.clone().filter(|m| is_up(*m)).count();
