@@ -32,12 +32,31 @@ pub(crate) use read::Browser;
 pub(crate) use session::{AnswerSource, CallSink, End, SessionOptions};
 use unit_ids::UnscopedIds;
 
+/// How errors name the options of a call. A listener supplies the names of its protocol.
+#[derive(Debug)]
+pub(crate) struct OptionNames {
+    pub(crate) delivery_delay: &'static str,
+    pub(crate) length_limit: &'static str,
+    pub(crate) settle_mode: &'static str,
+    pub(crate) queue_manager_id: &'static str,
+}
+
+impl OptionNames {
+    pub(crate) const PLAIN: Self = Self {
+        delivery_delay: "the delivery delay",
+        length_limit: "the client's length limit",
+        settle_mode: "explicit settlement",
+        queue_manager_id: "the queue manager id",
+    };
+}
+
 /// Admits the applications of one listener.
 #[derive(Debug, Clone)]
 pub(crate) struct Applications {
     security: Arc<Security>,
     replication: Arc<Replication>,
     unscoped_ids: Arc<UnscopedIds>,
+    option_names: &'static OptionNames,
 }
 
 /// An application that may use a queue manager.
@@ -48,11 +67,16 @@ pub(crate) struct Admitted {
 }
 
 impl Applications {
-    pub(crate) fn new(security: Arc<Security>, replication: Arc<Replication>) -> Self {
+    pub(crate) fn new(
+        security: Arc<Security>,
+        replication: Arc<Replication>,
+        option_names: &'static OptionNames,
+    ) -> Self {
         Self {
             security,
             replication,
             unscoped_ids: Arc::default(),
+            option_names,
         }
     }
 
@@ -89,6 +113,7 @@ impl Applications {
             connection,
             client,
             unit_ids,
+            option_names: self.option_names,
             _counted: counted,
             queue_managers: self.replication.queue_managers().clone(),
         })

@@ -14,7 +14,7 @@ use ferrymq_types::{ChannelName, QueueManagerName, QueueName, ReasonCode};
 
 use super::failover::{active_replica, other_replicas};
 use super::{error_of, try_again};
-use crate::application::{Admitted, Applications, Caller};
+use crate::application::{Admitted, Applications, Caller, OptionNames};
 use crate::channel_tls;
 use crate::replication::Replication;
 use crate::security::{
@@ -57,7 +57,11 @@ pub(super) struct Gate {
 impl Gate {
     pub(super) fn new(security: Arc<Security>, replication: Arc<Replication>) -> Self {
         Self {
-            applications: Applications::new(security.clone(), replication.clone()),
+            applications: Applications::new(
+                security.clone(),
+                replication.clone(),
+                &OptionNames::PLAIN,
+            ),
             security,
             replication,
         }

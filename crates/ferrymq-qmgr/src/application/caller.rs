@@ -14,7 +14,7 @@ use ferrymq_types::{
 };
 
 use super::unit_ids::UnitIds;
-use super::{OpenCall, call_error, failed, selector};
+use super::{OpenCall, OptionNames, call_error, failed, selector};
 use crate::authorities::Attempt;
 use crate::engine_thread::handle::{Connection, QueueManagerHandle, unexpected};
 use crate::instances::Traffic;
@@ -30,6 +30,7 @@ pub(crate) struct Caller {
     pub(super) connection: Connection,
     pub(super) client: Client,
     pub(super) unit_ids: UnitIds,
+    pub(super) option_names: &'static OptionNames,
     pub(super) queue_managers: Arc<QueueManagers>,
     /// Keeps the queue manager from being deleted as unused.
     pub(super) _counted: Arc<()>,
@@ -103,7 +104,8 @@ impl Caller {
         let own_id = self.queue_manager().objects().attributes.id.to_string();
         if !sent_to.is_empty() && sent_to != own_id {
             let text = format!(
-                "queue_manager_id is not this queue manager's ({own_id}), so it cannot know the outcome"
+                "{} is not this queue manager's ({own_id}), so it cannot know the outcome",
+                self.option_names.queue_manager_id
             );
             return Err(self.error(Failure::from(ReasonCode::Q_MGR_NAME_ERROR).explained(&text)));
         }

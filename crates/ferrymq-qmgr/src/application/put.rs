@@ -14,7 +14,7 @@ use crate::engine_thread::handle::unexpected;
 const DELAY_MAX: Duration = Duration::from_secs(365 * 24 * 3600);
 
 impl PutCall {
-    pub(super) fn check_delay(&self) -> Result<(), Failure> {
+    pub(super) fn check_delay(&self, caller: &Caller) -> Result<(), Failure> {
         let problem = match self.delay {
             Duration::ZERO => return Ok(()),
             delay if delay > DELAY_MAX => "is longer than 365 days",
@@ -25,7 +25,8 @@ impl PutCall {
             _ => return Ok(()),
         };
         let failure = failed(ReasonCode::DELIVERY_DELAY_ERROR, queue_of(&self.put.object));
-        Err(failure.explained(&format!("the delivery delay (delivery_delay_ms) {problem}")))
+        let delay = caller.option_names.delivery_delay;
+        Err(failure.explained(&format!("{delay} {problem}")))
     }
 }
 
@@ -49,7 +50,7 @@ impl Caller {
     }
 
     pub(super) fn put_request(&self, call: PutCall) -> Result<Request, Failure> {
-        call.check_delay()?;
+        call.check_delay(self)?;
         let (mut boxed, asker) = (call.put, &self.client.asker);
         let put = &mut *boxed;
         self.may_put(&put.object, put.context)?;

@@ -152,7 +152,8 @@ impl Caller {
             Ok(Reply::TooLong { queue, length }) => CallError {
                 message_length: Some(length),
                 text: format!(
-                    "the message has {length} bytes and stays on its queue: it exceeds the channel's MAXMSGL, or a gRPC client's length_max or receive limit (metadata ferrymq-receive-max)"
+                    "the message has {length} bytes and stays on its queue: it exceeds the channel's MAXMSGL, or {}",
+                    self.option_names.length_limit
                 ),
                 ..self.error(failed(ReasonCode::TRUNCATED_MSG_FAILED, Some(&queue)))
             },

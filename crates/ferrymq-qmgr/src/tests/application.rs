@@ -148,6 +148,9 @@ async fn the_channels_length_limit_and_the_delay_limits_hold_on_every_path() {
         }
     }
     let alice = rig.connect("ALICE").await.unwrap();
+    let late = with(put("Q", ""), |call| call.delay = days(366));
+    let refused = alice.put(late).await.unwrap_err();
+    assert_eq!(refused.text, "the delivery delay is longer than 365 days");
     alice.put(put("Q", "eleven long")).await.unwrap();
     assert_eq!(bob.call(Call::Get(get("Q"))).await, 2080);
     assert_eq!(bob.call(consume("Q", 1)).await, 2080);

@@ -15,8 +15,8 @@ use tempfile::TempDir;
 use tokio_util::sync::CancellationToken;
 
 use crate::application::{
-    Answer, AnswerSource, Applications, Call, CallSink, Caller, ConsumeCall, End, Found, PutCall,
-    ReadCall, SessionOptions, Wait,
+    Answer, AnswerSource, Applications, Call, CallSink, Caller, ConsumeCall, End, Found,
+    OptionNames, PutCall, ReadCall, SessionOptions, Wait,
 };
 use crate::commands::{self, CommandServer};
 use crate::connections::Connections;
@@ -62,7 +62,11 @@ impl Rig {
         node.start_queue_managers().await.unwrap();
         commands::run_once(&server, OBJECTS).await.unwrap();
         Self {
-            applications: Applications::new(server.security().clone(), node.replication().clone()),
+            applications: Applications::new(
+                server.security().clone(),
+                node.replication().clone(),
+                &OptionNames::PLAIN,
+            ),
             node,
             server,
             last_port: AtomicU16::new(0),

@@ -392,8 +392,9 @@ impl Session {
     pub(super) fn unit_of(&self, consumer: u64) -> Result<UnitOfWorkId, Failure> {
         let unit = self.calls().consumers.get(&consumer).map(|it| it.unit);
         unit.ok_or(ReasonCode::HOBJ_ERROR)?.ok_or_else(|| {
-            Failure::from(ReasonCode::OPTIONS_ERROR)
-                .explained("only a consumer with mode CONSUME_MODE_SETTLE has deliveries to settle")
+            let mode = self.caller.option_names.settle_mode;
+            let text = format!("only a consumer with {mode} has deliveries to settle");
+            Failure::from(ReasonCode::OPTIONS_ERROR).explained(&text)
         })
     }
 

@@ -43,7 +43,7 @@ impl Uploads {
         data_length: u32,
         caller: &Caller,
     ) -> Complete {
-        call.check_delay()?;
+        call.check_delay(caller)?;
         let length = data_length as usize;
         let objects = caller.queue_manager().objects();
         let memory = caller.queue_manager().room().memory();

@@ -15,7 +15,9 @@ use super::deadline::Deadline;
 use super::receive_limit::ReceiveLimit;
 use super::routes::describe;
 use super::{QUEUE_MANAGER_KEY, arrival, calls, channel_table, responses, session, validation};
-use crate::application::{Admitted, Applications, Browser, Caller, SessionOptions, Wait};
+use crate::application::{
+    Admitted, Applications, Browser, Caller, OptionNames, SessionOptions, Wait,
+};
 use crate::movable::Mobility;
 use crate::replication::Replication;
 use crate::security::{self, Security};
@@ -23,6 +25,13 @@ use crate::services::{discovery, status};
 
 /// How long a session that has not named its queue manager, and so is not admitted yet, may take to send its first frame.
 const FIRST_FRAME_DEADLINE: Duration = Duration::from_secs(60);
+
+const OPTION_NAMES: OptionNames = OptionNames {
+    delivery_delay: "the delivery delay (delivery_delay_ms)",
+    length_limit: "a gRPC client's length_max or receive limit (metadata ferrymq-receive-max)",
+    settle_mode: "mode CONSUME_MODE_SETTLE",
+    queue_manager_id: "queue_manager_id",
+};
 
 type Responses<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;
 
@@ -46,7 +55,7 @@ fn named_in_metadata<T>(request: &Request<T>) -> &str {
 impl MessagingService {
     pub(crate) fn new(security: Arc<Security>, replication: Arc<Replication>) -> Self {
         Self {
-            applications: Applications::new(security.clone(), replication.clone()),
+            applications: Applications::new(security.clone(), replication.clone(), &OPTION_NAMES),
             security,
             replication,
         }
