@@ -7,7 +7,6 @@
 #![allow(clippy::print_stdout, reason = "the tables are the answer")]
 
 mod clients;
-mod floor;
 mod load;
 mod measure;
 mod plan;
@@ -49,12 +48,7 @@ struct Arguments {
 }
 
 fn main() -> ExitCode {
-    let words: Vec<_> = std::env::args_os().collect();
-    let outcome = match words.as_slice() {
-        [_, command, port] if command == floor::COMMAND => floor::serve(&port.to_string_lossy()),
-        _ => compare(&Arguments::parse()),
-    };
-    match outcome {
+    match compare(&Arguments::parse()) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             eprintln!("compare: {error}");

@@ -1,4 +1,4 @@
-//! FerryMQ over its gRPC sessions, without its client library.
+//! FerryMQ and the floor over gRPC sessions, without the client library.
 
 use std::path::Path;
 
@@ -46,24 +46,40 @@ impl Replicated {
 pub(crate) struct FerryMq {
     port: u16,
     replicated: Option<Replicated>,
+    /// The floor has no MQSC and no handles: the first put to a name creates its queue.
+    is_floor: bool,
 }
 
 impl FerryMq {
     /// A node without TLS that has one queue manager.
     pub(crate) fn standalone(port: u16) -> Self {
-        let replicated = None;
-        Self { port, replicated }
+        Self {
+            port,
+            replicated: None,
+            is_floor: false,
+        }
+    }
+
+    pub(crate) fn floor(port: u16) -> Self {
+        Self {
+            is_floor: true,
+            ..Self::standalone(port)
+        }
     }
 
     pub(crate) fn replicated(cluster: Replicated) -> Result<Self> {
         Ok(Self {
             port: (cluster.active_port)()?,
             replicated: Some(cluster),
+            is_floor: false,
         })
     }
 
     /// Repeats the command while it fails: a node may still be starting, and a queue is in use until the node has seen its clients go.
     pub(crate) fn mqsc(&self, command: &str) -> Result<()> {
+        if self.is_floor {
+            return Ok(());
+        }
         let cluster = self.replicated.as_ref();
         let request = RunMqscRequest {
             queue_manager: cluster.map_or("", |_| "QM1").to_owned(),
@@ -102,6 +118,13 @@ impl FerryMq {
 
     fn writer(&self, queue: &Queue, batch_max: usize) -> Result<Box<Writer>> {
         let mut session = self.session(batch_max)?;
+        if self.is_floor {
+            return Ok(Box::new(Writer {
+                session,
+                handle: 0,
+                queue: queue.name.clone(),
+            }));
+        }
         let open = v1::OpenCall {
             queue: queue.name.clone(),
             output: true,
@@ -116,7 +139,11 @@ impl FerryMq {
             handle = opened.handle;
             1
         })?;
-        Ok(Box::new(Writer { session, handle }))
+        Ok(Box::new(Writer {
+            session,
+            handle,
+            queue: String::new(),
+        }))
     }
 }
 
@@ -125,7 +152,7 @@ impl Broker for FerryMq {
         if let Some(cluster) = &self.replicated {
             self.port = (cluster.active_port)()?;
         }
-        queues.iter().try_for_each(|Queue { name, .. }| {
+        queues.iter().try_for_each(|Queue { name }| {
             self.mqsc(&format!(
                 "DEFINE QLOCAL({name}) MAXDEPTH(999999999) REPLACE"
             ))
@@ -245,11 +272,13 @@ impl Session {
 struct Writer {
     session: Session,
     handle: u64,
+    /// Empty if there is a handle.
+    queue: String,
 }
 
 impl Producer for Writer {
     fn put(&mut self, body: &[u8]) -> Result<()> {
-        (self.session).put(self.handle, String::new(), Bytes::new(), body)
+        (self.session).put(self.handle, self.queue.clone(), Bytes::new(), body)
     }
 
     fn put_to(&mut self, queue: &Queue, body: &[u8]) -> Result<()> {
@@ -273,7 +302,12 @@ impl Transactions for Writer {
         };
         self.session.call(Call::Begin(begin), 0)?;
         for body in bodies {
-            (self.session).put(self.handle, String::new(), unit_of_work_id.clone(), body)?;
+            (self.session).put(
+                self.handle,
+                self.queue.clone(),
+                unit_of_work_id.clone(),
+                body,
+            )?;
         }
         (self.session).call(Call::Commit(v1::CommitCall { unit_of_work_id }), 0)?;
         let is_commit = |answer| usize::from(matches!(answer, Answer::Done(_)));

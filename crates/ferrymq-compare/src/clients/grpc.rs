@@ -20,8 +20,8 @@ use tonic::{Response, Status, Streaming};
 
 use crate::{PATIENCE, Result};
 
-pub(crate) const STREAM_WINDOW_BYTES: u32 = 8 << 20;
-pub(crate) const CONNECTION_WINDOW_BYTES: u32 = 16 << 20;
+const STREAM_WINDOW_BYTES: u32 = 8 << 20;
+const CONNECTION_WINDOW_BYTES: u32 = 16 << 20;
 
 /// Puts that share one gRPC message, outside a transaction.
 pub(super) const BATCH_MAX: usize = 64;

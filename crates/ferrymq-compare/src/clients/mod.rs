@@ -3,7 +3,6 @@
 
 mod amqp;
 mod ferrymq;
-mod floor;
 mod grpc;
 mod nats;
 mod redis;
@@ -17,8 +16,6 @@ use crate::Result;
 
 pub(crate) use amqp::RabbitMq;
 pub(crate) use ferrymq::{FerryMq, Replicated};
-pub(crate) use floor::Floor;
-pub(crate) use grpc::{CONNECTION_WINDOW_BYTES, STREAM_WINDOW_BYTES};
 pub(crate) use nats::Nats;
 pub(crate) use redis::Redis;
 pub(crate) use stomp::ActiveMq;
@@ -30,8 +27,6 @@ const POLL: Duration = Duration::from_millis(50);
 pub(crate) struct Queue {
     /// Valid for every broker.
     name: String,
-    /// The floor knows a queue by this.
-    number: u32,
 }
 
 impl Queue {
@@ -41,7 +36,7 @@ impl Queue {
         let new = |_| {
             let number = NEXT.fetch_add(1, Ordering::Relaxed);
             let name = format!("LOAD_{number}");
-            Self { name, number }
+            Self { name }
         };
         (0..count).map(new).collect()
     }
@@ -50,7 +45,6 @@ impl Queue {
     pub(crate) fn link() -> Self {
         Self {
             name: "LINK".to_owned(),
-            number: 0,
         }
     }
 }

@@ -5,7 +5,7 @@ use std::path::Path;
 use super::site::{free_port, wait_for_listener};
 use super::{Site, Started};
 use crate::Result;
-use crate::clients::{ActiveMq, Floor, Nats, Redis};
+use crate::clients::{ActiveMq, FerryMq, Nats, Redis};
 use crate::plan::Name;
 
 pub(super) fn redis(site: &Site) -> Result<Started> {
@@ -64,10 +64,11 @@ pub(super) fn nats(site: &Site) -> Result<Started> {
     Ok((Box::new(Nats { ports }), processes))
 }
 
+/// The floor deletes no queue, so its backlogs are limited.
 pub(super) fn floor(site: &Site) -> Result<Started> {
-    let launcher = site.launcher(Name::Floor, &std::env::current_exe()?)?;
-    let port = free_port()?;
-    let mut command = launcher.command([crate::floor::COMMAND, &port.to_string()]);
+    let (launcher, port) = (site.ferrymq(Name::Floor)?, free_port()?);
+    let arguments = format!("bench floor --port {port} --file journal --backlog 16MiB");
+    let mut command = launcher.command(arguments.split(' '));
     let process = site.group().start(&launcher, &mut command, port)?;
-    Ok((Box::new(Floor { port }), vec![process]))
+    Ok((Box::new(FerryMq::floor(port)), vec![process]))
 }
