@@ -1,9 +1,12 @@
 //! `cargo xtask compare`: builds `ferrymq-compare` with optimisation and runs it. That program has the options.
 
 use std::os::unix::process::CommandExt as _;
+use std::path::PathBuf;
 use std::process::Command;
 
 use crate::run::{Outcome, Workspace};
+
+pub(crate) const PROGRAM: &str = "ferrymq-compare";
 
 /// Whether the arguments leave FerryMQ itself to be built.
 pub(crate) fn builds_ferrymq(arguments: &[String]) -> bool {
@@ -11,19 +14,25 @@ pub(crate) fn builds_ferrymq(arguments: &[String]) -> bool {
     !options.any(|option| matches!(option, "--binary" | "--help" | "-h"))
 }
 
+/// Builds the packages with optimisation, and returns the directory of their programs. One build compiles shared libraries once.
+pub(crate) fn build(workspace: &Workspace, packages: &[&str]) -> Result<PathBuf, Outcome> {
+    if !packages.is_empty() {
+        let mut build = workspace.cargo(&["build", "--locked", "--release"]);
+        workspace.step(build.args(packages.iter().flat_map(|name| ["--package", name])))?;
+    }
+    Ok(workspace.target.join("release"))
+}
+
 /// Returns only if something fails before the comparison starts.
 pub(crate) fn run(workspace: &Workspace, arguments: &[String]) -> Result<(), Outcome> {
-    let release = workspace.target.join("release");
-    let mut build = workspace.cargo(&["build", "--locked", "--release"]);
-    build.args(["--package", "ferrymq-compare"]);
-    let mut compare = Command::new(release.join("ferrymq-compare"));
+    let mut packages = vec![PROGRAM];
+    packages.extend(builds_ferrymq(arguments).then_some("ferrymq"));
+    let release = build(workspace, &packages)?;
+    let mut compare = Command::new(release.join(PROGRAM));
     (compare.arg("--directory")).arg(workspace.target.join("compare"));
     if builds_ferrymq(arguments) {
-        // In one build, so that the libraries that both use are compiled once.
-        build.args(["--package", "ferrymq"]);
         compare.arg("--binary").arg(release.join("ferrymq"));
     }
-    workspace.step(&mut build)?;
     let error = compare.args(arguments).exec();
-    Err(format!("run ferrymq-compare: {error}").into())
+    Err(format!("run {PROGRAM}: {error}").into())
 }

@@ -228,8 +228,8 @@ fn execute(command: &str, options: &Options) -> Result<ExitCode, Outcome> {
         setup::ensure()?;
     }
     let mut workspace = Workspace::find();
-    // `compare` builds its load generator in any case.
-    if builds || command == "compare" {
+    // These build the load generator even if they are given a binary.
+    if builds || matches!(command, "bench" | "compare") {
         workspace.prepare_build()?;
     }
     if matches!(command, "ci" | "lint" | "chaos") || options.tier == Tier::All {
@@ -270,10 +270,6 @@ fn execute(command: &str, options: &Options) -> Result<ExitCode, Outcome> {
         "cargo" => workspace.step(workspace.cargo(&[]).args(&options.passed_on))?,
         "chaos" => chaos::run(&workspace, options)?,
         "bench" => {
-            let binary = match &options.binary {
-                Some(binary) => binary.clone(),
-                None => build::release(&workspace)?,
-            };
             let plan = bench::Plan {
                 runs: options.runs.unwrap_or(5),
                 shorter: options.shorter.unwrap_or(1),
@@ -282,7 +278,7 @@ fn execute(command: &str, options: &Options) -> Result<ExitCode, Outcome> {
                 parts: options.parts.clone(),
                 baseline: options.baseline.clone(),
             };
-            bench::run(&binary, &workspace.target, &plan)?;
+            bench::run(&workspace, options.binary.as_deref(), &plan)?;
         }
         "compare" => compare::run(&workspace, &options.passed_on)?,
         "dist" => dist::run(&workspace, &build::release(&workspace)?)?,

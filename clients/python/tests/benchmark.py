@@ -1,4 +1,4 @@
-"""Measures failover, CCDT resolution and message rates. Needs FERRYMQ_BIN."""
+"""Measures this client's failover and CCDT resolution. Needs FERRYMQ_BIN."""
 
 import contextlib
 import json
@@ -14,7 +14,6 @@ from ferrymq._tls import TlsFiles
 from ferrymq.ccdt.source import shared_source
 
 RUNS = 5
-MESSAGES = 500
 
 
 def show(label, seconds):
@@ -58,12 +57,6 @@ def main():
                 f"first put after the node is {label}",
                 [failover(cluster, fault) for _ in range(RUNS)],
             )
-        with cluster.connect() as connection, connection.consume("ORDERS", prefetch=50) as orders:
-            for label, call in [
-                ("persistent put of 1 KiB", lambda: connection.put("ORDERS", bytes(1024))),
-                ("consume and commit", lambda: next(orders).commit()),
-            ]:
-                show(label, timeit.repeat(call, number=1, repeat=MESSAGES))
 
 
 if __name__ == "__main__":

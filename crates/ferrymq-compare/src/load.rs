@@ -47,6 +47,12 @@ pub(crate) struct Measurement {
 }
 
 impl Load {
+    pub(crate) const LARGE: Self = Self::PutWithGet {
+        pairs: 1,
+        window: 16,
+        bytes: 64 * 1024,
+    };
+
     pub(crate) const fn put(producers: usize, window: usize) -> Self {
         Self::Put { producers, window }
     }

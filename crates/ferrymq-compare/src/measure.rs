@@ -89,14 +89,9 @@ fn rates(site: &Site, options: &Options, part: Part, results: &mut Results) {
 
 /// Grows FerryMQ's journal to its full size, and gives the JVM and Erlang time to compile and load their code.
 fn warm_up(server: &mut Server, length: Duration) -> Result<()> {
-    let large = Load::PutWithGet {
-        pairs: 1,
-        window: 16,
-        bytes: 64 * 1024,
-    };
     let steps: &[(Load, u32, usize)] = match server.name {
         Name::FerryMq | Name::Baseline => &[
-            (large, 12, 10_000),
+            (Load::LARGE, 12, 10_000),
             (Load::put_with_get(1, 64), 1, MESSAGES_MAX),
         ],
         Name::ActiveMq => &[
@@ -212,9 +207,11 @@ fn deep(node: &mut Node, depth: usize, with_clean_up: bool) -> Result<Figures> {
         (Figure::DiskGib, node.disk_bytes()? / MIB / 1024.0),
     ]);
 
+    // The first deliveries count towards the restart, so most must be left for the drain.
+    let prefetch = u16::try_from((depth / 10).min(1000))?;
     let killed = node.kill_and_restart()?;
     let (mut consumer, first) = retry(ferrymq_launcher::PATIENCE, || {
-        let mut consumer = node.client().consumer(&queues[0], 1000)?;
+        let mut consumer = node.client().consumer(&queues[0], prefetch)?;
         load::receive(&mut *consumer).map(|count| (consumer, count))
     })?;
     figures.insert(Figure::RestartSeconds, killed.elapsed().as_secs_f64());

@@ -141,7 +141,13 @@ const SINGLE: &[Workload] = &[
         key: PUT_WITH_GET,
         title: "Put with get",
         load: Load::put_with_get(1, 64),
-        others: &[],
+        others: &[Name::Floor],
+    },
+    Workload {
+        key: "put-get-64k",
+        title: "Put with get, 64 KiB",
+        load: Load::LARGE,
+        others: &[Name::Floor],
     },
 ];
 
@@ -235,8 +241,8 @@ fn seconds(text: &str) -> Result<Duration, &'static str> {
 
 fn depth(text: &str) -> Result<usize, &'static str> {
     let depth = text.parse::<usize>().ok();
-    (depth.filter(|depth| (10_000..=100_000_000).contains(depth)))
-        .ok_or("give a number from 10000 to 100000000")
+    (depth.filter(|depth| (100..=100_000_000).contains(depth)))
+        .ok_or("give a number from 100 to 100000000")
 }
 
 fn workload_keys() -> PossibleValuesParser {

@@ -24,11 +24,6 @@ impl Replicas {
         Ok(replicas)
     }
 
-    /// Starts a standalone node with the same certificates.
-    pub(super) fn start_single_copy(&self) -> Result<Server, String> {
-        Server::with_tls(self.nodes.launcher())
-    }
-
     pub(super) fn node(&self, node: usize) -> &Server {
         &self.nodes.servers()[node]
     }

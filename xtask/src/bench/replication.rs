@@ -1,4 +1,4 @@
-//! Three replicas on one machine: throughput, failover times, and the leader's memory while a follower is away.
+//! Three replicas on one machine: failover times, and the leader's memory while a follower is away.
 
 use std::path::Path;
 use std::thread;
@@ -8,10 +8,7 @@ use serde_json::{Value, json};
 
 use super::replicas::{Producer, Replicas};
 use super::server::Server;
-use super::{Line, Plan, WORKLOADS, middle, print_header, warm_up};
-
-/// The workloads that are compared with a single copy, by the beginnings of their names.
-const COMPARED: [&str; 4] = ["W1 ", "W3 put", "W4 ", "W6 "];
+use super::{Plan, middle};
 
 const QUEUE: &str = "LOAD";
 const DEFINE_QUEUE: &str = "DEFINE QLOCAL(LOAD) REPLACE MAXDEPTH(999999999)\n";
@@ -21,23 +18,6 @@ const DEPTH: u64 = 100_000;
 
 /// Messages that pass while a follower is away. They exceed the journal, so it needs a snapshot afterwards.
 const MISSED_MESSAGES: u64 = 1_200_000;
-
-/// Replicated against single-copy throughput, both over mutual TLS. Server CPU is that of the first active node alone.
-pub(super) fn throughput(binary: &Path, directory: &Path, plan: &Plan) -> Result<Value, String> {
-    let replicas = Replicas::start(binary, directory)?;
-    let single = replicas.start_single_copy()?;
-    warm_up(&[replicas.node(replicas.wait_in_sync()?), &single], plan)?;
-    print_header("3 copies", "1 copy");
-    let workloads = WORKLOADS
-        .iter()
-        .filter(|w| COMPARED.iter().any(|name| w.name.starts_with(name)));
-    workloads
-        .map(|workload| {
-            let active = replicas.node(replicas.wait_in_sync()?);
-            Ok(Line::measure(workload, "", active, &single, plan)?.document())
-        })
-        .collect()
-}
 
 /// How long a connected producer waits after `kill -9` of the active node, and during a planned switch.
 pub(super) fn failover(binary: &Path, directory: &Path, plan: &Plan) -> Result<Value, String> {

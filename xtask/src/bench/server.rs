@@ -74,12 +74,6 @@ impl Server {
         self.is_floor
     }
 
-    /// Runs commands and loads with the binary of `other`.
-    pub(super) fn with_client_of(mut self, other: &Self) -> Self {
-        self.server.client = other.server.client.clone();
-        self
-    }
-
     /// Waits, for five seconds at most, until it uses next to no CPU.
     pub(super) fn wait_until_idle(&self) {
         for _ in 0..50 {

@@ -125,7 +125,7 @@ fn rates(results: &Results, part: Part) -> String {
         row
     };
     let is_shown =
-        |w: &&Workload| !w.others.is_empty() && cells.iter().any(|c| c.workload == w.key);
+        |w: &&Workload| w.others != [Name::Floor] && cells.iter().any(|c| c.workload == w.key);
     table(1, &header, part.workloads().filter(is_shown).map(row))
 }
 
