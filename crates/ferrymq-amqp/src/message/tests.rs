@@ -16,7 +16,7 @@ use ferrymq_types::{
 };
 
 use super::*;
-use crate::tests::{described, encode, seeded};
+use crate::tests::{described, encode};
 use crate::{Address, NodeKind};
 
 const NOW: Timestamp = Timestamp::from_millis(1000);
@@ -503,7 +503,7 @@ fn any_message() -> impl Strategy<Value = Sections> {
 }
 
 proptest! {
-    #![proptest_config(seeded(256))]
+    #![proptest_config(ProptestConfig::with_cases(256))]
 
     #[test]
     fn every_section_and_type_comes_back(sections in any_message()) {

@@ -228,7 +228,7 @@ fn the_conversation_commits_and_closes_also_byte_by_byte() {
 }
 
 proptest! {
-    #![proptest_config(seeded(500))]
+    #![proptest_config(ProptestConfig::with_cases(500))]
 
     #[test]
     fn any_stream_ends_once_and_in_the_same_way_however_it_is_cut(

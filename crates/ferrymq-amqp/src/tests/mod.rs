@@ -19,5 +19,5 @@ use serde_amqp::Value;
 use ferrymq_types::{ReasonCode, Timestamp};
 
 use self::peer::*;
-pub(crate) use self::peer::{described, encode, seeded};
+pub(crate) use self::peer::{described, encode};
 use crate::*;

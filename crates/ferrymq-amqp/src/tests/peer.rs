@@ -1,7 +1,6 @@
 //! The peer's side of a connection. It writes performatives as lists of fields, in the standard's order.
 
 use bytes::Buf;
-use proptest::test_runner::{Config, RngSeed};
 use serde_amqp::described::Described;
 use serde_amqp::descriptor::Descriptor;
 use serde_amqp::primitives::{Array, Binary};
@@ -16,16 +15,6 @@ pub(super) const NULL: Value = Value::Null;
 pub(super) const YES: Value = Value::Bool(true);
 pub(super) const NO: Value = Value::Bool(false);
 pub(super) const MESSAGE_SIZE_MAX: u32 = 100_000;
-
-/// The same cases in every run.
-pub(crate) fn seeded(cases: u32) -> Config {
-    Config {
-        cases,
-        rng_seed: RngSeed::Fixed(1),
-        failure_persistence: None,
-        ..Config::default()
-    }
-}
 
 pub(crate) fn described(code: u64, value: Value) -> Value {
     let descriptor = Descriptor::Code(code);

@@ -537,11 +537,6 @@ mod tests {
     }
 
     proptest! {
-        #![proptest_config(ProptestConfig {
-            rng_seed: proptest::test_runner::RngSeed::Fixed(1),
-            ..ProptestConfig::default()
-        })]
-
         #[test]
         fn the_scope_of_a_change_misses_nothing(queues in vec(NAME, 0..4), changes in vec(policy(), 1..10)) {
             compare_with_full_check(&queues, &changes);
