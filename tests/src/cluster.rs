@@ -1,25 +1,43 @@
 //! Real nodes: `ferrymq serve` processes with real certificates, real sockets and real disks, each on an address of its own.
 
+mod commands;
+
 use std::ffi::OsString;
-use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpStream};
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Output, Stdio};
+use std::process::{Command, Output, Stdio};
 use std::sync::atomic::{AtomicBool, AtomicU16, Ordering};
 use std::sync::{Arc, LazyLock};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use ferrymq_client::{Client, ClientFiles, ConnectOptions, RevocationPolicy};
+use ferrymq_launcher::{Launcher, Process};
 use ferrymq_tls::authority::{Authority, CertificatePaths, Validity, parse_subject};
 use ferrymq_types::{ChannelName, Timestamp};
 use nix::sys::signal::{Signal, kill};
+use nix::sys::wait::{WaitPidFlag, waitpid};
 use nix::unistd::Pid;
 use tokio::sync::{Mutex, OwnedMutexGuard};
 
 use crate::chaos::namespace::Namespace;
+use crate::command_line::check;
+use crate::wait::{block_until, until};
 use crate::warnings::{NODE_STOPS, Warnings};
 
 /// How long a state may take to come, on a slow and busy machine.
 pub const PATIENCE: Duration = Duration::from_secs(60);
+
+/// Defines the channel of [`Nodes::application`].
+pub const APPLICATION_CHANNEL: &str = "DEFINE CHANNEL(APP.SVRCONN) CHLTYPE(SVRCONN) REPLACE SSLCIPH(ANY_TLS12_OR_HIGHER) SSLPEER('OU=Applications,O=FerryMQ')";
+
+/// The timing of `[cluster]`. A definition fails with 9001 or 9002 after five election timeouts, so a short one fails a starved node.
+const STEADY: &str = "election_timeout = '10s'\nheartbeat = '300ms'";
+
+/// For [tests that wait for an election](Nodes::with_elections).
+const QUICK: &str = "election_timeout = '2s'\nheartbeat = '300ms'";
+
+/// For chaos runs, which count a stall as one more fault.
+const CHAOTIC: &str = "election_timeout = '600ms'\nheartbeat = '100ms'";
 
 /// Whose turn it is: each test has several nodes, and they need the machine's few cores for themselves.
 static TURN: LazyLock<Arc<Mutex<()>>> = LazyLock::new(Arc::default);
@@ -91,10 +109,13 @@ pub fn crash_points_binary() -> PathBuf {
 #[derive(Debug)]
 pub struct Nodes {
     directory: tempfile::TempDir,
+    launcher: Launcher,
     nodes: Vec<Node>,
     warnings: Warnings,
     has_fault: AtomicBool,
     has_tls: bool,
+    /// Whether the files are laid out as `ferrymq init` writes them.
+    is_from_init: bool,
     _turn: OwnedMutexGuard<()>,
 }
 
@@ -107,7 +128,22 @@ pub struct Node {
     amqp: SocketAddr,
     /// The host that it runs on, if not on this one.
     host: Option<Namespace>,
-    child: Option<Child>,
+    child: Option<Process>,
+}
+
+impl Node {
+    fn new(number: usize, host: Option<Namespace>) -> Self {
+        let ip = host.as_ref().map_or_else(address, |h| h.address().into());
+        let [mq, peer, amqp] = [(); 3].map(|()| SocketAddr::new(ip, port()));
+        Self {
+            number,
+            mq,
+            peer,
+            amqp,
+            host,
+            child: None,
+        }
+    }
 }
 
 impl Nodes {
@@ -129,15 +165,64 @@ impl Nodes {
         nodes
     }
 
+    /// Three nodes as `ferrymq init` writes them with these options, not yet started.
+    ///
+    /// # Panics
+    /// If files cannot be written.
+    pub async fn init(options: &[&str]) -> Self {
+        let mut this = Self::prepare(0, false).await;
+        this.is_from_init = true;
+        std::fs::remove_dir_all(this.path("")).expect("empty the directory");
+        // The other listeners are thousands of ports above, and at most 300 apart.
+        let first = NEXT_PORT.fetch_add(300, Ordering::Relaxed);
+        let hosts = format!("--hosts={0},{0},{0}", address());
+        let mut init = Command::new(binary());
+        init.args(["init", &hosts, &format!("--port={first}")]);
+        let written = init.args(options).arg(this.directory.path()).output();
+        check(&written.expect("run init"), 0);
+        for (number, port) in (1..=3).zip(first..) {
+            let mut node = Node::new(number, None);
+            node.mq.set_port(port);
+            node.amqp.set_port(port + 5671 - 1414);
+            node.peer.set_port(port + 9414 - 1414);
+            this.nodes.push(node);
+            this.configure(number, "cluster", STEADY);
+        }
+        this
+    }
+
+    /// Shortens the election timeout of the definitions, for a test that stops their leader, node 1, or takes their majority away.
+    #[must_use]
+    pub fn with_elections(self) -> Self {
+        if self.is_from_init {
+            self.numbers()
+                .for_each(|n| self.reconfigure(n, STEADY, QUICK));
+        } else {
+            replace_in(&self.path("cluster.toml"), STEADY, QUICK);
+        }
+        self
+    }
+
+    /// As [`Nodes::prepare`], and started.
+    pub async fn started(count: usize, together: bool) -> Self {
+        let mut nodes = Self::prepare(count, together).await;
+        nodes.start_all().await;
+        nodes
+    }
+
+    /// `QM1` alone, with these definitions and a connected application.
+    pub async fn single(definitions: &[&str]) -> (Self, Client) {
+        let nodes = Self::started(1, false).await;
+        for command in definitions.iter().chain(&[APPLICATION_CHANNEL]) {
+            nodes.define(1, command).await;
+        }
+        let client = nodes.client(1).await;
+        (nodes, client)
+    }
+
     /// `QM1` and `QM2`, each alone with its own definitions, and a channel from the first to the second as [`Nodes::link`] makes it.
     pub async fn pair() -> Self {
-        let mut nodes = Self::prepare(2, false).await;
-        for number in [1, 2] {
-            nodes.start(number);
-        }
-        for number in [1, 2] {
-            nodes.wait_up(number).await;
-        }
+        let nodes = Self::started(2, false).await;
         nodes.link(1, 2).await;
         nodes
     }
@@ -152,24 +237,16 @@ impl Nodes {
         let directory = tempfile::tempdir().expect("a temporary directory");
         let nodes: Vec<Node> = (1..)
             .zip(hosts)
-            .map(|(number, host)| {
-                let ip = host.as_ref().map_or_else(address, |h| h.address().into());
-                Node {
-                    number,
-                    mq: SocketAddr::new(ip, port()),
-                    peer: SocketAddr::new(ip, port()),
-                    amqp: SocketAddr::new(ip, port()),
-                    host,
-                    child: None,
-                }
-            })
+            .map(|(number, host)| Node::new(number, host))
             .collect();
         let this = Self {
+            launcher: Launcher::new(&binary(), directory.path()).expect("it exists"),
             directory,
             nodes,
             warnings: Warnings::default(),
             has_fault: AtomicBool::new(false),
             has_tls: true,
+            is_from_init: false,
             _turn: turn,
         };
         this.write_certificates();
@@ -216,19 +293,31 @@ impl Nodes {
     /// If files cannot be written.
     pub fn add_machine(&mut self) -> usize {
         let number = self.nodes.len() + 1;
-        let node = Node {
-            number,
-            mq: private_address(),
-            peer: private_address(),
-            amqp: private_address(),
-            host: None,
-            child: None,
-        };
-        let authority = Authority::load(&self.certificate("ca")).expect("read the CA");
-        self.write_node_certificate(&authority, &node);
-        self.write_node(&node, "");
+        let node = Node::new(number, None);
+        if self.is_from_init {
+            self.write_joining_node(&node);
+        } else {
+            let authority = Authority::load(&self.certificate("ca")).expect("read the CA");
+            self.write_node_certificate(&authority, &node);
+            self.write_node(&node, "");
+        }
         self.nodes.push(node);
         number
+    }
+
+    /// A further node for a cluster from `ferrymq init`. It has no `node.qmgrs`.
+    fn write_joining_node(&self, node: &Node) {
+        let (name, mq, peer) = (format!("node{}", node.number), node.mq, node.peer);
+        std::fs::create_dir(self.path(&name)).expect("create its directory");
+        let server = format!("CN={name},OU=Nodes,O=FerryMQ --san {}", mq.ip());
+        let issue = format!("cert server {server} --dir certs --out {name}/node");
+        check(&self.run_line(1, &issue), 0);
+        let config = format!(
+            "[node]\nname = '{name}'\ndata_dir = 'data'\n[listen]\nmq = '{mq}'\npeer = '{peer}'\n\
+             [tls]\ncert = 'node.crt'\nkey = 'node.key'\nca = '../certs/ca.crt'\n\
+             [auth]\nadmin_peers = ['OU=Administrators,O=FerryMQ']\n[cluster]\n{STEADY}\n"
+        );
+        std::fs::write(self.config(node.number), config).expect("write");
     }
 
     /// Empties the disk of node `number`, which does not run, and makes it a machine that has yet to join.
@@ -246,13 +335,21 @@ impl Nodes {
     /// If it cannot be started.
     #[must_use]
     pub fn run(&self, on: usize, arguments: &[&str]) -> Output {
-        let mut command = Command::new(binary());
+        self.command(on, arguments).output().expect("run ferrymq")
+    }
+
+    /// As [`Nodes::run`], with arguments that are separated by blanks.
+    #[must_use]
+    pub fn run_line(&self, on: usize, line: &str) -> Output {
+        self.run(on, &Vec::from_iter(line.split_whitespace()))
+    }
+
+    /// The command of [`Nodes::run`], not yet started.
+    #[must_use]
+    pub fn command(&self, on: usize, arguments: &[&str]) -> Command {
+        let mut command = self.launcher.command(arguments);
+        command.envs(self.admin_environment(on));
         command
-            .args(arguments)
-            .current_dir(self.directory.path())
-            .envs(self.admin_environment(on))
-            .stdin(Stdio::null());
-        command.output().expect("run ferrymq")
     }
 
     /// The variables with which the command line is an administrator of node `on`.
@@ -270,22 +367,40 @@ impl Nodes {
                 ("FERRYMQ_KEY", admin.key.into()),
             ]);
         }
+        if self.is_from_init {
+            variables.push(("FERRYMQ_CHANNEL", "ADMIN.SVRCONN".into()));
+        }
         variables
     }
 
-    fn url(&self, number: usize) -> String {
+    /// A file in the directory of the nodes.
+    #[must_use]
+    pub fn path(&self, name: &str) -> PathBuf {
+        self.directory.path().join(name)
+    }
+
+    /// The address of the client listener of node `number`.
+    #[must_use]
+    pub fn address(&self, number: usize) -> SocketAddr {
+        self.node(number).mq
+    }
+
+    /// The URL of that listener.
+    #[must_use]
+    pub fn url(&self, number: usize) -> String {
         let scheme = if self.has_tls { "https" } else { "http" };
         format!("{scheme}://{}", self.node(number).mq)
     }
 
     fn certificate(&self, name: &str) -> CertificatePaths {
-        CertificatePaths::in_directory(self.directory.path(), name)
+        let folder = if self.is_from_init { "certs" } else { "" };
+        CertificatePaths::in_directory(&self.path(folder), name)
     }
 
     fn write_configuration(&self, together: bool) {
-        let mut cluster = String::from(
-            "[cluster]\nname = \"test\"\nelection_timeout = \"600ms\"\nheartbeat = \"100ms\"\n",
-        );
+        let has_hosts = self.nodes.iter().any(|node| node.host.is_some());
+        let timing = if has_hosts { CHAOTIC } else { STEADY };
+        let mut cluster = format!("[cluster]\nname = \"test\"\n{timing}\n");
         for node in self.nodes.iter().filter(|_| together) {
             let (number, peer) = (node.number, node.peer);
             cluster.push_str(&format!(
@@ -313,7 +428,11 @@ impl Nodes {
     }
 
     fn config(&self, number: usize) -> PathBuf {
-        self.directory.path().join(format!("n{number}.toml"))
+        self.path(&if self.is_from_init {
+            format!("node{number}/ferrymq.toml")
+        } else {
+            format!("n{number}.toml")
+        })
     }
 
     /// Gives node `number` another `[storage]`, before its next start.
@@ -327,17 +446,21 @@ impl Nodes {
         std::fs::write(path, format!("{before}[storage]\n{lines}")).expect("write");
     }
 
-    /// Adds lines to a section of the configuration of node `number`, before its next start.
+    /// Adds lines to a new or existing section of the configuration of node `number`, before its next start.
     ///
     /// # Panics
-    /// If its configuration cannot be read or written, or has no such section.
+    /// If its configuration cannot be read or written.
     pub fn configure(&self, number: usize, section: &str, lines: &str) {
         let path = self.config(number);
         let config = std::fs::read_to_string(&path).expect("read");
         let heading = format!("[{section}]\n");
-        assert!(config.contains(&heading), "{config}");
-        let config = config.replace(&heading, &format!("{heading}{lines}\n"));
-        std::fs::write(path, config).expect("write");
+        let (before, after) = config.split_once(&heading).unwrap_or((&config, ""));
+        std::fs::write(path, format!("{before}\n{heading}{lines}\n{after}")).expect("write");
+    }
+
+    /// Replaces text in the configuration of node `number`.
+    pub fn reconfigure(&self, number: usize, old: &str, new: &str) {
+        replace_in(&self.config(number), old, new);
     }
 
     /// Gives node `number` an AMQP listener, before its next start.
@@ -374,13 +497,23 @@ impl Nodes {
     /// Where node `number` keeps its data.
     #[must_use]
     pub fn data(&self, number: usize) -> PathBuf {
-        self.directory.path().join(format!("data{number}"))
+        self.path(&if self.is_from_init {
+            format!("node{number}/data")
+        } else {
+            format!("data{number}")
+        })
     }
 
     /// Where node `number` logs.
     #[must_use]
     pub fn log(&self, number: usize) -> PathBuf {
-        self.directory.path().join(format!("n{number}.log"))
+        self.launcher.log(&format!("n{number}"))
+    }
+
+    /// The log of node `number` so far.
+    #[must_use]
+    pub fn logged(&self, number: usize) -> String {
+        String::from_utf8_lossy(&std::fs::read(self.log(number)).unwrap_or_default()).into_owned()
     }
 
     /// Where clients and channels of node `number` connect, as `CONNAME` has it.
@@ -413,23 +546,12 @@ impl Nodes {
     }
 
     fn serve(&mut self, number: usize, mut command: Command) {
-        let open = || {
-            let mut options = std::fs::OpenOptions::new();
-            options
-                .create(true)
-                .append(true)
-                .open(self.log(number))
-                .expect("the log file")
-        };
-        command
-            .args(["serve", "--config"])
-            .arg(self.config(number))
-            .stdin(Stdio::null())
-            .stdout(open())
-            .stderr(open());
+        command.args(["serve", "--config"]).arg(self.config(number));
+        let launcher = self.launcher.clone();
+        let mut start = move || launcher.start(&format!("n{number}"), command.stdin(Stdio::null()));
         let child = match &self.node(number).host {
-            Some(host) => host.spawn(command),
-            None => command.spawn(),
+            Some(host) => host.run(start).expect("its host runs"),
+            None => start(),
         };
         self.nodes[number - 1].child = Some(child.expect("start ferrymq serve"));
     }
@@ -437,6 +559,36 @@ impl Nodes {
     /// Starts node `number`.
     pub fn start(&mut self, number: usize) {
         self.start_with(number, &binary(), &[]);
+    }
+
+    /// Starts node `number`, and waits until its queue manager answers.
+    pub async fn bring_up(&mut self, number: usize) {
+        self.start(number);
+        self.wait_up(number).await;
+    }
+
+    /// Starts all nodes, and waits until their queue managers answer.
+    pub async fn start_all(&mut self) {
+        self.start_each(Self::start).await;
+        for number in self.numbers() {
+            self.wait_up(number).await;
+        }
+    }
+
+    /// Calls `start` for all nodes, and last for node 1. That node of a new cluster asks for votes at once, and would lose an election
+    /// timeout if the others did not listen yet.
+    pub async fn start_each(&mut self, start: impl Fn(&mut Self, usize)) {
+        self.numbers()
+            .skip(1)
+            .for_each(|number| start(self, number));
+        let shared = std::fs::read_to_string(self.path("cluster.toml")).unwrap_or_default();
+        if self.is_from_init || shared.contains("cluster.peers") {
+            for node in &self.nodes[1..] {
+                let listens = async || TcpStream::connect(node.peer).is_ok();
+                until(&format!("node {} listens", node.number), listens).await;
+            }
+        }
+        start(self, 1);
     }
 
     /// Declares warnings and errors that the nodes may log, as [`Warnings::expect`] does.
@@ -459,9 +611,7 @@ impl Nodes {
     /// What all nodes have logged so far, one node after the other.
     #[must_use]
     pub fn logs(&self) -> String {
-        let read = |number| std::fs::read(self.log(number)).unwrap_or_default();
-        let logs = Vec::from_iter(self.numbers().map(read));
-        String::from_utf8_lossy(&logs.join(&b'\n')).into_owned()
+        Vec::from_iter(self.numbers().map(|number| self.logged(number))).join("\n")
     }
 
     /// Kills node `number` with signal 9.
@@ -470,9 +620,7 @@ impl Nodes {
     /// If it does not run.
     pub fn kill(&mut self, number: usize) {
         self.declare_fault(NODE_STOPS);
-        let mut child = self.nodes[number - 1].child.take().expect("the node runs");
-        child.kill().expect("kill");
-        child.wait().expect("wait");
+        drop(self.nodes[number - 1].child.take().expect("the node runs"));
     }
 
     /// Tells node `number` to stop, as a service manager does (SIGTERM), and waits until it has.
@@ -493,9 +641,20 @@ impl Nodes {
         if signal != Signal::SIGHUP {
             self.declare_fault(NODE_STOPS);
         }
-        let child = self.node(number).child.as_ref().expect("the node runs");
-        let id = i32::try_from(child.id()).expect("a process id");
-        kill(Pid::from_raw(id), signal).expect("it is our child");
+        kill(self.pid(number), signal).expect("it is our child");
+    }
+
+    /// Stops node `number` with SIGSTOP, and waits until all its threads have stopped.
+    ///
+    /// # Panics
+    /// If it does not run.
+    pub fn pause(&self, number: usize) {
+        self.signal(number, Signal::SIGSTOP);
+        waitpid(self.pid(number), Some(WaitPidFlag::WUNTRACED)).expect("it stops");
+    }
+
+    fn pid(&self, number: usize) -> Pid {
+        Pid::from_raw(self.process_id(number).cast_signed())
     }
 
     /// Waits until node `number` has ended by itself.
@@ -504,28 +663,14 @@ impl Nodes {
     /// If it does not, in time.
     pub fn wait_ended(&mut self, number: usize) -> std::process::ExitStatus {
         self.declare_fault(NODE_STOPS);
-        let start = Instant::now();
-        let child = self.nodes[number - 1]
-            .child
-            .as_mut()
-            .expect("the node runs");
-        loop {
-            if let Some(status) = child.try_wait().expect("wait") {
-                self.nodes[number - 1].child = None;
-                return status;
-            }
-            assert!(start.elapsed() < PATIENCE, "node {number} did not end");
-            std::thread::sleep(Duration::from_millis(5));
-        }
+        let mut child = self.nodes[number - 1].child.take().expect("the node runs");
+        block_until(|| child.exited())
     }
 
     /// Whether node `number` runs.
-    ///
-    /// # Panics
-    /// If the operating system does not say.
     pub fn runs(&mut self, number: usize) -> bool {
         let child = self.nodes[number - 1].child.as_mut();
-        child.is_some_and(|child| child.try_wait().expect("wait").is_none())
+        child.is_some_and(|child| child.exited().is_err())
     }
 
     fn options(&self, number: usize, name: &str) -> ConnectOptions {
@@ -573,132 +718,21 @@ impl Nodes {
     /// How an administrator connects to node `number`.
     #[must_use]
     pub fn administrator(&self, number: usize) -> ConnectOptions {
+        let timeout = match self.node(number).host {
+            Some(_) => Duration::from_secs(20),
+            None => 4 * PATIENCE,
+        };
         ConnectOptions {
-            timeout: Some(Duration::from_secs(20)),
+            timeout: Some(timeout),
             ..self.options(number, "admin")
         }
     }
+}
 
-    /// Runs one MQSC command of `QM<number>` on node `on`.
-    ///
-    /// # Errors
-    /// The report, if the command was not done; what the connection said.
-    pub async fn mqsc(&self, on: usize, number: usize, command: &str) -> Result<String, String> {
-        if command.starts_with("STOP CHANNEL") {
-            self.expect_logged(&["FMQ9805W"]);
-        }
-        let client = Client::connect(&self.administrator(on))
-            .await
-            .map_err(|error| error.to_string())?;
-        let queue_manager = format!("QM{number}");
-        let answer = client.admin().run_mqsc(&queue_manager, command).await;
-        let answer = answer.map_err(|error| error.to_string())?;
-        let report = answer.lines.join("\n");
-        if answer.completion_code == 0 {
-            Ok(report)
-        } else {
-            Err(report)
-        }
-    }
-
-    /// Runs a command that has to succeed on `QM<number>`. After a fault, it is repeated while the nodes elect a leader.
-    ///
-    /// # Panics
-    /// If it does not.
-    pub async fn define(&self, number: usize, command: &str) -> String {
-        let start = Instant::now();
-        loop {
-            let report = match self.mqsc(number, number, command).await {
-                Ok(report) => return report,
-                Err(report) => report,
-            };
-            let is_electing = self.has_fault() && report.contains("FMQRC_NO_QUORUM");
-            assert!(
-                is_electing && start.elapsed() < PATIENCE,
-                "{command}: {report}"
-            );
-            tokio::time::sleep(Duration::from_millis(50)).await;
-        }
-    }
-
-    /// Waits until the output of node `number` contains `text`, which the test thereby expects, and returns all of it.
-    ///
-    /// # Panics
-    /// If it does not, in time.
-    pub async fn wait_logged(&self, number: usize, text: &str) -> String {
-        self.expect_logged(&[text]);
-        let start = Instant::now();
-        loop {
-            let log = std::fs::read_to_string(self.log(number)).expect("read the log");
-            if log.contains(text) {
-                return log;
-            }
-            assert!(start.elapsed() < PATIENCE, "{text} is not in the log");
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
-    }
-
-    /// An attribute that DISPLAY shows.
-    pub async fn attribute(&self, number: usize, display: &str, keyword: &str) -> Option<String> {
-        let report = self.mqsc(number, number, display).await.ok()?;
-        let start = report.find(&format!(" {keyword}("))?;
-        let value = report.get(start..)?.split_once('(')?.1;
-        Some(value.split(')').next()?.trim().to_owned())
-    }
-
-    /// Waits until an attribute that DISPLAY shows has a value.
-    ///
-    /// # Panics
-    /// If it does not get it, in time.
-    pub async fn wait_for(&self, number: usize, display: &str, keyword: &str, wanted: &str) {
-        let start = Instant::now();
-        loop {
-            let found = self.attribute(number, display, keyword).await;
-            if found.as_deref() == Some(wanted) {
-                return;
-            }
-            assert!(
-                start.elapsed() < PATIENCE,
-                "QM{number}: {display}: {keyword} is {found:?}, {wanted} is wanted"
-            );
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
-    }
-
-    /// Waits until `QM<number>` answers.
-    pub async fn wait_up(&mut self, number: usize) {
-        let start = Instant::now();
-        loop {
-            if self.mqsc(number, number, "PING QMGR").await.is_ok() {
-                return;
-            }
-            // The log is printed when the test fails.
-            assert!(start.elapsed() < PATIENCE, "QM{number} does not answer");
-            assert!(self.runs(number), "node {number} has ended");
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
-    }
-
-    /// Defines a channel from `QM<from>` to `QM<to>` with quick retries, its transmission queue, queue `IN` at the target and
-    /// `OUT.<to>` that leads to it, and the channel of applications.
-    pub async fn link(&self, from: usize, to: usize) {
-        let name = format!("QM{from}.TO.QM{to}");
-        for number in [from, to] {
-            self.define(number, "DEFINE CHANNEL(APP.SVRCONN) CHLTYPE(SVRCONN) REPLACE SSLCIPH(ANY_TLS12_OR_HIGHER) SSLPEER('OU=Applications,O=FerryMQ')").await;
-        }
-        self.define(
-            to,
-            "DEFINE QLOCAL(IN) REPLACE DEFPSIST(YES) MAXDEPTH(1000000)",
-        )
-        .await;
-        self.define(to, "DEFINE QLOCAL(DLQ) REPLACE MAXDEPTH(1000000)")
-            .await;
-        self.define(to, "ALTER QMGR DEADQ(DLQ)").await;
-        self.define(to, &format!("DEFINE CHANNEL({name}) CHLTYPE(RCVR) REPLACE SSLCIPH(ANY_TLS12_OR_HIGHER) SSLPEER('CN=QM{from},O=FerryMQ')")).await;
-        self.define(from, &format!("DEFINE QLOCAL(QM{to}) REPLACE USAGE(XMITQ) MAXDEPTH(1000000) TRIGGER TRIGDATA({name}) INITQ(SYSTEM.CHANNEL.INITQ)")).await;
-        self.define(from, &format!("DEFINE QREMOTE(OUT.{to}) REPLACE RNAME(IN) RQMNAME(QM{to}) XMITQ(QM{to}) DEFPSIST(YES)")).await;
-        self.define(from, &format!("DEFINE CHANNEL({name}) CHLTYPE(SDR) REPLACE CONNAME('{}') XMITQ(QM{to}) SSLCIPH(ANY_TLS12_OR_HIGHER) SSLPEER('CN=QM{to},O=FerryMQ') SHORTTMR(1) SHORTRTY(100000)", self.connection_name(to))).await;
-    }
+fn replace_in(file: &Path, old: &str, new: &str) {
+    let text = std::fs::read_to_string(file).expect("read the configuration");
+    assert!(text.contains(old), "{old:?} is not in:\n{text}");
+    std::fs::write(file, text.replace(old, new)).expect("write the configuration");
 }
 
 impl Drop for Nodes {
@@ -706,15 +740,11 @@ impl Drop for Nodes {
         // Read first: the nodes that are killed last complain about the others.
         let logs = self.logs();
         for node in &mut self.nodes {
-            if let Some(mut child) = node.child.take() {
-                // A failure means that it has ended already.
-                drop(child.kill());
-                drop(child.wait());
-            }
+            node.child = None;
         }
         if std::thread::panicking() {
             for node in &self.nodes {
-                let log = std::fs::read_to_string(self.log(node.number)).unwrap_or_default();
+                let log = self.logged(node.number);
                 let tail: Vec<&str> = log.lines().rev().take(25).collect();
                 eprintln!("--- last lines of node {}:", node.number);
                 tail.iter().rev().for_each(|line| eprintln!("{line}"));

@@ -1,11 +1,13 @@
 //! The command line as its users see it: run in a home of its own, and judged by what it prints and how it ends.
 
-use std::io::{BufRead as _, BufReader, Write as _};
-use std::process::{Child, ChildStdout, Command, Output, Stdio};
+use std::io::{Read as _, Write as _};
+use std::net::{TcpStream, ToSocketAddrs};
+use std::process::{Command, ExitStatus, Output, Stdio};
 
+use ferrymq_launcher::Process;
 use tempfile::TempDir;
 
-use crate::cluster::binary;
+use crate::cluster::{PATIENCE, binary};
 
 /// A home without contexts, and the binary in it.
 #[derive(Debug)]
@@ -71,6 +73,16 @@ impl Home {
         child.wait_with_output().expect("wait for ferrymq")
     }
 
+    /// Writes a file in it, and returns the path.
+    ///
+    /// # Panics
+    /// If it cannot be written.
+    pub fn file(&self, name: &str, content: impl AsRef<[u8]>) -> String {
+        let path = self.directory.path().join(name);
+        std::fs::write(&path, content).expect("write a file");
+        path.display().to_string()
+    }
+
     /// A free port is nobody's at this moment; 1 is nobody's at all.
     #[must_use]
     pub const fn url_of_nobody() -> &'static str {
@@ -120,61 +132,77 @@ pub fn json(text: &str) -> serde_json::Value {
     serde_json::from_str(text).unwrap_or_else(|error| panic!("{error}: {text}"))
 }
 
-/// A node that runs by a configuration until this is dropped.
+/// Checks that `text` contains `part`.
+///
+/// # Panics
+/// If it does not.
+#[track_caller]
+pub fn assert_has(text: &str, part: &str) {
+    assert!(text.contains(part), "{part:?} is not in:\n{text}");
+}
+
+/// The head and the body of the response to a plain HTTP GET.
+///
+/// # Panics
+/// If there is no response.
+pub fn http_get(address: impl ToSocketAddrs, path: &str) -> (String, String) {
+    let mut stream = TcpStream::connect(address).expect("connect");
+    stream.set_read_timeout(Some(PATIENCE)).expect("a timeout");
+    let request = format!("GET {path} HTTP/1.1\r\nHost: n1\r\nConnection: close\r\n\r\n");
+    stream.write_all(request.as_bytes()).expect("send");
+    let mut answer = String::new();
+    stream.read_to_string(&mut answer).expect("receive");
+    let (head, body) = answer.split_once("\r\n\r\n").expect("a head");
+    (head.to_owned(), body.to_owned())
+}
+
+/// A node without TLS, which runs until this is dropped.
 #[derive(Debug)]
 pub struct Served {
-    child: Child,
-    lines: BufReader<ChildStdout>,
+    /// Its process.
+    pub process: Process,
     /// Where clients connect.
     pub url: String,
+    /// The address of `listen.metrics`; empty without one.
+    pub metrics: String,
 }
 
 impl Served {
-    /// Starts `ferrymq serve` without TLS.
+    /// Starts `ferrymq serve`.
     ///
     /// # Panics
     /// If it does not start.
     #[must_use]
     pub fn start(home: &Home, config: &str) -> Self {
-        let mut command = home.command(&["serve", "--config", config]);
-        let mut child = command.stdout(Stdio::piped()).spawn().expect("started");
-        let lines = BufReader::new(child.stdout.take().expect("it is piped"));
-        let mut this = Self {
-            child,
-            lines,
-            url: String::new(),
-        };
-        this.url = format!("http://{}", this.next_address());
-        this
+        Self::spawn(&mut home.command(&["serve", "--config", config])).expect("the node starts")
     }
 
-    /// The next address that it says it listens on.
+    /// Runs a `serve` or `dev` command, and returns when the node is ready.
+    ///
+    /// # Errors
+    /// The exit status of a node that refuses to start.
     ///
     /// # Panics
-    /// If it says none.
-    pub fn next_address(&mut self) -> String {
-        let mut line = String::new();
-        self.lines.read_line(&mut line).expect("it says where");
-        let address = line.split_whitespace().last();
-        address.expect("an address").to_owned()
+    /// If the command cannot be run.
+    pub fn spawn(command: &mut Command) -> Result<Self, ExitStatus> {
+        let (mut process, line) = Process::with_first_line(command.arg("-ondjson")).expect("run");
+        if line.is_empty() {
+            return Err(process.wait().expect("wait for the node"));
+        }
+        let address = |key| json(&line)[key].as_str().unwrap_or_default().to_owned();
+        Ok(Self {
+            process,
+            url: format!("http://{}", address("address")),
+            metrics: address("metrics_address"),
+        })
     }
 }
 
-impl Drop for Served {
-    fn drop(&mut self) {
-        // It may have ended by itself.
-        drop(self.child.kill());
-        drop(self.child.wait());
-    }
-}
-
-/// `ferrymq dev` on a free port, ended when this is dropped.
+/// `ferrymq dev` on free ports, ended when this is dropped.
 #[derive(Debug)]
 pub struct Dev<'a> {
     home: &'a Home,
-    child: Child,
-    /// Kept open: a `dev` whose words nobody reads would end.
-    _stdout: BufReader<ChildStdout>,
+    _process: Process,
     /// Where it listens.
     pub url: String,
 }
@@ -186,27 +214,12 @@ impl<'a> Dev<'a> {
     /// If it does not become ready.
     #[must_use]
     pub fn start(home: &'a Home) -> Self {
-        let mut command = home.command(&["dev", "--ephemeral", "--port", "0"]);
-        command.stdout(Stdio::piped());
-        let mut child = command.spawn().expect("run ferrymq dev");
-        let mut stdout = BufReader::new(child.stdout.take().expect("stdout is piped"));
-        let mut line = String::new();
-        let mut url = String::new();
-        // Until the line after which the context is known to be written.
-        while !line.starts_with("context: ") {
-            line.clear();
-            let read = stdout.read_line(&mut line).expect("read what dev says");
-            assert_ne!(read, 0, "dev ended: {:?}", child.wait());
-            if let Some(address) = line.trim_end().strip_prefix("QM1 listens on ") {
-                url = format!("http://{address}");
-            }
-        }
-        assert_ne!(url, "", "dev said no address");
+        let mut command = home.command(&["dev", "--ephemeral", "--port=0", "--amqp=127.0.0.1:0"]);
+        let node = Served::spawn(&mut command).expect("dev starts");
         Self {
             home,
-            child,
-            _stdout: stdout,
-            url,
+            _process: node.process,
+            url: node.url,
         }
     }
 
@@ -217,13 +230,5 @@ impl<'a> Dev<'a> {
     #[track_caller]
     pub fn check(&self, arguments: &[&str], expected_code: i32) -> (String, String) {
         check(&self.home.run(arguments), expected_code)
-    }
-}
-
-impl Drop for Dev<'_> {
-    fn drop(&mut self) {
-        // It may have ended by itself, which the test that needs it has reported.
-        drop(self.child.kill());
-        drop(self.child.wait());
     }
 }

@@ -13,4 +13,5 @@ pub mod skip;
 pub mod slow_disk;
 pub mod small_disk;
 pub mod traffic;
+pub mod wait;
 pub mod warnings;

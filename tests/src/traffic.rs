@@ -187,3 +187,43 @@ pub fn get_from(queue: &str) -> wire::GetRequest {
         ..wire::GetRequest::default()
     }
 }
+
+/// A get that waits for a message that the test expects.
+#[must_use]
+pub fn get_waiting(queue: &str) -> wire::GetRequest {
+    wire::GetRequest {
+        wait_ms: 60_000,
+        ..get_from(queue)
+    }
+}
+
+/// `put` with a changed descriptor.
+#[must_use]
+pub fn described(
+    mut put: wire::PutRequest,
+    change: impl FnOnce(&mut wire::MessageDescriptor),
+) -> wire::PutRequest {
+    let message = put.message.get_or_insert_default();
+    change(message.descriptor.get_or_insert_default());
+    put
+}
+
+/// The put of a non-persistent message.
+#[must_use]
+pub fn non_persistent(queue: &str, data: impl Into<bytes::Bytes>) -> wire::PutRequest {
+    let persistence = wire::Persistence::NonPersistent;
+    described(put_to(queue, data), |d| d.set_persistence(persistence))
+}
+
+/// Gets all messages one by one, and returns the number in the first four bytes of each.
+///
+/// # Panics
+/// If a get fails.
+pub async fn drain(client: &Client, queue: &str) -> Vec<u32> {
+    let mut numbers = Vec::new();
+    while let Some(message) = client.get(get_from(queue)).await.expect("get") {
+        let head = message.data.first_chunk().expect("four bytes");
+        numbers.push(u32::from_be_bytes(*head));
+    }
+    numbers
+}

@@ -5,18 +5,15 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use ferrymq_client::{Client, ClientError};
-use ferrymq_tests::cluster::{Nodes, PATIENCE, binary};
+use ferrymq_tests::cluster::{Nodes, binary};
 use ferrymq_tests::traffic::{get_from, put_to};
-
-/// Pause between two looks at a state.
-const LOOK: Duration = Duration::from_millis(20);
+use ferrymq_tests::wait::{eventually, require, until};
 
 async fn start(nodes: &mut Nodes) {
-    nodes.start(1);
-    nodes.wait_up(1).await;
+    nodes.bring_up(1).await;
     nodes.define(1, "ALTER QMGR MAXMSGL(16777216)").await;
     nodes
         .define(
@@ -53,9 +50,7 @@ fn number_of(data: &[u8]) -> u32 {
 
 /// Numbers of everything on the queue, in order.
 async fn drain(nodes: &Nodes) -> Vec<u32> {
-    let client = Client::connect(&nodes.application(1)).await;
-    let session = client.expect("connected").session().await;
-    let session = session.expect("a session");
+    let session = nodes.session(1).await;
     let mut numbers = Vec::new();
     while let Some(message) = session.get(get_from("A"), None).await.expect("got") {
         numbers.push(number_of(&message.data));
@@ -100,11 +95,8 @@ impl Load {
     }
 
     async fn wait_put(&self, number: u32) {
-        let begun = Instant::now();
-        while self.put.load(Ordering::Relaxed) < number {
-            assert!(begun.elapsed() < PATIENCE, "puts do not go on");
-            tokio::time::sleep(LOOK).await;
-        }
+        let is_reached = async || self.put.load(Ordering::Relaxed) >= number;
+        until("the puts go on", is_reached).await;
     }
 }
 
@@ -114,8 +106,7 @@ async fn a_backup_made_under_load_has_what_was_acknowledged_before_and_nothing_t
     nodes.set_storage(1, "segment = \"8MiB\"\njournal = \"64MiB\"\n");
     start(&mut nodes).await;
     let load = Arc::new(Load::default());
-    let client = Client::connect(&nodes.application(1)).await;
-    let client = client.expect("connected");
+    let client = nodes.client(1).await;
     let running = tokio::spawn({
         let load = load.clone();
         async move { load.run(client).await }
@@ -154,8 +145,7 @@ async fn a_backup_made_under_load_has_what_was_acknowledged_before_and_nothing_t
         let restored = backup(&["restore"], &[&directory, &nodes.data(1)]);
         assert_eq!(restored.status.code(), Some(0), "{}", text(&restored));
         // Its definitions are there too.
-        nodes.start(1);
-        nodes.wait_up(1).await;
+        nodes.bring_up(1).await;
         let numbers = drain(&nodes).await;
         let unique: BTreeSet<u32> = numbers.iter().copied().collect();
         assert_eq!(unique.len(), numbers.len(), "some are twice: {numbers:?}");
@@ -179,8 +169,7 @@ async fn a_backup_made_under_load_has_what_was_acknowledged_before_and_nothing_t
 /// A small backup, and the directory that it is in.
 async fn small(nodes: &mut Nodes) -> (tempfile::TempDir, PathBuf) {
     start(nodes).await;
-    let client = Client::connect(&nodes.application(1)).await;
-    let client = client.expect("connected");
+    let client = nodes.client(1).await;
     for n in 0..10_u32 {
         let put = put_to("A", n.to_be_bytes().to_vec());
         client.put(put).await.expect("put");
@@ -272,37 +261,27 @@ async fn a_damaged_backup_is_named_file_by_file_and_not_restored() {
 async fn inv_h4_a_restored_sender_is_behind_its_partner_and_its_channel_stops() {
     let mut nodes = Nodes::prepare(2, false).await;
     nodes.expect_logged(&["AMQ9526E"]);
-    for number in [1, 2] {
-        nodes.start(number);
-        nodes.wait_up(number).await;
-    }
+    nodes.start_all().await;
     nodes.link(1, 2).await;
     let send = async |nodes: &Nodes, from: u32, to: u32| {
-        let client = Client::connect(&nodes.application(1)).await;
-        let client = client.expect("connected");
+        let client = nodes.client(1).await;
         for n in from..to {
             let put = put_to("OUT.2", n.to_be_bytes().to_vec());
             client.put(put).await.expect("put");
         }
     };
     let arrived = async |nodes: &Nodes, depth: &str| {
-        let begun = Instant::now();
         // A batch that is not committed yet counts in the depth, and would be backed out when its sender is killed.
         let committed = [format!("CURDEPTH({depth})"), "UNCOM(NO)".to_owned()];
-        loop {
+        eventually(async || {
             let status = nodes.define(2, "DISPLAY QSTATUS(IN) CURDEPTH UNCOM").await;
-            if committed.iter().all(|said| status.contains(said.as_str())) {
-                break;
-            }
-            assert!(begun.elapsed() < PATIENCE, "{depth} do not arrive");
-            tokio::time::sleep(LOOK).await;
-        }
+            require(committed.iter().all(|said| status.contains(said)), status)
+        })
+        .await;
     };
     send(&nodes, 0, 5).await;
     arrived(&nodes, "5").await;
-    nodes
-        .wait_for(1, "DISPLAY QLOCAL(QM2) CURDEPTH", "CURDEPTH", "0")
-        .await;
+    nodes.wait_depth(1, "QM2", 0).await;
     let elsewhere = tempfile::tempdir().expect("a directory");
     let directory = elsewhere.path().join("backup");
     create(&nodes, &directory).await.expect("a backup");
@@ -312,18 +291,10 @@ async fn inv_h4_a_restored_sender_is_behind_its_partner_and_its_channel_stops() 
     std::fs::rename(nodes.data(1), elsewhere.path().join("data")).expect("move it away");
     let restored = backup(&["restore"], &[&directory, &nodes.data(1)]);
     assert_eq!(restored.status.code(), Some(0), "{}", text(&restored));
-    nodes.start(1);
-    nodes.wait_up(1).await;
+    nodes.bring_up(1).await;
     send(&nodes, 10, 11).await;
     // The log of one of the two ends says so, and nothing more arrives.
-    let begun = Instant::now();
-    while !std::fs::read_to_string(nodes.log(1))
-        .expect("the log")
-        .contains("AMQ9526E")
-    {
-        assert!(begun.elapsed() < PATIENCE, "the channel does not notice");
-        tokio::time::sleep(LOOK).await;
-    }
+    nodes.wait_logged(1, "AMQ9526E").await;
     arrived(&nodes, "10").await;
     // The way on that docs/backup.md describes.
     nodes

@@ -5,6 +5,7 @@ use std::time::Duration;
 use ferrymq_client::{Client, ClientError, ConsumeMode, GotMessage, Queue, Session, wire};
 use ferrymq_tests::cluster::{Nodes, PATIENCE};
 use ferrymq_tests::traffic::{get_from, put_to};
+use ferrymq_tests::wait::until;
 use ferrymq_types::ReasonCode;
 
 /// "Hello" in EBCDIC.
@@ -12,13 +13,7 @@ const HELLO: &[u8] = b"\xc8\x85\x93\x93\x96";
 
 /// A node with queue A, and a client.
 async fn node() -> (Nodes, Client) {
-    let mut nodes = Nodes::prepare(1, false).await;
-    nodes.start(1);
-    nodes.wait_up(1).await;
-    nodes.define(1, "DEFINE QLOCAL(A)").await;
-    nodes.define(1, "DEFINE CHANNEL(APP.SVRCONN) CHLTYPE(SVRCONN) SSLCIPH(ANY_TLS12_OR_HIGHER) SSLPEER('OU=Applications,O=FerryMQ')").await;
-    let client = Client::connect(&nodes.application(1)).await;
-    (nodes, client.expect("connected"))
+    Nodes::single(&["DEFINE QLOCAL(A)"]).await
 }
 
 async fn put(session: &Session, text: &str) {
@@ -293,15 +288,13 @@ async fn maxmsgl_and_maxinst_of_a_channel_hold_for_its_applications() {
     assert_eq!(shown.message_length, 19);
     assert_eq!(shown.message.expect("it").data.len(), 10);
 
-    let second = Client::connect(&nodes.application(1)).await;
-    let second = second.expect("connected");
+    let second = nodes.client(1).await;
     let refused = second.session().await.expect_err("one too many");
     assert_eq!(refused.reason(), ReasonCode::CHANNEL_NOT_AVAILABLE);
     drop((all, session, stream, client));
-    let start = std::time::Instant::now();
-    while let Err(refused) = second.session().await {
-        assert_eq!(refused.reason(), ReasonCode::CHANNEL_NOT_AVAILABLE);
-        assert!(start.elapsed() < PATIENCE, "the place is not given back");
-        tokio::time::sleep(Duration::from_millis(10)).await;
-    }
+    until("the place is free", async || {
+        let check = |e: &ClientError| assert_eq!(e.reason(), ReasonCode::CHANNEL_NOT_AVAILABLE);
+        second.session().await.inspect_err(check).is_ok()
+    })
+    .await;
 }

@@ -5,17 +5,9 @@ mod receivers;
 #[path = "channel_bad_input/senders.rs"]
 mod senders;
 
-use std::time::{Duration, Instant};
-
 use ferrymq_proto::{channel_v1 as pb, convert};
 use ferrymq_tests::cluster::{Nodes, PATIENCE};
 use ferrymq_types::{MessageDescriptor, Persistence, Timestamp};
-
-async fn wait_depth(nodes: &Nodes, node: usize, queue: &str, depth: u64) {
-    let display = format!("DISPLAY QLOCAL({queue}) CURDEPTH");
-    let depth = depth.to_string();
-    nodes.wait_for(node, &display, "CURDEPTH", &depth).await;
-}
 
 /// A message for `IN` on QM2, as a sender sends it.
 fn message(number: u64, batch: u8, data: &[u8]) -> pb::BatchMessage {

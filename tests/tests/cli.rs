@@ -4,6 +4,7 @@ use std::io::{BufRead as _, BufReader, Read as _};
 use std::process::{Command, Stdio};
 
 use ferrymq_tests::command_line::{Dev, Home, check, json};
+use ferrymq_tests::wait::{block_until, require};
 
 #[test]
 fn a_reason_code_is_explained() {
@@ -515,7 +516,7 @@ fn a_load_reports_what_was_lost_doubled_or_damaged() {
     let dev = Dev::start(&home);
     dev.check(&["mqsc", "QM1", "-e", "DEFINE QLOCAL(LOAD)"], 0);
     let load = |verb: &str, more: &[&str], code| {
-        let mut words = vec!["bench", verb, "--queue", "LOAD", "--idle", "2s"];
+        let mut words = vec!["bench", verb, "--queue", "LOAD", "--idle", "5s"];
         words.extend(["-o", "json"]);
         words.extend(if more.contains(&"--messages") {
             &[][..]
@@ -574,7 +575,7 @@ fn a_load_whose_messages_somebody_else_gets_ends_and_says_so() {
             .expect("run ferrymq");
         wait_until_open(&dev, stolen_from);
         let words = ["bench", verb, "--queue", "LOAD", "--messages", "50"];
-        let more = ["--idle", "2s", "--verify", "-o", "json"];
+        let more = ["--idle", "5s", "--verify", "-o", "json"];
         let report = json(&dev.check(&[&words[..], &more[..]].concat(), 1).0);
         let lost = report["verified"]["lost"].as_u64();
         assert!(lost >= Some(1), "{verb}: {report}");
@@ -591,14 +592,10 @@ fn a_load_whose_messages_somebody_else_gets_ends_and_says_so() {
 /// Waits until somebody gets from the queue.
 fn wait_until_open(dev: &Dev<'_>, queue: &str) {
     let display = format!("DISPLAY QLOCAL({queue}) IPPROCS");
-    for _ in 0..600 {
+    block_until(|| {
         let (out, _) = dev.check(&["mqsc", "QM1", "-e", &display], 0);
-        if out.contains("IPPROCS(1)") {
-            return;
-        }
-        std::thread::sleep(std::time::Duration::from_millis(20));
-    }
-    panic!("nobody gets from {queue}");
+        require(out.contains("IPPROCS(1)"), out)
+    });
 }
 
 #[test]

@@ -4,13 +4,6 @@ use std::fs;
 
 use ferrymq_tests::command_line::{Dev, Home, Served, check, json};
 
-/// A file in the home of a test.
-fn file(home: &Home, name: &str, text: &str) -> String {
-    let path = home.directory.path().join(name);
-    fs::write(&path, text).expect("write a script");
-    path.to_str().expect("the path is UTF-8").to_owned()
-}
-
 #[test]
 fn a_script_for_ibm_mq_is_judged_without_a_queue_manager() {
     let home = Home::new();
@@ -21,7 +14,7 @@ DEFINE CHANNEL(C) CHLTYPE(MQTT)
 DEFINE QLOCAL(B) +
   MAXDEPHT(1)
 ";
-    let path = file(&home, "ibm.mqsc", script);
+    let path = home.file("ibm.mqsc", script);
     let import = ["config", "import", "--from", "ibm", &path, "--dry-run"];
     let (out, _) = check(&home.run(&import), 10);
     let lines: Vec<&str> = out.lines().collect();
@@ -51,7 +44,7 @@ DEFINE QLOCAL(B) +
 fn a_configuration_of_activemq_becomes_policies() {
     let home = Home::new();
     let text = include_str!("../fixtures/activemq/redelivery.xml");
-    let printed = file(&home, "printed.xml", &text.replace('"', "”"));
+    let printed = home.file("printed.xml", text.replace('"', "”"));
     let import = ["config", "import", "--from", "activemq"];
     let (_, err) = check(&home.run(&[&import[..], &[&printed]].concat()), 2);
     assert!(
@@ -60,7 +53,7 @@ fn a_configuration_of_activemq_becomes_policies() {
     );
     assert!(err.contains("first on line 2 at character 26"), "{err}");
 
-    let plain = file(&home, "activemq.xml", text);
+    let plain = home.file("activemq.xml", text);
     let dev = Dev::start(&home);
     let (out, _) = dev.check(&[&import[..], &[&plain]].concat(), 0);
     let payments =
@@ -87,11 +80,10 @@ fn a_file_is_compared_and_applied() {
     dev.check(&["mqsc", "-e", "DEFINE QLOCAL(FULL)"], 0);
     dev.check(&["put", "FULL", "x"], 0);
     let (exported, _) = dev.check(&["config", "export"], 0);
-    let same = file(&home, "same.mqsc", &exported);
+    let same = home.file("same.mqsc", &exported);
     dev.check(&["config", "diff", &same, "--prune"], 0);
 
-    let wanted = file(
-        &home,
+    let wanted = home.file(
         "wanted.mqsc",
         "DEFINE QLOCAL(A) MAXDEPTH(2)\nDEFINE NAMELIST(N) NAMES(X)\n",
     );
@@ -117,7 +109,7 @@ fn a_file_is_compared_and_applied() {
     let (body, _) = dev.check(&["get", "FULL"], 0);
     assert_eq!(body, "x");
 
-    let broken = file(&home, "broken.mqsc", "DEFINE QLOCAL(C)\nDEFINE QLOCL(D)\n");
+    let broken = home.file("broken.mqsc", "DEFINE QLOCAL(C)\nDEFINE QLOCL(D)\n");
     let (_, err) = dev.check(&["config", "apply", &broken], 2);
     assert!(
         err.contains("line 2: ") && err.contains("nothing was changed"),
@@ -133,7 +125,7 @@ fn a_plan_that_was_approved_overwrites_nothing_that_others_changed_since() {
     let both = ["mqsc", "-e", "DEFINE QLOCAL(A)", "-e", "DEFINE QLOCAL(B)"];
     dev.check(&both, 0);
     let text = "DEFINE QLOCAL(A) MAXDEPTH(2)\nDEFINE QLOCAL(B) MAXDEPTH(2)\n";
-    let wanted = file(&home, "wanted.mqsc", text);
+    let wanted = home.file("wanted.mqsc", text);
     let (out, _) = dev.check(&["config", "diff", &wanted, "-o", "json"], 9);
     let version = json(&out)["version"].to_string();
     dev.check(&["mqsc", "-e", "ALTER QLOCAL(A) MAXDEPTH(3)"], 0);
@@ -200,8 +192,7 @@ fn messages_are_moved_to_an_empty_queue_or_added_to_others() {
 fn a_script_may_change_what_it_has_changed_itself() {
     let home = Home::new();
     let dev = Dev::start(&home);
-    let script = file(
-        &home,
+    let script = home.file(
         "script.mqsc",
         "DEFINE QLOCAL(A)\nALTER QLOCAL(A) MAXDEPTH(1)\nDEFINE QLOCAL(B)\nDEFINE QLOCAL(A) REPLACE MAXDEPTH(2)\n\
          SET CHLAUTH('C') TYPE(ADDRESSMAP) ADDRESS('10.0.0.1') USERSRC(NOACCESS) ACTION(REPLACE)\n\
@@ -213,7 +204,7 @@ fn a_script_may_change_what_it_has_changed_itself() {
     let (exported, _) = dev.check(&["config", "export"], 0);
     let other = Home::new();
     let elsewhere = Dev::start(&other);
-    let exported = file(&other, "exported.mqsc", &exported);
+    let exported = other.file("exported.mqsc", &exported);
     elsewhere.check(&["config", "apply", &exported], 0);
     elsewhere.check(&["config", "diff", &exported], 0);
 }
@@ -269,7 +260,7 @@ fn scripts_are_run_at_the_start_and_tell_what_became_of_them() {
     );
     let text = "[node]\nname = \"n1\"\ndata_dir = \"data\"\nqmgrs = [\"QM1\"]\n\
                 [listen]\nmq = \"127.0.0.1:0\"\n[autoconfig]\nmqsc = [\"mqsc.d\"]\ninserts = { PEER = \"qm.Two\" }\n";
-    let config = file(&home, "node.toml", text);
+    let config = home.file("node.toml", text);
 
     let node = Served::start(&home, &config);
     let (said, _) = check(&home.run(&["config", "autoconfig", "--url", &node.url]), 10);
@@ -323,7 +314,7 @@ fn a_new_queue_manager_does_not_start_without_its_scripts() {
     let home = Home::new();
     let text = "[node]\nname = \"n1\"\ndata_dir = \"data\"\nqmgrs = [\"QM1\"]\n\
                 [listen]\nmq = \"127.0.0.1:0\"\n[autoconfig]\nmqsc = [\"none\"]\n";
-    let config = file(&home, "node.toml", text);
+    let config = home.file("node.toml", text);
     let (_, error) = check(&home.run(&["serve", "--config", &config]), 2);
     assert!(error.contains("autoconfig.mqsc: "), "{error}");
 }
@@ -346,7 +337,7 @@ fn a_hostile_line_of_a_script_costs_its_own_command_and_no_other() {
         ("DEFINE QLOCAL(B)", false),
     ];
     let script: Vec<&str> = lines.iter().map(|(line, _)| *line).collect();
-    let script = file(&home, "hostile.mqsc", &script.join("\n"));
+    let script = home.file("hostile.mqsc", script.join("\n"));
     let output = home.run(&["mqsc", "-v", "-f", &script, "-o", "json"]);
     let (out, _) = check(&output, 10);
     let commands = json(&out)["commands"].clone();
@@ -371,7 +362,7 @@ fn names_that_look_like_paths_are_names() {
         "[node]\nname = \"n1\"\ndata_dir = {:?}\nqmgrs = [\"../../QM%2F\"]\n[listen]\nmq = \"127.0.0.1:0\"\n",
         inside.join("data")
     );
-    let config = file(&home, "node.toml", &text);
+    let config = home.file("node.toml", &text);
     let node = Served::start(&home, &config);
     let run = |arguments: &[&str], code| {
         let arguments = [arguments, &["--url", &node.url]].concat();

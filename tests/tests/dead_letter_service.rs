@@ -1,11 +1,12 @@
 //! The dead-letter service and the poison service with real nodes, and the command line that goes with them.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use ferrymq_client::{Client, ConnectOptions, Session, wire};
 use ferrymq_tests::cluster::{Nodes, PATIENCE};
 use ferrymq_tests::command_line::{Dev, Home, json};
-use ferrymq_tests::traffic::{get_from, put_to};
+use ferrymq_tests::traffic::{get_from, get_waiting, put_to};
+use ferrymq_tests::wait::{block_until, require, until};
 use ferrymq_types::DeadLetterHeader;
 
 /// Gets a message in a unit of work and backs that out; `false` if none comes.
@@ -53,19 +54,13 @@ async fn eighteen_deliveries_then_poison_and_the_way_back() {
         queue: "ORDERS;POISON".to_owned(),
         ..wire::BrowseRequest::default()
     };
-    let started = Instant::now();
-    loop {
-        let found = client.browse(poison.clone()).await;
-        if let Ok(mut found) = found
-            && found.next().await.is_ok_and(|found| found.is_some())
-        {
-            break;
+    until("it is on its poison queue", async || {
+        match client.browse(poison.clone()).await {
+            Ok(mut found) => found.next().await.is_ok_and(|found| found.is_some()),
+            Err(_) => false,
         }
-        assert!(
-            started.elapsed() < PATIENCE,
-            "it is not on its poison queue"
-        );
-    }
+    })
+    .await;
     assert!(!fail_next(&session, "ORDERS", Duration::ZERO).await);
     let groups = json(&run(&["poison", "list", "-o", "json"]));
     let group = &groups[0];
@@ -128,15 +123,11 @@ async fn eighteen_deliveries_then_each_of_the_other_outcomes() {
             "REJECT" => "rejected",
             _ => "faulted",
         };
-        let started = Instant::now();
-        loop {
+        block_until(|| {
             let log = run(&["dlq", "log", "--queue", &dead, "-o", "ndjson"]);
             let last = log.lines().last().map(|line| json(line)["reason"].clone());
-            if last == Some(expected.into()) {
-                break;
-            }
-            assert!(started.elapsed() < PATIENCE, "{outcome}: {log}");
-        }
+            require(last == Some(expected.into()), format!("{outcome}: {log}"))
+        });
     }
     // It could be brought back for a day.
     let removed = run(&["browse", "SYSTEM.REMOVED.MESSAGES", "-o", "json"]);
@@ -163,14 +154,9 @@ async fn dead_letters_travel_to_other_queue_managers() {
     ] {
         nodes.define(2, command).await;
     }
-    let here = Client::connect(&nodes.application(1)).await;
-    let here = here.expect("connected").with_timeout(None);
-    let there = Client::connect(&nodes.application(2)).await;
-    let there = there.expect("connected").with_timeout(None);
-    let waits = |queue| wire::GetRequest {
-        wait_ms: 60_000,
-        ..get_from(queue)
-    };
+    let here = nodes.client(1).await.with_timeout(None);
+    let there = nodes.client(2).await.with_timeout(None);
+    let waits = |queue| get_waiting(queue);
     here.put(put_to("OUT.2", "an order")).await.expect("put");
     let session = there.session().await.expect("session");
     assert!(fail_next(&session, "IN", PATIENCE).await);
@@ -209,15 +195,10 @@ async fn die(client: &Client, queue: &str, count: u32) {
 
 /// What a job says of itself, once it is in a state.
 fn wait_for(dev: &Dev<'_>, id: &str, state: &str) -> serde_json::Value {
-    let started = Instant::now();
-    loop {
-        let (shown, _) = dev.check(&["dlq", "jobs", "show", id, "-o", "json"], 0);
-        let job = json(&shown);
-        if job["state"] == state {
-            return job;
-        }
-        assert!(started.elapsed() < PATIENCE, "it is not {state}: {job}");
-    }
+    block_until(|| {
+        let job = json(&dev.check(&["dlq", "jobs", "show", id, "-o", "json"], 0).0);
+        require(job["state"] == state, &job).map(|()| job)
+    })
 }
 
 /// A canary that dies stops its job; after the cause is mended it goes on, and what nobody has got comes back.
@@ -295,14 +276,8 @@ async fn a_message_is_edited_and_goes_on_its_way() {
         run(&["get", "ORDERS", "--rollback", "--cause", cause]),
         "amount: 1o"
     );
-    let started = Instant::now();
-    let alert = loop {
-        let alerts = json(&run(&["dlq", "alerts", "-o", "json"]));
-        if let Some(alert) = alerts.get(0) {
-            break alert.clone();
-        }
-        assert!(started.elapsed() < PATIENCE, "there is no alert");
-    };
+    let alerts = || json(&run(&["dlq", "alerts", "-o", "json"]));
+    let alert = block_until(|| alerts().get(0).cloned().ok_or("no alert".into()));
     assert_eq!(
         (&alert["queue"], &alert["alert"]),
         (&"DLQ.ORDERS".into(), &"urgent".into())

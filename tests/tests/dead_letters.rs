@@ -9,31 +9,20 @@ use ferrymq_client::admin_wire::{
     move_messages_request::To,
 };
 use ferrymq_client::{Client, ConsumeMode, Session, wire};
-use ferrymq_tests::cluster::{Nodes, PATIENCE};
+use ferrymq_tests::cluster::{APPLICATION_CHANNEL, Nodes};
 use ferrymq_tests::command_line::{Dev, Home, check, json, text};
-use ferrymq_tests::traffic::{get_from, put_to};
+use ferrymq_tests::traffic::{get_from, get_waiting, put_to};
+use ferrymq_tests::wait::{block_until, eventually, require};
 use ferrymq_types::MessageId;
 
 #[path = "dead_letters/chain.rs"]
 mod chain;
 
-const WAIT: Duration = Duration::from_secs(20);
+const WAIT: Duration = Duration::from_secs(60);
 
-async fn start(nodes: &mut Nodes) {
-    nodes.start(1);
-    nodes.wait_up(1).await;
-}
-
-/// A node with queue A, and a client.
 async fn node() -> (Nodes, Client) {
-    let mut nodes = Nodes::prepare(1, false).await;
-    start(&mut nodes).await;
-    nodes
-        .define(1, "DEFINE QLOCAL(A) DEFPSIST(YES) MAXDEPTH(100000)")
-        .await;
-    nodes.define(1, "DEFINE CHANNEL(APP.SVRCONN) CHLTYPE(SVRCONN) SSLCIPH(ANY_TLS12_OR_HIGHER) SSLPEER('OU=Applications,O=FerryMQ')").await;
-    let client = Client::connect(&nodes.application(1)).await;
-    (nodes, client.expect("connected").with_timeout(None))
+    let (nodes, client) = Nodes::single(&["DEFINE QLOCAL(A) DEFPSIST(YES) MAXDEPTH(100000)"]).await;
+    (nodes, client.with_timeout(None))
 }
 
 /// Gets in a unit of work; waits for a message.
@@ -42,10 +31,7 @@ async fn get_in_unit(
     queue: &str,
 ) -> (ferrymq_types::UnitOfWorkId, wire::Message) {
     let unit = session.begin(None).await.expect("begun");
-    let get = wire::GetRequest {
-        wait_ms: 20_000,
-        ..get_from(queue)
-    };
+    let get = get_waiting(queue);
     let got = session.get(get, Some(unit)).await.expect("got");
     (unit, got.expect("a message"))
 }
@@ -64,9 +50,7 @@ async fn browse(client: &Client, queue: &str) -> Vec<wire::Message> {
 }
 
 async fn groups(nodes: &Nodes) -> Vec<DeadGroup> {
-    let client = Client::connect(&nodes.administrator(1))
-        .await
-        .expect("connected");
+    let client = nodes.admin_client(1).await;
     client.dlq().groups("").await.expect("groups")
 }
 
@@ -89,9 +73,7 @@ async fn retry(nodes: &Nodes, queue: &str, filter: MoveFilter) -> MoveMessagesRe
 }
 
 async fn move_messages(nodes: &Nodes, request: MoveMessagesRequest) -> MoveMessagesResponse {
-    let client = Client::connect(&nodes.administrator(1))
-        .await
-        .expect("connected");
+    let client = nodes.admin_client(1).await;
     let mut answers = client.dlq().move_messages(request).await.expect("moving");
     let mut last = MoveMessagesResponse::default();
     while let Some(answer) = answers.next().await.expect("an answer") {
@@ -130,9 +112,7 @@ async fn a_message_dies_after_three_deliveries_and_comes_back_as_it_was() {
         .back_because(unit, "customer 17 is locked", false)
         .await
         .expect("backed out");
-    let other = Client::connect(&nodes.application(1))
-        .await
-        .expect("connected");
+    let other = nodes.client(1).await;
     let lost = other.session().await.expect("session");
     get_in_unit(&lost, "A").await;
     drop((lost, other));
@@ -150,10 +130,8 @@ async fn a_message_dies_after_three_deliveries_and_comes_back_as_it_was() {
     assert!(browse(&client, "A").await.is_empty());
 
     nodes.kill(1);
-    start(&mut nodes).await;
-    let client = Client::connect(&nodes.application(1))
-        .await
-        .expect("connected");
+    nodes.bring_up(1).await;
+    let client = nodes.client(1).await;
     let dead = browse(&client, "DLQ.A").await;
     let descriptor = dead[0].descriptor.as_ref().expect("described");
     assert_eq!(descriptor.message_id, put.message_id);
@@ -286,18 +264,13 @@ async fn a_delay_outlives_a_restart_and_lets_others_pass() {
     let failed = Instant::now();
     session.back(unit).await.expect("backed out");
     nodes.kill(1);
-    start(&mut nodes).await;
-    let client = Client::connect(&nodes.application(1))
-        .await
-        .expect("connected");
+    nodes.bring_up(1).await;
+    let client = nodes.client(1).await;
     let first = client.get(get_from("B")).await.expect("got");
     assert_eq!(&first.expect("a message").data[..], b"fast");
     let delayed = nodes.attribute(1, "DISPLAY QSTATUS(B)", "DELAYED").await;
     assert_eq!(delayed.as_deref(), Some("1"));
-    let get = wire::GetRequest {
-        wait_ms: 20_000,
-        ..get_from("A")
-    };
+    let get = get_waiting("A");
     let late = client.get(get).await.expect("got").expect("a message");
     assert!(
         failed.elapsed() >= Duration::from_secs(3),
@@ -351,24 +324,14 @@ async fn expired_and_failed_messages_land_on_two_queues() {
 
 /// The next message of a queue that comes to be with it.
 async fn next_of(client: &Client, queue: &str) -> String {
-    let get = wire::GetRequest {
-        wait_ms: 10_000,
-        ..get_from(queue)
-    };
-    let begun = Instant::now();
-    loop {
-        match client.get(get.clone()).await {
-            Ok(Some(message)) => return text(&message.data),
-            Ok(None) => {}
-            Err(error) if error.reason().get() == 2085 => tokio::time::sleep(LOOK).await,
-            Err(error) => panic!("{error}"),
-        }
-        assert!(begun.elapsed() < PATIENCE, "nothing comes to {queue}");
-    }
+    let get = get_waiting(queue);
+    eventually(async || match client.get(get.clone()).await {
+        Ok(Some(message)) => Ok(text(&message.data)),
+        Err(error) if error.reason().get() != 2085 => panic!("{error}"),
+        _ => Err(format!("nothing comes to {queue}")),
+    })
+    .await
 }
-
-/// Pause between two looks.
-const LOOK: Duration = Duration::from_millis(20);
 
 /// Acceptance check 2: the node is killed again and again while messages fail. Each is in one place in the end, and none has failed
 /// more often than it may.
@@ -428,27 +391,21 @@ async fn killed_during_a_storm_of_rollbacks_every_message_is_in_one_place() {
         for id in storm.await.expect("the storm ends") {
             *failures.entry(id).or_default() += 1;
         }
-        start(&mut nodes).await;
+        nodes.bring_up(1).await;
         if !groups(&nodes).await.is_empty() {
             moved += retry(&nodes, "DLQ.A", MoveFilter::default()).await.moved;
         }
     }
-    let client = Client::connect(&nodes.application(1))
-        .await
-        .expect("connected");
+    let client = nodes.client(1).await;
     // What failed for the last time when the node was killed leaves once it is up: until then it can be had nowhere.
-    let begun = Instant::now();
-    let places = loop {
+    let places = eventually(async || {
         let mut places = browse(&client, "A").await;
         if moved > 0 || !groups(&nodes).await.is_empty() {
             places.extend(browse(&client, "DLQ.A").await);
         }
-        if places.len() >= ids.len() {
-            break places;
-        }
-        assert!(begun.elapsed() < PATIENCE, "{} are left", places.len());
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    };
+        require(places.len() >= ids.len(), "messages are missing").map(|()| places)
+    })
+    .await;
     let mut found: BTreeMap<bytes::Bytes, u32> = BTreeMap::new();
     for message in places {
         let descriptor = message.descriptor.expect("described");
@@ -481,28 +438,20 @@ async fn killed_during_a_storm_of_rollbacks_every_message_is_in_one_place() {
 /// The account says who asked, wherever the queue manager is: not the node that passed it on.
 #[tokio::test]
 async fn regression_the_account_names_the_operator_of_a_queue_manager_elsewhere() {
-    let mut nodes = Nodes::prepare(2, true).await;
-    for number in [1, 2] {
-        nodes.start(number);
-    }
-    for number in [1, 2] {
-        nodes.wait_up(number).await;
-    }
+    let nodes = Nodes::started(2, true).await;
     for command in [
         "DEFINE QLOCAL(A) DEFPSIST(YES)",
         "DEFINE QLOCAL(DEAD)",
         "ALTER QMGR DEADQ(DEAD)",
-        "DEFINE CHANNEL(APP.SVRCONN) CHLTYPE(SVRCONN) SSLCIPH(ANY_TLS12_OR_HIGHER) SSLPEER('OU=Applications,O=FerryMQ')",
+        APPLICATION_CHANNEL,
     ] {
         nodes.define(2, command).await;
     }
-    let application = Client::connect(&nodes.application(2)).await;
-    let application = application.expect("connected");
+    let application = nodes.client(2).await;
     for text in ["moved", "cleared"] {
         application.put(put_to("A", text)).await.expect("put");
     }
-    let client = Client::connect(&nodes.administrator(1)).await;
-    let client = client.expect("connected");
+    let client = nodes.admin_client(1).await;
     let request = MoveMessagesRequest {
         queue_manager: "QM2".into(),
         queue: "A".into(),
@@ -607,15 +556,10 @@ fn regression_a_move_that_breaks_off_says_what_it_did() {
     command.stdout(Stdio::piped()).stderr(Stdio::piped());
     let moving = command.spawn().expect("run ferrymq move");
     // Behind the third one, it was told of the first.
-    let begun = Instant::now();
-    loop {
-        let browsed = home.run(&["browse", "DEV.QUEUE.2", "--url", &url]);
-        if text(&browsed.stdout).lines().count() >= 3 {
-            break;
-        }
-        assert!(begun.elapsed() < PATIENCE, "nothing is moved: {browsed:?}");
-        std::thread::sleep(LOOK);
-    }
+    block_until(|| {
+        let browsed = text(&home.run(&["browse", "DEV.QUEUE.2", "--url", &url]).stdout);
+        require(browsed.lines().count() >= 3, browsed)
+    });
     drop(dev);
     let output = moving.wait_with_output().expect("it ends");
     let (_, said) = check(&output, 3);

@@ -1,32 +1,18 @@
 //! Model and dynamic queues, and attributes, over sessions with a real node.
 
-use std::time::{Duration, Instant};
-
 use ferrymq_client::{Client, Queue, Session, wire};
-use ferrymq_tests::cluster::{Nodes, PATIENCE, binary};
-use ferrymq_tests::traffic::{get_from, put_to};
+use ferrymq_tests::cluster::{APPLICATION_CHANNEL, Nodes, binary};
+use ferrymq_tests::traffic::{get_from, non_persistent, put_to};
+use ferrymq_tests::wait::until;
 use ferrymq_types::ReasonCode;
 
 /// A node with queue A and a model of permanent queues, and a client.
 async fn node() -> (Nodes, Client) {
-    let mut nodes = Nodes::prepare(1, false).await;
-    nodes.start(1);
-    nodes.wait_up(1).await;
-    nodes.define(1, "DEFINE QLOCAL(A)").await;
-    nodes
-        .define(
-            1,
-            "DEFINE QMODEL(PERMANENT) DEFTYPE(PERMDYN) DEFSOPT(SHARED) SHARE",
-        )
-        .await;
-    nodes.define(1, "DEFINE CHANNEL(APP.SVRCONN) CHLTYPE(SVRCONN) SSLCIPH(ANY_TLS12_OR_HIGHER) SSLPEER('OU=Applications,O=FerryMQ')").await;
-    let client = connect(&nodes).await;
-    (nodes, client)
-}
-
-async fn connect(nodes: &Nodes) -> Client {
-    let client = Client::connect(&nodes.application(1)).await;
-    client.expect("connected")
+    Nodes::single(&[
+        "DEFINE QLOCAL(A)",
+        "DEFINE QMODEL(PERMANENT) DEFTYPE(PERMDYN) DEFSOPT(SHARED) SHARE",
+    ])
+    .await
 }
 
 /// Opens a model for input, and for questions.
@@ -51,14 +37,6 @@ fn get() -> wire::GetCall {
     }
 }
 
-fn not_persistent(queue: &str, text: &str) -> wire::PutRequest {
-    let mut put = put_to(queue, text.to_owned());
-    if let Some(descriptor) = put.message.as_mut().and_then(|m| m.descriptor.as_mut()) {
-        descriptor.persistence = wire::Persistence::NonPersistent.into();
-    }
-    put
-}
-
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_reply_comes_to_a_temporary_queue_which_is_gone_with_its_session() {
     let (nodes, client) = node().await;
@@ -66,7 +44,7 @@ async fn a_reply_comes_to_a_temporary_queue_which_is_gone_with_its_session() {
     let replies = open(&asking, "SYSTEM.DEFAULT.MODEL.QUEUE", "REPLY.*").await;
     let name = replies.resolved_queue.clone();
     assert!(name.starts_with("REPLY.") && name.len() > 6, "{name}");
-    let mut request = not_persistent("A", "question");
+    let mut request = non_persistent("A", "question");
     if let Some(descriptor) = request.message.as_mut().and_then(|m| m.descriptor.as_mut()) {
         descriptor.message_type = 1;
         descriptor.reply_to_queue = name.clone();
@@ -77,7 +55,7 @@ async fn a_reply_comes_to_a_temporary_queue_which_is_gone_with_its_session() {
     let question = answering.get(get_from("A"), None).await.expect("got");
     let to = question.and_then(|m| m.descriptor).expect("a descriptor");
     assert_eq!(to.reply_to_queue, name);
-    let answer = not_persistent(&to.reply_to_queue, "answer");
+    let answer = non_persistent(&to.reply_to_queue, "answer");
     answering.put(answer, None).await.expect("answered");
     let persistent = put_to(&name, "x");
     let refused = answering.put(persistent, None).await.expect_err("refused");
@@ -89,7 +67,7 @@ async fn a_reply_comes_to_a_temporary_queue_which_is_gone_with_its_session() {
     let kind = nodes.attribute(1, &display, "DEFTYPE").await;
     assert_eq!(kind.as_deref(), Some("TEMPDYN"));
     replies.close().await.expect("closed");
-    let gone = not_persistent(&name, "late");
+    let gone = non_persistent(&name, "late");
     let refused = answering.put(gone, None).await.expect_err("gone");
     assert_eq!(refused.reason(), ReasonCode::UNKNOWN_OBJECT_NAME);
 }
@@ -145,7 +123,7 @@ async fn a_permanent_dynamic_queue_survives_a_kill_with_its_messages_and_a_tempo
     session.put(put_to("KEPT", "x"), None).await.expect("put");
     session.put(put_to("A", "abc"), None).await.expect("put");
     session
-        .put(not_persistent("A", "x"), None)
+        .put(non_persistent("A", "x"), None)
         .await
         .expect("put");
     nodes.kill(1);
@@ -156,12 +134,11 @@ async fn a_permanent_dynamic_queue_survives_a_kill_with_its_messages_and_a_tempo
             ("KEPT".to_owned(), true, 1, 1)
         ]
     );
-    nodes.start(1);
-    nodes.wait_up(1).await;
+    nodes.bring_up(1).await;
 
-    let client = connect(&nodes).await;
+    let client = nodes.client(1).await;
     let session = client.session().await.expect("a session");
-    let refused = session.put(not_persistent("GONE", "x"), None).await;
+    let refused = session.put(non_persistent("GONE", "x"), None).await;
     let refused = refused.expect_err("gone");
     assert_eq!(refused.reason(), ReasonCode::UNKNOWN_OBJECT_NAME);
     let open_kept = wire::OpenCall {
@@ -181,7 +158,7 @@ async fn a_permanent_dynamic_queue_survives_a_kill_with_its_messages_and_a_tempo
     kept.close_with(wire::CloseOption::Delete)
         .await
         .expect("empty now");
-    let refused = session.put(not_persistent("KEPT", "x"), None).await;
+    let refused = session.put(non_persistent("KEPT", "x"), None).await;
     let refused = refused.expect_err("deleted");
     assert_eq!(refused.reason(), ReasonCode::UNKNOWN_OBJECT_NAME);
 }
@@ -271,18 +248,12 @@ async fn usage_changes_only_on_an_empty_queue_that_nobody_has_open() {
 /// A change that waits for the cluster closes its queue, and that is opened again though nobody waits for the answer any more.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_queue_is_served_again_after_a_change_that_was_broken_off() {
-    let mut nodes = Nodes::prepare(2, true).await;
-    for number in [1, 2] {
-        nodes.start(number);
-    }
-    for number in [1, 2] {
-        nodes.wait_up(number).await;
-    }
+    let mut nodes = Nodes::prepare(2, true).await.with_elections();
+    nodes.start_all().await;
     nodes.define(1, "DEFINE QLOCAL(A)").await;
-    nodes.define(1, "DEFINE CHANNEL(APP.SVRCONN) CHLTYPE(SVRCONN) SSLCIPH(ANY_TLS12_OR_HIGHER) SSLPEER('OU=Applications,O=FerryMQ')").await;
-    let client = connect(&nodes).await.with_timeout(None);
-    let administrator = Client::connect(&nodes.administrator(1)).await;
-    let administrator = administrator.expect("connected");
+    nodes.define(1, APPLICATION_CHANNEL).await;
+    let client = nodes.client(1).await.with_timeout(None);
+    let administrator = nodes.admin_client(1).await;
     // One of two is no majority.
     tokio::task::block_in_place(|| nodes.terminate(2));
     let command = "ALTER QLOCAL(A) USAGE(XMITQ)";
@@ -299,9 +270,5 @@ async fn a_queue_is_served_again_after_a_change_that_was_broken_off() {
     };
     while !altering.is_finished() && !is_closed().await {}
     altering.abort();
-    let start = Instant::now();
-    while is_closed().await {
-        assert!(start.elapsed() < PATIENCE, "it stays closed");
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    }
+    until("the queue is open", async || !is_closed().await).await;
 }

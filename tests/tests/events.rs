@@ -7,25 +7,6 @@ use ferrymq_tests::cluster::{Nodes, PATIENCE};
 use ferrymq_tests::traffic::{get_from, put_to};
 use ferrymq_types::{PcfMessage, PcfParameter, PcfValue, TriggerMessage};
 
-/// A node with these definitions, and a client.
-async fn node(definitions: &[&str]) -> (Nodes, Client) {
-    let mut nodes = Nodes::prepare(1, false).await;
-    nodes.start(1);
-    nodes.wait_up(1).await;
-    for command in definitions {
-        nodes.define(1, command).await;
-    }
-    nodes.define(1, "DEFINE CHANNEL(APP.SVRCONN) CHLTYPE(SVRCONN) SSLCIPH(ANY_TLS12_OR_HIGHER) SSLPEER('OU=Applications,O=FerryMQ')").await;
-    let client = connect(&nodes).await;
-    (nodes, client)
-}
-
-async fn connect(nodes: &Nodes) -> Client {
-    Client::connect(&nodes.application(1))
-        .await
-        .expect("connected")
-}
-
 fn for_input(queue: &str) -> wire::OpenCall {
     wire::OpenCall {
         queue: queue.to_owned(),
@@ -62,7 +43,7 @@ fn text(event: &PcfMessage, parameter: PcfParameter) -> &str {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_trigger_monitor_is_told_of_every_message_and_what_to_start_for_it() {
-    let (nodes, client) = node(&[
+    let (nodes, client) = Nodes::single(&[
         "DEFINE QLOCAL(START.Q)",
         "DEFINE PROCESS(ORDERS) APPLICID('/usr/bin/orders') APPLTYPE(UNIX) USERDATA('-v')",
         "DEFINE QLOCAL(ORDERS) TRIGGER TRIGTYPE(EVERY) TRIGDATA('one') INITQ(START.Q) PROCESS(ORDERS)",
@@ -71,7 +52,7 @@ async fn a_trigger_monitor_is_told_of_every_message_and_what_to_start_for_it() {
     let session = client.session().await.expect("a session");
     put(&session, "ORDERS", 1).await;
     assert!(take(&client, "START.Q").await.is_none(), "nobody is told");
-    let monitor = connect(&nodes).await;
+    let monitor = nodes.client(1).await;
     let monitor = monitor.session().await.expect("a session");
     let start = monitor.open(for_input("START.Q")).await.expect("open");
     put(&session, "ORDERS", 2).await;
@@ -111,7 +92,7 @@ async fn a_trigger_monitor_is_told_of_every_message_and_what_to_start_for_it() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_depth_trigger_stays_off_over_a_restart_until_the_queue_is_altered() {
-    let (mut nodes, client) = node(&[
+    let (mut nodes, client) = Nodes::single(&[
         "DEFINE QLOCAL(START.Q)",
         "DEFINE PROCESS(P) APPLICID(X)",
         "DEFINE QLOCAL(D) TRIGGER TRIGTYPE(DEPTH) TRIGDPTH(3) INITQ(START.Q) PROCESS(P)",
@@ -130,10 +111,9 @@ async fn a_depth_trigger_stays_off_over_a_restart_until_the_queue_is_altered() {
     drop(start);
     drop(session);
     nodes.kill(1);
-    nodes.start(1);
-    nodes.wait_up(1).await;
+    nodes.bring_up(1).await;
     assert!(nodes.define(1, display).await.contains("NOTRIGGER"));
-    let client = connect(&nodes).await;
+    let client = nodes.client(1).await;
     let session = client.session().await.expect("a session");
     let start = session.open(for_input("START.Q")).await.expect("open");
     put(&session, "D", 1).await;
@@ -145,7 +125,7 @@ async fn a_depth_trigger_stays_off_over_a_restart_until_the_queue_is_altered() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_operator_reads_depth_events_and_calls_that_failed() {
-    let (nodes, client) = node(&[
+    let (nodes, client) = Nodes::single(&[
         "ALTER QMGR PERFMEV(ENABLED) LOCALEV(ENABLED) INHIBTEV(ENABLED)",
         "DEFINE QLOCAL(Q) MAXDEPTH(10) QDEPTHHI(50) QDPHIEV(ENABLED)",
         "DEFINE QLOCAL(OFF) GET(DISABLED)",
@@ -188,7 +168,7 @@ async fn an_operator_reads_depth_events_and_calls_that_failed() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_consumer_that_waits_for_credit_reads_its_queue_for_triggers_and_for_noshare() {
-    let (nodes, client) = node(&[
+    let (nodes, client) = Nodes::single(&[
         "DEFINE QLOCAL(START.Q)",
         "DEFINE PROCESS(P) APPLICID(X)",
         "DEFINE QLOCAL(T) NOSHARE TRIGGER TRIGTYPE(FIRST) INITQ(START.Q) PROCESS(P)",

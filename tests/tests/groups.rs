@@ -11,15 +11,7 @@ const MEMBERS: usize = 5;
 
 /// A node with queue A, and a client.
 async fn node() -> (Nodes, Client) {
-    let mut nodes = Nodes::prepare(1, false).await;
-    nodes.start(1);
-    nodes.wait_up(1).await;
-    nodes.define(1, "DEFINE QLOCAL(A) DEFPSIST(YES)").await;
-    nodes.define(1, "DEFINE CHANNEL(APP.SVRCONN) CHLTYPE(SVRCONN) SSLCIPH(ANY_TLS12_OR_HIGHER) SSLPEER('OU=Applications,O=FerryMQ')").await;
-    let client = Client::connect(&nodes.application(1))
-        .await
-        .expect("connected");
-    (nodes, client)
+    Nodes::single(&["DEFINE QLOCAL(A) DEFPSIST(YES)"]).await
 }
 
 fn open(input: bool) -> wire::OpenCall {
@@ -173,11 +165,8 @@ async fn groups_over_a_session_are_browsed_in_order_matched_and_said_to_be_incom
     drop(session);
     // What the groups are is known again after a restart.
     nodes.kill(1);
-    nodes.start(1);
-    nodes.wait_up(1).await;
-    let client = Client::connect(&nodes.application(1))
-        .await
-        .expect("connected");
+    nodes.bring_up(1).await;
+    let client = nodes.client(1).await;
     let session = client.session().await.expect("a session");
     let input = session.open(open(true)).await.expect("open");
     let mut browsed = Vec::new();

@@ -1,7 +1,7 @@
 //! Messages as long as any may be, on a real node with default settings.
 
-use ferrymq_client::{Client, ConnectOptions, Session};
-use ferrymq_tests::cluster::{Nodes, PATIENCE, crash_points_binary};
+use ferrymq_client::Session;
+use ferrymq_tests::cluster::{Nodes, crash_points_binary};
 use ferrymq_tests::traffic::{get_from, put_to};
 use ferrymq_types::MESSAGE_LENGTH_MAX;
 
@@ -9,25 +9,14 @@ use ferrymq_types::MESSAGE_LENGTH_MAX;
 const MEBIBYTE: u64 = 1024 * 1024;
 
 async fn start(nodes: &mut Nodes) -> Session {
-    nodes.start(1);
-    nodes.wait_up(1).await;
+    nodes.bring_up(1).await;
     let longest = format!("MAXMSGL({MESSAGE_LENGTH_MAX})");
     nodes.define(1, &format!("ALTER QMGR {longest}")).await;
     nodes
         .define(1, &format!("DEFINE QLOCAL(A) REPLACE {longest}"))
         .await;
     nodes.define(1, "DEFINE CHANNEL(APP.SVRCONN) CHLTYPE(SVRCONN) REPLACE MAXMSGL(0) SSLCIPH(ANY_TLS12_OR_HIGHER) SSLPEER('OU=Applications,O=FerryMQ')").await;
-    connect(nodes).await
-}
-
-async fn connect(nodes: &Nodes) -> Session {
-    let options = ConnectOptions {
-        timeout: Some(PATIENCE),
-        ..nodes.application(1)
-    };
-    let client = Client::connect(&options).await;
-    let client = client.expect("connected");
-    client.session().await.expect("a session")
+    nodes.session(1).await
 }
 
 /// Different bytes for each number, and at each place.
@@ -59,16 +48,14 @@ async fn regression_a_message_above_the_limit_of_requests_is_got_browsed_and_dum
         .put(put_to("A", long.clone()), None)
         .await
         .expect("put");
-    let client = Client::connect(&nodes.administrator(1)).await;
-    let client = client.expect("connected");
+    let client = nodes.admin_client(1).await;
     let mut dump = client.admin().dump("QM1").await.expect("a dump");
     let mut dumped = 0;
     while let Some(item) = dump.next().await.expect("all of it") {
         dumped += usize::from(item.message.is_some_and(|m| m.data == long));
     }
     assert_eq!(dumped, 1);
-    let client = Client::connect(&nodes.application(1)).await;
-    let client = client.expect("connected");
+    let client = nodes.client(1).await;
     let browse = ferrymq_client::wire::BrowseRequest {
         queue: "A".into(),
         ..Default::default()
@@ -140,7 +127,7 @@ async fn u20_a_message_whose_parts_were_cut_short_is_not_there_and_those_before_
         tokio::task::block_in_place(|| nodes.terminate(1));
         nodes.start_with(1, &binary, &[("FERRYMQ_CRASH_AT", point)]);
         nodes.wait_up(1).await;
-        let session = connect(&nodes).await;
+        let session = nodes.session(1).await;
         let mut acknowledged = Vec::new();
         for number in 1_u8..=9 {
             let data = vec![number; 12 * 1024 * 1024];

@@ -2,24 +2,16 @@
 
 use std::time::Duration;
 
-use ferrymq_client::{Client, Queue, Session, wire};
-use ferrymq_tests::cluster::Nodes;
+use ferrymq_client::{Queue, Session, wire};
+use ferrymq_tests::cluster::{APPLICATION_CHANNEL, Nodes};
 use ferrymq_types::ReasonCode;
 
 async fn node() -> Nodes {
-    let mut nodes = Nodes::prepare(1, false).await;
-    nodes.start(1);
-    nodes.wait_up(1).await;
+    let nodes = Nodes::started(1, false).await;
     nodes.define(1, "DEFINE QLOCAL(A)").await;
     nodes.define(1, "DEFINE QLOCAL(B)").await;
-    nodes.define(1, "DEFINE CHANNEL(APP.SVRCONN) CHLTYPE(SVRCONN) SSLCIPH(ANY_TLS12_OR_HIGHER) SSLPEER('OU=Applications,O=FerryMQ')").await;
+    nodes.define(1, APPLICATION_CHANNEL).await;
     nodes
-}
-
-async fn connect(nodes: &Nodes) -> Session {
-    let client = Client::connect(&nodes.application(1)).await;
-    let session = client.expect("connected").session().await;
-    session.expect("a session")
 }
 
 async fn open<'a>(session: &'a Session, queue: &str, open: wire::OpenCall) -> Queue<'a> {
@@ -67,7 +59,7 @@ async fn get(queue: &Queue<'_>) -> wire::MessageDescriptor {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_context_is_set_by_the_queue_manager_or_passed_on_and_never_forged() {
     let nodes = node().await;
-    let session = connect(&nodes).await;
+    let session = nodes.session(1).await;
     let forged = || wire::MessageDescriptor {
         user_identifier: "root".into(),
         accounting_token: vec![1; 32].into(),
@@ -154,7 +146,7 @@ async fn a_context_is_set_by_the_queue_manager_or_passed_on_and_never_forged() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn text_is_converted_for_whoever_asks_and_consumed_all_the_same_if_it_cannot_be() {
     let nodes = node().await;
-    let session = connect(&nodes).await;
+    let session = nodes.session(1).await;
     let to_a = open(&session, "A", for_output()).await;
     let text = |data: &'static [u8], ccsid| {
         let descriptor = wire::MessageDescriptor {
@@ -206,7 +198,7 @@ async fn text_is_converted_for_whoever_asks_and_consumed_all_the_same_if_it_cann
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_node_that_ends_wakes_who_waits_and_asked_for_it() {
     let mut nodes = node().await;
-    let session = connect(&nodes).await;
+    let session = nodes.session(1).await;
     let from_a = open(&session, "A", for_input()).await;
     let waits = from_a.get(wire::GetCall {
         get: Some(wire::GetRequest {

@@ -1,26 +1,12 @@
 //! What monitoring reads from nodes that run.
 
-use std::fs;
-use std::io::{Read as _, Write as _};
-use std::net::TcpStream;
-
 use ferrymq_client::ServerRule;
 use ferrymq_tests::cluster::{Nodes, PATIENCE, binary};
-use ferrymq_tests::command_line::{Home, Served, check, json};
+use ferrymq_tests::command_line::{Home, Served, check, http_get, json};
+use ferrymq_tests::wait::{block_until, require};
 use ferrymq_tls::ClientTls;
 use ferrymq_transport::connect;
 use tower::ServiceExt as _;
-
-/// Head and body of an answer to a plain HTTP request.
-fn get(address: &str, path: &str) -> (String, String) {
-    let mut stream = TcpStream::connect(address).expect("connected");
-    let request = format!("GET {path} HTTP/1.1\r\nHost: n1\r\nConnection: close\r\n\r\n");
-    stream.write_all(request.as_bytes()).expect("asked");
-    let mut answer = String::new();
-    stream.read_to_string(&mut answer).expect("answered");
-    let (head, body) = answer.split_once("\r\n\r\n").expect("a head");
-    (head.to_owned(), body.to_owned())
-}
 
 #[test]
 fn monitoring_sees_queues_dead_letters_and_alerts() {
@@ -28,10 +14,7 @@ fn monitoring_sees_queues_dead_letters_and_alerts() {
     let text = "[node]\nname = \"n1\"\ndata_dir = \"data\"\nqmgrs = [\"QM1\"]\n\
                 [listen]\nmq = \"127.0.0.1:0\"\nmetrics = \"127.0.0.1:0\"\n\
                 [metrics]\nobjects = [\"*\", \"!SYSTEM.*\", \"!SECRET.*\"]\n";
-    let config = home.directory.path().join("node.toml");
-    fs::write(&config, text).expect("written");
-    let mut node = Served::start(&home, config.to_str().expect("UTF-8"));
-    let address = node.next_address();
+    let node = Served::start(&home, &home.file("node.toml", text));
     let url = node.url.clone();
     let run = |arguments: &[&str]| {
         let all = [arguments, &["--url", &url]].concat();
@@ -60,14 +43,10 @@ fn monitoring_sees_queues_dead_letters_and_alerts() {
     // An alert is raised when its queue is looked at next, a moment later.
     let urgent =
         "ferrymq_alert{node=\"n1\",qmgr=\"QM1\",queue=\"DLQ.ORDERS\",alert=\"urgent\"} 1.0";
-    let began = std::time::Instant::now();
-    let (head, metrics) = loop {
-        let read = get(&address, "/metrics");
-        if read.1.contains(urgent) {
-            break read;
-        }
-        assert!(began.elapsed() < PATIENCE, "{}", read.1);
-    };
+    let (head, metrics) = block_until(|| {
+        let read = http_get(&node.metrics, "/metrics");
+        require(read.1.contains(urgent), &read.1).map(|()| read)
+    });
     assert!(head.starts_with("HTTP/1.1 200"), "{head}");
     assert!(head.contains("application/openmetrics-text"), "{head}");
     for line in [
@@ -91,15 +70,15 @@ fn monitoring_sees_queues_dead_letters_and_alerts() {
     assert!(!metrics.contains("SECRET"), "{metrics}");
     assert!(!metrics.contains("SYSTEM."), "{metrics}");
 
-    let (_, few) = get(&address, "/metrics?match=ORD*&family=queue_depth");
+    let (_, few) = http_get(&node.metrics, "/metrics?match=ORD*&family=queue_depth");
     let values = few.lines().filter(|line| !line.starts_with('#'));
     assert_eq!(values.count(), 1, "{few}");
     for path in ["/livez", "/startupz", "/readyz"] {
-        let (head, body) = get(&address, path);
+        let (head, body) = http_get(&node.metrics, path);
         assert!(head.starts_with("HTTP/1.1 200"), "{head}");
         assert_eq!(json(&body)[0]["ok"], true, "{body}");
     }
-    let (head, _) = get(&address, "/other");
+    let (head, _) = http_get(&node.metrics, "/other");
     assert!(head.starts_with("HTTP/1.1 404"), "{head}");
 }
 

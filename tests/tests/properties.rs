@@ -7,19 +7,12 @@ use ferrymq_types::{MessageDescriptor, Properties, Property, PropertyValue, Reas
 
 /// A node with queues of every property control, and a client.
 async fn node() -> (Nodes, Client) {
-    let mut nodes = Nodes::prepare(1, false).await;
-    nodes.start(1);
-    nodes.wait_up(1).await;
-    nodes.define(1, "DEFINE QLOCAL(A)").await;
-    nodes
-        .define(1, "DEFINE QLOCAL(FORCED) PROPCTL(FORCE)")
-        .await;
-    nodes
-        .define(1, "DEFINE QALIAS(PLAIN) TARGET(A) PROPCTL(NONE)")
-        .await;
-    nodes.define(1, "DEFINE CHANNEL(APP.SVRCONN) CHLTYPE(SVRCONN) SSLCIPH(ANY_TLS12_OR_HIGHER) SSLPEER('OU=Applications,O=FerryMQ')").await;
-    let client = Client::connect(&nodes.application(1)).await;
-    (nodes, client.expect("connected"))
+    Nodes::single(&[
+        "DEFINE QLOCAL(A)",
+        "DEFINE QLOCAL(FORCED) PROPCTL(FORCE)",
+        "DEFINE QALIAS(PLAIN) TARGET(A) PROPCTL(NONE)",
+    ])
+    .await
 }
 
 /// A header as a program makes it that has nothing but data, and the data behind it.
@@ -127,10 +120,8 @@ async fn a_forced_header_comes_with_a_browse_a_get_and_a_delivery_and_survives_a
         client.put(with_header("FORCED")).await.expect("put");
     }
     nodes.kill(1);
-    nodes.start(1);
-    nodes.wait_up(1).await;
-    let client = Client::connect(&nodes.application(1)).await;
-    let client = client.expect("connected");
+    nodes.bring_up(1).await;
+    let client = nodes.client(1).await;
     let browse = wire::BrowseRequest {
         queue: "FORCED".into(),
         ..wire::BrowseRequest::default()

@@ -7,18 +7,7 @@ use ferrymq_tests::traffic::{get_from, put_to};
 use ferrymq_types::ReasonCode;
 
 async fn node() -> (Nodes, Client) {
-    let mut nodes = Nodes::prepare(1, false).await;
-    nodes.start(1);
-    nodes.wait_up(1).await;
-    nodes.define(1, "DEFINE QLOCAL(A)").await;
-    nodes.define(1, "DEFINE CHANNEL(APP.SVRCONN) CHLTYPE(SVRCONN) SSLCIPH(ANY_TLS12_OR_HIGHER) SSLPEER('OU=Applications,O=FerryMQ')").await;
-    let client = connect(&nodes).await;
-    (nodes, client)
-}
-
-async fn connect(nodes: &Nodes) -> Client {
-    let client = Client::connect(&nodes.application(1)).await;
-    client.expect("connected")
+    Nodes::single(&["DEFINE QLOCAL(A)"]).await
 }
 
 /// A publication as the topic says, which is not persistent by default.
@@ -102,10 +91,9 @@ async fn a_killed_node_keeps_durable_subscriptions_and_retained_publications() {
     client.put(persistent).await.expect("published");
 
     nodes.kill(1);
-    nodes.start(1);
-    nodes.wait_up(1).await;
+    nodes.bring_up(1).await;
 
-    let client = connect(&nodes).await;
+    let client = nodes.client(1).await;
     let session = client.session().await.expect("a session");
     let kept = session.subscribe(wanted("kept", "ferry/#")).await;
     let kept = kept.expect("taken up");

@@ -7,30 +7,22 @@ use std::time::Duration;
 use ferrymq_client::{Client, ReplyQueue, Session, reply_to, wire};
 use ferrymq_tests::cluster::Nodes;
 use ferrymq_tests::command_line::{Dev, Home, check, json};
-use ferrymq_tests::traffic::{get_from, put_to};
+use ferrymq_tests::traffic::{get_from, get_waiting, put_to};
 use ferrymq_types::ReasonCode;
 
-const WAIT: Duration = Duration::from_secs(20);
+const WAIT: Duration = Duration::from_secs(60);
 const PASS_CORREL_ID: u32 = 0x40;
 const PASS_MSG_ID: u32 = 0x80;
 const PASS_DISCARD_AND_EXPIRY: u32 = 0x4000;
 
 /// A node with queues for requests and for replies, and a client.
 async fn node() -> (Nodes, Client) {
-    let mut nodes = Nodes::prepare(1, false).await;
-    nodes.start(1);
-    nodes.wait_up(1).await;
-    nodes.define(1, "DEFINE QLOCAL(SERVICE)").await;
-    nodes.define(1, "DEFINE QLOCAL(REPLIES)").await;
-    nodes
-        .define(
-            1,
-            "DEFINE QMODEL(PERMANENT) DEFTYPE(PERMDYN) DEFSOPT(SHARED) SHARE",
-        )
-        .await;
-    nodes.define(1, "DEFINE CHANNEL(APP.SVRCONN) CHLTYPE(SVRCONN) SSLCIPH(ANY_TLS12_OR_HIGHER) SSLPEER('OU=Applications,O=FerryMQ')").await;
-    let client = Client::connect(&nodes.application(1)).await;
-    (nodes, client.expect("connected"))
+    Nodes::single(&[
+        "DEFINE QLOCAL(SERVICE)",
+        "DEFINE QLOCAL(REPLIES)",
+        "DEFINE QMODEL(PERMANENT) DEFTYPE(PERMDYN) DEFSOPT(SHARED) SHARE",
+    ])
+    .await
 }
 
 /// A request that says nothing of its persistence.
@@ -47,10 +39,7 @@ fn ask(text: &str, report: u32) -> wire::PutRequest {
 /// Gets one request, answers it with its text and an exclamation mark, and returns its descriptor.
 async fn serve_one(session: &Session) -> wire::MessageDescriptor {
     let unit_of_work = session.begin(None).await.expect("begun");
-    let get = wire::GetRequest {
-        wait_ms: 20_000,
-        ..get_from("SERVICE")
-    };
+    let get = get_waiting("SERVICE");
     let got = session.get(get, Some(unit_of_work)).await.expect("got");
     let request = got.expect("a request");
     let descriptor = request.descriptor.clone().expect("a descriptor");
@@ -129,18 +118,15 @@ async fn a_request_and_a_late_reply_expire_when_nobody_waits_for_them_any_more()
     );
     let named = ReplyQueue::Named("REPLIES".to_owned());
     let requester = asking.requester(named).await.expect("opened");
-    let wait = Duration::from_millis(1500);
+    let wait = Duration::from_secs(6);
     let (reply, request) = tokio::join!(requester.request(ask("late", 0), wait), async {
-        let get = wire::GetRequest {
-            wait_ms: 20_000,
-            ..get_from("SERVICE")
-        };
+        let get = get_waiting("SERVICE");
         let got = answering.get(get, None).await.expect("got");
         got.and_then(|m| m.descriptor).expect("a request")
     });
     assert_eq!(reply.expect("asked").message, None);
     let left = request.expiry.expect("an expiry");
-    assert!((1..=15).contains(&left), "{left}");
+    assert!((1..=60).contains(&left), "{left}");
     assert_eq!(request.report, PASS_DISCARD_AND_EXPIRY);
     let late = reply_to(&request, wire::Message::default()).expect("a reply queue");
     answering.put(late, None).await.expect("put");

@@ -3,21 +3,12 @@
 use ferrymq_client::{Client, ClientError, ConsumeMode, wire};
 use ferrymq_tests::cluster::{Nodes, PATIENCE};
 use ferrymq_tests::traffic::{get_from, put_to};
+use ferrymq_tests::wait::until;
 use ferrymq_types::ReasonCode;
 
 /// A node with queue A, and a client.
 async fn node() -> (Nodes, Client) {
-    let mut nodes = Nodes::prepare(1, false).await;
-    nodes.start(1);
-    nodes.wait_up(1).await;
-    nodes
-        .define(1, "DEFINE QLOCAL(A) DEFPSIST(YES) MAXDEPTH(100000)")
-        .await;
-    nodes.define(1, "DEFINE CHANNEL(APP.SVRCONN) CHLTYPE(SVRCONN) SSLCIPH(ANY_TLS12_OR_HIGHER) SSLPEER('OU=Applications,O=FerryMQ')").await;
-    let client = Client::connect(&nodes.application(1))
-        .await
-        .expect("connected");
-    (nodes, client)
+    Nodes::single(&["DEFINE QLOCAL(A) DEFPSIST(YES) MAXDEPTH(100000)"]).await
 }
 
 fn property(name: &str, value: wire::property::Value) -> wire::Property {
@@ -221,7 +212,7 @@ async fn a_selection_of_more_than_ten_thousand_messages_is_logged() {
         answer.wait().await.expect("put");
     }
     let logged = || {
-        let log = std::fs::read_to_string(nodes.log(1)).expect("the log");
+        let log = nodes.logged(1);
         let lines = log.lines().filter(|line| line.contains("FMQ9025I"));
         lines.map(str::to_owned).collect::<Vec<_>>()
     };
@@ -231,14 +222,8 @@ async fn a_selection_of_more_than_ten_thousand_messages_is_logged() {
     client.put(numbered(10_000)).await.expect("put");
     let none = client.get(selected("number < 0")).await.expect("got");
     assert_eq!(none, None);
-    let begun = std::time::Instant::now();
-    let lines = loop {
-        let lines = logged();
-        if !lines.is_empty() || begun.elapsed() > PATIENCE {
-            break lines;
-        }
-        tokio::time::sleep(std::time::Duration::from_millis(50)).await;
-    };
+    until("the log has the line", async || !logged().is_empty()).await;
+    let lines = logged();
     assert_eq!(lines.len(), 1, "{lines:?}");
     let line: serde_json::Value = serde_json::from_str(&lines[0]).expect("JSON");
     assert_eq!(line["inserts"]["queue"], "A");

@@ -1,44 +1,33 @@
 //! Non-persistent messages beyond the memory that they may take, on a real node.
 
 use std::path::Path;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
-use ferrymq_client::wire::{Persistence, PutRequest};
-use ferrymq_client::{Client, Session};
-use ferrymq_tests::cluster::{Nodes, PATIENCE, binary};
+use ferrymq_client::Session;
+use ferrymq_client::wire::PutRequest;
+use ferrymq_tests::cluster::{APPLICATION_CHANNEL, Nodes, binary};
 use ferrymq_tests::small_disk::SmallDisk;
-use ferrymq_tests::traffic::{get_from, put_to};
+use ferrymq_tests::traffic::{get_from, non_persistent, put_to};
+use ferrymq_tests::wait::until;
 use ferrymq_tests::warnings::DISK_FULL;
 use ferrymq_types::ReasonCode;
-
-/// Pause between two looks at a state.
-const LOOK: Duration = Duration::from_millis(20);
 
 /// Bytes of a message.
 const LENGTH: usize = 8 * 1024;
 
 async fn start(nodes: &mut Nodes) -> Session {
-    nodes.start(1);
-    nodes.wait_up(1).await;
+    nodes.bring_up(1).await;
     nodes
         .define(1, "DEFINE QLOCAL(A) MAXDEPTH(1000000) REPLACE")
         .await;
-    nodes.define(1, "DEFINE CHANNEL(APP.SVRCONN) CHLTYPE(SVRCONN) REPLACE SSLCIPH(ANY_TLS12_OR_HIGHER) SSLPEER('OU=Applications,O=FerryMQ')").await;
-    let client = Client::connect(&nodes.application(1)).await;
-    client
-        .expect("connected")
-        .session()
-        .await
-        .expect("a session")
+    nodes.define(1, APPLICATION_CHANNEL).await;
+    nodes.session(1).await
 }
 
 fn message(number: u32) -> PutRequest {
     let mut data = number.to_be_bytes().to_vec();
     data.resize(LENGTH, u8::try_from(number % 251).expect("below 251"));
-    let mut put = put_to("A", data);
-    let descriptor = put.message.as_mut().and_then(|m| m.descriptor.as_mut());
-    descriptor.expect("a descriptor").persistence = Persistence::NonPersistent.into();
-    put
+    non_persistent("A", data)
 }
 
 async fn put(session: &Session, numbers: std::ops::Range<u32>) -> Result<(), ReasonCode> {
@@ -62,14 +51,6 @@ async fn get(session: &Session, number: u32) {
     assert_eq!(data[..4], number.to_be_bytes());
     assert_eq!(data.len(), LENGTH);
     assert!(data[4..].iter().all(|b| u32::from(*b) == number % 251));
-}
-
-async fn wait(state: impl Fn() -> bool) {
-    let begun = Instant::now();
-    while !state() {
-        assert!(begun.elapsed() < PATIENCE, "it does not come");
-        tokio::time::sleep(LOOK).await;
-    }
 }
 
 fn bytes_in(directory: &Path) -> u64 {
@@ -113,7 +94,7 @@ async fn u16_messages_beyond_memory_are_on_disk_in_order_and_gone_after_a_restar
         let end = first + 1_700;
         put(&session, first..end).await.expect("put");
         let all = u64::from(end - 600) * LENGTH as u64;
-        wait(|| bytes_in(&spill) > all).await;
+        until("bodies are spilled", async || bytes_in(&spill) > all).await;
     }
     let took = begun.elapsed();
     let grown = resident(&nodes).saturating_sub(before);
@@ -138,9 +119,9 @@ async fn u16_messages_beyond_memory_are_on_disk_in_order_and_gone_after_a_restar
     let left = session.get(get_from("A"), None).await.expect("got");
     assert!(left.is_none());
     // What is forgotten leaves the disk a moment later.
-    wait(|| bytes_in(&spill) == 0).await;
+    until("the spill files are gone", async || bytes_in(&spill) == 0).await;
     put(&session, 0..2_000).await.expect("put");
-    wait(|| bytes_in(&spill) > 0).await;
+    until("bodies are spilled", async || bytes_in(&spill) > 0).await;
     drop(session);
     nodes.kill(1);
     let journaled = position(&nodes);
@@ -216,12 +197,11 @@ async fn inv_s5_on_a_full_disk_puts_are_refused_with_2192_until_there_is_room() 
     }
     let last = session.get(get_from("A"), None).await.expect("got");
     assert_eq!(&last.expect("a message").data[..], b"last");
-    let begun = Instant::now();
-    while let Err(reason) = put(&session, 0..1_000).await {
-        assert_eq!(reason, ReasonCode::STORAGE_MEDIUM_FULL);
-        assert!(begun.elapsed() < PATIENCE, "it does not recover");
-        tokio::time::sleep(LOOK).await;
-    }
+    until("puts succeed again", async || {
+        let check = |reason: &ReasonCode| assert_eq!(*reason, ReasonCode::STORAGE_MEDIUM_FULL);
+        put(&session, 0..1_000).await.inspect_err(check).is_ok()
+    })
+    .await;
     drop(session);
     nodes.kill(1);
     drop(disk);

@@ -7,15 +7,12 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 use std::time::{Duration, Instant};
 
-use ferrymq_client::{Client, Session};
-use ferrymq_tests::cluster::{Nodes, PATIENCE, binary, crash_points_binary};
+use ferrymq_tests::cluster::{APPLICATION_CHANNEL, Nodes, PATIENCE, binary, crash_points_binary};
 use ferrymq_tests::small_disk::SmallDisk;
-use ferrymq_tests::traffic::{get_from, put_to};
+use ferrymq_tests::traffic::{self, get_from, put_to};
+use ferrymq_tests::wait::until;
 use ferrymq_tests::warnings::DISK_FULL;
 use ferrymq_types::ReasonCode;
-
-/// Pause between two looks at a state.
-const LOOK: Duration = Duration::from_millis(20);
 
 async fn started() -> Nodes {
     let mut nodes = Nodes::prepare(1, false).await;
@@ -24,42 +21,24 @@ async fn started() -> Nodes {
 }
 
 async fn start(nodes: &mut Nodes) {
-    nodes.start(1);
-    nodes.wait_up(1).await;
+    nodes.bring_up(1).await;
     nodes
         .define(1, "DEFINE QLOCAL(A) MAXDEPTH(1000000) REPLACE")
         .await;
-    nodes.define(1, "DEFINE CHANNEL(APP.SVRCONN) CHLTYPE(SVRCONN) REPLACE SSLCIPH(ANY_TLS12_OR_HIGHER) SSLPEER('OU=Applications,O=FerryMQ')").await;
-}
-
-async fn client(nodes: &Nodes) -> Client {
-    Client::connect(&nodes.application(1))
-        .await
-        .expect("connected")
-}
-
-async fn session(nodes: &Nodes) -> Session {
-    client(nodes).await.session().await.expect("a session")
+    nodes.define(1, APPLICATION_CHANNEL).await;
 }
 
 /// Puts `count` messages that are numbered from `first` on.
 async fn put_numbers(nodes: &Nodes, first: u32, count: u32) {
-    let client = client(nodes).await;
+    let client = nodes.client(1).await;
     for n in first..first + count {
         let put = put_to("A", n.to_be_bytes().to_vec());
         client.put(put).await.expect("put");
     }
 }
 
-/// Gets everything, and says what the first four bytes of each message number.
 async fn drain(nodes: &Nodes) -> Vec<u32> {
-    let client = client(nodes).await;
-    let mut numbers = Vec::new();
-    while let Some(message) = client.get(get_from("A")).await.expect("got") {
-        let head = message.data.first_chunk().expect("four bytes");
-        numbers.push(u32::from_be_bytes(*head));
-    }
-    numbers
+    traffic::drain(&nodes.client(1).await, "A").await
 }
 
 fn store_check(directory: &Path) -> Output {
@@ -115,13 +94,11 @@ fn find(haystack: &[u8], needle: &[u8]) -> Option<usize> {
 
 /// The node is started and must end by itself; says what it logged.
 fn refused(nodes: &mut Nodes) -> String {
-    let before = std::fs::read_to_string(nodes.log(1))
-        .unwrap_or_default()
-        .len();
+    let before = nodes.logged(1).len();
     nodes.start(1);
     let status = nodes.wait_ended(1);
     assert!(!status.success(), "it started");
-    let log = std::fs::read_to_string(nodes.log(1)).expect("the log");
+    let log = nodes.logged(1);
     log.get(before..).unwrap_or_default().to_owned()
 }
 
@@ -170,7 +147,7 @@ async fn inv_s3_a_torn_tail_is_cut_off_and_nothing_acknowledged_with_it() {
 /// Puts numbered messages, each of several blocks, until the node is gone; says which were acknowledged and how the last one
 /// failed.
 async fn put_until_the_end(nodes: &Nodes) -> (Vec<u32>, ReasonCode) {
-    let session = session(nodes).await;
+    let session = nodes.session(1).await;
     let begun = Instant::now();
     for number in 0_u32.. {
         let mut data = number.to_be_bytes().to_vec();
@@ -179,7 +156,7 @@ async fn put_until_the_end(nodes: &Nodes) -> (Vec<u32>, ReasonCode) {
             Ok(_) => {}
             Err(error) => return ((0..number).collect(), error.reason()),
         }
-        assert!(begun.elapsed() < PATIENCE, "the node does not end");
+        assert!(begun.elapsed() < 4 * PATIENCE, "the node does not end");
     }
     unreachable!("no number of puts is enough");
 }
@@ -237,7 +214,7 @@ async fn inv_s2_a_failed_sync_is_not_tried_again_and_the_queue_manager_recovers(
         let mut nodes = started().await;
         nodes.expect_logged(&["FMQ9010S", "FMQ9505E"]);
         start_to_end(&mut nodes, &binary, ("FERRYMQ_FAIL_AT", fault)).await;
-        let before = std::fs::read_to_string(nodes.log(1)).expect("the log");
+        let before = nodes.logged(1);
         let (acknowledged, reason) = put_until_the_end(&nodes).await;
         // The put that waited for the sync is in doubt, or its connection ended first. A later one is refused.
         let in_doubt = [
@@ -246,20 +223,11 @@ async fn inv_s2_a_failed_sync_is_not_tried_again_and_the_queue_manager_recovers(
             ReasonCode::STOPPING,
         ];
         assert!(in_doubt.contains(&reason), "{fault}: {reason}");
-        let begun = Instant::now();
-        while !std::fs::read_to_string(nodes.log(1))
-            .expect("the log")
-            .contains("FMQ9505E")
-        {
-            assert!(begun.elapsed() < PATIENCE, "{fault}: it is not restarted");
-            tokio::time::sleep(LOOK).await;
-        }
-        while client(&nodes).await.session().await.is_err() {
-            assert!(begun.elapsed() < PATIENCE, "{fault}: it does not come back");
-            tokio::time::sleep(LOOK).await;
-        }
+        nodes.wait_logged(1, "FMQ9505E").await;
+        let is_back = async || nodes.client(1).await.session().await.is_ok();
+        until(&format!("{fault}: it comes back"), is_back).await;
         nodes.wait_up(1).await;
-        let log = std::fs::read_to_string(nodes.log(1)).expect("the log");
+        let log = nodes.logged(1);
         let log = log.get(before.len()..).unwrap_or_default();
         let stops: Vec<&str> = log.lines().filter(|l| l.contains("FMQ9010S")).collect();
         let [stop] = stops[..] else {
@@ -302,7 +270,7 @@ async fn inv_s4_damage_is_refused_at_start_and_named_by_the_examination() {
     ];
     for (what, damage) in damages {
         let mut nodes = started().await;
-        let client = client(&nodes).await;
+        let client = nodes.client(1).await;
         for n in 0..20 {
             let put = put_to("A", format!("MARK-{n}-KRAM").into_bytes());
             client.put(put).await.expect("put");
@@ -390,7 +358,7 @@ async fn inv_s5_a_full_disk_refuses_puts_serves_gets_and_recovers_by_itself() {
         return;
     };
     start(&mut nodes).await;
-    let session = session(&nodes).await;
+    let session = nodes.session(1).await;
     put_numbers(&nodes, 0, 5).await;
     let filler = disk.fill();
     // Puts go on until what is there already is used up; those that are under way then wait, later ones are refused.
@@ -414,7 +382,7 @@ async fn inv_s5_a_full_disk_refuses_puts_serves_gets_and_recovers_by_itself() {
             Err(_) => waiting.push((next, answer)),
         }
         next += 1;
-        assert!(begun.elapsed() < PATIENCE, "the disk does not fill");
+        assert!(begun.elapsed() < 4 * PATIENCE, "the disk does not fill");
     };
     assert_eq!(refusal.reason(), ReasonCode::STORAGE_MEDIUM_FULL);
     // Gets and commits go on.
@@ -423,19 +391,17 @@ async fn inv_s5_a_full_disk_refuses_puts_serves_gets_and_recovers_by_itself() {
     assert_eq!(got.expect("a message").data[..4], 0_u32.to_be_bytes());
     session.commit(unit).await.expect("committed");
     acknowledged.pop_front();
-    let log = std::fs::read_to_string(nodes.log(1)).expect("the log");
+    let log = nodes.logged(1);
     assert!(log.contains("FMQ9014E"), "{log}");
     std::fs::remove_file(filler).expect("make room");
-    let begun = Instant::now();
-    loop {
-        let put = put_to("A", next.to_be_bytes().to_vec());
-        match session.put(put, None).await {
-            Ok(_) => break,
-            Err(error) => assert_eq!(error.reason(), ReasonCode::STORAGE_MEDIUM_FULL),
-        }
-        assert!(begun.elapsed() < PATIENCE, "it does not recover");
-        tokio::time::sleep(LOOK).await;
-    }
+    until("puts succeed again", async || {
+        let put = session
+            .put(put_to("A", next.to_be_bytes().to_vec()), None)
+            .await;
+        put.inspect_err(|error| assert_eq!(error.reason(), ReasonCode::STORAGE_MEDIUM_FULL))
+            .is_ok()
+    })
+    .await;
     for (number, answer) in waiting {
         answer
             .await

@@ -1,4 +1,4 @@
-//! Runs `ferrymq` nodes on this machine, for demos, benchmarks and the upgrade test. This is not a supported API.
+//! Runs `ferrymq` nodes on this machine, for demos, benchmarks and tests. This is not a supported API.
 //!
 //! Start at [`Launcher`].
 //!

@@ -73,6 +73,12 @@ impl Process {
         self.0.wait().map_err(|e| e.to_string())
     }
 
+    /// Its exit status, or an error while it runs.
+    pub fn exited(&mut self) -> Result<ExitStatus, String> {
+        let status = self.0.try_wait().map_err(|e| e.to_string())?;
+        status.ok_or_else(|| format!("process {} has not exited", self.id()))
+    }
+
     /// Stops nodes as a service manager does, and checks that each exits successfully within `patience`.
     pub fn stop(nodes: &mut [Self], patience: Duration) -> Result<(), String> {
         nodes.iter().try_for_each(|node| node.signal("-TERM"))?;

@@ -27,7 +27,7 @@ use std::io;
 use std::net::Ipv4Addr;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use ferrymq_client::admin_wire::DumpResponse;
 use ferrymq_client::{Client, ClientError};
@@ -495,17 +495,9 @@ async fn dump_of(nodes: &Nodes, number: usize) -> Result<Vec<DumpResponse>, Clie
     Ok(items)
 }
 
-/// Repeats `attempt` until it succeeds; after [`PATIENCE`], returns its last error.
-async fn eventually<T>(mut attempt: impl AsyncFnMut() -> Verdict<T>) -> Verdict<T> {
-    let start = Instant::now();
-    loop {
-        match Box::pin(attempt()).await {
-            Err(_) if start.elapsed() < PATIENCE => {
-                tokio::time::sleep(Duration::from_millis(100)).await
-            }
-            result => return result,
-        }
-    }
+/// Repeats `attempt` until it succeeds; at the time limit, returns its last error.
+async fn eventually<T>(attempt: impl AsyncFnMut() -> Verdict<T>) -> Verdict<T> {
+    crate::wait::poll(attempt).await
 }
 
 /// The message whose data this is, perhaps behind a header (dead-letter, transmission).

@@ -3,7 +3,6 @@
 use std::io;
 use std::net::{Ipv4Addr, UdpSocket};
 use std::os::fd::AsRawFd as _;
-use std::process::{Child, Command};
 use std::sync::mpsc::{self, Receiver, Sender};
 use std::thread;
 
@@ -47,17 +46,6 @@ impl Namespace {
     #[must_use]
     pub const fn address(&self) -> Ipv4Addr {
         self.address
-    }
-
-    /// Starts a process in it.
-    ///
-    /// # Errors
-    /// As [`Command::spawn`].
-    pub fn spawn(&self, command: Command) -> io::Result<Child> {
-        self.run(move || {
-            let mut command = command;
-            command.spawn()
-        })?
     }
 
     /// Does something in it. Threads that this starts are in it as well.

@@ -59,8 +59,7 @@ fn answer(mut stream: &TcpStream) -> Vec<u8> {
 async fn bad_input_ends_only_its_own_connection_and_its_cause_is_logged() {
     let mut nodes = Nodes::prepare_plain(1).await;
     nodes.listen_amqp(1);
-    nodes.start(1);
-    nodes.wait_up(1).await;
+    nodes.bring_up(1).await;
     nodes.expect_logged(&["FMQ9441W"]);
     let mut bystander = send(&nodes, &opened(&[]));
 
@@ -112,8 +111,7 @@ async fn bad_input_ends_only_its_own_connection_and_its_cause_is_logged() {
 async fn a_user_who_is_disabled_between_sasl_and_open_is_refused() {
     let mut nodes = Nodes::prepare_plain(1).await;
     nodes.listen_amqp(1);
-    nodes.start(1);
-    nodes.wait_up(1).await;
+    nodes.bring_up(1).await;
     for command in [
         "DEFINE CHANNEL(AMQP) CHLTYPE(AMQP)",
         "DEFINE AUTHINFO(PW) AUTHTYPE(IDPWOS) CHCKCLNT(OPTIONAL) FAILDLAY(0)",

@@ -11,11 +11,8 @@ async fn start(count: usize, sessions: &str) -> Nodes {
     for number in nodes.numbers() {
         nodes.listen_amqp(number);
         nodes.configure(number, "sessions", sessions);
-        nodes.start(number);
     }
-    for number in nodes.numbers() {
-        nodes.wait_up(number).await;
-    }
+    nodes.start_all().await;
     nodes
 }
 

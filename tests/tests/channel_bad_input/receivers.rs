@@ -2,11 +2,11 @@
 
 use std::pin::Pin;
 
-use ferrymq_client::Client;
 use ferrymq_proto::channel_v1::channel_server::{Channel, ChannelServer};
 use ferrymq_proto::channel_v1::run_request::Frame;
 use ferrymq_proto::channel_v1::run_response::Frame as Answer;
 use ferrymq_tests::traffic;
+use ferrymq_tests::wait::until;
 use futures::{Stream, StreamExt as _, stream};
 use tokio::net::TcpListener;
 use tokio_stream::wrappers::TcpListenerStream;
@@ -127,9 +127,7 @@ async fn receiver(manners: Manners) -> String {
 }
 
 async fn put(nodes: &Nodes, text: &str) {
-    let client = Client::connect(&nodes.application(1))
-        .await
-        .expect("connected");
+    let client = nodes.client(1).await;
     let put = traffic::put_to("OUT.2", text.to_owned());
     client.put(put).await.expect("put");
 }
@@ -151,7 +149,7 @@ async fn messages_stay_with_a_sender_whose_partner_does_not_keep_the_rules() {
     put(&nodes, "stays").await;
     for (manners, state, id) in cases {
         let logged = || {
-            let log = std::fs::read_to_string(nodes.log(1)).expect("the log");
+            let log = nodes.logged(1);
             log.matches(id).count()
         };
         let before = logged();
@@ -162,16 +160,12 @@ async fn messages_stay_with_a_sender_whose_partner_does_not_keep_the_rules() {
         nodes.define(1, &alter).await;
         nodes.define(1, "START CHANNEL(QM1.TO.QM2)").await;
         nodes.wait_for(1, STATUS, "STATUS", state).await;
-        let start = Instant::now();
-        while logged() == before {
-            assert!(start.elapsed() < PATIENCE, "{manners:?}: no {id}");
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
+        until(&format!("{manners:?}: {id}"), async || logged() != before).await;
         if state == "RUNNING" {
             // Asked for, and never confirmed.
             nodes.wait_for(1, STATUS, "INDOUBT", "YES").await;
         }
-        wait_depth(&nodes, 1, "QM2", 1).await;
+        nodes.wait_depth(1, "QM2", 1).await;
         nodes
             .define(1, "STOP CHANNEL(QM1.TO.QM2) MODE(FORCE)")
             .await;
@@ -191,7 +185,7 @@ async fn messages_stay_with_a_sender_whose_partner_does_not_keep_the_rules() {
     put(&nodes, "follows").await;
     let arrived = traffic::consume(nodes.application(2), "IN".into(), 2).await;
     assert_eq!(arrived, ["stays", "follows"]);
-    wait_depth(&nodes, 1, "QM2", 0).await;
+    nodes.wait_depth(1, "QM2", 0).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -6,8 +6,9 @@ use ferrymq_proto::channel_v1::channel_client::ChannelClient;
 use ferrymq_proto::channel_v1::run_request::Frame;
 use ferrymq_proto::channel_v1::run_response::Frame as Answer;
 use ferrymq_proto::channel_v1::{self as pb, CloseReason};
+use ferrymq_tests::wait::until;
 use ferrymq_tls::{ClientTls, ServerRule};
-use ferrymq_transport::{Connection, Target, connect};
+use ferrymq_transport::{Connection, connect};
 use futures::{StreamExt as _, stream};
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
@@ -83,8 +84,7 @@ fn end(batch: u8, first_number: u64, last_number: u64) -> Frame {
 impl Bench {
     async fn new() -> Self {
         let mut nodes = Nodes::prepare(2, false).await;
-        nodes.start(2);
-        nodes.wait_up(2).await;
+        nodes.bring_up(2).await;
         nodes.define(2, "DEFINE QLOCAL(IN) DEFPSIST(YES)").await;
         for partner in ["QM1", "QM9"] {
             let define = format!(
@@ -100,13 +100,7 @@ impl Bench {
         let options = self.nodes.application_as(2, "QM1");
         let files = options.tls.expect("files");
         let tls = ClientTls::load(&files, ServerRule::HostName).expect("loaded");
-        let name = self.nodes.connection_name(2);
-        let (host, port) = name.split_once('(').expect("host(port)");
-        let target = Target {
-            host: host.to_owned(),
-            port: port.trim_end_matches(')').parse().expect("a port"),
-        };
-        let connection = connect(&[target], Some(&tls), PATIENCE).await;
+        let connection = connect(options.server.targets(), Some(&tls), PATIENCE).await;
         connection.expect("connected")
     }
 
@@ -158,12 +152,7 @@ impl Bench {
 
     /// Waits until no more descriptors are open than that.
     async fn wait_descriptors(&self, count: usize) {
-        let start = Instant::now();
-        while self.held().0 > count {
-            let held = self.held();
-            assert!(start.elapsed() < PATIENCE, "{held:?} instead of {count}");
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
+        until("descriptors are closed", async || self.held().0 <= count).await;
     }
 }
 
@@ -318,10 +307,10 @@ async fn a_sender_that_breaks_the_rules_is_told_why_and_leaves_nothing_behind() 
     bench.wait_descriptors(descriptors).await;
     let grown = bench.held().1.saturating_sub(resident);
     assert!(grown < GROWTH_MAX, "{grown} KiB more than before");
-    wait_depth(&bench.nodes, 2, "IN", 1).await;
+    bench.nodes.wait_depth(2, "IN", 1).await;
     let shown = bench.nodes.mqsc(2, 2, "DISPLAY CHSTATUS(QM1.TO.QM2)").await;
     assert!(shown.expect_err("nothing runs").contains("AMQ8420I"));
-    let log = fs::read_to_string(bench.nodes.log(2)).expect("the log");
+    let log = bench.nodes.logged(2);
     for id in ["AMQ9207E", "AMQ9503E", "AMQ9519E", "AMQ9526E", "AMQ9636E"] {
         assert!(log.contains(id), "{id} is not in the log");
     }
@@ -372,7 +361,7 @@ async fn of_two_senders_that_claim_one_channel_the_newer_has_it() {
         Some(Answer::Close(close)) => assert_eq!(close.reason(), CloseReason::Superseded),
         other => panic!("{other:?}"),
     }
-    wait_depth(&bench.nodes, 2, "IN", 1).await;
+    bench.nodes.wait_depth(2, "IN", 1).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -387,7 +376,7 @@ async fn frames_after_the_end_have_no_effect() {
     let late = Frame::Message(message(1, 1, b"late"));
     partner.say(vec![close, late, end(1, 1, 1)]).await;
     assert_eq!(partner.next().await, None);
-    wait_depth(&bench.nodes, 2, "IN", 0).await;
+    bench.nodes.wait_depth(2, "IN", 0).await;
     // The next conversation begins as if there had been none.
     let again = bench.connect().await;
     let mut partner = bench.bound(&again, 0).await;

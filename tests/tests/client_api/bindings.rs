@@ -46,7 +46,7 @@ async fn the_socket_knows_its_user_is_replaced_after_a_crash_and_removed_at_a_st
     );
     stub.put(put_to("A", "x")).await.unwrap();
     drop(stub);
-    assert_eq!(depth(&nodes, "A").await, 1);
+    assert_eq!(nodes.depth(1, "A").await, 1);
     let socket = directory.path().join("mq.sock");
     assert_eq!(
         fs::metadata(&socket).unwrap().permissions().mode() & 0o777,
@@ -132,5 +132,8 @@ async fn another_user_may_do_only_what_authority_records_allow() {
     refused(&["put", "B", "x"]);
     refused(&["get", "A"]);
     assert!(!run(&["dump", "--all"]).status.success());
-    assert_eq!([depth(&nodes, "A").await, depth(&nodes, "B").await], [1, 0]);
+    assert_eq!(
+        [nodes.depth(1, "A").await, nodes.depth(1, "B").await],
+        [1, 0]
+    );
 }

@@ -24,9 +24,7 @@ fn put_at(queue_manager: &str) -> v1::PutRequest {
 /// A node that hosts QM1 and QM2, each with a queue A.
 async fn two_queue_managers() -> (Nodes, Stub) {
     let mut nodes = Nodes::prepare(1, false).await;
-    let path = nodes.data(1).with_file_name("n1.toml");
-    let config = std::fs::read_to_string(&path).expect("read");
-    std::fs::write(path, config.replace(r#"["QM1"]"#, r#"["QM1", "QM2"]"#)).expect("write");
+    nodes.reconfigure(1, r#"["QM1"]"#, r#"["QM1", "QM2"]"#);
     let stub = start(&mut nodes).await;
     for number in [1, 2] {
         for command in [SVRCONN, "DEFINE QLOCAL(A)"] {
@@ -77,7 +75,7 @@ async fn regression_no_call_is_served_by_a_queue_manager_that_it_did_not_name() 
         String::from_utf8_lossy(&output.stderr).contains("2058"),
         "{output:?}"
     );
-    assert_eq!(depth(&nodes, "A").await, 1);
+    assert_eq!(nodes.depth(1, "A").await, 1);
 }
 
 #[tokio::test]

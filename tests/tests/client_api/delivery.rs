@@ -3,16 +3,13 @@
 use std::time::Duration;
 
 use ferrymq_proto::v1::{self, session_answer::Answer};
-use ferrymq_tests::traffic::{get_from, put_to};
+use ferrymq_tests::traffic::{get_from, get_waiting, put_to};
 use nix::sys::signal::Signal;
 
 use crate::client_api::support::*;
 
 fn waiting_get(deadline: Duration) -> tonic::Request<v1::GetRequest> {
-    let mut request = tonic::Request::new(v1::GetRequest {
-        wait_ms: 60_000,
-        ..get_from("A")
-    });
+    let mut request = tonic::Request::new(get_waiting("A"));
     request.set_timeout(deadline);
     request
 }
@@ -26,7 +23,7 @@ async fn regression_a_get_with_too_little_time_takes_nothing() {
             .await
             .unwrap_err();
     }
-    assert_eq!(depth(&nodes, "A").await, 1);
+    assert_eq!(nodes.depth(1, "A").await, 1);
 }
 
 #[tokio::test]
@@ -112,7 +109,7 @@ async fn a_delivery_delay_survives_a_crash_and_applies_to_publications() {
         data(stub.get(get_from("A")).await.unwrap().into_inner()),
         None
     );
-    assert_eq!(depth(&nodes, "A").await, 2);
+    assert_eq!(nodes.depth(1, "A").await, 2);
 }
 
 #[tokio::test]

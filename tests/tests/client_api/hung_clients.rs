@@ -12,7 +12,7 @@ use crate::client_api::support::*;
 async fn a_standby_takes_over_from_an_exclusive_consumer_that_timed_out() {
     let mut nodes = Nodes::prepare(1, false).await;
     nodes.expect_logged(&["FMQ9033W"]);
-    nodes.configure(1, "sessions", "unit_of_work_idle = \"2s\"");
+    nodes.configure(1, "sessions", "unit_of_work_idle = \"6s\"");
     let mut stub = start(&mut nodes).await;
     for command in [SVRCONN, "DEFINE QLOCAL(A)"] {
         nodes.define(1, command).await;
@@ -38,7 +38,7 @@ async fn a_standby_takes_over_from_an_exclusive_consumer_that_timed_out() {
         let delivery = standby.delivery().await.delivery;
         standby.settle(delivery, v1::Settlement::Commit).await;
     }
-    assert_eq!(depth(&nodes, "A").await, 0);
+    assert_eq!(nodes.depth(1, "A").await, 0);
     assert!(matches!(hung.call(exclusive).await, Answer::Error(error) if error.reason == 2042));
 }
 
@@ -72,7 +72,7 @@ async fn the_log_names_an_application_that_is_dropped_for_silence_and_no_other()
     nodes
         .wait_for(1, "DISPLAY QLOCAL(A) IPPROCS", "IPPROCS", "1")
         .await;
-    let log = std::fs::read_to_string(nodes.log(1)).unwrap();
+    let log = nodes.logged(1);
     let lines = Vec::from_iter(log.lines().filter(|line| line.contains("FMQ9422W")));
     assert!(
         matches!(lines[..], [line] if line.contains(r#""application":"ferrymq""#)),

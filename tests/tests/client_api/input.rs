@@ -80,7 +80,7 @@ async fn jms_names_are_synonyms_in_puts_and_selectors() {
     let selector =
         format!("JMSReplyTo = 'queue://QM1/B' AND JMSXGroupID = 'ID:{group}' AND JMSXGroupSeq = 2");
     assert_eq!(got(&mut stub, selecting(selector)).await.data, "fields");
-    assert_eq!(depth(&nodes, "A").await, 1);
+    assert_eq!(nodes.depth(1, "A").await, 1);
 }
 
 #[tokio::test]
@@ -224,7 +224,7 @@ async fn an_error_names_the_field_and_its_rule() {
     );
     let printed = String::from_utf8_lossy(&command.stderr);
     assert!(printed.contains("\"x-id\" is not valid"), "{printed}");
-    assert_eq!(depth(&nodes, "A").await, 0);
+    assert_eq!(nodes.depth(1, "A").await, 0);
 }
 
 #[tokio::test]

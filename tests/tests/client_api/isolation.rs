@@ -51,11 +51,11 @@ async fn commit_five(stub: &mut Stub, tells_shown: bool) -> Session {
     session
 }
 
-async fn settled_depths(nodes: &Nodes) -> [u32; 2] {
+async fn settled_depths(nodes: &Nodes) -> [u64; 2] {
     nodes
         .wait_for(1, "DISPLAY QSTATUS(A) IPPROCS", "IPPROCS", "0")
         .await;
-    [depth(nodes, "A").await, depth(nodes, "B").await]
+    [nodes.depth(1, "A").await, nodes.depth(1, "B").await]
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -75,9 +75,7 @@ async fn regression_crashes_of_the_node_move_only_the_message_that_was_delivered
         nodes.kill(1);
         stub = start(&mut nodes).await;
     }
-    nodes
-        .wait_for(1, "DISPLAY QLOCAL(B) CURDEPTH", "CURDEPTH", "1")
-        .await;
+    nodes.wait_depth(1, "B", 1).await;
     assert_eq!(settled_depths(&nodes).await, [99, 1]);
     // A message that has used up its attempts may stay until a get reaches it.
     for _ in 0..99 {

@@ -47,7 +47,10 @@ async fn regression_a_put_id_belongs_to_one_user_and_one_message() {
     assert_eq!(reason(stub.put(put_once("A", "invoice", 1)).await), 9020);
     let mut other = stub_with(&nodes.application_as(1, "other"), &[CHANNEL]).await;
     other.put(put_once("B", "invoice", 1)).await.unwrap();
-    assert_eq!([depth(&nodes, "A").await, depth(&nodes, "B").await], [1, 1]);
+    assert_eq!(
+        [nodes.depth(1, "A").await, nodes.depth(1, "B").await],
+        [1, 1]
+    );
 
     let mut session = Session::open(&mut stub).await;
     assert_eq!(session.reasons(vec![begin(2), put("A", 2)]).await, [0, 0]);
@@ -113,7 +116,7 @@ async fn a_resolved_id_is_fenced_against_a_lingering_session_and_late_requests()
         [2255, 2255, 2003]
     );
     assert_eq!(reason(stub.put(put_once("A", "late", 3)).await), 2255);
-    assert_eq!(depth(&nodes, "A").await, 0);
+    assert_eq!(nodes.depth(1, "A").await, 0);
 }
 
 #[tokio::test]
@@ -162,7 +165,10 @@ async fn regression_a_commit_behind_an_unseen_refusal_backs_out() {
         ];
         assert_eq!(session.reasons(calls).await, [0, 0, 0, 2053, 2085]);
         assert_eq!(session.reasons(vec![commit(unit)]).await, [code]);
-        assert_eq!([depth(&nodes, "A").await, depth(&nodes, "B").await], depths);
+        assert_eq!(
+            [nodes.depth(1, "A").await, nodes.depth(1, "B").await],
+            depths
+        );
     }
 }
 
@@ -170,9 +176,7 @@ async fn regression_a_commit_behind_an_unseen_refusal_backs_out() {
 async fn the_rust_client_commits_past_a_refusal_only_if_the_application_read_it() {
     let (nodes, _) = node(&["DEFINE QLOCAL(FULL) MAXDEPTH(0)"]).await;
     nodes.expect_logged(&["FMQ9021W"]);
-    let client = ferrymq_client::Client::connect(&nodes.application(1))
-        .await
-        .unwrap();
+    let client = nodes.client(1).await;
     let session = client.with_timeout(None).session().await.unwrap();
     for (reads, expected) in [(false, Err(2003)), (true, Ok(()))] {
         let unit = session.begin(None).await.unwrap();
@@ -189,5 +193,5 @@ async fn the_rust_client_commits_past_a_refusal_only_if_the_application_read_it(
             expected
         );
     }
-    assert_eq!(depth(&nodes, "A").await, 1);
+    assert_eq!(nodes.depth(1, "A").await, 1);
 }

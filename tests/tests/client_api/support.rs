@@ -67,16 +67,8 @@ pub(crate) async fn node(commands: &[&str]) -> (Nodes, Stub) {
 }
 
 pub(crate) async fn start(nodes: &mut Nodes) -> Stub {
-    nodes.start(1);
-    nodes.wait_up(1).await;
+    nodes.bring_up(1).await;
     stub(nodes).await
-}
-
-pub(crate) async fn depth(nodes: &Nodes, queue: &str) -> u32 {
-    let depth = nodes
-        .attribute(1, &format!("DISPLAY QLOCAL({queue}) CURDEPTH"), "CURDEPTH")
-        .await;
-    depth.expect("displayed").parse().expect("a number")
 }
 
 /// The reason code of a call; 0 if it succeeded.

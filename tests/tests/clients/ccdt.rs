@@ -5,9 +5,9 @@ use std::net::TcpListener;
 use std::time::Duration;
 
 use ferrymq_client::{Connection, ConnectionOptions, Route};
-use ferrymq_tests::command_line::{Home, check, json};
+use ferrymq_tests::command_line::{Home, assert_has, check, json};
 
-use crate::clients::support::{Site, assert_has, command, entry, path, run};
+use crate::clients::support::{Site, command, entry, path, run};
 
 #[tokio::test]
 async fn regression_only_the_named_queue_manager_serves() {

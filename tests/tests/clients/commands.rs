@@ -4,13 +4,13 @@ use std::fs::File;
 use std::process::Stdio;
 
 use ferrymq_tests::cluster::PATIENCE;
-use ferrymq_tests::command_line::{Dev, Home, Served, check, json};
+use ferrymq_tests::command_line::{Dev, Home, Served, assert_has, check, json};
 use serde_json::Value;
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader, Lines};
 use tokio::process::{Child, ChildStdout, Command};
 
 use crate::clients::relay::{Fault, Relay};
-use crate::clients::support::{Site, assert_has, command, entry, path, run};
+use crate::clients::support::{Site, command, entry, path, run};
 
 /// A command that runs beside the test and prints JSON records.
 struct Running {
@@ -84,7 +84,7 @@ async fn put_carries_on_at_another_node_and_accounts_for_every_line() {
     relay.set(Fault::LoseAnswers);
     patient.write("2").await;
     hasty.write("2").await;
-    site.wait_for_depth(1, 4).await;
+    site.nodes.wait_depth(1, "ORDERS", 4).await;
     // The journal is ordered, so the earlier puts are durable once this one is.
     site.run(
         &format!(
@@ -104,7 +104,7 @@ async fn put_carries_on_at_another_node_and_accounts_for_every_line() {
     site.restart(1).await;
     patient.expect_put(2, "QM1", 0).await;
     assert_has(&patient.finish(0).await, "reconnected to QM2");
-    site.wait_for_depth(1, 5).await;
+    site.nodes.wait_depth(1, "ORDERS", 5).await;
     assert_eq!(site.run("get ORDERS --count all -m *ANY", 0).0, "33");
 }
 

@@ -9,9 +9,9 @@ mod request_reply;
 
 use std::process::Command;
 
-use ferrymq_tests::command_line::check;
+use ferrymq_tests::command_line::{assert_has, check};
 
-use crate::clients::support::{Site, assert_has};
+use crate::clients::support::Site;
 
 /// The examples read the environment, so the test runs them in a copy of itself that has this variable.
 const CHILD: &str = "FERRYMQ_TEST_EXAMPLES";

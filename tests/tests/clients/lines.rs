@@ -1,8 +1,8 @@
 //! `--lines` of `get`, `browse` and `sub`.
 
-use ferrymq_tests::command_line::{Dev, Home, check};
+use ferrymq_tests::command_line::{Dev, Home, assert_has, check};
 
-use crate::clients::support::{assert_has, run};
+use crate::clients::support::run;
 
 #[test]
 fn regression_lines_that_were_put_come_back_unchanged() {

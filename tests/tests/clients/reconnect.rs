@@ -2,16 +2,15 @@
 
 use std::time::Duration;
 
-use ferrymq_client::{
-    Client, Connection, ConnectionError, Get, Outcome, Put, Reconnect, ReplyQueue, wire,
-};
+use ferrymq_client::{Connection, ConnectionError, Get, Outcome, Put, Reconnect, ReplyQueue, wire};
 use ferrymq_tests::cluster::PATIENCE;
+use ferrymq_tests::command_line::assert_has;
 use futures::poll;
 use nix::sys::signal::Signal;
 use serde_json::json;
 
 use crate::clients::relay::{Fault, Relay};
-use crate::clients::support::{Site, assert_has, entry, order};
+use crate::clients::support::{Site, entry, order};
 
 async fn relayed() -> (Site, Relay, Connection) {
     let site = Site::start(1).await;
@@ -44,7 +43,7 @@ async fn puts_whose_answers_or_requests_are_lost_take_effect_once_and_in_order()
     let (mut site, relay, connection) = relayed().await;
     relay.set(Fault::LoseAnswers);
     let (receipt, ()) = tokio::join!(connection.put(order("a")), async {
-        site.wait_for_depth(1, 1).await;
+        site.nodes.wait_depth(1, "ORDERS", 1).await;
         site.restart(1).await;
     });
     let stored = connection.get(Get::queue("ORDERS")).await.unwrap().unwrap();
@@ -65,10 +64,7 @@ async fn puts_whose_answers_or_requests_are_lost_take_effect_once_and_in_order()
 #[tokio::test]
 async fn a_lost_commit_is_settled_by_its_id() {
     let (site, relay, connection) = relayed().await;
-    let direct = Client::connect(&site.nodes.application(1))
-        .await
-        .unwrap()
-        .with_timeout(None);
+    let direct = site.nodes.client(1).await.with_timeout(None);
     let mut transaction = connection.transaction();
     transaction.put(order("committed")).await.unwrap();
     relay.set(Fault::LoseAnswers);
@@ -210,7 +206,7 @@ async fn handles_consumers_and_subscriptions_survive_a_restart_and_a_transaction
     });
     assert_eq!(reply.unwrap().message.unwrap().data, "answer");
     assert_eq!(requester.reply_queue(), reply_queue);
-    site.wait_for_depth(1, 0).await;
+    site.nodes.wait_depth(1, "ORDERS", 0).await;
 }
 
 #[tokio::test]

@@ -15,10 +15,8 @@ pub(crate) struct Site {
 
 impl Site {
     pub(crate) async fn start(count: usize) -> Self {
-        let mut nodes = Nodes::prepare(count, false).await;
-        (1..=count).for_each(|number| nodes.start(number));
+        let nodes = Nodes::started(count, false).await;
         for number in 1..=count {
-            nodes.wait_up(number).await;
             nodes
                 .define(
                     number,
@@ -95,19 +93,7 @@ impl Site {
         if self.nodes.runs(number) {
             self.nodes.kill(number);
         }
-        self.nodes.start(number);
-        self.nodes.wait_up(number).await;
-    }
-
-    pub(crate) async fn wait_for_depth(&self, number: usize, depth: u32) {
-        self.nodes
-            .wait_for(
-                number,
-                "DISPLAY QLOCAL(ORDERS) CURDEPTH",
-                "CURDEPTH",
-                &depth.to_string(),
-            )
-            .await;
+        self.nodes.bring_up(number).await;
     }
 }
 
@@ -138,9 +124,4 @@ pub(crate) fn entry(queue_manager: &str, target: &Target) -> Value {
 
 pub(crate) fn order(text: &str) -> Put {
     Put::queue("ORDERS").text(text)
-}
-
-#[track_caller]
-pub(crate) fn assert_has(text: &str, part: &str) {
-    assert!(text.contains(part), "{part:?} is missing in: {text}");
 }

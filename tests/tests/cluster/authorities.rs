@@ -1,23 +1,11 @@
 //! Authority records under real TLS: what two applications, a channel and somebody who runs commands may do.
 
-use std::time::Instant;
-
 use ferrymq_client::{Client, ClientError, wire};
-use ferrymq_tests::cluster::{Nodes, PATIENCE};
+use ferrymq_tests::cluster::{APPLICATION_CHANNEL, Nodes};
 use ferrymq_tests::traffic::{get_from, put_to};
+use ferrymq_tests::wait::until;
 
 const APP: &str = "PRINCIPAL('app')";
-
-async fn nodes(count: usize) -> Nodes {
-    let mut nodes = Nodes::prepare(count, false).await;
-    for number in 1..=count {
-        nodes.start(number);
-    }
-    for number in 1..=count {
-        nodes.wait_up(number).await;
-    }
-    nodes
-}
 
 async fn set(nodes: &Nodes, object: &str, who: &str, authorities: &str) -> String {
     let command = format!("SET AUTHREC {object} {who} {authorities}");
@@ -64,11 +52,11 @@ async fn put_get_browse(nodes: &Nodes, name: &str) -> [u32; 3] {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn two_applications_may_do_what_records_allow_each() {
-    let nodes = nodes(1).await;
+    let nodes = Nodes::started(1, false).await;
     nodes.expect_logged(&["AMQ8077W"]);
     nodes.define(1, "DEFINE QLOCAL(IN)").await;
     nodes.define(1, "DEFINE QLOCAL(SECRET)").await;
-    nodes.define(1, "DEFINE CHANNEL(APP.SVRCONN) CHLTYPE(SVRCONN) SSLCIPH(ANY_TLS12_OR_HIGHER) SSLPEER('OU=Applications,O=FerryMQ')").await;
+    nodes.define(1, APPLICATION_CHANNEL).await;
     // As long as there is no record, the channel decides.
     assert_eq!(put_get_browse(&nodes, "app").await, [0, 0, 0]);
     assert_eq!(put_get_browse(&nodes, "other").await, [0, 0, 0]);
@@ -132,7 +120,7 @@ async fn two_applications_may_do_what_records_allow_each() {
     assert_eq!(code(by_other), 2035);
 
     // The operator knows why.
-    let log = std::fs::read_to_string(nodes.log(1)).expect("a log");
+    let log = nodes.logged(1);
     let why = "user 'other' has no PUT for QUEUE 'IN': GROUP(Applications) PROFILE(I*): BROWSE";
     assert!(log.contains("AMQ8077W") && log.contains(why), "{log}");
     nodes.define(1, "ALTER QMGR AUTHOREV(ENABLED)").await;
@@ -153,9 +141,9 @@ async fn two_applications_may_do_what_records_allow_each() {
 /// A topic is decided by the records of its object, and of the objects above it.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn topics_are_published_to_and_subscribed_by_those_who_may() {
-    let nodes = nodes(1).await;
+    let nodes = Nodes::started(1, false).await;
     nodes.expect_logged(&["AMQ8077W"]);
-    nodes.define(1, "DEFINE CHANNEL(APP.SVRCONN) CHLTYPE(SVRCONN) SSLCIPH(ANY_TLS12_OR_HIGHER) SSLPEER('OU=Applications,O=FerryMQ')").await;
+    nodes.define(1, APPLICATION_CHANNEL).await;
     nodes
         .define(1, "DEFINE TOPIC(PRICES) TOPICSTR('prices')")
         .await;
@@ -210,11 +198,11 @@ async fn topics_are_published_to_and_subscribed_by_those_who_may() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn commands_need_authority_too() {
-    let nodes = nodes(1).await;
+    let nodes = Nodes::started(1, false).await;
     nodes.expect_logged(&["AMQ8077W", "FMQ9001E"]);
     nodes.define(1, "DEFINE QLOCAL(IN)").await;
     nodes.define(1, "DEFINE QLOCAL(SECRET)").await;
-    nodes.define(1, "DEFINE CHANNEL(APP.SVRCONN) CHLTYPE(SVRCONN) SSLCIPH(ANY_TLS12_OR_HIGHER) SSLPEER('OU=Applications,O=FerryMQ')").await;
+    nodes.define(1, APPLICATION_CHANNEL).await;
     let app = client(&nodes, "app").await;
     let run = async |command: &str| {
         let answer = app.admin().run_mqsc("QM1", command).await;
@@ -269,26 +257,18 @@ async fn commands_need_authority_too() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_receiver_puts_with_the_authority_of_its_user_and_of_the_message() {
-    let nodes = nodes(2).await;
+    let nodes = Nodes::started(2, false).await;
     nodes.expect_logged(&["AMQ8077W", "AMQ9544W"]);
     nodes.link(2, 1).await;
-    let from = Client::connect(&nodes.application(2))
-        .await
-        .expect("connected");
+    let from = nodes.client(2).await;
     let arrives = async |queue: &str| {
         from.put(put_to("OUT.1", "x".to_owned()))
             .await
             .expect("put");
         let display = format!("DISPLAY QLOCAL({queue}) CURDEPTH");
-        let start = Instant::now();
-        while nodes.attribute(1, &display, "CURDEPTH").await.as_deref() != Some("1") {
-            assert!(start.elapsed() < PATIENCE, "nothing comes to {queue}");
-            tokio::time::sleep(std::time::Duration::from_millis(20)).await;
-        }
+        nodes.wait_for(1, &display, "CURDEPTH", "1").await;
         // The depth includes an uncommitted batch, which CLEAR refuses.
-        nodes
-            .wait_for(2, "DISPLAY QLOCAL(QM1) CURDEPTH", "CURDEPTH", "0")
-            .await;
+        nodes.wait_depth(2, "QM1", 0).await;
         nodes.define(1, &format!("CLEAR QLOCAL({queue})")).await;
     };
     // The queue manager's own authority, whatever records there are.
@@ -306,16 +286,11 @@ async fn a_receiver_puts_with_the_authority_of_its_user_and_of_the_message() {
         nodes
             .define(2, "STOP CHANNEL(QM2.TO.QM1) STATUS(INACTIVE)")
             .await;
-        let start = Instant::now();
-        let status = "DISPLAY CHSTATUS(QM2.TO.QM1) STATUS";
-        while nodes
-            .attribute(2, status, "STATUS")
-            .await
-            .is_some_and(|s| s != "INACTIVE")
-        {
-            assert!(start.elapsed() < PATIENCE, "the channel does not stop");
-            tokio::time::sleep(std::time::Duration::from_millis(20)).await;
-        }
+        until("the channel stops", async || {
+            let status = nodes.attribute(2, "DISPLAY CHSTATUS(QM2.TO.QM1) STATUS", "STATUS");
+            status.await.is_none_or(|s| s == "INACTIVE")
+        })
+        .await;
     };
     restart("MCAUSER('mca')").await;
     arrives("DLQ").await;

@@ -27,12 +27,7 @@ async fn user(nodes: &Nodes) -> Result<String, u32> {
 async fn chlauth_maps_and_refuses_applications_and_queue_managers() {
     let mut nodes = Nodes::prepare(2, false).await;
     nodes.expect_logged(REFUSALS);
-    for number in [1, 2] {
-        nodes.start(number);
-    }
-    for number in [1, 2] {
-        nodes.wait_up(number).await;
-    }
+    nodes.start_all().await;
     nodes.link(2, 1).await;
     // As the certificate says.
     assert_eq!(user(&nodes).await.as_deref(), Ok("app"));
@@ -111,8 +106,7 @@ async fn chlauth_maps_and_refuses_applications_and_queue_managers() {
 
     // The records are definitions as others are: a restart keeps them.
     nodes.kill(1);
-    nodes.start(1);
-    nodes.wait_up(1).await;
+    nodes.bring_up(1).await;
     let shown = nodes
         .define(1, "DISPLAY CHLAUTH('APP.*') TYPE(SSLPEERMAP) ALL")
         .await;

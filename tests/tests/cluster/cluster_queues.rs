@@ -2,23 +2,19 @@
 //! bound to it wait for it.
 
 use std::collections::BTreeSet;
-use std::time::{Duration, Instant};
 
-use ferrymq_client::{Client, wire};
-use ferrymq_tests::cluster::{Nodes, PATIENCE};
-use ferrymq_tests::traffic::{get_from, put_to};
+use ferrymq_client::wire;
+use ferrymq_tests::cluster::{APPLICATION_CHANNEL, Nodes};
+use ferrymq_tests::traffic::{get_from, get_waiting, put_to};
+use ferrymq_tests::wait::{eventually, require, until};
 
 /// `CLWLWGHT` of QM2, QM3 and QM4.
 const WEIGHTS: [u64; 3] = [20, 30, 50];
 
 async fn cluster() -> Nodes {
-    let mut nodes = Nodes::prepare(4, true).await;
+    let nodes = Nodes::started(4, true).await;
     for node in 1..=4 {
-        nodes.start(node);
-    }
-    for node in 1..=4 {
-        nodes.wait_up(node).await;
-        nodes.define(node, "DEFINE CHANNEL(APP.SVRCONN) CHLTYPE(SVRCONN) SSLCIPH(ANY_TLS12_OR_HIGHER) SSLPEER('OU=Applications,O=FerryMQ')").await;
+        nodes.define(node, APPLICATION_CHANNEL).await;
         let weight = WEIGHTS.get(node.wrapping_sub(2)).unwrap_or(&50);
         let receiver = format!(
             "DEFINE CHANNEL(TO.QM{node}) CHLTYPE(CLUSRCVR) CONNAME('{}') CLUSTER(HARBOUR) CLWLWGHT({weight}) \
@@ -39,53 +35,22 @@ async fn catch_up(nodes: &Nodes) {
     nodes.define(1, "ALTER QMGR DESCR('current')").await;
 }
 
-/// Waits until an attribute on QM`node` is as it should be.
-async fn wait_for(
-    nodes: &Nodes,
-    node: usize,
-    display: &str,
-    keyword: &str,
-    good: impl Fn(&str) -> bool,
-) {
-    let start = Instant::now();
-    loop {
-        let value = nodes.attribute(node, display, keyword).await;
-        if value.as_deref().is_some_and(&good) {
-            return;
-        }
-        assert!(start.elapsed() < PATIENCE, "QM{node}: {display}: {value:?}");
-        tokio::time::sleep(Duration::from_millis(50)).await;
-    }
-}
-
-async fn depth(nodes: &Nodes, node: usize) -> u64 {
-    let depth = nodes
-        .attribute(node, "DISPLAY QLOCAL(ORDERS) CURDEPTH", "CURDEPTH")
-        .await;
-    depth.and_then(|d| d.parse().ok()).expect("a depth")
-}
-
 /// Waits until so many messages are on these queue managers together, and says how many each has.
 async fn arrived(nodes: &Nodes, on: &[usize], count: u64) -> Vec<u64> {
-    let start = Instant::now();
-    loop {
+    eventually(async || {
         let mut depths = Vec::new();
         for node in on {
-            depths.push(depth(nodes, *node).await);
+            depths.push(nodes.depth(*node, "ORDERS").await);
         }
-        if depths.iter().sum::<u64>() >= count {
-            return depths;
-        }
-        assert!(start.elapsed() < PATIENCE, "{depths:?} of {count}");
-        tokio::time::sleep(Duration::from_millis(50)).await;
-    }
+        let state = format!("{depths:?} of {count}");
+        require(depths.iter().sum::<u64>() >= count, state).map(|()| depths)
+    })
+    .await
 }
 
 /// Everything on the queue of QM`node`.
 async fn take_all(nodes: &Nodes, node: usize) -> Vec<String> {
-    let client = Client::connect(&nodes.application(node))
-        .await
-        .expect("connected");
+    let client = nodes.client(node).await;
     let mut all = Vec::new();
     while let Some(message) = client.get(get_from("ORDERS")).await.expect("got") {
         all.push(String::from_utf8(message.data.to_vec()).expect("text"));
@@ -96,10 +61,7 @@ async fn take_all(nodes: &Nodes, node: usize) -> Vec<String> {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_cluster_queue_spreads_by_weight_and_survives_the_loss_of_a_place() {
     let mut nodes = cluster().await;
-    let client = Client::connect(&nodes.application(1))
-        .await
-        .expect("connected")
-        .with_timeout(None);
+    let client = nodes.client(1).await.with_timeout(None);
     let mut sent = 0_u64;
     let mut put = async |count: u64| {
         for _ in 0..count {
@@ -139,24 +101,25 @@ async fn a_cluster_queue_spreads_by_weight_and_survives_the_loss_of_a_place() {
         let done = bound.put(message, None).await.expect("put");
         assert_eq!(done.resolved_queue_manager, "QM4");
     }
-    wait_for(&nodes, 1, "DISPLAY CLUSQMGR(QM4) STATUS", "STATUS", |s| {
-        s == "RETRYING"
-    })
-    .await;
+    nodes
+        .wait_for(1, "DISPLAY CLUSQMGR(QM4) STATUS", "STATUS", "RETRYING")
+        .await;
     put(100).await;
     // What was on its way when it died may be there already: that waits for it, and no more than a few batches.
     let waiting = "DISPLAY QLOCAL(SYSTEM.CLUSTER.TRANSMIT.TO.QM4) CURDEPTH";
     let depth_of = |d: &str| d.parse::<u64>().unwrap_or(0);
     arrived(&nodes, &[2, 3], 200).await;
-    wait_for(&nodes, 1, waiting, "CURDEPTH", |d| depth_of(d) >= 10).await;
-
-    // It comes back: what was bound to it arrives, and it has its share again.
-    nodes.start(4);
-    nodes.wait_up(4).await;
-    wait_for(&nodes, 1, "DISPLAY CLUSQMGR(QM4) STATUS", "STATUS", |s| {
-        s == "RUNNING"
+    until("ten messages wait", async || {
+        let depth = nodes.attribute(1, waiting, "CURDEPTH").await;
+        depth.is_some_and(|d| depth_of(&d) >= 10)
     })
     .await;
+
+    // It comes back: what was bound to it arrives, and it has its share again.
+    nodes.bring_up(4).await;
+    nodes
+        .wait_for(1, "DISPLAY CLUSQMGR(QM4) STATUS", "STATUS", "RUNNING")
+        .await;
     let before = arrived(&nodes, &[2, 3, 4], 410).await;
     put(100).await;
     let now = arrived(&nodes, &[2, 3, 4], 510).await;
@@ -170,7 +133,7 @@ async fn a_cluster_queue_spreads_by_weight_and_survives_the_loss_of_a_place() {
     // Depths include uncommitted batches. An empty transmission queue means that they are committed.
     for node in 2..=4 {
         let queue = format!("DISPLAY QLOCAL(SYSTEM.CLUSTER.TRANSMIT.TO.QM{node}) CURDEPTH");
-        wait_for(&nodes, 1, &queue, "CURDEPTH", |d| d == "0").await;
+        nodes.wait_for(1, &queue, "CURDEPTH", "0").await;
     }
 
     // Nothing is lost, nothing is there twice, and what was bound is where it belongs.
@@ -209,8 +172,7 @@ async fn a_publication_reaches_subscriptions_at_other_queue_managers_once() {
     let subscription = "DEFINE SUB(NEWS) TOPICSTR('ferry/#') DEST(NEWS)";
     nodes.define(3, subscription).await;
     catch_up(&nodes).await;
-    let client = Client::connect(&nodes.application(1)).await;
-    let client = client.expect("connected");
+    let client = nodes.client(1).await;
     let session = client.session().await.expect("a session");
     let connected = "DISPLAY CONN(*) WHERE(APPLTAG EQ 'test') ALL";
     let shown = nodes.define(1, connected).await;
@@ -225,14 +187,10 @@ async fn a_publication_reaches_subscriptions_at_other_queue_managers_once() {
         session.put(put, None).await.expect("published");
     }
     let there = "DISPLAY QLOCAL(NEWS) CURDEPTH";
-    wait_for(&nodes, 3, there, "CURDEPTH", |depth| depth == "2").await;
-    let reader = Client::connect(&nodes.application(3)).await;
-    let reader = reader.expect("connected");
+    nodes.wait_for(3, there, "CURDEPTH", "2").await;
+    let reader = nodes.client(3).await;
     for body in ["late", "all on time"] {
-        let get = wire::GetRequest {
-            wait_ms: 60_000,
-            ..get_from("NEWS")
-        };
+        let get = get_waiting("NEWS");
         let message = reader.get(get).await.expect("got");
         assert_eq!(message.expect("a message").data, body);
     }

@@ -42,8 +42,7 @@ async fn fault_p2_an_abort_at_a_named_point_loses_and_repeats_nothing() {
         let consumer = tokio::spawn(traffic::consume(nodes.application(2), "IN".into(), count));
         let status = tokio::task::block_in_place(|| nodes.wait_ended(node));
         assert!(!status.success(), "{point}: the node ends by an abort");
-        nodes.start(node);
-        nodes.wait_up(node).await;
+        nodes.bring_up(node).await;
         producer.await.expect("the producer");
         let got = consumer.await.expect("the consumer");
         let expected: Vec<String> = (0..COUNT).map(|n| n.to_string()).collect();

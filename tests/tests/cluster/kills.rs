@@ -42,8 +42,7 @@ async fn inv_c1_kills_at_random_moments_lose_and_repeat_nothing() {
         tokio::time::sleep(Duration::from_millis(random.random_range(20..400))).await;
         let node = if random.random_bool(0.5) { 1 } else { 2 };
         nodes.kill(node);
-        nodes.start(node);
-        nodes.wait_up(node).await;
+        nodes.bring_up(node).await;
         if (kill + 1) % 10 == 0 {
             println!(
                 "{} kills, producer done: {}",
@@ -69,9 +68,7 @@ async fn inv_c1_kills_at_random_moments_lose_and_repeat_nothing() {
         first.map(|i| &got[i.saturating_sub(3)..(i + 5).min(got.len())])
     );
     // The sender deletes its last batch only after the confirmation.
-    nodes
-        .wait_for(1, "DISPLAY QLOCAL(QM2) CURDEPTH", "CURDEPTH", "0")
-        .await;
+    nodes.wait_depth(1, "QM2", 0).await;
     for (queue, node) in [("IN", 2), ("DLQ", 2)] {
         let display = format!("DISPLAY QLOCAL({queue}) CURDEPTH");
         let depth = nodes.attribute(node, &display, "CURDEPTH").await;

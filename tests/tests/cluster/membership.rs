@@ -2,11 +2,12 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use ferrymq_client::{Client, ConnectOptions};
-use ferrymq_tests::cluster::{Nodes, PATIENCE};
+use ferrymq_tests::cluster::Nodes;
 use ferrymq_tests::command_line::{check, json};
+use ferrymq_tests::wait::{eventually, require, until};
 use ferrymq_tests::warnings::MEMBERS_CHANGE;
 use ferrymq_tls::authority::{Authority, CertificatePaths, Validity, parse_subject};
 use ferrymq_types::Timestamp;
@@ -59,18 +60,12 @@ fn define_queues(options: ConnectOptions, end: Arc<AtomicBool>) -> JoinHandle<To
 
 /// Waits until each of these nodes has everything, votes, and nothing is wrong.
 async fn healthy(nodes: &Nodes, on: usize, count: usize) {
-    let start = Instant::now();
-    loop {
+    eventually(async || {
         let health = nodes.run(on, &["cluster", "health", "-o", "json"]);
-        if health.status.success() {
-            let health = json(&String::from_utf8_lossy(&health.stdout));
-            if health["voters"] == count {
-                return;
-            }
-        }
-        assert!(start.elapsed() < PATIENCE, "{health:?}");
-        tokio::time::sleep(Duration::from_millis(100)).await;
-    }
+        let voters = || json(&String::from_utf8_lossy(&health.stdout))["voters"] == count;
+        require(health.status.success() && voters(), format!("{health:?}"))
+    })
+    .await;
 }
 
 /// Has a machine join with a token of node `at`.
@@ -106,48 +101,32 @@ fn leader(nodes: &Nodes, on: usize) -> Option<usize> {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn inv_r6_nodes_join_are_replaced_leave_and_die_and_no_definition_is_lost_or_made_twice() {
-    let mut nodes = Nodes::prepare(3, true).await;
+    let mut nodes = Nodes::prepare(3, true).await.with_elections();
     nodes.expect_logged(MEMBERS_CHANGE);
-    for node in 1..=3 {
-        nodes.start(node);
-    }
-    for node in 1..=3 {
-        nodes.wait_up(node).await;
-    }
+    nodes.start_all().await;
     let end = Arc::new(AtomicBool::new(false));
     let defining = define_queues(nodes.administrator(1), Arc::clone(&end));
 
     // A fourth joins, and QM4 with it.
     let fourth = nodes.add_machine();
     assert_eq!(join(&nodes, fourth, 2, None), 4);
-    nodes.start(fourth);
-    nodes.wait_up(fourth).await;
+    nodes.bring_up(fourth).await;
     healthy(&nodes, 1, 4).await;
 
     // The disk of the third is lost; the machine comes back under its name, and its queue manager too.
     nodes.kill(3);
     nodes.lose_disk(3);
     assert_eq!(join(&nodes, 3, 1, Some("n3")), 5);
-    nodes.start(3);
-    nodes.wait_up(3).await;
+    nodes.bring_up(3).await;
     healthy(&nodes, 1, 4).await;
 
     // The leader dies. It may be the node that is asked for the definitions.
-    let start = Instant::now();
-    let leading = loop {
-        if let Some(leading) = leader(&nodes, 1) {
-            break leading;
-        }
-        assert!(start.elapsed() < PATIENCE, "no leader is elected");
-    };
+    let leading = eventually(async || leader(&nodes, 1).ok_or("no leader".into())).await;
     nodes.kill(leading);
     let other = if leading == 1 { 2 } else { 1 };
-    let start = Instant::now();
-    while leader(&nodes, other).is_none_or(|l| l == leading) {
-        assert!(start.elapsed() < PATIENCE, "no other leader");
-    }
-    nodes.start(leading);
-    nodes.wait_up(leading).await;
+    let has_changed = async || leader(&nodes, other).is_some_and(|l| l != leading);
+    until("another node leads", has_changed).await;
+    nodes.bring_up(leading).await;
     healthy(&nodes, 1, 4).await;
 
     // The fourth leaves, and the others go on.
@@ -219,7 +198,7 @@ fn strangers_do_not_join(nodes: &Nodes, machine: usize, at: usize) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_machine_begins_a_cluster_and_another_joins_it() {
-    let mut nodes = Nodes::prepare(0, false).await;
+    let mut nodes = Nodes::prepare(0, false).await.with_elections();
     nodes.expect_logged(&["FMQ9420W"]);
     nodes.expect_logged(MEMBERS_CHANGE);
     let (first, second) = (nodes.add_machine(), nodes.add_machine());
@@ -228,17 +207,15 @@ async fn a_machine_begins_a_cluster_and_another_joins_it() {
     // It is a node already, and so is who joined.
     let (_, err) = init(&nodes, first, 2);
     assert!(err.contains("belongs to a node already"), "{err}");
-    nodes.start(first);
-    nodes.wait_up(first).await;
+    nodes.bring_up(first).await;
     strangers_do_not_join(&nodes, second, first);
     assert_eq!(join(&nodes, second, first, None), 2);
-    nodes.start(second);
-    nodes.wait_up(second).await;
+    nodes.bring_up(second).await;
     healthy(&nodes, first, 2).await;
 
     // Two administrators, each at a node of their own, change the same queue.
-    let ann = Client::connect(&nodes.administrator(first)).await.unwrap();
-    let bob = Client::connect(&nodes.administrator(second)).await.unwrap();
+    let ann = nodes.admin_client(first).await;
+    let bob = nodes.admin_client(second).await;
     let define = "DEFINE QLOCAL(Q) MAXDEPTH(1)";
     let defined = ann.admin().run_mqsc("QM1", define).await.unwrap();
     let shown = ann.admin().run_mqsc("QM1", "DISPLAY QLOCAL(Q)").await;

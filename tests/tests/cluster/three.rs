@@ -1,18 +1,12 @@
 //! Three nodes with one set of definitions.
 
-use std::time::{Duration, Instant};
-
 use ferrymq_client::{Client, wire};
-use ferrymq_tests::cluster::{Nodes, PATIENCE};
+use ferrymq_tests::cluster::{APPLICATION_CHANNEL, Nodes};
+use ferrymq_tests::wait::eventually;
 
 async fn three() -> Nodes {
-    let mut nodes = Nodes::prepare(3, true).await;
-    for node in 1..=3 {
-        nodes.start(node);
-    }
-    for node in 1..=3 {
-        nodes.wait_up(node).await;
-    }
+    let mut nodes = Nodes::prepare(3, true).await.with_elections();
+    nodes.start_all().await;
     nodes
 }
 
@@ -32,23 +26,13 @@ async fn inv_r1_a_definition_survives_the_loss_of_the_leader() {
         .await
         .expect("defined");
     assert!(report.contains("AMQ8006I"), "{report}");
-    let start = Instant::now();
-    let leading = loop {
-        if let Some(leading) = leader(&nodes, 1).await {
-            break leading;
-        }
-        assert!(start.elapsed() < PATIENCE, "no leader is elected");
-    };
+    let leading = eventually(async || leader(&nodes, 1).await.ok_or("no leader".into())).await;
     nodes.kill(leading);
     let rest: Vec<usize> = (1..=3).filter(|n| *n != leading).collect();
     // The rest elects a leader and takes definitions; the first answer may take an election.
     let host = rest[0];
-    let start = Instant::now();
-    while let Err(report) = nodes.mqsc(host, host, "DEFINE QLOCAL(B) REPLACE").await {
-        assert!(start.elapsed() < PATIENCE, "{report}");
-    }
-    nodes.start(leading);
-    nodes.wait_up(leading).await;
+    eventually(async || nodes.mqsc(host, host, "DEFINE QLOCAL(B) REPLACE").await).await;
+    nodes.bring_up(leading).await;
     for number in 1..=3 {
         let shown = nodes
             .mqsc(number, 1, "DISPLAY QLOCAL(A) MAXDEPTH")
@@ -62,7 +46,7 @@ async fn inv_r1_a_definition_survives_the_loss_of_the_leader() {
 async fn inv_r3_without_a_majority_definitions_are_refused_and_messages_flow() {
     let mut nodes = three().await;
     nodes.define(1, "DEFINE QLOCAL(A)").await;
-    nodes.define(1, "DEFINE CHANNEL(APP.SVRCONN) CHLTYPE(SVRCONN) SSLCIPH(ANY_TLS12_OR_HIGHER) SSLPEER('OU=Applications,O=FerryMQ')").await;
+    nodes.define(1, APPLICATION_CHANNEL).await;
     nodes.kill(2);
     nodes.kill(3);
     let refused = nodes
@@ -73,9 +57,7 @@ async fn inv_r3_without_a_majority_definitions_are_refused_and_messages_flow() {
         refused.contains("9001") || refused.contains("9002"),
         "{refused}"
     );
-    let client = Client::connect(&nodes.application(1))
-        .await
-        .expect("connect");
+    let client = nodes.client(1).await;
     let message = wire::Message {
         data: "x".into(),
         ..wire::Message::default()
@@ -94,11 +76,6 @@ async fn inv_r3_without_a_majority_definitions_are_refused_and_messages_flow() {
     let got = client.get(get).await.expect("get").expect("the message");
     assert_eq!(&got.data[..], b"x");
     // Once a majority has settled the log, the node surely refuses at once or takes the change again.
-    nodes.start(2);
-    nodes.wait_up(2).await;
-    let start = Instant::now();
-    while let Err(report) = nodes.mqsc(1, 1, "DEFINE QLOCAL(C) REPLACE").await {
-        assert!(start.elapsed() < PATIENCE, "{report}");
-        tokio::time::sleep(Duration::from_millis(100)).await;
-    }
+    nodes.bring_up(2).await;
+    eventually(async || nodes.mqsc(1, 1, "DEFINE QLOCAL(C) REPLACE").await).await;
 }

@@ -1,9 +1,10 @@
 //! The four ways to start a message channel, with real processes: who connects says nothing about who sends.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use ferrymq_tests::cluster::{Nodes, PATIENCE};
 use ferrymq_tests::traffic;
+use ferrymq_tests::wait::{eventually, require, until};
 use ferrymq_tests::warnings::REFUSALS;
 
 const CHANNEL: &str = "QM1.TO.QM2";
@@ -39,22 +40,17 @@ async fn two(from: &str, to: &str, connects: &[usize]) -> Nodes {
 
 /// Starts the channel at one end, again and again if it must be, until both show it as running.
 async fn run(nodes: &Nodes, starter: usize) {
-    let start = Instant::now();
     let display = format!("DISPLAY CHSTATUS({CHANNEL}) ALL");
-    loop {
-        nodes
-            .define(starter, &format!("START CHANNEL({CHANNEL})"))
-            .await;
-        let mut states = Vec::new();
+    let start = format!("START CHANNEL({CHANNEL})");
+    eventually(async || {
+        nodes.define(starter, &start).await;
         for number in [1, 2] {
-            states.push(nodes.attribute(number, &display, "STATUS").await);
+            let state = nodes.attribute(number, &display, "STATUS").await;
+            require(state.as_deref() == Some("RUNNING"), format!("{state:?}"))?;
         }
-        if states.iter().all(|s| s.as_deref() == Some("RUNNING")) {
-            return;
-        }
-        assert!(start.elapsed() < PATIENCE, "{states:?}");
-        tokio::time::sleep(Duration::from_millis(50)).await;
-    }
+        Ok(())
+    })
+    .await;
 }
 
 /// Messages flow while each end is killed once and the channel is started anew at `starter`.
@@ -69,8 +65,7 @@ async fn every_message_arrives_once(nodes: &mut Nodes, starter: usize) {
         // The moment of the kill is anybody's.
         tokio::time::sleep(Duration::from_millis(150)).await;
         nodes.kill(number);
-        nodes.start(number);
-        nodes.wait_up(number).await;
+        nodes.bring_up(number).await;
         run(nodes, starter).await;
     }
     producer.await.expect("the producer");
@@ -80,9 +75,7 @@ async fn every_message_arrives_once(nodes: &mut Nodes, starter: usize) {
         .expect("the consumer");
     let expected: Vec<String> = (0..COUNT).map(|n| n.to_string()).collect();
     assert_eq!(got, expected);
-    nodes
-        .wait_for(1, "DISPLAY QLOCAL(QM2) CURDEPTH", "CURDEPTH", "0")
-        .await;
+    nodes.wait_depth(1, "QM2", 0).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -126,8 +119,7 @@ async fn a_requester_that_ran_calls_again_when_its_queue_manager_starts() {
     let mut nodes = two("SVR", "RQSTR", &[2]).await;
     run(&nodes, 2).await;
     nodes.kill(2);
-    nodes.start(2);
-    nodes.wait_up(2).await;
+    nodes.bring_up(2).await;
     let display = format!("DISPLAY CHSTATUS({CHANNEL}) ALL");
     for number in [2, 1] {
         nodes.wait_for(number, &display, "STATUS", "RUNNING").await;
@@ -136,18 +128,9 @@ async fn a_requester_that_ran_calls_again_when_its_queue_manager_starts() {
 
 /// Waits until a node has written a line with both texts to its log.
 async fn wait_logged(nodes: &Nodes, number: usize, texts: [&str; 2]) {
-    let start = Instant::now();
-    loop {
-        let log = std::fs::read_to_string(nodes.log(number)).expect("the log");
-        if log
-            .lines()
-            .any(|line| texts.iter().all(|t| line.contains(t)))
-        {
-            return;
-        }
-        assert!(start.elapsed() < PATIENCE, "{texts:?} is not in the log");
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    }
+    let has_both = |line: &str| texts.iter().all(|t| line.contains(t));
+    let is_logged = async || nodes.logged(number).lines().any(has_both);
+    until(&texts.join(", "), is_logged).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -5,9 +5,10 @@ use std::time::{Duration, Instant};
 
 use ferrymq_client::admin_wire::{ListAccountRequest, MoveExpiry, MoveFilter, MoveMessagesRequest};
 use ferrymq_client::{Client, Session, wire};
-use ferrymq_tests::cluster::{Nodes, PATIENCE};
+use ferrymq_tests::cluster::Nodes;
 use ferrymq_tests::command_line::text;
-use ferrymq_tests::traffic::{get_from, put_to};
+use ferrymq_tests::traffic::{get_from, get_waiting, put_to};
+use ferrymq_tests::wait::{eventually, require, until};
 use ferrymq_types::DeadLetterHeader;
 
 use super::{browse, get_in_unit, move_messages, node, retry, to_origin};
@@ -108,10 +109,8 @@ async fn the_chain_goes_on_where_a_queue_cannot_take_what_failed() {
     assert_eq!(held.as_deref(), Some("1"));
     // It goes as soon as something takes it.
     nodes.define(1, "ALTER QMGR DEADQ(DEAD)").await;
-    let begun = Instant::now();
-    while texts(&client, "DEAD").await.last().map(String::as_str) != Some("held") {
-        assert!(begun.elapsed() < PATIENCE, "it stays");
-    }
+    let has_moved = async || texts(&client, "DEAD").await.pop() == Some("held".into());
+    until("the held message moves", has_moved).await;
 }
 
 /// Acceptance check 5: of ten messages in one unit of work only the one dies that failed too often.
@@ -222,10 +221,7 @@ async fn delays_of_a_hundred_messages_are_spread_within_their_jitter() {
     session.back(unit).await.expect("backed out");
     let mut after = Vec::new();
     for _ in 0..MESSAGES {
-        let get = wire::GetRequest {
-            wait_ms: 20_000,
-            ..get_from("A")
-        };
+        let get = get_waiting("A");
         let got = client.get(get).await.expect("got");
         assert_eq!(
             got.and_then(|m| m.descriptor).map(|d| d.backout_count),
@@ -342,12 +338,7 @@ async fn what_comes_back_is_as_it_was_put_and_expires_as_chosen() {
 async fn usedlq_no_stops_the_channel_or_discards_by_persistence() {
     let mut nodes = Nodes::prepare(2, false).await;
     nodes.expect_logged(&["FMQ9801W", "FMQ9803E"]);
-    for number in [1, 2] {
-        nodes.start(number);
-    }
-    for number in [1, 2] {
-        nodes.wait_up(number).await;
-    }
+    nodes.start_all().await;
     nodes.link(1, 2).await;
     for (number, kind) in [(1, "SDR"), (2, "RCVR")] {
         let alter = format!("ALTER CHANNEL(QM1.TO.QM2) CHLTYPE({kind}) USEDLQ(NO) NPMSPEED(FAST)");
@@ -355,8 +346,7 @@ async fn usedlq_no_stops_the_channel_or_discards_by_persistence() {
     }
     let nowhere = "DEFINE QREMOTE(NOWHERE) RNAME(NOT.THERE) RQMNAME(QM2) XMITQ(QM2)";
     nodes.define(1, nowhere).await;
-    let client = Client::connect(&nodes.application(1)).await;
-    let client = client.expect("connected");
+    let client = nodes.client(1).await;
     let mut fast = put_to("NOWHERE", "fast");
     let message = fast.message.get_or_insert_default();
     let descriptor = message.descriptor.get_or_insert_default();
@@ -368,14 +358,11 @@ async fn usedlq_no_stops_the_channel_or_discards_by_persistence() {
     client.put(put_to("NOWHERE", "kept")).await.expect("put");
     client.put(put_to("OUT.2", "behind it")).await.expect("put");
     let display = "DISPLAY CHSTATUS(QM1.TO.QM2)";
-    let begun = Instant::now();
-    loop {
+    until("the channel retries or stops", async || {
         let status = nodes.attribute(1, display, "STATUS").await;
-        if matches!(status.as_deref(), Some("RETRYING" | "STOPPED")) {
-            break;
-        }
-        assert!(begun.elapsed() < PATIENCE, "{status:?}");
-    }
+        matches!(status.as_deref(), Some("RETRYING" | "STOPPED"))
+    })
+    .await;
     let depth = nodes.attribute(1, "DISPLAY QLOCAL(QM2) CURDEPTH", "CURDEPTH");
     assert_eq!(depth.await.as_deref(), Some("2"), "order is kept");
     assert_eq!(discarded_at(&nodes, 2).await, discarded);
@@ -383,10 +370,8 @@ async fn usedlq_no_stops_the_channel_or_discards_by_persistence() {
 
 /// Waits until a queue manager has discarded something, and says for which reasons.
 async fn discarded_at(nodes: &Nodes, number: usize) -> BTreeSet<u32> {
-    let client = Client::connect(&nodes.administrator(number)).await;
-    let client = client.expect("connected");
-    let begun = Instant::now();
-    loop {
+    let client = nodes.admin_client(number).await;
+    eventually(async || {
         let admin = client.admin();
         let account = admin.account(ListAccountRequest::default());
         let mut entries = account.await.expect("account");
@@ -396,9 +381,7 @@ async fn discarded_at(nodes: &Nodes, number: usize) -> BTreeSet<u32> {
                 reasons.insert(entry.reason_code);
             }
         }
-        if !reasons.is_empty() {
-            return reasons;
-        }
-        assert!(begun.elapsed() < PATIENCE, "nothing is discarded");
-    }
+        require(!reasons.is_empty(), "nothing is discarded").map(|()| reasons)
+    })
+    .await
 }

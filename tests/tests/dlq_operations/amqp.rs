@@ -1,10 +1,8 @@
 //! A stored AMQP message keeps its properties and body, and people see it as JSON.
 
 use ferrymq_tests::cluster::Nodes;
-use ferrymq_tests::command_line::{check, json};
+use ferrymq_tests::command_line::{assert_has, check, json};
 use serde_json::json;
-
-use crate::dlq_operations::assert_has;
 
 /// The body section of the map `{"n": 1}`.
 const MAP: &[u8] = b"\x00\x53\x77\xc1\x06\x02\xa1\x01n\x54\x01";
@@ -49,9 +47,7 @@ async fn an_amqp_message_survives_a_channel_a_backout_queue_an_import_and_an_edi
         &format!("put OUT.2 @map --format MQAMQP {properties}"),
         0,
     );
-    nodes
-        .wait_for(2, "DISPLAY QLOCAL(IN) CURDEPTH", "CURDEPTH", "1")
-        .await;
+    nodes.wait_depth(2, "IN", 1).await;
     assert_has(&run(2, "browse IN", 0).0, r#"{"n":1}"#);
     assert_eq!(run(2, "browse IN --lines", 0).0, "{\"n\":1}\n");
     assert_eq!(run(2, "get IN --rollback", 0).0, r#"{"n":1}"#);

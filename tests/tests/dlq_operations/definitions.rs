@@ -1,9 +1,9 @@
 //! What definitions and configuration mean for dead letters, and what monitoring sees of them.
 
-use ferrymq_tests::command_line::{Home, check, text};
+use ferrymq_tests::command_line::{Home, assert_has, check, text};
 
+use crate::dlq_operations::Node;
 use crate::dlq_operations::messages::with_header;
-use crate::dlq_operations::{Node, assert_has, eventually};
 
 #[test]
 fn a_shorter_retention_warns_and_can_be_undone() {
@@ -19,7 +19,7 @@ fn a_shorter_retention_warns_and_can_be_undone() {
         &node.mqsc("ALTER REDELIVERY('>') DLQEXPIRY(2)"),
         "FMQ8302W: 3 dead letters",
     );
-    eventually(|| node.depth("DEAD") == 0);
+    node.wait_depth("DEAD", 0);
     // They were dead-lettered years ago: the time of removal counts.
     node.run("dlq undo --since 1h");
     assert_eq!(node.run("dlq browse DEAD").matches("restored").count(), 3);
@@ -30,7 +30,7 @@ fn only_get_enabled_releases_a_faulted_queue() {
     let node = Node::start();
     node.mqsc("DEFINE DLQRULE(F) DLQACT(RETRY) MAXCYCLES(0) POISONACT(FAULT)");
     node.fail("Q", "poison");
-    eventually(|| node.depth("Q") == 1);
+    node.wait_depth("Q", 1);
     node.run("put Q next");
     node.mqsc("ALTER QLOCAL(Q) DESCR('x')\nDEFINE QLOCAL(Q) GET(ENABLED) REPLACE");
     let node = node.restart();
@@ -79,13 +79,13 @@ fn the_effective_policy_honours_bothresh_and_names_the_target() {
 
 #[test]
 fn expiry_does_not_evict_operator_actions_and_messages_are_conserved() {
-    let mut node = Node::with_storage("message_log_entries = 100");
+    let node = Node::with_storage("message_log_entries = 100");
     let id = node.fail("Q", "x");
     node.run("dlq purge DLQ.Q --all --yes");
     node.fail("Q", "12345");
     node.mqsc("DEFINE QLOCAL(TICKS)");
     node.run("put TICKS x --count 150 --expiry 100ms");
-    eventually(|| node.depth("TICKS") == 0);
+    node.wait_depth("TICKS", 0);
     let (log, remark) = node.exits(&format!("dlq log --id {id}"), 0);
     assert_eq!(log.lines().count(), 2, "{log}");
     assert_has(&remark, "the log is full (100 entries");

@@ -1,6 +1,8 @@
 //! An undo, a move and an import keep the position and the due time of a message.
 
-use crate::dlq_operations::{Node, assert_has};
+use ferrymq_tests::command_line::assert_has;
+
+use crate::dlq_operations::Node;
 
 #[test]
 fn undoing_a_purge_keeps_scheduled_and_delayed_messages_waiting() {
@@ -29,7 +31,7 @@ fn undoing_a_retry_keeps_the_order_and_a_restart_counts_no_arrivals() {
     node.run("get Q --rollback --count 4");
     let retry = node.operation("dlq retry DLQ.Q --first 2");
     node.run(&format!("dlq undo {retry}"));
-    let mut node = node.restart();
+    let node = node.restart();
 
     let metrics = node.metrics().replace("node=n1,qmgr=QM1,", "");
     for line in [

@@ -1,7 +1,9 @@
 //! Export and import lose nothing.
 
+use ferrymq_tests::command_line::assert_has;
+
+use crate::dlq_operations::Node;
 use crate::dlq_operations::messages::with_header;
-use crate::dlq_operations::{Node, assert_has};
 
 #[test]
 fn an_export_is_imported_whole_and_only_once() {

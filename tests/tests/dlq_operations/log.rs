@@ -1,6 +1,8 @@
 //! Filters of the message log.
 
-use crate::dlq_operations::{Node, assert_has};
+use ferrymq_tests::command_line::assert_has;
+
+use crate::dlq_operations::Node;
 
 #[test]
 fn the_log_is_filtered_by_cause_text_or_hash() {

@@ -11,12 +11,9 @@ mod previews;
 mod rules_tables;
 mod undo;
 
-use std::io::{Read as _, Write as _};
-use std::net::TcpStream;
-use std::time::Instant;
 
-use ferrymq_tests::cluster::PATIENCE;
-use ferrymq_tests::command_line::{Home, Served, check, json};
+use ferrymq_tests::command_line::{Home, Served, check, http_get, json};
+use ferrymq_tests::wait::{block_until, require};
 use serde_json::Value;
 
 /// A node with a persistent queue `Q`, whose messages go to `DLQ.Q` after one failure, and `DEADQ(DEAD)`.
@@ -32,15 +29,13 @@ impl Node {
 
     fn with_storage(lines: &str) -> Self {
         let home = Home::new();
-        let path = home.directory.path().join("node.toml");
         let config = format!(
             "[node]\nname = \"n1\"\ndata_dir = \"data\"\nqmgrs = [\"QM1\"]\n\
              [listen]\nmq = \"127.0.0.1:0\"\nmetrics = \"127.0.0.1:0\"\n\
              [log]\nlevel = \"error\"\n[storage]\nsegment = \"8MiB\"\njournal = \"64MiB\"\n{lines}"
         );
-        std::fs::write(&path, config).expect("written");
         let node = Self {
-            served: Served::start(&home, path.to_str().expect("UTF-8")),
+            served: Served::start(&home, &home.file("node.toml", config)),
             home,
         };
         node.mqsc("DEFINE QLOCAL(DEAD)\nALTER QMGR DEADQ(DEAD)\nDEFINE QLOCAL(Q) DEFPSIST(YES)");
@@ -59,15 +54,11 @@ impl Node {
         }
     }
 
-    /// The metrics, without quotes. Call it once for each start, because the node prints its address once.
-    fn metrics(&mut self) -> String {
-        let mut stream = TcpStream::connect(self.served.next_address()).expect("connected");
-        stream
-            .write_all(b"GET /metrics HTTP/1.1\r\nHost: n1\r\nConnection: close\r\n\r\n")
-            .expect("sent");
-        let mut metrics = String::new();
-        stream.read_to_string(&mut metrics).expect("read");
-        metrics.replace('"', "")
+    /// The metrics, without quotes.
+    fn metrics(&self) -> String {
+        http_get(&self.served.metrics, "/metrics")
+            .1
+            .replace('"', "")
     }
 
     fn arguments<'a>(&'a self, command: &'a str) -> Vec<&'a str> {
@@ -133,6 +124,16 @@ impl Node {
         assert_eq!(self.depth("DLQ.Q"), count);
     }
 
+    #[track_caller]
+    fn wait_prints(&self, command: &str, part: &str) {
+        block_until(|| require(self.run(command).contains(part), part));
+    }
+
+    #[track_caller]
+    fn wait_depth(&self, queue: &str, depth: u32) {
+        block_until(|| require(self.depth(queue) == depth, queue));
+    }
+
     fn depth(&self, queue: &str) -> u32 {
         let shown = self.mqsc(&format!("DISPLAY QLOCAL('{queue}') CURDEPTH"));
         let value = shown
@@ -140,18 +141,4 @@ impl Node {
             .and_then(|(_, rest)| rest.split_once(')'));
         value.expect("a depth").0.parse().expect("a number")
     }
-}
-
-#[track_caller]
-fn eventually(mut condition: impl FnMut() -> bool) {
-    let started = Instant::now();
-    while !condition() {
-        assert!(started.elapsed() < PATIENCE, "the condition never held");
-        std::thread::sleep(std::time::Duration::from_millis(20));
-    }
-}
-
-#[track_caller]
-fn assert_has(text: &str, part: &str) {
-    assert!(text.contains(part), "{part:?} is not in:\n{text}");
 }

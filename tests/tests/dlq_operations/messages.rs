@@ -1,6 +1,8 @@
 //! Dead letters of applications and subscriptions, and messages that wait for redelivery.
 
-use crate::dlq_operations::{Node, assert_has, eventually};
+use ferrymq_tests::command_line::assert_has;
+
+use crate::dlq_operations::Node;
 
 /// `hello` behind an MQDLH as an application writes it: reason 2053, for queue `Q`, in the year 2020.
 pub(crate) fn with_header(integer: fn(u32) -> [u8; 4], queue_manager: &str) -> Vec<u8> {
@@ -43,7 +45,7 @@ fn a_header_written_by_an_application_is_handled_like_any_other() {
     );
     node.pipe(put, with_header(u32::to_le_bytes, "QM1"), 0);
     node.mqsc("DEFINE DLQRULE(ALL) DLQACT(FORWARD) FWDQ(Q) HEADER(NO)");
-    eventually(|| node.depth("Q") == 4);
+    node.wait_depth("Q", 4);
     for got in node.records("get Q --count 4") {
         assert_eq!((&got["size"], &got["format"]), (&5.into(), &"MQSTR".into()));
     }

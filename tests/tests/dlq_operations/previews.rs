@@ -1,6 +1,8 @@
 //! Previews give the answers of the real run, and refusals say what to do.
 
-use crate::dlq_operations::{Node, assert_has, eventually};
+use ferrymq_tests::command_line::assert_has;
+
+use crate::dlq_operations::Node;
 
 #[test]
 fn a_dry_run_fills_its_target_as_the_real_run_does() {
@@ -29,12 +31,12 @@ fn a_bulk_retry_after_a_failed_canary_warns() {
     node.run("dlq jobs plan DLQ.Q --canary 1 --cause backed");
     node.run("dlq jobs start 1");
     node.run("get Q --rollback --wait 60s");
-    eventually(|| node.run("dlq jobs show 1").contains("stopped"));
+    node.wait_prints("dlq jobs show 1", "stopped");
     let (_, warnings) = node.exits("dlq retry DLQ.Q --all", 0);
     assert_has(&warnings, "job 1 on DLQ.Q ended with 9013");
     assert_has(&warnings, "more than 100 messages at once");
     node.run("dlq jobs undo 1");
-    eventually(|| node.run("dlq jobs show 1").contains("undone"));
+    node.wait_prints("dlq jobs show 1", "undone");
     assert_has(&node.exits("dlq jobs start 1", 1).1, "job 1 is undone");
 }
 

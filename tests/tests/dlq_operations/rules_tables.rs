@@ -3,9 +3,9 @@
 use std::io::{BufRead as _, BufReader};
 use std::process::Stdio;
 
-use ferrymq_tests::command_line::check;
+use ferrymq_tests::command_line::{assert_has, check};
 
-use crate::dlq_operations::{Node, assert_has};
+use crate::dlq_operations::Node;
 
 fn write_table(node: &Node, text: &str) -> String {
     let path = node.home.directory.path().join("table.rul");

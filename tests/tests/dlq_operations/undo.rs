@@ -1,6 +1,8 @@
 //! Operations are undone one by one.
 
-use crate::dlq_operations::{Node, assert_has, eventually};
+use ferrymq_tests::command_line::assert_has;
+
+use crate::dlq_operations::Node;
 
 #[test]
 fn undoing_a_purge_restores_neither_other_purges_nor_edited_originals() {
@@ -100,21 +102,19 @@ fn a_restored_message_is_not_killed_again_and_removed_ones_raise_no_alert() {
     node.run("dlq alerts --check");
     node.run("dlq rules set K ORIGQ('Q') DLQACT(KILL) ALERT(YES)");
     let id = node.fail("Q", "x");
-    eventually(|| node.depth("DLQ.Q") == 0);
+    node.wait_depth("DLQ.Q", 0);
     assert!(!node.run("dlq alerts -o json").contains("SYSTEM.REMOVED"));
     node.run(&format!("dlq undo --id {id}"));
     let node = node.restart();
     // Once the rule has removed a later message, it has had its turn with this one.
     let later = node.fail("Q", "y");
-    eventually(|| {
-        node.run(&format!("dlq show {later}"))
-            .contains("State: removed")
-    });
+    let show = format!("dlq show {later}");
+    node.wait_prints(&show, "State: removed");
     assert_has(
         &node.run(&format!("dlq show {id}")),
         "State: restored, on DLQ.Q",
     );
-    eventually(|| node.run("dlq alerts -o json").contains("urgent"));
+    node.wait_prints("dlq alerts -o json", "urgent");
     assert_has(&node.exits("dlq alerts --check", 1).0, "urgent");
 }
 

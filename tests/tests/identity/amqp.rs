@@ -5,9 +5,10 @@ use std::process::{Child, Command, Stdio};
 
 use ferrymq_tests::amqp::{self, Endpoint, Library, StockClient};
 use ferrymq_tests::cluster::{Nodes, private_address};
+use ferrymq_tests::wait::until;
 use serde_json::{Value, json};
 
-use crate::identity::support::{cli, cli_error, eventually, file, run, start};
+use crate::identity::support::{cli, cli_error, run, start};
 
 /// As channel `APP` of gRPC callers.
 pub(crate) const CHANNEL: &str = "DEFINE CHANNEL(AMQP) CHLTYPE(AMQP) SSLCAUTH(OPTIONAL)";
@@ -16,7 +17,7 @@ pub(crate) const CHANNEL: &str = "DEFINE CHANNEL(AMQP) CHLTYPE(AMQP) SSLCAUTH(OP
 const PASSWORD: &str = "correct: horse";
 
 pub(crate) fn add_bob(nodes: &Nodes) {
-    std::fs::write(file(nodes, "bob"), PASSWORD).expect("write the password");
+    std::fs::write(nodes.path("bob"), PASSWORD).expect("write the password");
     cli(nodes, "auth user add bob --new-password-file bob");
 }
 
@@ -24,7 +25,7 @@ pub(crate) fn add_bob(nodes: &Nodes) {
 pub(crate) fn endpoint(nodes: &Nodes, who: &str) -> Endpoint {
     let mut endpoint = Endpoint::of(nodes, 1);
     if let Some(tls) = &mut endpoint.tls {
-        let files = ["crt", "key"].map(|extension| file(nodes, &format!("{who}.{extension}")));
+        let files = ["crt", "key"].map(|extension| nodes.path(&format!("{who}.{extension}")));
         tls.certificate_and_key = ["app", "other", "admin"]
             .contains(&who)
             .then_some(files.into());
@@ -47,7 +48,7 @@ impl Site {
         let rhea = StockClient::find(Library::Rhea)?;
         nodes.listen_amqp(1);
         nodes.expect_logged(&["AMQ9519E", "AMQ9558E"]);
-        let nodes = start(nodes, 1).await;
+        let nodes = start(nodes).await;
         Some(Self { nodes, rhea })
     }
 
@@ -93,7 +94,7 @@ async fn assert_cut_off(client: Child) {
             .expect("its status")
             .is_some()
     };
-    eventually("the node ends the connection", has_ended).await;
+    until("the node ends the connection", has_ended).await;
 }
 
 #[tokio::test]
@@ -234,9 +235,7 @@ async fn loopback_needs_no_channel_and_obeys_one_that_exists() {
             .starts_with("REPLY.")
     );
     site.attempt("anonymous", "send topic://news").unwrap();
-    site.nodes
-        .wait_for(1, "DISPLAY QLOCAL(Q)", "CURDEPTH", "1")
-        .await;
+    site.nodes.wait_depth(1, "Q", 1).await;
     site.refuses("anonymous", "send Q 2000", "2010");
     site.run("ALTER CHANNEL(AMQP) CHLTYPE(AMQP) TMPMODEL(ABSENT)")
         .await;

@@ -11,8 +11,9 @@ use ferrymq_objects::{
 use ferrymq_tests::amqp::{Library, StockClient};
 use ferrymq_tests::cluster::Nodes;
 use ferrymq_tests::traffic::put_to;
+use ferrymq_tests::wait::until;
 
-use crate::identity::support::{Caller, PASSWORD, add_user, eventually, run, start};
+use crate::identity::support::{Caller, PASSWORD, add_user, run, start};
 
 const TABLE: &str = include_str!("attributes.txt");
 
@@ -97,13 +98,13 @@ async fn attempt(nodes: &Nodes, who: &str) -> Result<(), String> {
 async fn every_restriction_is_enforced_or_fails_closed() {
     let nodes = Nodes::prepare(2, false).await;
     nodes.listen_amqp(1);
-    let nodes = start(nodes, 2).await;
+    let nodes = start(nodes).await;
     run(&nodes, 1, crate::identity::amqp::CHANNEL).await;
     crate::identity::amqp::add_bob(&nodes);
     let has_rhea = StockClient::find(Library::Rhea).is_some();
     nodes.link(2, 1).await;
     add_user(&nodes, "alice");
-    let log = || std::fs::read_to_string(nodes.log(1)).unwrap();
+    let log = || nodes.logged(1);
     let mut row = "";
     for (word, rest) in lines() {
         match word {
@@ -128,7 +129,7 @@ async fn every_restriction_is_enforced_or_fails_closed() {
                     .await
                     .expect_err(&format!("{row}: {rest}"));
                 let what = format!("{row}: the log says {cause:?}; the caller saw {told:?}");
-                eventually(&what, async || {
+                until(&what, async || {
                     told.contains(cause) || log()[logged..].contains(cause)
                 })
                 .await;
@@ -150,7 +151,7 @@ async fn every_restriction_is_enforced_or_fails_closed() {
                     .await;
             }
             "disconnects-partner" => {
-                eventually("the running channel is cut off", async || {
+                until("the running channel is cut off", async || {
                     log().contains("FMQ9410W")
                 })
                 .await

@@ -3,7 +3,7 @@
 use ferrymq_tests::cluster::Nodes;
 use ferrymq_tests::command_line::json;
 
-use crate::identity::support::{Caller, PASSWORD, add_user, cli, cli_error, file, one_node};
+use crate::identity::support::{Caller, PASSWORD, add_user, cli, cli_error, one_node};
 use crate::identity::web::Web;
 
 #[tokio::test]
@@ -18,8 +18,7 @@ async fn the_log_survives_a_kill_and_reveals_an_edit() {
     cli(&nodes, "browse Q --channel APP");
     cli(&nodes, "dump --all");
     nodes.kill(1);
-    nodes.start(1);
-    nodes.wait_up(1).await;
+    nodes.bring_up(1).await;
 
     let listed = cli(&nodes, "log audit -o json");
     let summary = |line| {
@@ -45,8 +44,7 @@ async fn the_log_survives_a_kill_and_reveals_an_edit() {
             "{expected} in {entries:#?}"
         );
     }
-    let written =
-        listed + &std::fs::read_to_string(nodes.log(1)).unwrap() + &cli(&nodes, "config export");
+    let written = listed + &nodes.logged(1) + &cli(&nodes, "config export");
     for secret in ["horse", "mistyped", "argon2", "confidential"] {
         assert!(!written.contains(secret), "{secret}");
     }
@@ -73,7 +71,7 @@ async fn passwords_in_scripts_appear_in_no_output() {
     let valid = "ALTER QMGR KEYRPWD('hunter2')\nDEFINE AUTHINFO(L) AUTHTYPE(IDPWLDAP) REPLACE ldappwd +\n ('a)+\n hunter2')\n";
     let invalid = "ALTER QMGR KEYRPWD(hunter2) NONSENSE\nALTER QMGR KEYRPWD(a hunter2)\nALTER QMGR INITKEY('hunter2\nDEFINE QLOCAL(A) PASSWORD(hunter2)\n";
     for script in [valid, invalid] {
-        std::fs::write(file(&nodes, "s.mqsc"), script).unwrap();
+        std::fs::write(nodes.path("s.mqsc"), script).unwrap();
         for command in [
             "mqsc -f",
             "mqsc -v -f",
@@ -83,7 +81,7 @@ async fn passwords_in_scripts_appear_in_no_output() {
         ] {
             for format in ["text", "json"] {
                 let arguments = format!("{command} s.mqsc -o {format}");
-                let output = nodes.run(1, &arguments.split(' ').collect::<Vec<_>>());
+                let output = nodes.run_line(1, &arguments);
                 let shown = String::from_utf8([output.stdout, output.stderr].concat())
                     .unwrap()
                     .to_lowercase();
@@ -94,7 +92,7 @@ async fn passwords_in_scripts_appear_in_no_output() {
             }
         }
     }
-    let logs = cli(&nodes, "log audit") + &std::fs::read_to_string(nodes.log(1)).unwrap();
+    let logs = cli(&nodes, "log audit") + &nodes.logged(1);
     assert!(
         logs.contains("KEYRPWD(********)") && !logs.to_lowercase().contains("hunter2"),
         "{logs}"
@@ -108,10 +106,10 @@ async fn regression_malformed_input_leaves_no_secret_in_any_output_or_file() {
     let script = "ALTER QMGR KEYRPWD=hunter2\nALTER QMGR KEYRPW('hunter2')\nALTER QMGR KEYRPWD(a)hunter2)\n\
         ALTER QMGR KEYRPWD(\"a)hunter2\")\nALTER QMGR KEYRPWD(a;hunter2)\nALTER QMGR keyrpwd\n('hunter2')\n\
         ALTER QMGR INITKEY('it's) +\n hunter2')\nDEFINE QLOCAL(HELP) REPLACE DESCR('password: ask Ann')\n";
-    std::fs::write(file(&nodes, "s.mqsc"), script).unwrap();
-    let config = std::fs::read_to_string(file(&nodes, "n1.toml")).unwrap();
+    std::fs::write(nodes.path("s.mqsc"), script).unwrap();
+    let config = std::fs::read_to_string(nodes.path("n1.toml")).unwrap();
     std::fs::write(
-        file(&nodes, "n1.toml"),
+        nodes.path("n1.toml"),
         config + "[autoconfig]\nmqsc = [\"s.mqsc\"]\n",
     )
     .unwrap();
@@ -138,7 +136,7 @@ async fn regression_malformed_input_leaves_no_secret_in_any_output_or_file() {
         "status --user alice:hunter2",
         "status --user alice:hunter2 --password-file password",
     ] {
-        let output = nodes.run(1, &arguments.split(' ').collect::<Vec<_>>());
+        let output = nodes.run_line(1, arguments);
         let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
         assert!(!text.contains("Usage:"), "{text}");
         shown.push((arguments, text));
@@ -170,7 +168,7 @@ async fn regression_malformed_input_leaves_no_secret_in_any_output_or_file() {
     assert_eq!(web.put("Q", "hunter2", "alice"), 401);
     nodes.wait_logged(1, "FMQ9302E").await;
     shown.push(("audit log", cli(nodes, "log audit")));
-    shown.push(("log", std::fs::read_to_string(nodes.log(1)).unwrap()));
+    shown.push(("log", nodes.logged(1)));
     shown.retain(|(_, text)| text.to_lowercase().contains("hunter2"));
     assert!(shown.is_empty(), "{shown:#?}");
 }

@@ -2,7 +2,7 @@
 
 use ferrymq_tests::cluster::Nodes;
 
-use crate::identity::support::{cli, cli_error, file};
+use crate::identity::support::{cli, cli_error};
 use crate::identity::web::Web;
 
 const MANUAL: &str = include_str!("../../../docs/security.md");
@@ -18,9 +18,9 @@ async fn the_manual_locks_a_queue_manager_down() {
     let web = Web::start(Nodes::prepare(1, false).await).await;
     let nodes = &web.nodes;
     cli(nodes, "init trial --nodes 3 --port 0");
-    let objects = std::fs::read_to_string(file(nodes, "trial/node1/objects.mqsc")).unwrap();
+    let objects = std::fs::read_to_string(nodes.path("trial/node1/objects.mqsc")).unwrap();
     std::fs::write(
-        file(nodes, "objects.mqsc"),
+        nodes.path("objects.mqsc"),
         objects.replace("O=FerryMQ", "O=Example"),
     )
     .unwrap();
@@ -31,21 +31,19 @@ async fn the_manual_locks_a_queue_manager_down() {
     );
     for user in ["alice", "oncall", "shop"] {
         std::fs::write(
-            file(nodes, &format!("{user}.pw")),
+            nodes.path(&format!("{user}.pw")),
             format!("secret of {user}\n"),
         )
         .unwrap();
     }
-    std::fs::write(file(nodes, "lockdown.mqsc"), blocks("mqsc").next().unwrap()).unwrap();
+    std::fs::write(nodes.path("lockdown.mqsc"), blocks("mqsc").next().unwrap()).unwrap();
     for arguments in blocks("sh")
         .flat_map(str::lines)
         .filter_map(|line| line.strip_prefix("ferrymq "))
     {
         cli(nodes, arguments);
     }
-    nodes
-        .wait_for(1, "DISPLAY QLOCAL(ORDERS)", "CURDEPTH", "1")
-        .await;
+    nodes.wait_depth(1, "ORDERS", 1).await;
     nodes
         .wait_for(1, "DISPLAY QLOCAL(ORDERS)", "BOTHRESH", "3")
         .await;
@@ -62,7 +60,7 @@ async fn the_manual_locks_a_queue_manager_down() {
     assert!(nodes.define(1, partner).await.contains("AMQ9783I"));
 
     // Choosing among several addresses must not look like a refused application.
-    let address = nodes.connection_name(1).replace('(', ":").replace(')', "");
+    let address = nodes.address(1).to_string();
     let refusals = format!(
         "log audit --contains refused -m QM1 --channel ADMIN.SVRCONN --url https://{address},{address}"
     );

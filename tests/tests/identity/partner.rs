@@ -1,12 +1,12 @@
 //! A partner company's channel as docs/security.md adds it, and what the partner's CA cannot do.
 
-use ferrymq_client::{Client, wire};
+use ferrymq_client::wire;
 use ferrymq_tests::cluster::Nodes;
 use ferrymq_tests::command_line::text;
 use ferrymq_tests::traffic::put_to;
 use ferrymq_tests::warnings::REFUSALS;
 
-use crate::identity::support::{cli, file, run};
+use crate::identity::support::{cli, run};
 
 const MANUAL: &str = include_str!("../../../docs/security.md");
 
@@ -22,26 +22,17 @@ fn block(language: &str) -> &'static str {
 }
 
 fn edit(nodes: &Nodes, name: &str, change: impl FnOnce(String) -> String) {
-    let old = std::fs::read_to_string(file(nodes, name)).expect("read");
-    std::fs::write(file(nodes, name), change(old)).expect("write");
+    let old = std::fs::read_to_string(nodes.path(name)).expect("read");
+    std::fs::write(nodes.path(name), change(old)).expect("write");
 }
 
 /// The output of a command, and whether it succeeded.
 fn attempt(nodes: &Nodes, arguments: &str) -> (bool, String) {
-    let output = nodes.run(1, &arguments.split_whitespace().collect::<Vec<_>>());
+    let output = nodes.run_line(1, arguments);
     (
         output.status.success(),
         text(&output.stdout) + &text(&output.stderr),
     )
-}
-
-fn host(nodes: &Nodes, number: usize) -> String {
-    nodes
-        .connection_name(number)
-        .split('(')
-        .next()
-        .expect("a host")
-        .to_owned()
 }
 
 /// Creates the CA of the bank, with a certificate for each subject. Returns the CA's certificate.
@@ -52,12 +43,12 @@ fn bank_issues(nodes: &Nodes, certificates: &[(&str, &str, usize)]) -> String {
             nodes,
             &format!(
                 "cert server {subject} --dir bank --out {name} --san {}",
-                host(nodes, *node)
+                nodes.address(*node).ip()
             ),
         );
     }
-    std::fs::copy(file(nodes, "bank/ca.crt"), file(nodes, "bank-ca.crt")).expect("copy");
-    std::fs::read_to_string(file(nodes, "bank-ca.crt")).expect("read")
+    std::fs::copy(nodes.path("bank/ca.crt"), nodes.path("bank-ca.crt")).expect("copy");
+    std::fs::read_to_string(nodes.path("bank-ca.crt")).expect("read")
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -89,8 +80,7 @@ async fn a_partner_exchanges_messages_and_its_ca_issues_nobody_else() {
     let (valid, report) = attempt(&nodes, "serve --check --config n1.toml");
     assert!(valid && !report.contains("nothing restricts"), "{report}");
     for number in [1, 2] {
-        nodes.start(number);
-        nodes.wait_up(number).await;
+        nodes.bring_up(number).await;
     }
 
     run(&nodes, 1, "DEFINE QLOCAL(DLQ);ALTER QMGR DEADQ(DLQ);DEFINE CHANNEL(APP.SVRCONN) CHLTYPE(SVRCONN);\
@@ -98,7 +88,7 @@ async fn a_partner_exchanges_messages_and_its_ca_issues_nobody_else() {
         SET AUTHREC PROFILE(DLQ) OBJTYPE(QUEUE) GROUP('Applications') AUTHADD(BROWSE);\
         DEFINE CHANNEL(QM3.TO.QM1) CHLTYPE(RCVR) SSLCIPH(ANY)").await;
     let script = block("mqsc").replace("mq.bank.example(1414)", &nodes.connection_name(2));
-    std::fs::write(file(&nodes, "bank.mqsc"), script).unwrap();
+    std::fs::write(nodes.path("bank.mqsc"), script).unwrap();
     cli(&nodes, "mqsc -f bank.mqsc");
     let sender = |channel: &str, queue: &str| {
         format!(
@@ -117,10 +107,8 @@ async fn a_partner_exchanges_messages_and_its_ca_issues_nobody_else() {
     .await;
 
     cli(&nodes, "put PAYMENTS@BANK order --channel APP.SVRCONN");
-    nodes
-        .wait_for(2, "DISPLAY QLOCAL(PAYMENTS)", "CURDEPTH", "1")
-        .await;
-    let bank = Client::connect(&nodes.application(2)).await.unwrap();
+    nodes.wait_depth(2, "PAYMENTS", 1).await;
+    let bank = nodes.client(2).await;
     for reply_to in ["BANK", "QM3"] {
         let mut put = put_to("BANK.STATEMENTS", "statement");
         put.object_queue_manager = "QM1".into();
@@ -133,15 +121,9 @@ async fn a_partner_exchanges_messages_and_its_ca_issues_nobody_else() {
         bank.put(put).await.unwrap();
     }
     // The report to the bank is sent. One to another queue manager of ours would carry the bank's data past its authority.
-    nodes
-        .wait_for(2, "DISPLAY QLOCAL(PAYMENTS)", "CURDEPTH", "2")
-        .await;
-    nodes
-        .wait_for(1, "DISPLAY QLOCAL(DLQ)", "CURDEPTH", "1")
-        .await;
-    nodes
-        .wait_for(1, "DISPLAY QLOCAL(BANK.STATEMENTS)", "CURDEPTH", "1")
-        .await;
+    nodes.wait_depth(2, "PAYMENTS", 2).await;
+    nodes.wait_depth(1, "DLQ", 1).await;
+    nodes.wait_depth(1, "BANK.STATEMENTS", 1).await;
 
     nodes
         .wait_logged(1, "CA is not trusted for channel QM3.TO.QM1")
@@ -195,23 +177,15 @@ async fn a_partners_ca_issues_no_node_and_a_narrowed_ca_loses_its_connections() 
             ("app2", "CN=app2,OU=Applications,O=FerryMQ", 1),
         ],
     );
-    std::fs::copy(
-        file(&nodes, "bank-ca.crt"),
-        file(&nodes, "applications-ca.crt"),
-    )
-    .unwrap();
+    std::fs::copy(nodes.path("bank-ca.crt"), nodes.path("applications-ca.crt")).unwrap();
     let applications = "[[trust]]\nca = \"applications-ca.crt\"\nissues = [\"applications\"]\n";
     edit(&nodes, "n1.toml", |config| {
         config + block("toml") + applications
     });
-    let nodes = {
-        nodes.start(1);
-        nodes.wait_up(1).await;
-        nodes
-    };
+    nodes.bring_up(1).await;
     run(&nodes, 1, crate::identity::support::OBJECTS).await;
 
-    let cluster = std::fs::read_to_string(file(&nodes, "cluster.toml")).unwrap();
+    let cluster = std::fs::read_to_string(nodes.path("cluster.toml")).unwrap();
     let peer = cluster
         .lines()
         .find_map(|line| line.strip_prefix("peer = "))
@@ -233,11 +207,7 @@ async fn a_partners_ca_issues_no_node_and_a_narrowed_ca_loses_its_connections() 
     assert_eq!(caller.put().await, 0);
     let session = caller.session().await;
     cli(&nodes, "cert ca CN=New-CA --dir new");
-    std::fs::copy(
-        file(&nodes, "new/ca.crt"),
-        file(&nodes, "applications-ca.crt"),
-    )
-    .unwrap();
+    std::fs::copy(nodes.path("new/ca.crt"), nodes.path("applications-ca.crt")).unwrap();
     session.assert_cut_off().await;
     assert_eq!(
         crate::identity::support::Caller::connect(&nodes, 1, Some("app2"))

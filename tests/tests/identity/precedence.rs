@@ -3,7 +3,7 @@
 use ferrymq_tests::cluster::Nodes;
 use ferrymq_tests::command_line::json;
 
-use crate::identity::support::{Caller, cli, file, one_node, run};
+use crate::identity::support::{Caller, cli, one_node, run};
 
 const EXPLAIN: &str = "auth explain - Q --via APP --client-cert app.crt";
 
@@ -56,7 +56,7 @@ async fn regression_a_broader_record_never_overrides_a_block() {
     // One batch: the second record is checked against the first.
     let script = "SET CHLAUTH(APP) TYPE(SSLPEERMAP) SSLPEER('CN=a*') USERSRC(NOACCESS)\n\
         SET CHLAUTH(APP) TYPE(SSLPEERMAP) SSLPEER('CN=*p') USERSRC(CHANNEL)\n";
-    std::fs::write(file(&nodes, "tie.mqsc"), script).unwrap();
+    std::fs::write(nodes.path("tie.mqsc"), script).unwrap();
     for command in [["config", "check"], ["config", "diff"], ["mqsc", "-f"]] {
         let output = nodes.run(1, &[command[0], command[1], "tie.mqsc"]);
         assert!(!output.status.success(), "{command:?}");

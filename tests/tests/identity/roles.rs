@@ -10,7 +10,7 @@ use prost::Message;
 use tonic::Status;
 use tonic_prost::ProstCodec;
 
-use crate::identity::support::{Caller, PASSWORD, add_user, file, one_node, reason, run, start};
+use crate::identity::support::{Caller, PASSWORD, add_user, one_node, reason, run, start};
 
 /// Who is allowed: `A`dministrator, `R`ead-only, `D`ead-letter operator, a`U`ditor, a user with `N`o role, or anonymous (`-`).
 /// Authority records are enabled and grant nothing.
@@ -379,7 +379,7 @@ async fn is_partner(caller: &Caller, path: &str) -> bool {
 async fn every_rpc_admits_exactly_the_listed_roles() {
     let nodes = Nodes::prepare(1, true).await;
     nodes.configure(1, "auth", r#"role_peers = { auditor = ["CN=other"] }"#);
-    let nodes = start(nodes, 1).await;
+    let nodes = start(nodes).await;
     run(&nodes, 1, OBJECTS).await;
     let anonymous = Caller::connect(&nodes, 1, None).await;
     let mut callers = Vec::new();
@@ -395,7 +395,7 @@ async fn every_rpc_admits_exactly_the_listed_roles() {
     }
     callers.push(("-", anonymous));
     let by_certificate = Caller::connect(&nodes, 1, Some("other")).await;
-    let config = std::fs::read_to_string(file(&nodes, "n1.toml")).unwrap();
+    let config = std::fs::read_to_string(nodes.path("n1.toml")).unwrap();
     let peer_address = config
         .lines()
         .find_map(|line| line.strip_prefix("peer = "))
@@ -492,14 +492,12 @@ async fn a_report_needs_put_authority_for_the_reply_queue() {
     assert_eq!(put(0).await, 0);
     run(&nodes, 1, &grant("PAYROLL")).await;
     assert_eq!(put(0x700).await, 0);
-    nodes
-        .wait_for(1, "DISPLAY QLOCAL(PAYROLL)", "CURDEPTH", "1")
-        .await;
+    nodes.wait_depth(1, "PAYROLL", 1).await;
 }
 
 #[tokio::test]
 async fn a_receiver_needs_put_authority_for_a_local_reply_queue() {
-    let nodes = start(Nodes::prepare(2, false).await, 2).await;
+    let nodes = start(Nodes::prepare(2, false).await).await;
     nodes.link(2, 1).await;
     let confined = "ALTER CHANNEL(QM2.TO.QM1) CHLTYPE(RCVR) MCAUSER('mca');\
         SET AUTHREC OBJTYPE(QMGR) PRINCIPAL('mca') AUTHADD(SETALL);\

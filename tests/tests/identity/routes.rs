@@ -14,7 +14,7 @@ use ferrymq_tests::warnings::REFUSALS;
 use ferrymq_types::{DeadLetterHeader, MessageDescriptor, ReasonCode, Timestamp};
 use prost::Message as _;
 
-use crate::identity::support::{PASSWORD, add_user, file, run};
+use crate::identity::support::{PASSWORD, add_user, run};
 
 const SECRET: &str = "salary of the director";
 const APP: &str = "--cert app.crt --key app.key --channel APP.SVRCONN";
@@ -198,8 +198,7 @@ impl Site {
         nodes.configure(2, "listen", &format!("https = \"{https}\""));
         nodes.listen_amqp(2);
         for number in [1, 2] {
-            nodes.start(number);
-            nodes.wait_up(number).await;
+            nodes.bring_up(number).await;
         }
         nodes.link(1, 2).await;
         run(&nodes, 2, OBJECTS).await;
@@ -261,12 +260,6 @@ impl Site {
             .expect("a connection")
     }
 
-    async fn wait_depth(&self, queue: &str, depth: &str) {
-        self.nodes
-            .wait_for(2, &format!("DISPLAY QLOCAL({queue})"), "CURDEPTH", depth)
-            .await;
-    }
-
     /// A put is refused at QM2. At QM1, which has no records, it is accepted; QM2 then dead-letters it, and no retry delivers it.
     async fn refused_everywhere(&self, put: wire::PutRequest) {
         assert_eq!(
@@ -290,7 +283,8 @@ impl Site {
             .put(put)
             .await
             .expect("QM1 accepts it");
-        self.wait_depth("DLQ", if has_report { "2" } else { "1" })
+        self.nodes
+            .wait_depth(2, "DLQ", if has_report { 2 } else { 1 })
             .await;
         ferrymq_types::MessageId::from_slice(&done.message_id)
             .expect("an id")
@@ -298,12 +292,7 @@ impl Site {
     }
 
     async fn create_queue(&self, name: &str) -> u32 {
-        let session = self
-            .client(2, "app")
-            .await
-            .session()
-            .await
-            .expect("a session");
+        let session = self.nodes.session(2).await;
         let open = wire::OpenCall {
             queue: "MODEL".into(),
             dynamic_queue: name.into(),
@@ -350,7 +339,7 @@ impl Site {
             put.object_queue_manager = "QM2".into();
             assert_eq!(code(self.client(1, "app").await.put(put).await), 0);
         }
-        self.wait_depth("PAYROLL", "3").await;
+        self.nodes.wait_depth(2, "PAYROLL", 3).await;
         self.admin("mqsc -e DELETE~SUB('wages')");
     }
 
@@ -424,12 +413,7 @@ impl Site {
                 );
             }
             Route::Publication => {
-                let session = self
-                    .client(2, "app")
-                    .await
-                    .session()
-                    .await
-                    .expect("a session");
+                let session = self.nodes.session(2).await;
                 let to_payroll = wire::SubscribeCall {
                     queue: "PAYROLL".into(),
                     ..subscription("")
@@ -493,7 +477,7 @@ impl Site {
                 assert_eq!(self.create_queue("QM8").await, 0);
                 self.admin("put IN@QM8 x --channel ADMIN");
                 self.admin("put FAR x --channel ADMIN");
-                self.wait_depth("HUB", "2").await;
+                self.nodes.wait_depth(2, "HUB", 2).await;
             }
             Route::Backout => {
                 assert_eq!(self.create_queue("FAILING").await, 0);
@@ -504,7 +488,7 @@ impl Site {
             }
             Route::Expiry => {
                 self.admin("put PAYROLL old --expiry 100ms --channel ADMIN");
-                self.wait_depth("EXP.PAYROLL", "1").await;
+                self.nodes.wait_depth(2, "EXP.PAYROLL", 1).await;
                 self.refused(APP, "browse EXP.PAYROLL");
             }
             Route::OwnHeader => {
@@ -536,7 +520,7 @@ impl Site {
                 self.send(intruder()).await;
                 for action in ["RETRY", "FWD) FWDQ(&DESTQ) HEADER(NO"] {
                     let table = format!("WAIT(NO) RETRYINT(1)\nACTION({action})\n");
-                    std::fs::write(file(&self.nodes, "rules"), table).expect("write the table");
+                    std::fs::write(self.nodes.path("rules"), table).expect("write the table");
                     let (_, output) = self.cli(2, "dlq run -f rules DLQ");
                     assert!(
                         output.contains("is refused: MQRC_NOT_AUTHORIZED"),
@@ -544,7 +528,7 @@ impl Site {
                     );
                 }
                 std::fs::write(
-                    file(&self.nodes, "rules"),
+                    self.nodes.path("rules"),
                     "WAIT(NO)\nACTION(RETRY) PUTAUT(CTX)\n",
                 )
                 .expect("write the table");
@@ -568,7 +552,7 @@ impl Site {
                     "DEFINE DLQRULE(ALL) DLQACT(RETRY) CYCLEDELAY(0)",
                 )
                 .await;
-                self.wait_depth("HR", "1").await;
+                self.nodes.wait_depth(2, "HR", 1).await;
                 run(&self.nodes, 2, "DELETE DLQRULE(ALL)").await;
             }
             Route::Move => {
@@ -588,7 +572,7 @@ impl Site {
                     &format!("dlq edit {id} --body y --to PAYROLL --yes"),
                 );
                 let forged = with_headers(&["PAYROLL"]).message.expect("a message").data;
-                std::fs::write(file(&self.nodes, "forged"), forged).expect("write the body");
+                std::fs::write(self.nodes.path("forged"), forged).expect("write the body");
                 self.refused(
                     ONCALL,
                     &format!("dlq edit {id} --body @forged --to IN.BACKOUT --yes"),
@@ -597,7 +581,7 @@ impl Site {
             Route::Import => {
                 self.send(intruder()).await;
                 let export = self.nodes.run(2, &["dlq", "export", "DLQ"]);
-                std::fs::write(file(&self.nodes, "export"), check(&export, 0).0)
+                std::fs::write(self.nodes.path("export"), check(&export, 0).0)
                     .expect("write the export");
                 self.refused(ONCALL, "dlq import export --to PAYROLL");
             }
@@ -638,7 +622,7 @@ impl Site {
                     "DEFINE DLQRULE(ALL) DLQACT(RETRY) MAXCYCLES(0)",
                 )
                 .await;
-                self.wait_depth("DLQ", "0").await;
+                self.nodes.wait_depth(2, "DLQ", 0).await;
                 run(&self.nodes, 2, "DELETE DLQRULE(ALL)").await;
                 self.refused(APP, "browse PAYROLL;POISON");
                 self.refused(ONCALL, "poison retry PAYROLL --all --yes");
@@ -663,7 +647,7 @@ impl Site {
                         "content-type: application/json",
                     ])
                     .args(["-u", &format!("{user}:{PASSWORD}"), "--cacert"])
-                    .arg(file(&self.nodes, "ca.crt"))
+                    .arg(self.nodes.path("ca.crt"))
                     .args(body.iter().flat_map(|body| ["-d", body]))
                     .arg(format!("{}/queues/PAYROLL/{path}", self.rest));
                     let answer = check(&curl.output().expect("run curl"), 0).0;

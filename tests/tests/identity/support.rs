@@ -1,8 +1,5 @@
 //! Nodes with users, and callers that use nothing but gRPC metadata.
 
-use std::path::PathBuf;
-use std::time::{Duration, Instant};
-
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use ferrymq_proto::status::CallError;
@@ -24,23 +21,22 @@ pub(crate) const PASSWORD: &str = "corr\u{e8}ct: horse";
 pub(crate) const OBJECTS: &str = "DEFINE QLOCAL(Q);DEFINE CHANNEL(APP) CHLTYPE(SVRCONN) SSLCAUTH(OPTIONAL);\
     DEFINE AUTHINFO(PW) AUTHTYPE(IDPWOS) CHCKCLNT(OPTIONAL) FAILDLAY(0);ALTER QMGR CONNAUTH(PW)";
 
-pub(crate) async fn start(mut nodes: Nodes, count: usize) -> Nodes {
+pub(crate) async fn start(mut nodes: Nodes) -> Nodes {
     // Every test of this suite has somebody refused, at the port of the nodes too.
     nodes.expect_logged(REFUSALS);
     nodes.expect_logged(&[
         "refused a call from another node",
         "refused a request to join",
     ]);
-    (1..=count).for_each(|number| nodes.start(number));
-    for number in 1..=count {
-        nodes.wait_up(number).await;
+    nodes.start_all().await;
+    for number in nodes.numbers() {
         run(&nodes, number, OBJECTS).await;
     }
     nodes
 }
 
 pub(crate) async fn one_node() -> Nodes {
-    start(Nodes::prepare(1, false).await, 1).await
+    start(Nodes::prepare(1, false).await).await
 }
 
 /// Runs MQSC commands that are separated by semicolons.
@@ -50,31 +46,22 @@ pub(crate) async fn run(nodes: &Nodes, number: usize, script: &str) {
     }
 }
 
-/// A file beside the nodes' configuration files.
-pub(crate) fn file(nodes: &Nodes, name: &str) -> PathBuf {
-    nodes.log(1).with_file_name(name)
-}
-
 /// The output of a successful command of the administrator at node 1.
 #[track_caller]
 pub(crate) fn cli(nodes: &Nodes, arguments: &str) -> String {
-    check(
-        &nodes.run(1, &arguments.split_whitespace().collect::<Vec<_>>()),
-        0,
-    )
-    .0
+    check(&nodes.run_line(1, arguments), 0).0
 }
 
 /// The error output of a command that must fail.
 #[track_caller]
 pub(crate) fn cli_error(nodes: &Nodes, arguments: &str) -> String {
-    let output = nodes.run(1, &arguments.split_whitespace().collect::<Vec<_>>());
+    let output = nodes.run_line(1, arguments);
     assert!(!output.status.success(), "{arguments}");
     String::from_utf8_lossy(&output.stderr).into_owned()
 }
 
 pub(crate) fn add_user(nodes: &Nodes, arguments: &str) {
-    std::fs::write(file(nodes, "password"), format!("\u{feff}{PASSWORD}\r\n"))
+    std::fs::write(nodes.path("password"), format!("\u{feff}{PASSWORD}\r\n"))
         .expect("write the password");
     cli(
         nodes,
@@ -87,14 +74,6 @@ pub(crate) fn reason<T>(result: Result<T, Status>) -> u32 {
     result.map_or_else(|status| CallError::from_status(&status).reason.get(), |_| 0)
 }
 
-pub(crate) async fn eventually(what: &str, holds: impl AsyncFn() -> bool) {
-    let start = Instant::now();
-    while !holds().await {
-        assert!(start.elapsed() < PATIENCE, "timed out waiting until {what}");
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    }
-}
-
 /// One connection that names channel `APP`.
 #[derive(Clone)]
 pub(crate) struct Caller {
@@ -104,10 +83,7 @@ pub(crate) struct Caller {
 
 impl Caller {
     pub(crate) async fn connect(nodes: &Nodes, number: usize, certificate: Option<&str>) -> Self {
-        let address = nodes
-            .connection_name(number)
-            .replace('(', ":")
-            .replace(')', "");
+        let address = nodes.address(number).to_string();
         Self::connect_to(nodes, &address, certificate).await
     }
 

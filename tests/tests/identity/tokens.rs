@@ -5,13 +5,12 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use ferrymq_tests::amqp::{Library, StockClient};
 use ferrymq_tests::cluster::Nodes;
 use ferrymq_tests::command_line::check;
+use ferrymq_tests::wait::until;
 use jsonwebtoken::{Algorithm, EncodingKey, Header, get_current_timestamp};
 use rcgen::KeyPair;
 use serde_json::{Value, json};
 
-use crate::identity::support::{
-    Caller, add_user, cli, cli_error, eventually, file, reason, run, start,
-};
+use crate::identity::support::{Caller, add_user, cli, cli_error, reason, run, start};
 use crate::identity::web::Web;
 
 const CONFIG: &str = r#"jwt = { issuer = "idp", audience = "mq", keys = ["idp.pem"], jwks = "jwks.json", groups_claim = "groups", roles_claim = "/realm/roles" }"#;
@@ -46,13 +45,13 @@ async fn tokens_are_verified_and_keys_rotate_without_a_restart() {
     nodes.expect_logged(&["FMQ9305E"]);
     let [pem, old, new] = [(); 3].map(|()| KeyPair::generate().unwrap());
     nodes.configure(1, "auth", CONFIG);
-    std::fs::write(file(&nodes, "jwks.json"), key_set(&old)).unwrap();
-    std::fs::write(file(&nodes, "idp.pem"), pem.serialize_pem()).unwrap();
+    std::fs::write(nodes.path("jwks.json"), key_set(&old)).unwrap();
+    std::fs::write(nodes.path("idp.pem"), pem.serialize_pem()).unwrap();
     let error = cli_error(&nodes, "serve --check --config n1.toml");
     assert!(error.contains("idp.pem: this is a private key"), "{error}");
-    std::fs::write(file(&nodes, "idp.pem"), pem.public_key_pem()).unwrap();
+    std::fs::write(nodes.path("idp.pem"), pem.public_key_pem()).unwrap();
     nodes.listen_amqp(1);
-    let nodes = start(nodes, 1).await;
+    let nodes = start(nodes).await;
     run(&nodes, 1, "SET AUTHREC OBJTYPE(QMGR) GROUP('Sales') AUTHADD(CONNECT);SET AUTHREC PROFILE(Q) OBJTYPE(QUEUE) GROUP('Sales') AUTHADD(PUT)").await;
     let caller = Caller::connect(&nodes, 1, None).await;
     let with = |key, changes: Value| caller.with_authorization(&bearer(key, &changes));
@@ -112,16 +111,14 @@ async fn tokens_are_verified_and_keys_rotate_without_a_restart() {
     );
     assert_eq!(auditor.who_am_i().await.unwrap().roles, ["auditor"]);
 
-    std::fs::write(file(&nodes, "jwks.json"), "{").unwrap();
-    eventually("the damaged file is reported", async || {
-        std::fs::read_to_string(nodes.log(1))
-            .unwrap()
-            .contains("FMQ9305E")
+    std::fs::write(nodes.path("jwks.json"), "{").unwrap();
+    until("the damaged file is reported", async || {
+        nodes.logged(1).contains("FMQ9305E")
     })
     .await;
     assert_eq!(with(&old, json!({ "jti": "uncached" })).put().await, 0);
-    std::fs::write(file(&nodes, "jwks.json"), key_set(&new)).unwrap();
-    eventually("the old key is refused", async || {
+    std::fs::write(nodes.path("jwks.json"), key_set(&new)).unwrap();
+    until("the old key is refused", async || {
         by_old.put().await == 2035
     })
     .await;
@@ -137,8 +134,8 @@ async fn regression_every_token_user_can_be_authorised_and_locked_out_but_takes_
     let nodes = Nodes::prepare(1, false).await;
     let key = KeyPair::generate().unwrap();
     nodes.configure(1, "auth", CONFIG);
-    std::fs::write(file(&nodes, "jwks.json"), key_set(&key)).unwrap();
-    std::fs::write(file(&nodes, "idp.pem"), key.public_key_pem()).unwrap();
+    std::fs::write(nodes.path("jwks.json"), key_set(&key)).unwrap();
+    std::fs::write(nodes.path("idp.pem"), key.public_key_pem()).unwrap();
     let web = Web::start(nodes).await;
     let nodes = &web.nodes;
     let caller = Caller::connect(nodes, 1, None).await;
@@ -220,12 +217,8 @@ async fn regression_weak_keys_and_keys_for_other_uses_are_skipped() {
         rsa,
     ];
     let write = |keys: &[Value], pem: &str| {
-        std::fs::write(
-            file(&nodes, "jwks.json"),
-            json!({ "keys": keys }).to_string(),
-        )
-        .unwrap();
-        std::fs::write(file(&nodes, "idp.pem"), pem).unwrap();
+        std::fs::write(nodes.path("jwks.json"), json!({ "keys": keys }).to_string()).unwrap();
+        std::fs::write(nodes.path("idp.pem"), pem).unwrap();
     };
     write(&keys, RSA_1024);
     let error = cli_error(&nodes, "serve --check --config n1.toml");
@@ -235,8 +228,8 @@ async fn regression_weak_keys_and_keys_for_other_uses_are_skipped() {
 
     keys.push(oct("good", &[3; 32], "verify"));
     write(&keys, RSA_1024);
-    let nodes = start(nodes, 1).await;
-    let log = std::fs::read_to_string(nodes.log(1)).unwrap();
+    let nodes = start(nodes).await;
+    let log = nodes.logged(1);
     for skipped in ["short", "encrypt", "rsa", "idp.pem: it has 1024 bits"] {
         let is_logged = log
             .lines()

@@ -2,14 +2,15 @@
 
 use ferrymq_tests::cluster::Nodes;
 use ferrymq_tests::command_line::{Dev, Home, check, json};
+use ferrymq_tests::wait::until;
 
 use crate::identity::support::{
-    Caller, PASSWORD, add_user, cli, cli_error, eventually, file, one_node, reason, run, start,
+    Caller, PASSWORD, add_user, cli, cli_error, one_node, reason, run, start,
 };
 
 #[tokio::test]
 async fn users_are_replicated_and_survive_a_snapshot_and_a_crash() {
-    let mut nodes = start(Nodes::prepare(3, true).await, 3).await;
+    let mut nodes = start(Nodes::prepare(3, true).await.with_elections()).await;
     add_user(&nodes, "gone");
     nodes.kill(3);
     add_user(&nodes, "carol --role auditor --group Finance");
@@ -26,14 +27,14 @@ async fn users_are_replicated_and_survive_a_snapshot_and_a_crash() {
             caller.with_password("carol", PASSWORD),
             caller.with_password("gone", PASSWORD),
         );
-        eventually("carol is known", async || {
+        until("carol is known", async || {
             carol
                 .who_am_i()
                 .await
                 .is_ok_and(|me| me.roles == ["auditor"])
         })
         .await;
-        eventually("gone is refused", async || gone.put().await == 2035).await;
+        until("gone is refused", async || gone.put().await == 2035).await;
     }
     assert_eq!(
         cli(&nodes, "auth user list"),
@@ -60,9 +61,9 @@ async fn a_change_ends_the_affected_connections_and_no_others() {
             .with_password(user, PASSWORD)
     };
     let bystander = connect("bystander").await.session().await;
-    std::fs::write(file(&nodes, "new"), "another").unwrap();
+    std::fs::write(nodes.path("new"), "another").unwrap();
     std::fs::write(
-        file(&nodes, "block"),
+        nodes.path("block"),
         "SET CHLAUTH(APP) TYPE(BLOCKUSER) USERLIST('d')",
     )
     .unwrap();

@@ -5,7 +5,7 @@ use std::process::{Command, Stdio};
 
 use ferrymq_tests::cluster::{Nodes, private_address};
 
-use crate::identity::support::{PASSWORD, add_user, file, run, start};
+use crate::identity::support::{PASSWORD, add_user, run, start};
 
 /// Node 1 with a console.
 pub(crate) struct Web {
@@ -17,7 +17,7 @@ impl Web {
     pub(crate) async fn start(nodes: Nodes) -> Self {
         let address = private_address();
         nodes.configure(1, "listen", &format!("https = \"{address}\""));
-        let nodes = start(nodes, 1).await;
+        let nodes = start(nodes).await;
         nodes.wait_logged(1, "FMQ9700I").await;
         let url = format!("https://{address}");
         Self { nodes, url }
@@ -26,7 +26,7 @@ impl Web {
     fn curl(&self, path: &str, arguments: &[&str]) -> Command {
         let mut command = Command::new("curl");
         command
-            .current_dir(file(&self.nodes, ""))
+            .current_dir(self.nodes.path(""))
             .args([
                 "-sSN",
                 "--noproxy",
@@ -64,9 +64,9 @@ impl Web {
 #[tokio::test]
 async fn regression_a_blocked_address_cannot_sign_in_and_gets_no_cached_status() {
     let nodes = Nodes::prepare(1, false).await;
-    let config = std::fs::read_to_string(file(&nodes, "n1.toml")).unwrap();
+    let config = std::fs::read_to_string(nodes.path("n1.toml")).unwrap();
     std::fs::write(
-        file(&nodes, "n1.toml"),
+        nodes.path("n1.toml"),
         config.replace(r#"["QM1"]"#, r#"["QM1", "QM2"]"#),
     )
     .unwrap();

@@ -2,47 +2,28 @@
 
 use std::fs;
 
-use ferrymq_client::Client;
 use ferrymq_tests::cluster::Nodes;
 use ferrymq_tests::command_line::check;
-use ferrymq_tests::traffic::put_to;
+use ferrymq_tests::traffic::{drain, put_to};
+use ferrymq_tests::wait::until;
 use ferrymq_tests::warnings::MEMBERS_CHANGE;
 use ferrymq_types::ReasonCode;
 
-use crate::machine::support::{drain, eventually, http, put_all};
-
-async fn start(nodes: &mut Nodes, numbers: &[usize]) {
-    for number in numbers {
-        nodes.start(*number);
-    }
-    for number in numbers {
-        nodes.wait_up(*number).await;
-    }
-}
+use crate::machine::support::{http, put_all};
 
 /// Three nodes, and a channel from `QM1` to `QM3`.
 async fn three() -> Nodes {
-    let mut nodes = Nodes::prepare(3, true).await;
+    let mut nodes = Nodes::prepare(3, true).await.with_elections();
     for number in 1..=3 {
         nodes.configure(number, "listen", "metrics = '127.0.0.1:0'");
     }
-    start(&mut nodes, &[1, 2, 3]).await;
+    nodes.start_all().await;
     nodes.link(1, 3).await;
     nodes
 }
 
-async fn client(nodes: &Nodes, number: usize) -> Client {
-    Client::connect(&nodes.application(number))
-        .await
-        .expect("connect")
-}
-
-fn log(nodes: &Nodes, number: usize) -> String {
-    fs::read_to_string(nodes.log(number)).expect("read the log")
-}
-
 fn monitor(nodes: &Nodes, number: usize, path: &str) -> (u16, String) {
-    let log = log(nodes, number);
+    let log = nodes.logged(number);
     let address = log
         .lines()
         .rev()
@@ -53,15 +34,17 @@ fn monitor(nodes: &Nodes, number: usize, path: &str) -> (u16, String) {
 /// Runs a command line that must succeed; returns stdout and stderr.
 #[track_caller]
 fn run(nodes: &Nodes, on: usize, line: &str) -> String {
-    let (out, err) = check(&nodes.run(on, &Vec::from_iter(line.split(' '))), 0);
+    let (out, err) = check(&nodes.run_line(on, line), 0);
     out + &err
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn a_new_cluster_accepts_the_newest_commands_once_its_last_node_is_ready() {
     let newest = "SET CHLAUTH(X) TYPE(ADDRESSMAP) ADDRESS('*') USERSRC(NOACCESS) CUSTOM('a(b)')";
-    let mut nodes = Nodes::prepare(3, true).await;
-    start(&mut nodes, &[1, 2]).await;
+    let mut nodes = Nodes::prepare(3, true).await.with_elections();
+    nodes.start(2);
+    nodes.bring_up(1).await;
+    nodes.wait_up(2).await;
     let refusal = nodes.mqsc(1, 1, newest).await.unwrap_err();
     assert!(refusal.contains("FMQ8050E"), "{refusal}");
     // Nobody knows how much of the log the third node has.
@@ -70,7 +53,7 @@ async fn a_new_cluster_accepts_the_newest_commands_once_its_last_node_is_ready()
     let matched = third.and_then(|row| row.split('\t').nth(4));
     assert_eq!(matched, Some("-"), "{members}");
 
-    start(&mut nodes, &[3]).await;
+    nodes.bring_up(3).await;
     nodes.mqsc(3, 3, newest).await.unwrap();
 }
 
@@ -80,11 +63,9 @@ async fn a_missing_member_is_a_metric_and_its_return_ends_the_retry_wait() {
     nodes
         .define(1, "ALTER CHANNEL(QM1.TO.QM3) CHLTYPE(SDR) SHORTTMR(1200)")
         .await;
-    let sender = client(&nodes, 1).await;
+    let sender = nodes.client(1).await;
     put_all(&sender, "OUT.3", 0..1, 10).await;
-    nodes
-        .wait_for(1, "DISPLAY QLOCAL(QM3) CURDEPTH", "CURDEPTH", "0")
-        .await;
+    nodes.wait_depth(1, "QM3", 0).await;
     nodes.terminate(3);
     put_all(&sender, "OUT.3", 1..2, 10).await;
     nodes
@@ -92,28 +73,26 @@ async fn a_missing_member_is_a_metric_and_its_return_ends_the_retry_wait() {
         .await;
     let is_cut = |line: &str| line.contains("QM1.TO.QM3") && line.contains("close_notify");
     assert!(
-        !log(&nodes, 1).lines().any(is_cut),
+        !nodes.logged(1).lines().any(is_cut),
         "a clean stop closes channels in order"
     );
     for number in [1, 2] {
-        eventually("n3 is missing", async || {
+        until("n3 is missing", async || {
             monitor(&nodes, number, "/metrics?family=cluster_member_up")
                 .1
                 .contains("member=\"n3\"} 0")
         })
         .await;
     }
-    start(&mut nodes, &[3]).await;
-    nodes
-        .wait_for(3, "DISPLAY QLOCAL(IN) CURDEPTH", "CURDEPTH", "2")
-        .await;
+    nodes.bring_up(3).await;
+    nodes.wait_depth(3, "IN", 2).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn a_lost_disk_is_replaced_from_a_backup() {
     let mut nodes = three().await;
     nodes.expect_logged(MEMBERS_CHANGE);
-    put_all(&client(&nodes, 3).await, "IN", 0..3, 10).await;
+    put_all(&nodes.client(3).await, "IN", 0..3, 10).await;
     run(&nodes, 3, "backup create backup");
     let (join, restore) = (
         "cluster join --config n3.toml --token-file n3.token",
@@ -123,9 +102,9 @@ async fn a_lost_disk_is_replaced_from_a_backup() {
     fs::remove_dir_all(nodes.data(3)).unwrap();
     nodes.start(3);
     assert!(!nodes.wait_ended(3).success());
-    assert!(log(&nodes, 3).contains("cluster token --replace 3"));
+    assert!(nodes.logged(3).contains("cluster token --replace 3"));
     // A node that is slow to answer counts as missing too.
-    eventually("only n3 is missing", async || {
+    until("only n3 is missing", async || {
         let (health, _) = check(&nodes.run(1, &["cluster", "health"]), 1);
         health.contains("2 of 3 voting nodes")
     })
@@ -137,8 +116,8 @@ async fn a_lost_disk_is_replaced_from_a_backup() {
             run(&nodes, 1, step);
         }
         fs::remove_file(nodes.data(3).with_file_name("n3.token")).unwrap();
-        start(&mut nodes, &[3]).await;
-        assert_eq!(drain(&client(&nodes, 3).await, "IN").await, [0, 1, 2]);
+        nodes.bring_up(3).await;
+        assert_eq!(drain(&nodes.client(3).await, "IN").await, [0, 1, 2]);
         nodes.kill(3);
     }
 }
@@ -147,7 +126,7 @@ async fn a_lost_disk_is_replaced_from_a_backup() {
 async fn a_whole_cluster_is_restored_with_its_definitions() {
     let mut nodes = three().await;
     nodes.expect_logged(MEMBERS_CHANGE);
-    put_all(&client(&nodes, 3).await, "IN", 0..3, 10).await;
+    put_all(&nodes.client(3).await, "IN", 0..3, 10).await;
     for n in 1..=3 {
         run(&nodes, n, &format!("backup create backup{n}"));
     }
@@ -160,23 +139,21 @@ async fn a_whole_cluster_is_restored_with_its_definitions() {
             &format!("backup restore backup{n} data{n} --definitions"),
         );
     }
-    start(&mut nodes, &[1, 2, 3]).await;
+    nodes.start_all().await;
     nodes.define(2, "DEFINE QLOCAL(NEW)").await;
-    assert_eq!(drain(&client(&nodes, 3).await, "IN").await, [0, 1, 2]);
+    assert_eq!(drain(&nodes.client(3).await, "IN").await, [0, 1, 2]);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn a_removed_node_refuses_new_messages_and_can_be_drained() {
     let mut nodes = three().await;
     nodes.expect_logged(MEMBERS_CHANGE);
-    let sender = client(&nodes, 1).await;
+    let sender = nodes.client(1).await;
     put_all(&sender, "OUT.3", 0..3, 10).await;
-    nodes
-        .wait_for(1, "DISPLAY QLOCAL(QM3) CURDEPTH", "CURDEPTH", "0")
-        .await;
+    nodes.wait_depth(1, "QM3", 0).await;
     let said = run(&nodes, 1, "cluster leave n3 --yes");
     assert!(said.contains("QM3 holds messages: 3 on IN"), "{said}");
-    eventually("n3 knows", async || {
+    until("n3 knows", async || {
         nodes.data(3).join("metadata/removed").exists()
     })
     .await;
@@ -188,13 +165,14 @@ async fn a_removed_node_refuses_new_messages_and_can_be_drained() {
     // First with the cluster there to tell it, then alone.
     for killed in [&[3][..], &[1, 2, 3]] {
         killed.iter().for_each(|n| nodes.kill(*n));
-        start(&mut nodes, &[3]).await;
-        let refused = client(&nodes, 3)
+        nodes.bring_up(3).await;
+        let refused = nodes
+            .client(3)
             .await
             .put(put_to("IN", "new"))
             .await
             .unwrap_err();
         assert_eq!(refused.reason(), ReasonCode::PUT_INHIBITED);
     }
-    assert_eq!(drain(&client(&nodes, 3).await, "IN").await, [0, 1, 2]);
+    assert_eq!(drain(&nodes.client(3).await, "IN").await, [0, 1, 2]);
 }

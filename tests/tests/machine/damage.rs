@@ -4,7 +4,10 @@ use std::fs;
 use std::os::unix::fs::FileExt as _;
 use std::path::Path;
 
-use crate::machine::support::{Node, body, drain, eventually, put_all};
+use ferrymq_tests::traffic::drain;
+use ferrymq_tests::wait::until;
+
+use crate::machine::support::{Node, body, put_all};
 
 /// Flips a bit in the body of a message, if the file has it.
 fn flip(file: &Path, number: u32) -> bool {
@@ -30,7 +33,7 @@ async fn u9_a_flipped_bit_costs_one_message_and_spares_the_backup() {
         put_all(&client, "Q", n..n + 1, 100_000).await;
         put_all(&client, "R", n + 100..n + 101, 100_000).await;
     }
-    eventually("a checkpoint", async || !node.tables().is_empty()).await;
+    until("a checkpoint", async || !node.tables().is_empty()).await;
     node.run(&["backup", "create", "backup"], 0);
     node.stop();
     assert!(node.tables().iter().any(|file| flip(file, 3)));
@@ -38,7 +41,7 @@ async fn u9_a_flipped_bit_costs_one_message_and_spares_the_backup() {
     node.start();
     let client = node.client().await;
     // Only compaction reads the damaged block.
-    eventually("the row store is rebuilt", async || {
+    until("the row store is rebuilt", async || {
         assert_eq!(drain(&client, "R").await, Vec::from_iter(100..125));
         put_all(&client, "R", 100..125, 100_000).await;
         node.log().contains("FMQ9502W")
@@ -71,7 +74,7 @@ async fn u9_a_flipped_bit_in_the_journal_does_not_fail_the_checkpoint() {
         1
     ));
     put_all(&client, "Q", 2..50, 100_000).await;
-    eventually("a checkpoint", async || !node.tables().is_empty()).await;
+    until("a checkpoint", async || !node.tables().is_empty()).await;
     assert!(!node.log().contains("FMQ9010S"));
 }
 

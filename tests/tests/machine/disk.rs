@@ -7,12 +7,13 @@ use std::process::{Child, Command};
 use ferrymq_client::Client;
 use ferrymq_tests::skip::skipped;
 use ferrymq_tests::small_disk::SmallDisk;
-use ferrymq_tests::traffic::{get_from, put_to};
+use ferrymq_tests::traffic::{drain, get_from, put_to};
+use ferrymq_tests::wait::until;
 use ferrymq_types::ReasonCode;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
-use crate::machine::support::{Node, body, drain, eventually, http, put_all};
+use crate::machine::support::{Node, body, http, put_all};
 
 fn on_small_disk(mebibytes: u32) -> Option<(Node, SmallDisk)> {
     let mut node = Node::new();
@@ -55,7 +56,7 @@ async fn u18_a_backlog_that_fills_the_disk_is_drained_and_its_space_returns() {
     }
     node.wait_problem("storage", None).await;
     assert_eq!(drain(&client, "Q").await, Vec::from_iter(count / 2..count));
-    eventually("the table files shrink", async || {
+    until("the table files shrink", async || {
         node.table_bytes() < 2_000_000
     })
     .await;
@@ -120,7 +121,7 @@ async fn an_idle_queue_manager_takes_16_mib_before_and_after_a_load() {
     assert!(store_mebibytes(&node) > 128);
     assert_eq!(drain(&client, "Q").await, Vec::from_iter(0..70));
     put_all(&client, "Q", 70..72, 10).await;
-    eventually("the store shrinks", async || store_mebibytes(&node) <= 16).await;
+    until("the store shrinks", async || store_mebibytes(&node) <= 16).await;
     node.kill();
     node.start();
     assert_eq!(drain(&node.client().await, "Q").await, [70, 71]);
@@ -188,7 +189,7 @@ impl FailingSyncs {
         let strace = strace.map_err(|error| skipped(format!("cannot run strace: {error}")));
         let mut failing = Self(strace.ok()?);
         let is_attached = || trace(node).contains(" attached");
-        eventually("strace attaches or exits", async || {
+        until("strace attaches or exits", async || {
             is_attached() || failing.0.try_wait().expect("wait").is_some()
         })
         .await;
@@ -236,7 +237,7 @@ async fn inv_s2_definitions_recover_from_failed_syncs_without_a_restart() {
     let failing = FailingSyncs::of(&node, &write_ahead_log.unwrap()).await;
     // In doubt if the rows take long to reopen; applied in either case.
     node.output(&["mqsc", "-e", "DEFINE QLOCAL(DURING.ROWS)"]);
-    eventually("a sync fails", async || trace(&node).contains("INJECTED")).await;
+    until("a sync fails", async || trace(&node).contains("INJECTED")).await;
     drop(failing);
     node.mqsc("DEFINE QLOCAL(AFTER.ROWS)");
     node.run(&["backup", "create", "backup"], 0);

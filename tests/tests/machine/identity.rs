@@ -2,9 +2,9 @@
 
 use std::fs;
 
-use ferrymq_tests::traffic::put_to;
+use ferrymq_tests::traffic::{drain, put_to};
 
-use crate::machine::support::{Node, drain, put_all};
+use crate::machine::support::{Node, put_all};
 
 /// "Lost definitions" of docs/backup.md.
 fn redefine(node: &mut Node, queues: &[&str]) {

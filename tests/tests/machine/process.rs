@@ -7,26 +7,20 @@ use std::process::Command;
 
 use ferrymq_client::wire;
 use ferrymq_tests::cluster::wall_clock;
-use ferrymq_tests::traffic::{get_from, put_to};
+use ferrymq_tests::traffic::{described, drain, get_from, put_to};
+use ferrymq_tests::wait::until;
 use tonic_health::pb::{
     HealthCheckRequest, health_check_response::ServingStatus, health_client::HealthClient,
 };
 
-use crate::machine::support::{Node, body, drain, eventually, http, put_all};
+use crate::machine::support::{Node, body, http, put_all};
 
 fn put_with(
     queue: &str,
     number: u32,
     change: impl FnOnce(&mut wire::MessageDescriptor),
 ) -> wire::PutRequest {
-    let mut put = put_to(queue, body(number, 2000));
-    change(
-        put.message
-            .get_or_insert_default()
-            .descriptor
-            .get_or_insert_default(),
-    );
-    put
+    described(put_to(queue, body(number, 2000)), change)
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
@@ -69,7 +63,7 @@ async fn a_store_without_descriptors_waits_for_them() {
     // A checkpoint that finds no descriptor makes the queue manager refuse puts.
     let puts = async {
         for number in 1..50 {
-            eventually("puts are accepted again", async || {
+            until("puts are accepted again", async || {
                 match client.put(put_to("Q", body(number, 100_000))).await {
                     Ok(_) => true,
                     Err(error) if error.reason().get() == 2192 => false,
@@ -80,7 +74,7 @@ async fn a_store_without_descriptors_waits_for_them() {
         }
     };
     let relief = async {
-        eventually("it says so", async || node.log().contains("FMQ9014E")).await;
+        until("it says so", async || node.log().contains("FMQ9014E")).await;
         limit(1024);
     };
     tokio::join!(puts, relief);
@@ -94,7 +88,7 @@ async fn a_blocked_or_closed_log_stops_nothing() {
     let mut clog = writer.try_clone().unwrap();
     std::thread::spawn(move || while clog.write_all(&[b'\n'; 4096]).is_ok() {});
     assert!(node.start_after("true", writer.into()));
-    eventually("the log blocks", async || {
+    until("the log blocks", async || {
         node.mqsc("DEFINE QLOCAL(Q) REPLACE");
         node.problem("log") == Some(200)
     })
@@ -102,7 +96,7 @@ async fn a_blocked_or_closed_log_stops_nothing() {
     put_all(&node.client().await, "Q", 0..3, 10).await;
     drop(reader);
     node.mqsc("ALTER QLOCAL(Q) MAXDEPTH(9)");
-    eventually("lines are counted", async || {
+    until("lines are counted", async || {
         let (_, text) = http(&node.monitoring, "/metrics?family=log_dropped");
         text.lines()
             .any(|line| line.starts_with("ferrymq_") && !line.ends_with(" 0.0"))
@@ -116,7 +110,7 @@ async fn step_clock(node: &Node, seconds: i32) {
     let before = steps();
     fs::write(node.path("clock.new"), seconds.to_string()).expect("write");
     fs::rename(node.path("clock.new"), node.path("clock")).expect("rename");
-    eventually("the clock steps", async || steps() > before).await;
+    until("the clock steps", async || steps() > before).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
@@ -236,14 +230,14 @@ async fn memory_and_disk_space_return_after_a_drain() {
         peak = peak.max(mebibytes());
     }
     assert!(peak > before + 100, "{before} MiB grew to {peak} MiB");
-    eventually("a checkpoint", async || node.table_bytes() > 100_000_000).await;
+    until("a checkpoint", async || node.table_bytes() > 100_000_000).await;
     // All at once: no later allocation prompts the allocator to return the memory.
     node.mqsc("CLEAR QLOCAL(Q)");
-    eventually("disk space returns", async || {
+    until("disk space returns", async || {
         node.table_bytes() < 2_000_000
     })
     .await;
-    eventually("memory returns", async || mebibytes() < before + 80).await;
+    until("memory returns", async || mebibytes() < before + 80).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]

@@ -1,40 +1,20 @@
 //! One node on loopback, with a monitoring listener.
 
 use std::fs::{self, File};
-use std::io::{BufRead as _, BufReader, Read as _, Write as _};
-use std::net::TcpStream;
 use std::path::PathBuf;
-use std::process::{Child, Command, Stdio};
-use std::time::{Duration, Instant};
+use std::process::{Command, Stdio};
 
 use ferrymq_client::{Client, ConnectOptions};
+use ferrymq_launcher::Process;
 use ferrymq_tests::cluster::{PATIENCE, binary};
-use ferrymq_tests::command_line::{Home, check, json};
-use ferrymq_tests::traffic::{get_from, put_to};
-use nix::sys::signal::{Signal, kill};
-use nix::unistd::Pid;
-
-/// Waits for a state.
-pub(crate) async fn eventually(what: &str, mut is_so: impl AsyncFnMut() -> bool) {
-    let start = Instant::now();
-    while !is_so().await {
-        assert!(start.elapsed() < PATIENCE, "timed out: {what}");
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    }
-}
+use ferrymq_tests::command_line::{Home, Served, check, http_get, json};
+use ferrymq_tests::traffic::put_to;
+use ferrymq_tests::wait::until;
 
 /// Status and body of an HTTP GET.
 pub(crate) fn http(address: &str, path: &str) -> (u16, String) {
-    let mut stream = TcpStream::connect(address).expect("connect");
-    stream
-        .set_read_timeout(Some(PATIENCE))
-        .expect("set a timeout");
-    let request = format!("GET {path} HTTP/1.1\r\nHost: n1\r\nConnection: close\r\n\r\n");
-    stream.write_all(request.as_bytes()).expect("send");
-    let mut answer = String::new();
-    stream.read_to_string(&mut answer).expect("receive");
-    let (head, body) = answer.split_once("\r\n\r\n").expect("a head");
-    (head[9..12].parse().expect("a status"), body.to_owned())
+    let (head, body) = http_get(address, path);
+    (head[9..12].parse().expect("a status"), body)
 }
 
 /// The body of message `number`, which does not compress.
@@ -63,20 +43,9 @@ pub(crate) async fn put_all(
     }
 }
 
-/// Gets all messages one by one, and returns their numbers.
-pub(crate) async fn drain(client: &Client, queue: &str) -> Vec<u32> {
-    let mut numbers = Vec::new();
-    while let Some(message) = client.get(get_from(queue)).await.expect("get") {
-        numbers.push(u32::from_be_bytes(
-            *message.data.first_chunk().expect("a number"),
-        ));
-    }
-    numbers
-}
-
 pub(crate) struct Node {
     home: Home,
-    child: Option<Child>,
+    child: Option<Process>,
     pub(crate) address: String,
     pub(crate) monitoring: String,
 }
@@ -130,26 +99,18 @@ impl Node {
     pub(crate) fn start_after(&mut self, shell: &str, log: Stdio) -> bool {
         let mut command = Command::new("sh");
         command
-            .args([
-                "-c",
-                &format!("{shell} && exec \"$0\" serve --config node.toml -o ndjson"),
-            ])
+            .args(["-c", &format!("{shell} && exec \"$0\" \"$@\"")])
             .arg(binary())
+            .args(["serve", "--config", "node.toml"])
             .current_dir(self.path(""))
             .env("FERRYMQ_CLOCK_SHIFT_FILE", self.path("clock"))
-            .stdout(Stdio::piped())
             .stderr(log);
-        let child = self.child.insert(command.spawn().expect("start"));
-        let mut line = String::new();
-        BufReader::new(child.stdout.as_mut().expect("piped"))
-            .read_line(&mut line)
-            .expect("read");
-        if line.is_empty() {
-            assert_eq!(child.wait().expect("wait").code(), Some(1));
+        let started = Served::spawn(&mut command);
+        let Ok(node) = started.inspect_err(|status| assert_eq!(status.code(), Some(1))) else {
             return false;
-        }
-        let address = |key| json(&line)[key].as_str().expect("an address").to_owned();
-        (self.address, self.monitoring) = (address("address"), address("metrics_address"));
+        };
+        (self.address, self.monitoring) = (node.url.replace("http://", ""), node.metrics);
+        self.child = Some(node.process);
         true
     }
 
@@ -172,23 +133,11 @@ impl Node {
     }
 
     pub(crate) fn stop(&mut self) {
-        kill(Pid::from_raw(self.pid().cast_signed()), Signal::SIGTERM).expect("signal");
-        assert!(
-            self.child
-                .take()
-                .expect("it runs")
-                .wait()
-                .expect("wait")
-                .success()
-        );
+        Process::stop(&mut [self.child.take().expect("it runs")], PATIENCE).expect("it stops");
     }
 
     pub(crate) fn kill(&mut self) {
-        if let Some(mut child) = self.child.take() {
-            // It may have ended by itself.
-            drop(child.kill());
-            drop(child.wait());
-        }
+        self.child = None;
     }
 
     /// Runs a command that must exit with `code`; returns stdout and stderr.
@@ -216,7 +165,7 @@ impl Node {
             .parse()
             .expect("an address");
         let options = ConnectOptions {
-            timeout: Some(PATIENCE),
+            timeout: Some(4 * PATIENCE),
             ..ConnectOptions::new(server)
         };
         Client::connect(&options).await.expect("connect")
@@ -233,7 +182,7 @@ impl Node {
     }
 
     pub(crate) async fn wait_problem(&self, name: &str, expected: Option<u16>) {
-        eventually(&format!("{name} is {expected:?}"), async || {
+        until(&format!("{name} is {expected:?}"), async || {
             self.problem(name) == expected
         })
         .await;

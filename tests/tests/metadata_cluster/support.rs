@@ -486,7 +486,7 @@ pub(crate) struct Cold {
 pub(crate) fn as_configured(_: &mut MetadataConfig) {}
 
 pub(crate) fn impatient(config: &mut MetadataConfig) {
-    config.propose_timeout = Duration::from_secs(3);
+    config.propose_timeout = Duration::from_secs(6);
 }
 
 pub(crate) fn queue_manager() -> QueueManagerName {

@@ -15,7 +15,7 @@ fn only_a_node_that_serves_reports_readiness_to_systemd() {
     systemd.set_nonblocking(true).unwrap();
     let script = r#"
         export NOTIFY_SOCKET=$PWD/notify
-        ferrymq init c --nodes 1 --port 0
+        ferrymq init c --nodes 1 --port $port
         serve='ferrymq serve --config c/node1/ferrymq.toml'
         $serve --check
         $serve >first.out &
@@ -45,7 +45,8 @@ fn metrics_in(text: &str) -> impl Iterator<Item = &str> {
 fn dashboards_and_alerts_use_metrics_that_a_node_exports() {
     // Some series exist only after a channel has dead-lettered a message, and some only for replicas.
     let script = r#"
-        ferrymq init c --nodes 2 --port 0
+        ferrymq init c --nodes 2 --port $port
+        elect_after 2s c
         printf '[replication]\nnodes = ["node2"]\n' >>c/node2/ferrymq.toml
         revocation_list c/certs >c/node2/ca.crl
         sed -i 's/^\[tls\]/&\ncrl = ["ca.crl"]/' c/node2/ferrymq.toml
@@ -161,7 +162,7 @@ fn root_is_warned_before_it_writes_to_the_data_directory_of_another_user() {
         return skipped("it needs root");
     }
     let script = r#"
-        ferrymq init c --nodes 1 --port 0 >/dev/null
+        ferrymq init c --nodes 1 --port $port >/dev/null
         sed -i '/^id =/d; /cluster.peers/,$d' c/node1/ferrymq.toml
         chown 10001 c/node1
         ferrymq backup restore missing c/node1/data 2>&1 || true
@@ -174,7 +175,7 @@ fn root_is_warned_before_it_writes_to_the_data_directory_of_another_user() {
 #[test]
 fn a_node_works_behind_a_load_balancer_and_explains_its_socket() {
     let script = r#"
-        ferrymq init c --nodes 1 --port 0 >/dev/null
+        ferrymq init c --nodes 1 --port $port >/dev/null
         ferrymq cert server CN=web --san console.example.com --dir c/certs --out c/node1/web >/dev/null
         sed -i 's/^\[listen\]/&\nbindings = "socket"/' c/node1/ferrymq.toml
         printf '[tls.labels.web]\ncert = "web.crt"\nkey = "web.key"\n' >>c/node1/ferrymq.toml

@@ -1,16 +1,8 @@
 //! A file is read as it was meant, or refused with line and cause before anything changes.
 
-use std::fs;
-
 use ferrymq_tests::command_line::{Dev, Home, check};
 
 use crate::operating::shell::{self, repository};
-
-fn file(home: &Home, name: &str, content: impl AsRef<[u8]>) -> String {
-    let path = home.directory.path().join(name);
-    fs::write(&path, content).unwrap();
-    path.display().to_string()
-}
 
 fn utf16(text: &str) -> Vec<u8> {
     format!("\u{feff}{text}")
@@ -55,7 +47,7 @@ fn every_reader_takes_every_encoding() {
         b"* encoding: latin1\nDEFINE QLOCAL(SOUTH) DESCR('S\xfcd')".into(),
         b"* F\xe4hre\nDEFINE QLOCAL(SOUTH) DESCR('S\xc3\xbcd')".into(),
     ] {
-        let path = file(&home, "script", &bytes);
+        let path = home.file("script", &bytes);
         for reader in READERS {
             dev.check(&[reader, &[&path]].concat(), 0);
             defined();
@@ -63,8 +55,7 @@ fn every_reader_takes_every_encoding() {
         check(&home.run_with_input(&["mqsc"], &bytes), 0);
         defined();
     }
-    let xml = file(
-        &home,
+    let xml = home.file(
         "xml",
         utf16("<?xml version='1.0' encoding='UTF-16'?><broker/>"),
     );
@@ -75,7 +66,7 @@ fn every_reader_takes_every_encoding() {
     let toml =
         utf16("node = { name = 'n', data_dir = 'd', qmgrs = ['Q'] }\r\nlisten.mq = '127.0.0.1:0'");
     dev.check(
-        &["serve", "--check", "--config", &file(&home, "toml", toml)],
+        &["serve", "--check", "--config", &home.file("toml", toml)],
         0,
     );
 }
@@ -85,8 +76,7 @@ fn a_blocking_rule_that_cannot_work_stops_the_script_before_it_opens_a_channel()
     let home = Home::new();
     let dev = start(&home);
     let script = |rule: &[u8]| {
-        file(
-            &home,
+        home.file(
             "script",
             [b"DEFINE CHANNEL(PIER) CHLTYPE(SVRCONN)\n", rule].concat(),
         )
@@ -134,11 +124,11 @@ fn long_values_are_exported_so_that_they_read_back() {
             "DEFINE SUB(S{n}) TOPICSTR('t') DEST(DEV.QUEUE.1) USERDATA('{part}+\n{part}+\n{part}')\n"
         );
     }
-    let script = file(&home, "script", script);
+    let script = home.file("script", script);
     dev.check(&["mqsc", "-f", &script], 0);
     dev.check(&["config", "diff", &script], 0);
     let export = dev.check(&["config", "export"], 0).0;
-    dev.check(&["mqsc", "-q", "-f", &file(&home, "export", &export)], 0);
+    dev.check(&["mqsc", "-q", "-f", &home.file("export", &export)], 0);
     assert_eq!(dev.check(&["config", "export"], 0).0, export);
 }
 
@@ -165,7 +155,7 @@ fn a_dump_applies_after_the_first_retained_publication() {
     let queue = "QLOCAL(SYSTEM.RETAINED.PUB.QUEUE)";
     for (reader, depth) in READERS.into_iter().zip(7..) {
         let depth = format!("MAXDEPTH({depth})");
-        let dump = file(&home, "dump", format!("DEFINE {queue} {depth} REPLACE\n"));
+        let dump = home.file("dump", format!("DEFINE {queue} {depth} REPLACE\n"));
         dev.check(&[reader, &[&dump]].concat(), 0);
         shows(&dev, &format!("DISPLAY {queue} MAXDEPTH"), &depth);
     }
@@ -219,5 +209,5 @@ fn commands_written_for_ibm_mq_are_accepted() {
     ] {
         shows(&dev, command, expected);
     }
-    dev.check(&["config", "diff", &file(&home, "script", receiver)], 0);
+    dev.check(&["config", "diff", &home.file("script", receiver)], 0);
 }

@@ -5,6 +5,7 @@ use std::io::Write as _;
 use std::net::TcpListener;
 use std::process::Stdio;
 
+use ferrymq_tests::cluster::private_address;
 use ferrymq_tests::command_line::{Dev, Home, check, json};
 
 use crate::operating::shell::{self, repository};
@@ -17,8 +18,7 @@ fn read(home: &Home, name: &str) -> String {
 fn the_instructions_in_cluster_toml_work_as_written() {
     let home = Home::new();
     // The same ports on a loopback address of this process, so that a running example does not interfere.
-    let [_, a, b, c] = std::process::id().to_be_bytes();
-    let address = format!("127.{}.{b}.{c}", 128 | a);
+    let address = private_address().ip().to_string();
     let copy = home.directory.path().join("cluster-config");
     fs::create_dir(&copy).unwrap();
     for entry in fs::read_dir(repository("cluster-config"))
@@ -101,7 +101,8 @@ fn a_generated_cluster_admits_each_certificate_to_its_own_role_only() {
 #[test]
 fn definitions_are_completed_when_the_last_node_starts_and_never_applied_again() {
     let script = r#"
-        ferrymq init c --nodes 3 --port 0 >/dev/null
+        ferrymq init c --nodes 3 --port $port >/dev/null
+        elect_after 2s c
         serve() { ferrymq serve --config c/node$1/ferrymq.toml >>$1.log 2>&1 & }
         . c/admin.env
         serve 2; serve 1
@@ -124,7 +125,7 @@ fn definitions_are_completed_when_the_last_node_starts_and_never_applied_again()
 #[test]
 fn a_failed_first_start_continues_after_the_script_is_fixed() {
     let script = r"
-        ferrymq init c --port 0 >/dev/null
+        ferrymq init c --port $port >/dev/null
         printf 'DEFINE QLOCAL(ONCE)\nALTER QLOCAL(LATE) MAXDEPTH(1)\n' >>c/node1/objects.mqsc
         ferrymq serve --config c/node1/ferrymq.toml 2>&1 | grep 'objects.mqsc: line .*LATE'
         sed -i 's/ALTER QLOCAL(LATE)/DEFINE QLOCAL(LATE)/' c/node1/objects.mqsc
@@ -172,7 +173,7 @@ fn init_writes_the_given_hosts_and_refuses_bad_input_without_writing() {
 fn a_hand_made_cluster_is_warned_of_its_gaps() {
     let script = format!(
         r#"
-        ferrymq init c --port 0 >/dev/null
+        ferrymq init c --port $port >/dev/null
         sed -i '/^id =/d; /^admin_peers/d; /cluster.peers/,$d' c/node1/ferrymq.toml
         ferrymq cluster init --config c/node1/ferrymq.toml 2>&1
         echo 'DEFINE CHANNEL(A) CHLTYPE(SVRCONN)' >open.mqsc
@@ -247,7 +248,7 @@ fn run_section(page: &str, heading: &str) -> String {
         .replace("ferrymq dev", "ferrymq dev --port 0");
     shell::run(
         &Home::new(),
-        &script.replace("ferrymq init", "ferrymq init --port 0"),
+        &script.replace("ferrymq init", "ferrymq init --port $port"),
     )
 }
 

@@ -69,6 +69,7 @@ fn the_chart_renders_its_values_as_a_configuration_that_a_node_accepts() {
         cp -p c/node1/node.crt tls/node1.crt; cp -p c/node1/node.key tls/node1.key; cp c/certs/ca.crt tls
         revocation_list c/certs >crl/ca.crl
         sed -n '/mq-0.toml: |/,/mq-1.toml: |/s/^    //p' all.yaml | sed 's,/etc/ferrymq/,,; s,/var/lib/ferrymq/,,' >node.toml
+        sed -i "s/0[.]0[.]0[.]0/$host/" node.toml
         ferrymq serve --check --config node.toml 2>&1
         if grep OU=Administrators node.toml; then exit 1; fi
         helm template mq "$chart" -f values.yaml -s templates/maintenance.yaml \
@@ -133,7 +134,7 @@ END
 
 /// Runs each pod's init container and node as the chart renders them, with the pods' names and paths replaced by local ones.
 const SCALING: &str = r#"
-    net=127.$((128 | $$ >> 16)).$(($$ & 255))
+    net=127.$((192 | $$ >> 8 & 63)).$(($$ & 255))
     ferrymq init c --hosts $net.10,$net.11 --uniform >/dev/null
     ferrymq cert server CN=QM3,OU=Nodes,O=FerryMQ --san $net.12 --dir c/certs --out c/node3 >/dev/null
     mkdir tls mqsc admin config

@@ -3,30 +3,20 @@
 use std::fs;
 use std::net::SocketAddr;
 use std::process::Command;
-use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use ferrymq_client::{Client, ClientError, Session, wire};
 use ferrymq_tests::cgroup::MemoryGroup;
-use ferrymq_tests::cluster::{Nodes, PATIENCE, private_address};
+use ferrymq_tests::cluster::{APPLICATION_CHANNEL, Nodes, private_address};
 use ferrymq_tests::command_line::{check, text};
 use ferrymq_tests::skip::skipped;
-use ferrymq_tests::traffic::{get_from, put_to};
+use ferrymq_tests::traffic::{get_from, non_persistent, put_to};
+use ferrymq_tests::wait::until;
 use futures::future::join_all;
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
 
 const MIB: u32 = 1024 * 1024;
-
-const APPLICATION_CHANNEL: &str = "DEFINE CHANNEL(APP.SVRCONN) CHLTYPE(SVRCONN) REPLACE SSLCIPH(ANY_TLS12_OR_HIGHER) SSLPEER('OU=Applications,O=FerryMQ')";
-
-async fn eventually(what: &str, mut condition: impl AsyncFnMut() -> bool) {
-    let start = Instant::now();
-    while !condition().await {
-        assert!(start.elapsed() < PATIENCE, "timed out: {what}");
-        tokio::time::sleep(Duration::from_millis(50)).await;
-    }
-}
 
 fn curl(arguments: &[&str]) -> String {
     let mut curl = Command::new("curl");
@@ -48,15 +38,8 @@ fn data(length: u32) -> Bytes {
     (0..length).map(|_| random.random::<u8>()).collect()
 }
 
-fn non_persistent(queue: &str, data: Bytes) -> wire::PutRequest {
-    let mut put = put_to(queue, data);
-    let descriptor = put.message.as_mut().unwrap().descriptor.as_mut().unwrap();
-    descriptor.set_persistence(wire::Persistence::NonPersistent);
-    put
-}
-
 async fn connect(nodes: &Nodes, number: usize, queue_manager: &str) -> Client {
-    let client = Client::connect(&nodes.application(number)).await.unwrap();
+    let client = nodes.client(number).await;
     client.with_queue_manager(queue_manager)
 }
 
@@ -108,17 +91,18 @@ async fn a_node_with_three_replicas_survives_a_flood_in_512_mib_and_is_drained()
     }
     let (mut nodes, metrics) = (Nodes::prepare(3, true).await, private_address());
     nodes.configure(1, "listen", &format!("metrics = '{metrics}'"));
-    for (number, group) in (1..).zip(groups.iter().flatten()) {
+    for number in 1..=3 {
         // All three are active on node 1, and a busy machine causes no election.
-        let replication = "[replication]\nnodes = ['n1', 'n2', 'n3']\nelection_timeout = '4s'";
+        let replication = "[replication]\nnodes = ['n1', 'n2', 'n3']\nelection_timeout = '10s'";
         let storage = "segment = '8MiB'\njournal = '256MiB'";
         nodes.set_storage(number, &format!("{storage}\n{replication}"));
-        let path = nodes.log(number).with_extension("toml");
         let own = format!("[\"QM{number}\"]");
-        let config = fs::read_to_string(&path).unwrap();
-        fs::write(path, config.replace(&own, "['QM1', 'QM2', 'QM3']")).unwrap();
-        nodes.start_after(number, &group.enter_command());
+        nodes.reconfigure(number, &own, "['QM1', 'QM2', 'QM3']");
     }
+    let enter = |number: usize| groups[number - 1].as_ref().unwrap().enter_command();
+    nodes
+        .start_each(|nodes, number| nodes.start_after(number, &enter(number)))
+        .await;
     for number in 1..=3 {
         for command in [
             APPLICATION_CHANNEL,
@@ -126,7 +110,7 @@ async fn a_node_with_three_replicas_survives_a_flood_in_512_mib_and_is_drained()
             "DEFINE QLOCAL(LARGE) REPLACE",
         ] {
             let define = async || nodes.mqsc(1, number, command).await.is_ok();
-            eventually(command, define).await;
+            until(command, define).await;
         }
     }
     let in_sync = async || {
@@ -135,7 +119,7 @@ async fn a_node_with_three_replicas_survives_a_flood_in_512_mib_and_is_drained()
             .status
             .success()
     };
-    eventually("the replicas are in sync", in_sync).await;
+    until("the replicas are in sync", in_sync).await;
 
     let (small, large) = (data(MIB / 8), data(4 * MIB));
     let mut floods = Vec::new();
@@ -167,7 +151,7 @@ async fn a_node_with_three_replicas_survives_a_flood_in_512_mib_and_is_drained()
     }
     let client = connect(&nodes, 1, "QM1").await;
     let put = async || client.put(put_to("LARGE", large.clone())).await.is_ok();
-    eventually("puts resume", put).await;
+    until("puts resume", put).await;
     assert!((1..=3).all(|number| nodes.runs(number)));
 }
 
@@ -179,8 +163,7 @@ async fn start_small_node(metrics: SocketAddr, https: SocketAddr) -> Nodes {
     let storage = "segment = '8MiB'\njournal = '64MiB'\nspill = '0'";
     nodes.set_storage(2, &format!("{storage}\n[limits]\nmemory = '256MiB'"));
     for number in [1, 2] {
-        nodes.start(number);
-        nodes.wait_up(number).await;
+        nodes.bring_up(number).await;
     }
     nodes.link(1, 2).await;
     for queue in ["FILL", "WORK"] {
@@ -188,7 +171,7 @@ async fn start_small_node(metrics: SocketAddr, https: SocketAddr) -> Nodes {
     }
     fs::write(nodes.data(2).with_file_name("password"), "a long password").unwrap();
     let add = "auth user add rest --role administrator --new-password-file password";
-    check(&nodes.run(2, &Vec::from_iter(add.split(' '))), 0);
+    check(&nodes.run_line(2, add), 0);
     nodes
 }
 
@@ -221,7 +204,7 @@ async fn at_its_limit_a_node_refuses_applications_and_holds_channels_back() {
         sender.put(put).await.unwrap();
     }
     let percent = || metric(metrics, "memory_used_bytes") / f64::from(256 * MIB) * 100.0;
-    eventually("the channel fills the node", async || percent() > 75.0).await;
+    until("the channel fills the node", async || percent() > 75.0).await;
 
     // A repeated put, administration, and an application that forwards its messages still work.
     let repeated = client.put(with_token).await.unwrap();
@@ -260,7 +243,7 @@ async fn at_its_limit_a_node_refuses_applications_and_holds_channels_back() {
 
     assert_eq!(drain(&session, "FILL", &body).await, filled);
     let mut arrived = 0;
-    eventually("the channel delivers every message", async || {
+    until("the channel delivers every message", async || {
         arrived += drain(&session, "IN", &body).await;
         arrived == sent
     })

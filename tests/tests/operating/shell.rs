@@ -1,6 +1,7 @@
 //! Runs shell scripts as a user types them, with `ferrymq` on the path.
 
 use std::fs::{self, File};
+use std::net::TcpListener;
 use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -11,9 +12,13 @@ use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
 
 /// `eventually CONDITION` repeats a command until it succeeds; the script's time limit bounds it. `revocation_list DIRECTORY` prints
-/// an empty list of the CA there, valid for a day.
+/// an empty list of the CA there, valid for a day. `elect_after TIMEOUT DIRECTORY` sets `cluster.election_timeout` on the nodes there.
+///
+/// No other test uses the loopback address `$host`, or the ports of `ferrymq init --port $port` on 127.0.0.1.
 const PRELUDE: &str = r#"set -ex
-eventually() { until eval "$1" >/dev/null 2>&1; do sleep 0.1; done; }
+eventually() { until eval "$1" >/dev/null 2>&1; do sleep 0.3; done; }
+host=127.$((128 | $$ >> 16)).$(($$ >> 8 & 255)).$(($$ & 255))
+elect_after() { sed -i "s/^\[cluster\]/&\nelection_timeout = '$1'\nheartbeat = '300ms'/" "$2"/node?/ferrymq.toml; }
 revocation_list() (
     cd "$1" && : >index && echo 01 >number
     printf '[ca]\ndefault_ca = own\n[own]\ndatabase = index\ndefault_md = sha256\ncrlnumber = number\n' >ca.cnf
@@ -25,6 +30,13 @@ pub(crate) fn repository(path: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(path)
 }
 
+/// A client port, reserved while the listener below it is open. `clients/python/tests/launcher.py` shares and explains the range.
+fn reserve_port() -> (u16, TcpListener) {
+    let reserve = |port| Some((port, TcpListener::bind(("127.0.0.1", port - 1)).ok()?));
+    let reserved = (22_050..24_000).step_by(40).find_map(reserve);
+    reserved.expect("fewer than 50 tests run at once")
+}
+
 /// The output of a script in which every command succeeded. Its background processes are killed when it ends.
 #[track_caller]
 pub(crate) fn run(home: &Home, script: &str) -> String {
@@ -32,11 +44,13 @@ pub(crate) fn run(home: &Home, script: &str) -> String {
     let scratch = tempfile::tempdir().expect("a temporary directory");
     let [link, out, err] = ["ferrymq", "out", "err"].map(|name| scratch.path().join(name));
     std::os::unix::fs::symlink(binary(), link).expect("link the binary");
+    let (port, _reservation) = reserve_port();
     let mut child = Command::new("timeout")
-        .args(["180", "bash", "-c", &format!("{PRELUDE}{script}")])
+        .args(["400", "bash", "-c", &format!("{PRELUDE}{script}")])
         .current_dir(home)
         .env_clear()
         .env("HOME", home)
+        .env("port", port.to_string())
         .env("TMPDIR", home)
         .env(
             "PATH",

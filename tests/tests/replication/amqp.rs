@@ -4,10 +4,11 @@ use std::process::Stdio;
 
 use ferrymq_tests::amqp::{Endpoint, Library, StockClient};
 use ferrymq_tests::cluster::{Nodes, PATIENCE, private_address};
+use ferrymq_tests::wait::eventually;
 use serde_json::{Value, json};
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
 
-use crate::replication::support::{Group, QUICK, STEADY, eventually};
+use crate::replication::support::{Group, QUICK, STEADY};
 
 /// Three replicas with AMQP listeners. `advertise` gives the lines of `[advertise]` of a node.
 async fn start(election_timeout: &str, advertise: impl Fn(&Nodes, usize) -> String) -> Group {

@@ -7,9 +7,10 @@ use std::path::PathBuf;
 
 use ferrymq_client::{Client, wire};
 use ferrymq_tests::traffic::{get_from, put_to};
+use ferrymq_tests::wait::eventually;
 use ferrymq_tests::warnings::REPLICA_REBUILT;
 
-use crate::replication::support::{Group, eventually, numbered};
+use crate::replication::support::{Group, numbered};
 
 const MIB: u64 = 1 << 20;
 
@@ -61,7 +62,7 @@ async fn a_paused_follower_costs_bounded_memory_and_catches_up_under_load() {
         "a backlog of 128 MiB took {growth} bytes of memory"
     );
 
-    let snapshots = |group: &Group| group.log(paused).matches("FMQ9803I").count();
+    let snapshots = |group: &Group| group.nodes.logged(paused).matches("FMQ9803I").count();
     let installed = snapshots(&group);
     group.resume(paused);
     let caught_up = Cell::new(false);
@@ -124,12 +125,13 @@ async fn a_damaged_body_is_read_from_a_peer_and_a_deleted_store_is_rebuilt() {
         let switched = group.try_run(damaged, &format!("replica switch QM1 --to n{damaged}"));
         check_body(&group).await;
         group
-            .log(damaged)
+            .nodes
+            .logged(damaged)
             .find("FMQ9825I")
             .ok_or_else(|| format!("{switched:?}"))
     })
     .await;
-    group.wait_logged(damaged, "FMQ9853W").await;
+    group.nodes.wait_logged(damaged, "FMQ9853W").await;
     group.switch_to(damaged).await;
     check_body(&group).await;
     group.in_sync().await;

@@ -4,9 +4,10 @@ use ferrymq_client::Connection;
 use ferrymq_proto::channel_v1::channel_client::ChannelClient;
 use ferrymq_proto::channel_v1::{Bind, CloseReason, RunRequest, run_request, run_response};
 use ferrymq_tests::command_line::{Dev, Home};
+use ferrymq_tests::wait::eventually;
 use futures::{StreamExt as _, stream};
 
-use crate::replication::site::{Flow, Site, eventually};
+use crate::replication::site::{Flow, Site};
 
 /// Starts traffic over a sender in each direction, a requester and a cluster channel. `one` is connected to QM1.
 pub(crate) async fn start_flows(site: &Site, one: &Connection) -> [Flow; 4] {

@@ -7,15 +7,17 @@ use ferrymq_client::{CcdtSource, Connection, Connector, Put, Route};
 use ferrymq_tests::cluster::PATIENCE;
 use ferrymq_tests::command_line::{json, text};
 use ferrymq_tests::skip::skipped_as;
-use nix::sys::signal::Signal;
+use ferrymq_tests::wait::eventually;
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::process::Child;
 
 use crate::replication::channels::start_flows;
-use crate::replication::site::{FAULTS, Site, eventually};
+use crate::replication::site::{FAULTS, Site};
 
 fn start_python(site: &Site, node: usize) -> Option<Child> {
-    start_python_with(&site.url(node), |command| site.identify(command, "app"))
+    start_python_with(&site.nodes.url(node + 1), |command| {
+        site.identify(command, "app")
+    })
 }
 
 pub(crate) fn start_python_with(url: &str, identify: impl FnOnce(&mut Command)) -> Option<Child> {
@@ -96,12 +98,12 @@ async fn clients_learn_all_addresses(site: &Site, via: usize) {
 async fn pin_a_standby(site: &Site) -> (String, String) {
     let active = site.in_sync().await;
     let standby = (active + 1) % 3;
-    let generated = std::fs::read_to_string(site.path("ccdt.json")).expect("read the CCDT");
+    let generated = std::fs::read_to_string(site.nodes.path("ccdt.json")).expect("read the CCDT");
     let mut entry = json(&generated)["channel"][0].take();
     let addresses = &mut entry["clientConnection"]["connection"];
     *addresses = vec![addresses[standby].take()].into();
     entry["transmissionSecurity"]["certificatePeerName"] = format!("CN=QM{}", standby + 1).into();
-    let path = site.path("pinned.json");
+    let path = site.nodes.path("pinned.json");
     std::fs::write(&path, format!(r#"{{"channel": [{entry}]}}"#)).expect("write the CCDT");
     (path.display().to_string(), format!("CN=QM{}", active + 1))
 }
@@ -164,7 +166,7 @@ async fn clients_and_channels_follow_every_kind_of_failover_exactly_once() {
         members["members"][1]["replicas"],
         json(r#"["QM1", "QM2", "QM3"]"#)
     );
-    let generated = std::fs::read_to_string(site.path("ccdt.json")).unwrap();
+    let generated = std::fs::read_to_string(site.nodes.path("ccdt.json")).unwrap();
     let entry = &json(&generated)["channel"][0]["clientConnection"];
     assert_eq!(entry["connection"].as_array().unwrap().len(), 3);
 
@@ -204,8 +206,8 @@ async fn clients_and_channels_follow_every_kind_of_failover_exactly_once() {
         );
     }
 
-    site.signal(0, Signal::SIGKILL);
-    site.signal(1, Signal::SIGKILL);
+    site.nodes.kill(1);
+    site.nodes.kill(2);
     let mut options = site.options(2, "QM1");
     options.connect_timeout = Duration::from_secs(1);
     eventually(

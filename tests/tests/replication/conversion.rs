@@ -1,15 +1,16 @@
 //! Planned changes: from one copy to three, handovers, and moving a replica to another node.
 
-use ferrymq_client::{Client, wire};
+use ferrymq_client::wire;
 use ferrymq_tests::cluster::Nodes;
 use ferrymq_tests::traffic::{get_from, put_to};
+use ferrymq_tests::wait::eventually;
 use ferrymq_tests::warnings::MEMBERS_CHANGE;
 
-use crate::replication::support::{Group, eventually, number_of, numbered};
+use crate::replication::support::{Group, number_of, numbered};
 
 async fn single_copy(count: usize) -> Group {
     let nodes = Nodes::prepare(count, true).await;
-    Group::start_on(nodes, &Vec::from_iter(1..=count)).await
+    Group::start_on(nodes).await
 }
 
 /// `ALTER QMGR REPLICAS`. A node that is slow to answer counts as unreachable, and the command is then refused.
@@ -80,7 +81,12 @@ async fn a_running_queue_manager_is_converted_with_its_messages_and_sessions() {
 
     drop(session);
     group.terminate(1);
-    assert!(group.log(1).contains("handed the queue manager over"));
+    assert!(
+        group
+            .nodes
+            .logged(1)
+            .contains("handed the queue manager over")
+    );
     assert_eq!(group.numbers("Q").await, Vec::from_iter(1..next));
     assert!(group.browse("FAST").await.is_empty());
 }
@@ -100,16 +106,14 @@ async fn a_node_leaves_only_after_its_replica_has_moved() {
 
     group.declare_fault(1, MEMBERS_CHANGE);
     group.mqsc("ALTER QMGR REPLICAS(n2,n3,n4)").await;
-    group.wait_logged(1, "FMQ9854I").await;
+    group.nodes.wait_logged(1, "FMQ9854I").await;
     assert!(!group.nodes.data(1).join("qmgrs/QM1").exists());
     group.in_sync().await;
     group.switch_to(4).await;
     assert_eq!(group.numbers("Q").await, [0, 1, 2, 3, 4]);
     // Without a name, node 1 means QM1, although the node that it forwards to would mean QM4.
     let shown = eventually(async || {
-        let client = Client::connect(&group.nodes.administrator(1))
-            .await
-            .unwrap();
+        let client = group.nodes.admin_client(1).await;
         let answer = client.admin().run_mqsc("", "DISPLAY QMGR").await;
         answer.map_err(|error| error.to_string())
     })

@@ -6,9 +6,10 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use ferrymq_tests::command_line::text;
+use ferrymq_tests::wait::eventually;
 use ferrymq_tests::warnings::REPLICA_REBUILT;
 
-use crate::replication::support::{Group, eventually};
+use crate::replication::support::Group;
 
 const BLOCK: usize = 4096;
 
@@ -61,17 +62,17 @@ async fn regression_a_message_that_one_disk_has_lost_is_delivered_from_the_other
         put_without_node_3(&mut group, number..number + 1).await;
         group.kill(1);
         with_message(&store(&group, 2), number, damage);
-        let known = group.log(2).len();
+        let known = group.nodes.logged(2).len();
         group.restart(2);
         group.restart(3);
         // If the machine stalled for a second before the kill, the journal itself proves the damage.
         eventually(async || {
-            let log = group.log(2).split_off(known);
+            let log = group.nodes.logged(2).split_off(known);
             let is_noticed = log.contains("FMQ9831W") || log.contains("FMQ9852E");
             is_noticed.then_some(()).ok_or(log)
         })
         .await;
-        if group.log(2).split_off(known).contains("FMQ9831W") {
+        if group.nodes.logged(2).split_off(known).contains("FMQ9831W") {
             eventually(async || {
                 let status = text(&group.nodes.run(3, &["replica", "status"]).stderr);
                 let names_it = status.contains("on n2: it may have lost entries")
@@ -130,7 +131,7 @@ async fn regression_a_replica_that_contradicts_its_leader_is_rebuilt_and_drops_n
     group.put_all("Q", 5..10).await;
     group.switch_to(1).await;
     assert_eq!(group.numbers("Q").await, [0, 2, 3, 4, 5, 6, 7, 8, 9]);
-    let log = group.log(1);
+    let log = group.nodes.logged(1);
     assert!(
         log.contains("FMQ9834E") && log.contains("FMQ9853W"),
         "{log}"

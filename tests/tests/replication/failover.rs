@@ -5,9 +5,10 @@ use std::collections::BTreeSet;
 use ferrymq_client::{Client, wire};
 use ferrymq_tests::command_line::json;
 use ferrymq_tests::traffic::{get_from, put_to};
+use ferrymq_tests::wait::eventually;
 use ferrymq_types::ReasonCode;
 
-use crate::replication::support::{Group, eventually, is_failover, numbered};
+use crate::replication::support::{Group, is_failover, numbered};
 
 // Starting a group takes longer than a failover, so each test runs two scenarios.
 

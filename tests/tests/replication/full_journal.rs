@@ -6,9 +6,10 @@ use ferrymq_client::Client;
 use ferrymq_tests::cluster::Nodes;
 use ferrymq_tests::slow_disk::{HUNG, SlowDisks};
 use ferrymq_tests::traffic::put_to;
+use ferrymq_tests::wait::eventually;
 use futures::future::join_all;
 
-use crate::replication::support::{Group, STEADY, eventually};
+use crate::replication::support::{Group, STEADY};
 
 const STORAGE: &str = "max_message = '1MiB'\nsegment = '1MiB'\njournal = '8MiB'\n";
 

@@ -4,11 +4,12 @@ use std::net::SocketAddr;
 
 use ferrymq_client::{Client, Connection, ConnectionOptions, Route};
 use ferrymq_tests::cluster::{Nodes, PATIENCE, private_address};
+use ferrymq_tests::wait::eventually;
 use tokio::net::{TcpListener, TcpStream};
 
 use crate::replication::clients::{advance, start_python_with};
 use crate::replication::site::Flow;
-use crate::replication::support::{Group, QUICK, eventually};
+use crate::replication::support::{Group, QUICK};
 
 /// Three nodes that clients can reach only at the returned address. A connection to a node that is down is closed.
 async fn behind_a_balancer() -> (Nodes, SocketAddr) {
@@ -19,7 +20,7 @@ async fn behind_a_balancer() -> (Nodes, SocketAddr) {
             format!("[advertise]\naddress = '{unreachable}'\nload_balancers = ['{address}']");
         nodes.configure(number, "sessions", &advertise);
     }
-    let backends = [1, 2, 3].map(|n| nodes.connection_name(n).replace('(', ":").replace(')', ""));
+    let backends = [1, 2, 3].map(|n| nodes.address(n).to_string());
     let listener = TcpListener::bind(address).await.expect("listen");
     tokio::spawn(async move {
         for backend in backends.into_iter().cycle() {
@@ -114,7 +115,7 @@ async fn clients_follow_a_failover_through_one_load_balancer() {
 #[tokio::test(flavor = "multi_thread")]
 async fn clients_find_a_single_copy_through_one_load_balancer() {
     let (nodes, balancer) = behind_a_balancer().await;
-    let group = Group::start_on(nodes, &[2, 3, 1]).await;
+    let group = Group::start_on(nodes).await;
     for number in [2, 3] {
         // The node knows QM1, and answers a client that has chosen it as before.
         group.mqsc_on(number, "DISPLAY QLOCAL(Q)").await;

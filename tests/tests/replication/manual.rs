@@ -91,7 +91,8 @@ fn the_procedures_keep_a_message_from_conversion_to_forced_recovery() {
     });
     let script = format!(
         r#"
-        ferrymq init c --nodes 4 --port 0
+        ferrymq init c --nodes 4 --port $port
+        elect_after 2s c
         for n in 1 2 3 4; do
             printf '[storage]\nsegment = "8MiB"\njournal = "64MiB"\n' >>c/node$n/ferrymq.toml
             ferrymq serve --config c/node$n/ferrymq.toml >$n.out 2>$n.log &
@@ -99,7 +100,6 @@ fn the_procedures_keep_a_message_from_conversion_to_forced_recovery() {
         done
         for n in 1 2 3 4; do eventually "grep listens $n.out && grep FMQ9100I $n.log"; done
         . c/admin.env
-        port=$((${{FERRYMQ_URL##*:}} - 3))
         ferrymq put ORDERS.BACKOUT 'from the single copy' --persistent
         ferrymq replica switch QM1 2>&1 | grep 'QM1 is not replicated'
         for verb in status switch; do
@@ -154,9 +154,8 @@ fn the_procedures_keep_a_message_from_conversion_to_forced_recovery() {
 
 /// Starts three nodes with replicas, and stores a queue and a message. `serve N` starts a node, and `crash N...` kills nodes.
 const THREE_NODES: &str = r#"
-    # A loopback address of this process, so that no other test takes a port while its node is stopped.
-    host=127.$((128 | $$ >> 16)).$(($$ >> 8 & 255)).$(($$ & 255))
-    ferrymq init c --hosts $host,$host,$host --replicas 3 --port 0
+    ferrymq init c --hosts $host,$host,$host --replicas 3 --port $port
+    elect_after 2s c
     serve() { ferrymq serve --config ~/c/node$1/ferrymq.toml >~/$1.out 2>~/$1.log & pid[$1]=$!; }
     crash() { for n; do kill -9 ${pid[$n]}; wait ${pid[$n]} || true; done; }
     for n in 1 2 3; do

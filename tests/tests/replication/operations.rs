@@ -3,17 +3,17 @@
 use std::fs;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use ferrymq_client::Client;
 use ferrymq_proto::admin_v1 as pb;
 use ferrymq_proto::admin_v1::replication_server::{Replication, ReplicationServer};
 use ferrymq_tests::command_line::{Home, check, json, text};
 use ferrymq_tests::slow_disk::HUNG;
+use ferrymq_tests::wait::eventually;
 use ferrymq_tests::warnings::{MEMBERS_CHANGE, REPLICA_REBUILT};
 use serde_json::Value;
 use tonic::transport::server::TcpIncoming;
 use tonic::{Request, Response, Status};
 
-use crate::replication::support::{Group, STEADY, eventually, reconfigure};
+use crate::replication::support::{Group, STEADY};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn regression_a_node_that_joins_again_with_its_stores_gets_its_replica_back() {
@@ -22,14 +22,14 @@ async fn regression_a_node_that_joins_again_with_its_stores_gets_its_replica_bac
     group.kill(3);
     group.declare_fault(0, &[MEMBERS_CHANGE, REPLICA_REBUILT].concat());
     fs::remove_dir_all(group.nodes.data(3).join("metadata")).unwrap();
-    reconfigure(&group.nodes, 3, "id = 3\n", "");
+    group.nodes.reconfigure(3, "id = 3\n", "");
     eventually(async || group.try_run(1, "cluster token --replace n3 --out n3.token")).await;
     eventually(async || group.try_run(1, "cluster join --config n3.toml --token-file n3.token"))
         .await;
     group.restart(3);
     group.in_sync().await;
     group.run(1, "replica status --wait --timeout 60s");
-    group.wait_logged(3, "FMQ9853W").await;
+    group.nodes.wait_logged(3, "FMQ9853W").await;
     group.switch_to(3).await;
     assert_eq!(group.numbers("Q").await, [0, 1, 2]);
 }
@@ -108,9 +108,7 @@ async fn regression_a_recovery_discards_a_later_copy_only_when_told_to() {
         .try_run(1, "replica recover QM1 --from n2 --yes")
         .unwrap_err();
     assert!(refusal.contains("node n3 has a later copy"), "{refusal}");
-    let client = Client::connect(&group.nodes.administrator(2))
-        .await
-        .unwrap();
+    let client = group.nodes.admin_client(2).await;
     let refusal = client
         .replication()
         .force_recovery("QM1", "n2")
@@ -176,7 +174,7 @@ async fn regression_a_node_with_old_definitions_is_not_counted_and_not_switched_
     group.run(1, "replica status --wait --timeout 60s");
     eventually(async || group.try_run(1, "replica switch QM1 --to n3")).await;
     group.run(2, "dump --all -m QM1");
-    assert!(!group.log(3).contains("FMQ9855E"));
+    assert!(!group.nodes.logged(3).contains("FMQ9855E"));
 }
 
 /// Reports a queue manager without a majority once, and never answers again.

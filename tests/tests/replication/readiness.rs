@@ -4,8 +4,9 @@ use std::process::Command;
 
 use ferrymq_tests::cluster::{Nodes, private_address};
 use ferrymq_tests::command_line::text;
+use ferrymq_tests::wait::eventually;
 
-use crate::replication::support::{Group, QUICK, eventually};
+use crate::replication::support::{Group, QUICK};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_restarted_node_is_ready_for_a_rollout_once_its_replicas_have_been_in_sync() {

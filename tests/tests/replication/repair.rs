@@ -6,9 +6,10 @@ use std::net::TcpStream;
 use std::path::PathBuf;
 
 use ferrymq_tests::cluster::private_address;
+use ferrymq_tests::wait::eventually;
 use ferrymq_tests::warnings::{MEMBERS_CHANGE, REPLICA_REBUILT};
 
-use crate::replication::support::{Group, configure_replica, eventually};
+use crate::replication::support::{Group, configure_replica};
 
 fn store(group: &Group, number: usize) -> PathBuf {
     group.nodes.data(number).join("qmgrs/QM1")
@@ -26,7 +27,7 @@ async fn a_damaged_replica_and_a_wiped_node_are_rebuilt_from_their_peers() {
         .nodes
         .configure(2, "listen", &format!("metrics = '{monitoring}'"));
     group.restart(2);
-    group.wait_logged(2, "FMQ9853W").await;
+    group.nodes.wait_logged(2, "FMQ9853W").await;
     assert_eq!(
         fs::read_dir(group.nodes.data(2).join("set-aside"))
             .unwrap()
@@ -81,9 +82,10 @@ async fn a_forced_recovery_continues_from_the_survivor_and_supersedes_the_others
 
     for number in [1, 2] {
         group.restart(number);
-        group.wait_logged(number, "FMQ9853W").await;
+        group.nodes.wait_logged(number, "FMQ9853W").await;
     }
     group
+        .nodes
         .wait_logged(1, "node n3 belongs to a newer group")
         .await;
     group.switch_to(1).await;
@@ -103,7 +105,7 @@ async fn a_restored_backup_yields_to_a_living_group_and_revives_a_lost_one() {
     fs::remove_dir_all(store(&group, 1)).unwrap();
     group.run(1, "backup restore backup data1");
     group.restart(1);
-    group.wait_logged(1, "FMQ9853W").await;
+    group.nodes.wait_logged(1, "FMQ9853W").await;
     group.switch_to(1).await;
     assert_eq!(group.numbers("Q").await, [0, 1, 2, 3, 4]);
 
@@ -115,7 +117,7 @@ async fn a_restored_backup_yields_to_a_living_group_and_revives_a_lost_one() {
     for number in 1..=3 {
         group.restart(number);
     }
-    group.wait_logged(2, "FMQ9852E").await;
+    group.nodes.wait_logged(2, "FMQ9852E").await;
     eventually(async || group.try_run(2, "replica recover QM1 --from n2 --yes")).await;
     group.switch_to(3).await;
     assert_eq!(group.numbers("Q").await, [0, 1, 2]);

@@ -6,9 +6,10 @@ use ferrymq_tests::cluster::Nodes;
 use ferrymq_tests::command_line::{check, json, text};
 use ferrymq_tests::slow_disk::HUNG;
 use ferrymq_tests::small_disk::SmallDisk;
+use ferrymq_tests::wait::eventually;
 use ferrymq_tests::warnings::DISK_FULL;
 
-use crate::replication::support::{Group, QUICK, eventually, numbered};
+use crate::replication::support::{Group, QUICK, numbered};
 
 const HANDED_OVER: &str = "FMQ9862W";
 
@@ -88,7 +89,7 @@ async fn regression_a_leader_with_a_slow_disk_hands_over_unless_all_are_slow() {
     group.put_all("Q", count..count + 7).await;
     for sick in 2..=3 {
         wait_reported(&group, 2, sick, "slow").await;
-        assert!(!group.log(sick).contains(HANDED_OVER));
+        assert!(!group.nodes.logged(sick).contains(HANDED_OVER));
     }
     assert_eq!(group.numbers("Q").await, Vec::from_iter(0..count + 7));
 }

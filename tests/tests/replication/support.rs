@@ -5,18 +5,16 @@ use std::cell::Cell;
 use std::fs;
 use std::ops::Range;
 use std::process::Output;
-use std::time::{Duration, Instant};
 
 use ferrymq_client::{Client, ClientError, wire};
 use ferrymq_proto::admin_v1::ReplicaSet;
-use ferrymq_tests::cluster::{Nodes, PATIENCE};
+use ferrymq_tests::cluster::{APPLICATION_CHANNEL, Nodes};
 use ferrymq_tests::command_line::{check, json, text};
 use ferrymq_tests::slow_disk::SlowDisks;
 use ferrymq_tests::traffic::put_to;
+use ferrymq_tests::wait::eventually;
 use ferrymq_tests::warnings::{NODE_STOPS, REPLICA_REBUILT};
 use nix::sys::signal::Signal;
-use nix::sys::wait::{WaitPidFlag, waitpid};
-use nix::unistd::Pid;
 
 /// What a call may fail with while the active replica changes.
 const FAILOVER_REASONS: [u32; 8] = [2009, 2059, 2161, 2162, 2538, 2543, 9002, 9007];
@@ -24,8 +22,8 @@ const FAILOVER_REASONS: [u32; 8] = [2009, 2059, 2161, 2162, 2538, 2543, 9002, 90
 /// An election timeout that no busy machine reaches. Only a handover changes the active replica.
 pub(crate) const STEADY: &str = "10s";
 
-/// The default election timeout, for tests that wait for an election. A forced recovery does.
-pub(crate) const QUICK: &str = "400ms";
+/// A short election timeout, for tests that wait for an election. A forced recovery does.
+pub(crate) const QUICK: &str = "1s";
 
 /// A replica has taken over, in a new epoch.
 const TOOK_OVER: &str = "FMQ9850I";
@@ -35,18 +33,6 @@ const GAVE_UP: [&str; 2] = ["FMQ9851W", "FMQ9862W"];
 
 pub(crate) fn is_failover(error: &ClientError) -> bool {
     FAILOVER_REASONS.contains(&error.reason().get())
-}
-
-/// Repeats `attempt` until it succeeds.
-pub(crate) async fn eventually<T>(mut attempt: impl AsyncFnMut() -> Result<T, String>) -> T {
-    let start = Instant::now();
-    loop {
-        match attempt().await {
-            Ok(value) => return value,
-            Err(state) => assert!(start.elapsed() < PATIENCE, "timed out: {state}"),
-        }
-        tokio::time::sleep(Duration::from_millis(25)).await;
-    }
 }
 
 /// A put of message `number` with a token, so that repeating it has no effect.
@@ -95,29 +81,32 @@ impl Group {
 
     /// As [`Group::start`], with three prepared nodes that `start` starts.
     pub(crate) async fn start_with(
-        mut nodes: Nodes,
+        nodes: Nodes,
         election_timeout: &str,
         start: impl Fn(&mut Nodes, usize),
     ) -> Self {
+        let mut nodes = nodes.with_elections();
         let setting = format!("election_timeout = '{election_timeout}'");
         for number in 1..=3 {
             configure_replica(&nodes, number);
             nodes.configure(number, "replication", &setting);
-            start(&mut nodes, number);
         }
+        nodes.start_each(start).await;
         let group = Self::of(nodes, &[1, 2, 3], election_timeout);
         group.in_sync().await;
         group.with_objects().await
     }
 
     /// Starts the nodes, each with a single copy of its queue manager, and defines `Q` and the channel of applications on `QM1`.
-    pub(crate) async fn start_on(mut nodes: Nodes, numbers: &[usize]) -> Self {
-        let section = format!("[replication]\nelection_timeout = '{STEADY}'\n[sessions]");
-        for number in numbers {
-            reconfigure(&nodes, *number, "[sessions]", &section);
-            nodes.start(*number);
+    pub(crate) async fn start_on(nodes: Nodes) -> Self {
+        let mut nodes = nodes.with_elections();
+        let setting = format!("election_timeout = '{STEADY}'");
+        let numbers = Vec::from_iter(nodes.numbers());
+        for number in &numbers {
+            nodes.configure(*number, "replication", &setting);
         }
-        Self::of(nodes, numbers, STEADY).with_objects().await
+        nodes.start_each(Nodes::start).await;
+        Self::of(nodes, &numbers, STEADY).with_objects().await
     }
 
     /// The nodes `up`, which have been started.
@@ -140,7 +129,7 @@ impl Group {
             eventually(async || self.nodes.mqsc(*number, 1, "PING QMGR").await).await;
         }
         self.mqsc("DEFINE QLOCAL(Q) REPLACE").await;
-        self.mqsc("DEFINE CHANNEL(APP.SVRCONN) CHLTYPE(SVRCONN) REPLACE SSLCIPH(ANY_TLS12_OR_HIGHER) SSLPEER('OU=Applications,O=FerryMQ')").await;
+        self.mqsc(APPLICATION_CHANNEL).await;
         self
     }
 
@@ -208,9 +197,7 @@ impl Group {
     }
 
     pub(crate) fn pause(&mut self, number: usize) {
-        self.nodes.signal(number, Signal::SIGSTOP);
-        let pid = Pid::from_raw(self.nodes.process_id(number).cast_signed());
-        waitpid(pid, Some(WaitPidFlag::WUNTRACED)).expect("it stops");
+        self.nodes.pause(number);
         self.lose(number);
     }
 
@@ -222,20 +209,6 @@ impl Group {
     /// The nodes that are up, except `number`.
     pub(crate) fn others(&self, number: usize) -> Vec<usize> {
         self.up.iter().copied().filter(|n| *n != number).collect()
-    }
-
-    pub(crate) fn log(&self, number: usize) -> String {
-        fs::read_to_string(self.nodes.log(number)).expect("read the log")
-    }
-
-    pub(crate) async fn wait_logged(&self, number: usize, id: &str) {
-        self.nodes.expect_logged(&[id]);
-        eventually(async || {
-            self.log(number)
-                .find(id)
-                .ok_or_else(|| format!("no {id} on node {number}"))
-        })
-        .await;
     }
 
     /// An application's connection to `QM1` on one node, whatever its role.
@@ -316,7 +289,7 @@ impl Group {
 
     /// Runs a command line. One that has moved the queue manager, or has begun to, explains a takeover.
     pub(crate) fn output(&self, on: usize, line: &str) -> Output {
-        let output = self.nodes.run(on, &Vec::from_iter(line.split(' ')));
+        let output = self.nodes.run_line(on, line);
         let has_moved = output.status.success() || !is_refusal(&text(&output.stderr));
         if line.starts_with("replica switch") {
             self.declare_fault(usize::from(has_moved), &[]);
@@ -394,7 +367,7 @@ impl Drop for Group {
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 #[should_panic(expected = "the faults explain 1 epochs")]
 async fn a_takeover_that_no_fault_explains_fails_the_test() {
-    let group = Group::start_on(Nodes::prepare(1, false).await, &[1]).await;
+    let group = Group::start_on(Nodes::prepare(1, false).await).await;
     let log = fs::File::options().append(true).open(group.nodes.log(1));
     let lines = format!("{TOOK_OVER}\n").repeat(2);
     std::io::Write::write_all(&mut log.unwrap(), lines.as_bytes()).unwrap();
@@ -412,16 +385,8 @@ fn is_refusal(error: &str) -> bool {
     REFUSALS.iter().any(|refusal| error.contains(refusal))
 }
 
-/// Replaces text in the configuration of a node.
-pub(crate) fn reconfigure(nodes: &Nodes, number: usize, old: &str, new: &str) {
-    let path = nodes.log(number).with_extension("toml");
-    let text = fs::read_to_string(&path).expect("read the configuration");
-    assert!(text.contains(old), "{text}");
-    fs::write(path, text.replace(old, new)).expect("write the configuration");
-}
-
 /// Makes `QM1`, replicated on three nodes, the only queue manager of a node.
 pub(crate) fn configure_replica(nodes: &Nodes, number: usize) {
     let new = "qmgrs = ['QM1']\n[replication]\nnodes = ['n1', 'n2', 'n3']";
-    reconfigure(nodes, number, &format!("qmgrs = [\"QM{number}\"]"), new);
+    nodes.reconfigure(number, &format!("qmgrs = [\"QM{number}\"]"), new);
 }

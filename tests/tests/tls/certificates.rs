@@ -1,9 +1,9 @@
 //! Which client certificates a listener accepts.
 
-use ferrymq_tests::command_line::{check, code};
+use ferrymq_tests::command_line::{assert_has, check, code};
 
 use crate::tls::pki::{APPLICATION, AUTHORITY, EXPIRED, Spec};
-use crate::tls::site::{Site, assert_contains};
+use crate::tls::site::Site;
 
 #[tokio::test]
 async fn sec_p1_to_p9_sslpeer_and_match_peer_compare_attributes_and_not_printed_names() {
@@ -44,7 +44,7 @@ async fn sec_p1_to_p9_sslpeer_and_match_peer_compare_attributes_and_not_printed_
         assert_eq!(code(&matched), i32::from(!admitted), "{subject}");
         assert!(!matched.stderr.contains(&0x1b));
     }
-    assert!(!site.log(1).contains('\u{1b}'));
+    assert!(!site.nodes.logged(1).contains('\u{1b}'));
     // PrintableString, TeletexString and BMPString.
     for mask in ["0x2", "0x4", "0x800"] {
         site.pki.write(
@@ -251,7 +251,7 @@ async fn regression_the_newest_list_of_each_issuer_key_applies_in_any_order() {
     }
     pki.list("ca", "ca.crl", &[], "");
     pki.concatenate("trusted.crt", &["ca.crt", "first.crt", "second.crt"]);
-    site.edit_configuration("ca.crt", "trusted.crt");
+    site.nodes.reconfigure(1, "ca.crt", "trusted.crt");
     site.nodes.configure(
         1,
         "tls",
@@ -263,8 +263,8 @@ async fn regression_the_newest_list_of_each_issuer_key_applies_in_any_order() {
         assert!(!site.admits(&format!("{root}-revoked"), ""), "{root}");
     }
     // Without their issuers' certificates, lists that have no key identifier are ambiguous.
-    site.edit_configuration("trusted.crt", "ca.crt");
-    assert_contains(
+    site.nodes.reconfigure(1, "trusted.crt", "ca.crt");
+    assert_has(
         &check(&site.run("serve --check --config n1.toml"), 2).1,
         "cannot be told apart",
     );

@@ -1,9 +1,10 @@
 //! `SSLCIPH` and `CERTLABL`.
 
-use ferrymq_tests::command_line::{check, text};
+use ferrymq_tests::command_line::{assert_has, check, text};
+use ferrymq_tests::wait::until;
 
 use crate::tls::pki::Spec;
-use crate::tls::site::{NODE, Site, assert_contains, eventually};
+use crate::tls::site::{NODE, Site};
 
 const CHANNEL: &str = "CHANNEL(QM1.TO.QM2)";
 const STATUS: &str = "DISPLAY CHSTATUS(QM1.TO.QM2) ALL";
@@ -73,14 +74,14 @@ async fn regression_sslciph_admits_only_its_protocol_versions_and_suites() {
         site.alter_channel("CERTLABL(' ')").await;
         check(&site.run("put Q x"), 5);
     }
-    assert_contains(
+    assert_has(
         &site
             .alter_channel("SSLCIPH(TLS_RSA_WITH_AES_256_CBC_SHA256)")
             .await,
         "FMQ8200W",
     );
     assert!(!site.admits("app", ""));
-    assert_contains(
+    assert_has(
         &text(&site.nodes.run(1, &["config", "check"]).stdout),
         "admits nobody",
     );
@@ -88,7 +89,7 @@ async fn regression_sslciph_admits_only_its_protocol_versions_and_suites() {
         "SDR", "SVR", "RCVR", "RQSTR", "CLUSSDR", "CLUSRCVR", "SVRCONN", "CLNTCONN",
     ] {
         let define = format!("DEFINE CHANNEL(X) CHLTYPE({kind}) SSLCIPH(ANY_TSL13)");
-        assert_contains(
+        assert_has(
             &site.nodes.mqsc(1, 1, &define).await.unwrap_err(),
             "did you mean ANY_TLS13?",
         );
@@ -117,7 +118,7 @@ async fn certlabl_selects_the_certificate_that_clients_see() {
     assert!(site.admits_at("partner.test", "app", ""));
     assert!(!site.admits("app", ""));
     site.logged(1, "AMQ9673E").await;
-    assert_contains(&site.alter_channel("CERTLABL('missing')").await, "FMQ8201W");
+    assert_has(&site.alter_channel("CERTLABL('missing')").await, "FMQ8201W");
     check(&site.run("put Q x"), 5);
 }
 
@@ -160,7 +161,7 @@ async fn both_ends_of_a_message_channel_apply_sslciph_and_certlabl() {
         nodes.define(caller, &start).await;
         site.logged(callee, "AMQ9631E").await;
         define(callee, called, "ECDHE_ECDSA_AES_128_GCM_SHA256").await;
-        eventually("the channel runs", async || {
+        until("the channel runs", async || {
             // The refused attempt may still be ending.
             drop(nodes.mqsc(caller, caller, &start).await);
             nodes.attribute(callee, STATUS, "STATUS").await.as_deref() == Some("RUNNING")
@@ -189,9 +190,8 @@ async fn a_cluster_sender_takes_sslciph_but_not_certlabl_from_its_partner() {
             ..NODE
         },
     );
-    site.nodes.start(2);
-    site.start(1).await;
-    site.nodes.wait_up(2).await;
+    site.nodes.start_all().await;
+    site.define_objects(1).await;
     for (number, label) in [(1, " "), (2, "cluster")] {
         let address = site.nodes.connection_name(number);
         site.nodes.define(number, &format!("DEFINE CHANNEL(TO.QM{number}) CHLTYPE(CLUSRCVR) CLUSTER(C) CONNAME('{address}') SSLCIPH(TLS_CHACHA20_POLY1305_SHA256) CERTLABL('{label}')")).await;
@@ -199,14 +199,12 @@ async fn a_cluster_sender_takes_sslciph_but_not_certlabl_from_its_partner() {
     site.nodes
         .define(2, "DEFINE QLOCAL(SHARED) CLUSTER(C)")
         .await;
-    eventually("QM1 knows the queue", async || {
+    until("QM1 knows the queue", async || {
         site.run("put SHARED x").status.success()
     })
     .await;
-    site.nodes
-        .wait_for(2, "DISPLAY QLOCAL(SHARED) CURDEPTH", "CURDEPTH", "1")
-        .await;
+    site.nodes.wait_depth(2, "SHARED", 1).await;
     let status = site.nodes.define(1, "DISPLAY CHSTATUS(TO.QM2) ALL").await;
-    assert_contains(&status, "TLS13_CHACHA20_POLY1305_SHA256");
-    assert_contains(&status, "CN=cluster");
+    assert_has(&status, "TLS13_CHACHA20_POLY1305_SHA256");
+    assert_has(&status, "CN=cluster");
 }

@@ -1,9 +1,9 @@
 //! File formats, `serve --check` and `cert inspect`.
 
-use ferrymq_tests::command_line::{check, json};
+use ferrymq_tests::command_line::{assert_has, check, json};
 
 use crate::tls::pki::{AUTHORITY, EXPIRED, OUTDATED, Spec};
-use crate::tls::site::{NODE, Site, assert_contains};
+use crate::tls::site::{NODE, Site};
 
 const CHECK: &str = "serve --check --config n1.toml";
 
@@ -63,7 +63,7 @@ async fn nodes_and_clients_read_pkcs12_encrypted_pkcs8_der_and_windows_text() {
         ("QM1.key", "node.p12"),
         ("ca.crt", "trust.p12"),
     ] {
-        site.edit_configuration(from, to);
+        site.nodes.reconfigure(1, from, to);
     }
     site.nodes.configure(
         1,
@@ -119,7 +119,7 @@ async fn nodes_and_clients_read_pkcs12_encrypted_pkcs8_der_and_windows_text() {
         ("--cert v1.crt", "v1.crt: only X.509 version 3"),
     ] {
         let (_, error) = check(&site.run(&format!("put Q x {files}")), 2);
-        assert_contains(&error, cause);
+        assert_has(&error, cause);
         assert!(!error.contains("hunter2"));
     }
 }
@@ -128,7 +128,7 @@ async fn nodes_and_clients_read_pkcs12_encrypted_pkcs8_der_and_windows_text() {
 async fn regression_serve_check_names_files_that_cannot_work() {
     let site = Site::prepare(3, true).await;
     let pki = &site.pki;
-    let refused = |cause| assert_contains(&check(&site.run(CHECK), 2).1, cause);
+    let refused = |cause| assert_has(&check(&site.run(CHECK), 2).1, cause);
     pki.issue("issuing", AUTHORITY);
     for (spec, cause) in [
         (
@@ -183,10 +183,10 @@ async fn regression_serve_check_names_files_that_cannot_work() {
     pki.list("issuing", "issuing.crl", &[], OUTDATED);
     refused("outdated since 2021-01-01");
     site.nodes.configure(1, "tls", "crl_outdated = 'accept'");
-    site.edit_configuration("admin_peers", "# admin_peers");
+    site.nodes.reconfigure(1, "admin_peers", "# admin_peers");
     let (_, warnings) = check(&site.run(CHECK), 0);
-    assert_contains(&warnings, "outdated since");
-    assert_contains(&warnings, "auth.admin_peers");
+    assert_has(&warnings, "outdated since");
+    assert_has(&warnings, "auth.admin_peers");
 }
 
 #[tokio::test]
@@ -207,7 +207,7 @@ async fn a_single_node_may_have_a_server_only_certificate_from_another_ca() {
             ..NODE
         },
     );
-    assert_contains(&check(&site.run(CHECK), 0).1, "lacks clientAuth");
+    assert_has(&check(&site.run(CHECK), 0).1, "lacks clientAuth");
 }
 
 #[tokio::test]
@@ -227,7 +227,7 @@ async fn cert_inspect_agrees_with_openssl() {
         .concatenate("all.pem", &["x.crt", "x.key", "ca.crt", "ca.crl"]);
     let found = json(&check(&site.run("cert inspect all.pem -o json"), 0).0);
     let leaf = &found["certificates"][0];
-    assert_contains(
+    assert_has(
         &site
             .pki
             .openssl("x509 -in x.crt -noout -fingerprint -sha256"),
@@ -246,8 +246,8 @@ async fn cert_inspect_agrees_with_openssl() {
             .unwrap(),
         0,
     );
-    assert_contains(&check(&site.run("cert inspect x.crt"), 0).0, "O''Neil");
-    assert_contains(
+    assert_has(&check(&site.run("cert inspect x.crt"), 0).0, "O''Neil");
+    assert_has(
         &check(&site.run("cert inspect x.key"), 2).1,
         "no certificate",
     );

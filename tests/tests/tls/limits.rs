@@ -6,8 +6,9 @@ use std::os::unix::fs::PermissionsExt;
 use bytes::Bytes;
 use ferrymq_proto::status::CallError;
 use ferrymq_tests::cluster::PATIENCE;
-use ferrymq_tests::command_line::{Home, check, json};
+use ferrymq_tests::command_line::{Home, assert_has, check, json};
 use ferrymq_tests::traffic::put_to;
+use ferrymq_tests::wait::until;
 use ferrymq_tls::{ClientTls, ServerRule};
 use futures::stream::{self, FuturesUnordered};
 use futures::{FutureExt as _, StreamExt as _};
@@ -20,11 +21,12 @@ use tonic::Status;
 use tonic::transport::Channel;
 use tower::ServiceExt as _;
 
-use crate::tls::site::{Site, assert_contains, eventually};
+use crate::tls::site::Site;
 
 async fn start_with(limits: &str) -> Site {
     let mut site = Site::prepare(1, false).await;
-    site.edit_configuration("[sessions]", &format!("[limits]\n{limits}\n[sessions]"));
+    site.nodes
+        .reconfigure(1, "[sessions]", &format!("[limits]\n{limits}\n[sessions]"));
     site.start(1).await;
     site
 }
@@ -48,7 +50,7 @@ async fn an_address_at_its_limit_is_refused_while_others_are_served() {
     assert!(!site.admits("app", "--interface 127.0.0.2"));
     assert!(site.admits("app", ""));
     held.clear();
-    eventually("a free slot", async || {
+    until("a free slot", async || {
         site.admits("app", "--interface 127.0.0.2")
     })
     .await;
@@ -57,7 +59,8 @@ async fn an_address_at_its_limit_is_refused_while_others_are_served() {
 #[tokio::test]
 async fn a_silent_client_is_closed_after_the_handshake_timeout() {
     let mut site = Site::prepare(1, false).await;
-    site.edit_configuration(
+    site.nodes.reconfigure(
+        1,
         "[sessions]",
         "[limits]\nhandshake_timeout = '100ms'\n[sessions]",
     );
@@ -171,7 +174,7 @@ async fn regression_probes_need_neither_certificate_nor_http2_but_metrics_stay_p
             ("readyz", " 200"),
             ("metrics", " 403"),
         ] {
-            assert_contains(&site.curl(&format!("{client}://{address}/{page}")), status);
+            assert_has(&site.curl(&format!("{client}://{address}/{page}")), status);
         }
     }
     let metrics = |name| {
@@ -179,8 +182,8 @@ async fn regression_probes_need_neither_certificate_nor_http2_but_metrics_stay_p
             "--http1.1 --cert {name}.crt --key {name}.key https://{address}/metrics"
         ))
     };
-    assert_contains(&metrics("app"), " 403");
-    assert_contains(
+    assert_has(&metrics("app"), " 403");
+    assert_has(
         &metrics("admin"),
         "role=\"ca\",label=\"\",subject=\"CN=Test authority,O=FerryMQ\"",
     );

@@ -1,9 +1,11 @@
 //! Changes that end open connections.
 
 use ferrymq_client::{Client, ConsumeMode};
+use ferrymq_tests::command_line::assert_has;
 use ferrymq_tests::traffic::{get_from, put_to};
+use ferrymq_tests::wait::until;
 
-use crate::tls::site::{Site, assert_contains, eventually, works};
+use crate::tls::site::{Site, works};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn regression_revocation_and_blocking_end_the_affected_connections_only() {
@@ -23,9 +25,7 @@ async fn regression_revocation_and_blocking_end_the_affected_connections_only() 
         .unwrap();
 
     site.pki.list("ca", "ca.crl", &["app"], "");
-    site.nodes
-        .wait_for(1, "DISPLAY QLOCAL(Q) CURDEPTH", "CURDEPTH", "3")
-        .await;
+    site.nodes.wait_depth(1, "Q", 3).await;
     site.logged(1, "connection closed: the certificate is revoked")
         .await;
     assert!(!works(&revoked).await && works(&blocked).await && works(&last).await);
@@ -36,11 +36,11 @@ async fn regression_revocation_and_blocking_end_the_affected_connections_only() 
             "SET CHLAUTH(APP.SVRCONN) TYPE(SSLPEERMAP) SSLPEER('CN=other') USERSRC(NOACCESS)",
         )
         .await;
-    eventually("CHLAUTH", async || !works(&blocked).await).await;
+    until("CHLAUTH", async || !works(&blocked).await).await;
     assert!(works(&last).await);
 
     site.alter_channel("SSLCIPH(ANY_TLS12)").await;
-    eventually("SSLCIPH", async || !works(&last).await).await;
+    until("SSLCIPH", async || !works(&last).await).await;
 }
 
 #[tokio::test]
@@ -90,17 +90,17 @@ async fn stop_conn_ends_one_session_and_backs_out_its_work() {
     let sibling = client.session().await.unwrap();
 
     let stop = format!("STOP CONN({id})");
-    assert_contains(&site.nodes.define(1, &stop).await, "AMQ8457I");
+    assert_has(&site.nodes.define(1, &stop).await, "AMQ8457I");
     assert_eq!(consumer.next().await.unwrap_err().reason().get(), 2203);
     let mut get = get_from("Q");
     get.wait_ms = 60_000;
     assert_eq!(sibling.get(get, None).await.unwrap().unwrap().data, "held");
-    eventually("the end of the session", async || {
+    until("the end of the session", async || {
         let again = site.nodes.mqsc(1, 1, &stop).await;
         again.is_err_and(|report| report.contains("AMQ8461E"))
     })
     .await;
-    assert_contains(
+    assert_has(
         &site.nodes.mqsc(1, 1, "STOP CONN(*)").await.unwrap_err(),
         "connection id",
     );

@@ -4,11 +4,12 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use ferrymq_tests::cluster::wall_clock;
-use ferrymq_tests::command_line::check;
+use ferrymq_tests::command_line::{assert_has, check};
+use ferrymq_tests::wait::until;
 use nix::sys::signal::Signal;
 
 use crate::tls::pki::{APPLICATION, AUTHORITY, EXPIRED, OUTDATED, Spec};
-use crate::tls::site::{NODE, Site, assert_contains, eventually, works};
+use crate::tls::site::{NODE, Site, works};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn regression_a_bad_renewal_is_refused_and_does_not_hold_back_a_revocation() {
@@ -39,15 +40,15 @@ async fn regression_a_bad_renewal_is_refused_and_does_not_hold_back_a_revocation
         ),
     ] {
         site.issue_node("QM1", spec);
-        assert_contains(
+        assert_has(
             &site.nodes.define(1, "REFRESH SECURITY TYPE(SSL)").await,
             cause,
         );
         assert!(site.presents("good", ""));
     }
     site.pki.list("ca", "ca.crl", &["other"], "");
-    eventually("the revocation", async || !site.admits("other", "")).await;
-    assert_contains(
+    until("the revocation", async || !site.admits("other", "")).await;
+    assert_has(
         &site.monitor("metrics").await,
         "ferrymq_tls_reload_failed{node=\"n1\"} 1",
     );
@@ -60,7 +61,7 @@ async fn regression_a_bad_renewal_is_refused_and_does_not_hold_back_a_revocation
     site.logged(1, "chmod 600").await;
     assert!(site.presents("good", ""));
     site.pki.chmod("QM1.key", 0o600);
-    eventually("the renewed certificate", async || {
+    until("the renewed certificate", async || {
         site.presents("renewed", "")
     })
     .await;
@@ -98,7 +99,7 @@ async fn an_outdated_list_fails_readiness_but_only_an_expired_certificate_ends_a
             end.as_millis() / 1000
         );
         let is_loaded = async || site.monitor("metrics").await.contains(&series);
-        eventually("the reload", async || {
+        until("the reload", async || {
             is_loaded().await || wall_clock() > end
         })
         .await;
@@ -113,17 +114,17 @@ async fn an_outdated_list_fails_readiness_but_only_an_expired_certificate_ends_a
         );
     };
     site.logged(1, "expires at").await;
-    eventually("the end of the connection", async || !works(&brief).await).await;
+    until("the end of the connection", async || !works(&brief).await).await;
     assert!(wall_clock() >= end);
     site.nodes.signal(1, Signal::SIGHUP);
     site.logged(1, "FMQ9402E").await;
     let readiness = site.monitor("readyz").await;
-    assert_contains(&readiness, "503");
-    assert_contains(&readiness, "outdated since");
+    assert_has(&readiness, "503");
+    assert_has(&readiness, "outdated since");
     assert!(!site.admits("app", ""));
     assert!(works(&lasting).await);
     site.pki.list("ca", "ca.crl", &[], "");
-    eventually("readiness", async || {
+    until("readiness", async || {
         site.monitor("readyz").await.contains("200 OK")
     })
     .await;
@@ -168,12 +169,12 @@ async fn x1_certificates_and_the_ca_rotate_under_bench_without_an_unrelated_disc
     );
     site.pki.concatenate("trusted.crt", &["ca.crt"]);
     site.pki.concatenate("ca.crt", &["ca.crt", "next.crt"]);
-    site.edit_configuration("ca.crt", "trusted.crt");
+    site.nodes.reconfigure(1, "ca.crt", "trusted.crt");
     site.start(1).await;
     site.nodes.define(1, "DEFINE QLOCAL(BENCH)").await;
     let of_old_ca = site.session("other").await;
     site.pki.concatenate("trusted.crt", &["ca.crt"]);
-    eventually("trust in the next CA", async || site.admits("app", "")).await;
+    until("trust in the next CA", async || site.admits("app", "")).await;
     let of_next_ca = site.session("app").await;
 
     let rotated = std::cell::Cell::new(false);
@@ -194,7 +195,7 @@ async fn x1_certificates_and_the_ca_rotate_under_bench_without_an_unrelated_disc
         }
     };
     let rotation = async {
-        eventually("the load", async || {
+        until("the load", async || {
             site.nodes
                 .define(1, "DISPLAY CONN(*) APPLTAG")
                 .await
@@ -203,11 +204,11 @@ async fn x1_certificates_and_the_ca_rotate_under_bench_without_an_unrelated_disc
         .await;
         for name in ["renewed", "moved"] {
             site.pki.copy(name, "QM1");
-            eventually(name, async || site.presents(name, "")).await;
+            until(name, async || site.presents(name, "")).await;
             assert!(works(&of_old_ca).await);
         }
         site.pki.concatenate("trusted.crt", &["next.crt"]);
-        eventually("the end of the old CA", async || !works(&of_old_ca).await).await;
+        until("the end of the old CA", async || !works(&of_old_ca).await).await;
         rotated.set(true);
     };
     tokio::join!(load, rotation);
@@ -215,7 +216,8 @@ async fn x1_certificates_and_the_ca_rotate_under_bench_without_an_unrelated_disc
     site.logged(1, "FMQ9410W").await;
     assert!(
         !site
-            .log(1)
+            .nodes
+            .logged(1)
             .lines()
             .any(|line| line.contains("FMQ9410W") && line.contains("CN=app"))
     );

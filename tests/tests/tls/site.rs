@@ -1,11 +1,11 @@
 //! Nodes with their PKI, and the clients that the tests connect with.
 
 use std::process::{Command, Output};
-use std::time::{Duration, Instant};
 
 use ferrymq_client::{Client, Session};
-use ferrymq_tests::cluster::{Nodes, PATIENCE, binary};
+use ferrymq_tests::cluster::{Nodes, binary};
 use ferrymq_tests::traffic::put_to;
+use ferrymq_tests::wait::until;
 use ferrymq_tests::warnings::REFUSALS;
 
 use crate::tls::pki::{APPLICATION, Pki, Spec};
@@ -27,21 +27,8 @@ pub(crate) struct Site {
     pub(crate) pki: Pki,
 }
 
-pub(crate) async fn eventually(what: &str, is_so: impl AsyncFn() -> bool) {
-    let start = Instant::now();
-    while !is_so().await {
-        assert!(start.elapsed() < PATIENCE, "timed out waiting for: {what}");
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    }
-}
-
 pub(crate) async fn works(session: &Session) -> bool {
     session.put(put_to("Q", "x"), None).await.is_ok()
-}
-
-#[track_caller]
-pub(crate) fn assert_contains(text: &str, wanted: &str) {
-    assert!(text.contains(wanted), "{wanted:?} is not in: {text}");
 }
 
 impl Site {
@@ -61,8 +48,11 @@ impl Site {
 
     /// Starts a node with queue `Q` and channel `APP.SVRCONN`.
     pub(crate) async fn start(&mut self, number: usize) {
-        self.nodes.start(number);
-        self.nodes.wait_up(number).await;
+        self.nodes.bring_up(number).await;
+        self.define_objects(number).await;
+    }
+
+    pub(crate) async fn define_objects(&self, number: usize) {
         self.nodes.define(number, "DEFINE QLOCAL(Q) REPLACE").await;
         self.nodes
             .define(
@@ -81,18 +71,9 @@ impl Site {
             .await
     }
 
-    pub(crate) fn edit_configuration(&self, from: &str, to: &str) {
-        let text = String::from_utf8(self.pki.read("n1.toml")).unwrap();
-        assert_contains(&text, from);
-        self.pki.write("n1.toml", text.replace(from, to));
-    }
-
     /// `host:port` of the first node.
     pub(crate) fn address(&self) -> String {
-        self.nodes
-            .connection_name(1)
-            .replace('(', ":")
-            .replace(')', "")
+        self.nodes.address(1).to_string()
     }
 
     /// Issues a certificate for the nodes' address and for `NAME.test`.
@@ -203,18 +184,14 @@ impl Site {
         self.command(arguments).output().unwrap()
     }
 
-    pub(crate) fn log(&self, number: usize) -> String {
-        String::from_utf8_lossy(&std::fs::read(self.nodes.log(number)).unwrap()).into_owned()
-    }
-
     pub(crate) async fn logged(&self, number: usize, text: &str) {
-        eventually(text, async || self.log(number).contains(text)).await;
+        until(text, async || self.nodes.logged(number).contains(text)).await;
     }
 
     /// The port of `listen.metrics` at the first node's latest start.
     pub(crate) async fn metrics_port(&self) -> u16 {
         self.logged(1, "metrics are on ").await;
-        let log = self.log(1);
+        let log = self.nodes.logged(1);
         let line = log
             .lines()
             .rfind(|line| line.contains("metrics are on "))

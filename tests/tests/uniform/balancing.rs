@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use ferrymq_client::{
-    CcdtSource, Client, Connection, ConnectionOptions, Event, Get, Put, ReplyQueue, Route, wire,
+    CcdtSource, Connection, ConnectionOptions, Event, Get, Put, ReplyQueue, Route, wire,
 };
 use ferrymq_tests::cluster::{Nodes, PATIENCE};
 use futures::future::join_all;
@@ -22,11 +22,8 @@ struct Site {
 impl Site {
     /// All members but `QM1` are suspended.
     async fn start(count: usize) -> Self {
-        let mut nodes = Nodes::prepare(count, true).await;
-        (1..=count).for_each(|number| nodes.start(number));
-        for number in 1..=count {
-            nodes.wait_up(number).await;
-        }
+        let mut nodes = Nodes::prepare(count, true).await.with_elections();
+        nodes.start_all().await;
         for number in 1..=count {
             nodes.define(number, "ALTER QMGR UNICLUS(G)").await;
         }
@@ -227,7 +224,7 @@ async fn busy_applications_spread_and_drain_without_an_error_loss_duplicate_or_b
 #[tokio::test]
 async fn an_instance_stays_with_its_reason_until_nothing_ties_it_to_its_member() {
     let site = Site::start(2).await;
-    let plain = Client::connect(&site.nodes.application(1)).await.unwrap();
+    let plain = site.nodes.client(1).await;
     let _session = plain.session().await.unwrap();
     let named = Connection::connect(site.options("named", "QM1", "O=FerryMQ"));
     let _named = named.await.unwrap();
@@ -349,8 +346,7 @@ async fn a_client_keeps_its_peer_name_and_its_group_and_reconnects_beyond_its_ta
     site.nodes.define(1, "STOP CHANNEL(APP.SVRCONN)").await;
     site.nodes.expect_logged(&["AMQ9558E"]);
     site.nodes.kill(2);
-    site.nodes.start(2);
-    site.nodes.wait_up(2).await;
+    site.nodes.bring_up(2).await;
     let receipt = free.put(Put::queue("REPLIES")).await.unwrap();
     assert_eq!(receipt.queue_manager, "QM2");
 

@@ -1,13 +1,13 @@
 //! Definitions that are made once for all members, and the automatic channels between them.
 
-use ferrymq_client::{Client, wire};
+use ferrymq_client::wire;
 use ferrymq_proto::channel_v1 as pb;
-use ferrymq_tests::cluster::{Nodes, PATIENCE};
-use ferrymq_tests::traffic::{get_from, put_to};
+use ferrymq_tests::cluster::{APPLICATION_CHANNEL, Nodes, PATIENCE};
+use ferrymq_tests::traffic::{get_waiting, put_to};
 use ferrymq_tls::{ClientTls, ServerRule};
 
 const SHARED: [&str; 7] = [
-    "DEFINE CHANNEL(APP.SVRCONN) CHLTYPE(SVRCONN) SSLCIPH(ANY_TLS12_OR_HIGHER) SSLPEER('OU=Applications,O=FerryMQ')",
+    APPLICATION_CHANNEL,
     "DEFINE CHANNEL(APP.SVRCONN) CHLTYPE(CLNTCONN) QMNAME(G) SSLCIPH(ANY_TLS12_OR_HIGHER) DEFRECON(YES)",
     "DEFINE QLOCAL(ORDERS) DEFPSIST(YES)",
     "DEFINE QLOCAL(PAYROLL)",
@@ -18,13 +18,7 @@ const SHARED: [&str; 7] = [
 
 /// Three nodes; QM1 and QM2 are the uniform cluster G.
 async fn cluster() -> Nodes {
-    let mut nodes = Nodes::prepare(3, true).await;
-    for node in 1..=3 {
-        nodes.start(node);
-    }
-    for node in 1..=3 {
-        nodes.wait_up(node).await;
-    }
+    let nodes = Nodes::started(3, true).await;
     for node in 1..=2 {
         nodes.define(node, "ALTER QMGR UNICLUS(G)").await;
     }
@@ -32,10 +26,6 @@ async fn cluster() -> Nodes {
         nodes.define(node, command).await;
     }
     nodes
-}
-
-async fn application(nodes: &Nodes, node: usize) -> Client {
-    Client::connect(&nodes.application(node)).await.unwrap()
 }
 
 fn put_at(queue: &str, member: &str) -> wire::PutRequest {
@@ -53,16 +43,12 @@ async fn a_later_member_gets_definitions_channels_and_ccdt_entries_and_keeps_the
     nodes.define(3, "ALTER QMGR UNICLUS(G)").await;
     nodes.declare_fault(&[]);
     nodes.terminate(3);
-    nodes.start(3);
-    nodes.wait_up(3).await;
+    nodes.bring_up(3).await;
 
-    let first = application(&nodes, 1).await;
+    let first = nodes.client(1).await;
     first.put(put_at("ORDERS", "QM3")).await.unwrap();
-    let get = wire::GetRequest {
-        wait_ms: 60_000,
-        ..get_from("ORDERS")
-    };
-    let got = application(&nodes, 3).await.get(get).await.unwrap();
+    let get = get_waiting("ORDERS");
+    let got = nodes.client(3).await.get(get).await.unwrap();
     assert_eq!(got.unwrap().data, "order");
 
     // The right to reach other queue managers does not open a closed queue on a member.
@@ -90,7 +76,7 @@ async fn a_later_member_gets_definitions_channels_and_ccdt_entries_and_keeps_the
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn what_one_member_cannot_accept_changes_nothing_and_names_it() {
     let mut nodes = cluster().await;
-    let (first, second) = (application(&nodes, 1).await, application(&nodes, 2).await);
+    let (first, second) = (nodes.client(1).await, nodes.client(2).await);
     second.put(put_to("ORDERS", "kept")).await.unwrap();
     for command in ["DELETE QLOCAL(ORDERS)", "ALTER QLOCAL(ORDERS) USAGE(XMITQ)"] {
         let report = nodes.mqsc(1, 1, command).await.unwrap_err();
@@ -125,8 +111,7 @@ async fn what_one_member_cannot_accept_changes_nothing_and_names_it() {
     let delete = "DELETE QLOCAL(PAYROLL)";
     let report = nodes.mqsc(1, 1, delete).await.unwrap_err();
     assert!(report.contains("FMQ9661E: Member QM2"), "{report}");
-    nodes.start(2);
-    nodes.wait_up(2).await;
+    nodes.bring_up(2).await;
     let display = "DISPLAY QLOCAL(WHILE.DOWN) CURDEPTH";
     nodes.wait_for(2, display, "CURDEPTH", "0").await;
     nodes.define(1, delete).await;
@@ -143,7 +128,7 @@ async fn an_automatic_channel_admits_only_members() {
     ] {
         let files = nodes.application_as(1, certificate).tls.unwrap();
         let tls = ClientTls::load(&files, ServerRule::HostName).unwrap();
-        let address = nodes.connection_name(1).replace('(', ":").replace(')', "");
+        let address = nodes.address(1).to_string();
         let targets = [address.parse().unwrap()];
         let connection = ferrymq_transport::connect(&targets, Some(&tls), PATIENCE).await;
         let mut channel = pb::channel_client::ChannelClient::new(connection.unwrap().channel());

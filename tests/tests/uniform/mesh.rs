@@ -4,26 +4,17 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::net::{SocketAddr, SocketAddrV4};
 use std::process::Command;
-use std::time::{Duration, Instant};
 
 use ferrymq_tests::cluster::{Nodes, private_address};
 use ferrymq_tests::command_line::check;
+use ferrymq_tests::wait::eventually;
 use ferrymq_tests::warnings::NODE_STOPS;
 use nix::sys::signal::Signal;
 
 const COUNT: usize = 11;
 /// Four gossip neighbours call a node, and the leader of the definitions.
 const CALLERS_MAX: usize = 5;
-const PATIENCE: Duration = Duration::from_secs(120);
 const PASSWORD: &str = "a password for the console";
-
-async fn eventually(mut attempt: impl FnMut() -> Result<(), String>) {
-    let start = Instant::now();
-    while let Err(state) = attempt() {
-        assert!(start.elapsed() < PATIENCE, "{state}");
-        tokio::time::sleep(Duration::from_millis(100)).await;
-    }
-}
 
 fn curl(nodes: &Nodes, url: &str, arguments: &[&str]) -> String {
     let output = Command::new("curl")
@@ -58,7 +49,7 @@ fn callers(nodes: &Nodes) -> BTreeMap<usize, usize> {
 
 /// Waits until the node with this metrics listener takes exactly the members `down` to be down.
 async fn wait_down(nodes: &Nodes, metrics: SocketAddr, down: &[usize]) {
-    eventually(|| {
+    eventually(async || {
         let url = format!("http://{metrics}/metrics?family=cluster_member_up");
         let text = curl(nodes, &url, &[]);
         let is_right = |number| {
@@ -72,7 +63,7 @@ async fn wait_down(nodes: &Nodes, metrics: SocketAddr, down: &[usize]) {
 
 /// Waits until the last node, which has no replica of `QM1`, shows these rows for it.
 async fn wait_replicas(nodes: &Nodes, rows: [&str; 3]) {
-    eventually(|| {
+    eventually(async || {
         let output = nodes.run(COUNT, &["replica", "status"]);
         let text = String::from_utf8_lossy(&output.stdout).replace('\t', " ");
         let is_right = rows.iter().all(|row| text.contains(row));
@@ -88,16 +79,9 @@ async fn nodes_with_few_connections_know_the_state_of_all_nodes_and_replicas() {
     let listeners = format!("https = '{console}'\nmetrics = '{metrics}'");
     nodes.configure(COUNT, "listen", &listeners);
     for number in nodes.numbers() {
-        nodes.configure(
-            number,
-            "sessions",
-            "[replication]\nelection_timeout = '10s'",
-        );
-        nodes.start(number);
+        nodes.configure(number, "replication", "election_timeout = '10s'");
     }
-    for number in nodes.numbers() {
-        nodes.wait_up(number).await;
-    }
+    nodes.start_all().await;
     let line = nodes.wait_logged(COUNT, "metrics are on ").await;
     let metrics = line
         .lines()
@@ -125,7 +109,7 @@ async fn nodes_with_few_connections_know_the_state_of_all_nodes_and_replicas() {
     wait_replicas(&nodes, rows).await;
 
     // The calls of the start, and those of the idle console, leave no connection behind.
-    eventually(|| {
+    eventually(async || {
         let callers = callers(&nodes);
         let mut without_replica = callers.range(4..).map(|(_, count)| count);
         let is_bounded = without_replica.all(|count| (1..=CALLERS_MAX).contains(count));
@@ -135,12 +119,12 @@ async fn nodes_with_few_connections_know_the_state_of_all_nodes_and_replicas() {
 
     fs::write(nodes.log(1).with_file_name("password"), PASSWORD).unwrap();
     let add = "auth user add alice --role read-only --new-password-file password";
-    check(&nodes.run(COUNT, &Vec::from_iter(add.split(' '))), 0);
+    check(&nodes.run_line(COUNT, add), 0);
     nodes.define(7, "DEFINE QLOCAL(FAR.AWAY)").await;
     let password = format!("password={PASSWORD}");
     let form = ["-d", "user=alice", "--data-urlencode", &password];
     curl(&nodes, &format!("https://{console}/console/sign-in"), &form);
-    eventually(|| {
+    eventually(async || {
         let page = curl(&nodes, &format!("https://{console}/console/queues"), &[]);
         page.contains("FAR.AWAY").then_some(()).ok_or(page)
     })

@@ -1,31 +1,28 @@
 //! Messages move to the members that have consumers for them.
 
 use std::collections::BTreeSet;
-use std::io::{Read as _, Write as _};
-use std::net::{SocketAddr, TcpStream};
-use std::time::Instant;
+use std::net::SocketAddr;
 
 use ferrymq_client::{Client, ConsumeMode, wire};
-use ferrymq_tests::cluster::{Nodes, PATIENCE, private_address};
-use ferrymq_tests::traffic::{get_from, put_to};
+use ferrymq_tests::cluster::{APPLICATION_CHANNEL, Nodes, PATIENCE, private_address};
+use ferrymq_tests::command_line::http_get;
+use ferrymq_tests::traffic::{described, get_from, get_waiting, put_to};
+use ferrymq_tests::wait::until;
 
 /// Three members, and the address of the first one's metrics.
 async fn cluster(definitions: &[&str]) -> (Nodes, SocketAddr) {
-    let mut nodes = Nodes::prepare(3, true).await;
+    let mut nodes = Nodes::prepare(3, true).await.with_elections();
     let metrics = private_address();
     nodes.configure(1, "listen", &format!("metrics = \"{metrics}\""));
-    nodes.numbers().for_each(|node| nodes.start(node));
+    nodes.start_all().await;
     for node in nodes.numbers() {
-        nodes.wait_up(node).await;
         let tls = "SSLCIPH(ANY_TLS12_OR_HIGHER) SSLPEER";
-        let clients = format!(
-            "DEFINE CHANNEL(APP.SVRCONN) CHLTYPE(SVRCONN) {tls}('OU=Applications,O=FerryMQ')"
-        );
+
         let receiver = format!(
             "DEFINE CHANNEL(TO.QM{node}) CHLTYPE(CLUSRCVR) CLUSTER(G) CONNAME('{}') {tls}('CN=QM*,O=FerryMQ')",
             nodes.connection_name(node)
         );
-        for command in [&clients[..], &receiver].iter().chain(definitions) {
+        for command in [APPLICATION_CHANNEL, &receiver].iter().chain(definitions) {
             nodes.define(node, command).await;
         }
     }
@@ -36,33 +33,11 @@ async fn cluster(definitions: &[&str]) -> (Nodes, SocketAddr) {
 }
 
 async fn connect(nodes: &Nodes, node: usize) -> Client {
-    let client = Client::connect(&nodes.application(node)).await;
-    client.expect("connected").with_timeout(None)
-}
-
-fn described(
-    mut put: wire::PutRequest,
-    change: impl FnOnce(&mut wire::MessageDescriptor),
-) -> wire::PutRequest {
-    let message = put.message.as_mut().expect("a message");
-    change(message.descriptor.as_mut().expect("a descriptor"));
-    put
-}
-
-fn waiting(queue: &str) -> wire::GetRequest {
-    wire::GetRequest {
-        wait_ms: u32::try_from(PATIENCE.as_millis()).expect("a short time"),
-        ..get_from(queue)
-    }
+    nodes.client(node).await.with_timeout(None)
 }
 
 fn text(message: &wire::Message) -> String {
     String::from_utf8(message.data.to_vec()).expect("text")
-}
-
-async fn wait_for_depth(nodes: &Nodes, node: usize, queue: &str, depth: u32) {
-    let display = format!("DISPLAY QLOCAL({queue}) CURDEPTH");
-    (nodes.wait_for(node, &display, "CURDEPTH", &depth.to_string())).await;
 }
 
 /// Consumes `count` different messages on one member.
@@ -104,11 +79,7 @@ async fn a_consumer_on_one_member_gets_the_messages_of_all() {
     a_message_keeps_its_descriptor_and_history(&nodes, &clients).await;
     a_canary_job_stops_when_its_batch_has_moved(&nodes, &clients).await;
 
-    let mut stream = TcpStream::connect(metrics).expect("connected");
-    let request = "GET /metrics HTTP/1.1\r\nHost: n1\r\nConnection: close\r\n\r\n";
-    stream.write_all(request.as_bytes()).expect("asked");
-    let mut answer = String::new();
-    stream.read_to_string(&mut answer).expect("answered");
+    let (_, answer) = http_get(metrics, "/metrics");
     let count = |metric: &str| {
         let line = answer.lines().find(|line| {
             line.starts_with(metric) && line.contains("qmgr=\"QM1\",queue=\"ORDERS\"")
@@ -150,7 +121,7 @@ async fn backlogs_move_and_bound_messages_stay(nodes: &Nodes, clients: &[Client;
     let bound = put_to("ORDERS", "bound").message.expect("a message");
     let queue = session.open(open).await.expect("opened");
     queue.put(bound, None).await.expect("put");
-    wait_for_depth(nodes, 1, "ORDERS", 102).await;
+    nodes.wait_depth(1, "ORDERS", 102).await;
     nodes.define(2, "ALTER QLOCAL(ORDERS) PUT(DISABLED)").await;
 
     assert_eq!(
@@ -158,7 +129,7 @@ async fn backlogs_move_and_bound_messages_stay(nodes: &Nodes, clients: &[Client;
         expected
     );
     for (node, depth) in [(1, 2), (2, 0), (3, 0)] {
-        wait_for_depth(nodes, node, "ORDERS", depth).await;
+        nodes.wait_depth(node, "ORDERS", depth).await;
     }
 }
 
@@ -185,7 +156,7 @@ async fn a_selector_finds_its_messages(nodes: &Nodes, clients: &[Client; 3]) {
     assert_eq!(text(&reds.next().await.expect("a message").message), "red");
     let blues = consume(&clients[2], only("blue"), 1).await;
     assert_eq!(blues, BTreeSet::from(["blue".to_owned()]));
-    wait_for_depth(nodes, 1, "COLOURS", 1).await;
+    nodes.wait_depth(1, "COLOURS", 1).await;
 }
 
 /// The replies name QM1, but their requester has reconnected to QM2.
@@ -201,7 +172,7 @@ async fn a_reply_finds_its_requester(clients: &[Client; 3]) {
     }
     let get = wire::GetRequest {
         correlation_id: vec![2; 24].into(),
-        ..waiting("REPLIES")
+        ..get_waiting("REPLIES")
     };
     let reply = clients[1].get(get).await.expect("got");
     assert_eq!(text(&reply.expect("a reply")), "mine");
@@ -218,7 +189,7 @@ async fn a_canary_job_stops_when_its_batch_has_moved(nodes: &Nodes, clients: &[C
         assert!(got.expect("got").is_some());
         session.back(unit).await.expect("backed out");
     }
-    wait_for_depth(nodes, 1, "DLQ.CANARY", 2).await;
+    nodes.wait_depth(1, "DLQ.CANARY", 2).await;
     nodes.expect_logged(&["FMQ9028W"]);
     let jobs = |arguments: &[&str]| {
         let all = [&["dlq", "jobs"], arguments, &["--qmgr", "QM1", "--yes"]].concat();
@@ -227,13 +198,11 @@ async fn a_canary_job_stops_when_its_batch_has_moved(nodes: &Nodes, clients: &[C
     };
     let planned = jobs(&["plan", "DLQ.CANARY", "--canary", "1", "--why", "test"]);
     let started = jobs(&["start", "1"]);
-    let first = clients[1].get(waiting("CANARY")).await.expect("got");
+    let first = clients[1].get(get_waiting("CANARY")).await.expect("got");
     assert!(first.is_some(), "{planned}{started}");
-    let start = Instant::now();
-    while !jobs(&["show", "1"]).contains("stopped") {
-        assert!(start.elapsed() < PATIENCE, "{}", jobs(&["show", "1"]));
-    }
-    wait_for_depth(nodes, 1, "DLQ.CANARY", 1).await;
+    let is_stopped = async || jobs(&["show", "1"]).contains("stopped");
+    until("the job stops", is_stopped).await;
+    nodes.wait_depth(1, "DLQ.CANARY", 1).await;
 }
 
 /// It is dead-lettered and retried on QM1, fails there twice more, and uses its last attempt on QM2.
@@ -245,7 +214,7 @@ async fn a_message_keeps_its_descriptor_and_history(nodes: &Nodes, clients: &[Cl
     let fail = async |client: &Client| {
         let session = client.session().await.expect("a session");
         let unit = session.begin(None).await.expect("begun");
-        let got = session.get(waiting("RETRIED"), Some(unit)).await;
+        let got = session.get(get_waiting("RETRIED"), Some(unit)).await;
         session.back(unit).await.expect("backed out");
         let message = got.expect("got").expect("a message");
         message.descriptor.expect("a descriptor")
@@ -253,7 +222,7 @@ async fn a_message_keeps_its_descriptor_and_history(nodes: &Nodes, clients: &[Cl
     for _ in 0..3 {
         fail(&clients[0]).await;
     }
-    wait_for_depth(nodes, 1, "DLQ.RETRIED", 1).await;
+    nodes.wait_depth(1, "DLQ.RETRIED", 1).await;
     let retried = nodes.run(
         1,
         &[
@@ -279,7 +248,7 @@ async fn a_message_keeps_its_descriptor_and_history(nodes: &Nodes, clients: &[Cl
         ..before
     };
     assert_eq!(after, expected);
-    wait_for_depth(nodes, 2, "DLQ.RETRIED", 1).await;
+    nodes.wait_depth(2, "DLQ.RETRIED", 1).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -297,8 +266,8 @@ async fn a_suspended_member_is_drained_although_another_one_is_down() {
     client.put(delayed).await.expect("put");
     nodes.kill(3);
     nodes.define(1, "SUSPEND QMGR CLUSTER(G)").await;
-    wait_for_depth(&nodes, 2, "ORDERS", 51).await;
-    wait_for_depth(&nodes, 1, "ORDERS", 0).await;
+    nodes.wait_depth(2, "ORDERS", 51).await;
+    nodes.wait_depth(1, "ORDERS", 0).await;
 
     // The delay has survived the move, and a restart after it.
     nodes.kill(2);
@@ -308,5 +277,5 @@ async fn a_suspended_member_is_drained_although_another_one_is_down() {
     nodes.wait_up(3).await;
     let all = consume(&connect(&nodes, 3).await, get_from("ORDERS"), 50).await;
     assert!(!all.contains("tomorrow"));
-    wait_for_depth(&nodes, 2, "ORDERS", 1).await;
+    nodes.wait_depth(2, "ORDERS", 1).await;
 }

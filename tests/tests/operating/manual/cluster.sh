@@ -18,7 +18,7 @@ cd ~
 doc security/1-request-certificates.1
 openssl req -in QM1.csr -text | grep DNS:mq1.example.com
 
-for n in 1 2; do ferrymq serve --config cluster/node$n/ferrymq.toml >$n.log 2>&1 & done
+serve_cluster 2
 for n in 1 2; do eventually "grep FMQ9100I $n.log && grep /console/ $n.log"; done
 eventually 'ferrymq cluster health'
 qm1="$(listener 1 mq | tr : '('))"

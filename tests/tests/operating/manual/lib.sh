@@ -33,13 +33,19 @@ fail() {
 
 # create_cluster NODES: writes cluster/, with small journals that are quick to create, and connects as its administrator.
 create_cluster() {
-    # A loopback address of this process, so that no other test takes a port while its node is stopped.
-    host=127.$((128 | $$ >> 16)).$(($$ >> 8 & 255)).$(($$ & 255))
-    ferrymq init cluster --hosts "$(yes $host | head -"$1" | paste -sd,)" --port 0
+    ferrymq init cluster --hosts "$(yes $host | head -"$1" | paste -sd,)" --port $port
     sed -i 's/^\[tls\]/[storage]\nmax_message = "1MiB"\nsegment = "2MiB"\njournal = "16MiB"\n\n&/' cluster/node?/ferrymq.toml
     # No spontaneous elections on an overloaded machine.
-    sed -i 's/^\[cluster\]/&\nelection_timeout = "20s"/' cluster/node?/ferrymq.toml
+    elect_after 20s cluster
     . cluster/admin.env
+}
+
+# serve_cluster NODES: starts them, with logs in N.log. The first is last: it would lose an election timeout if nobody listened.
+serve_cluster() {
+    for n in $(seq "$1" -1 1); do
+        ferrymq serve --config cluster/node$n/ferrymq.toml >$n.log 2>&1 &
+        eventually "(: </dev/tcp/$(listener $n peer | tr : /))"
+    done
 }
 
 # listener NODE KEY: an address from the node's [listen].

@@ -2,8 +2,8 @@
 
 create_cluster 3
 sed -i "s/CN=QM[0-9],OU=Nodes/OU=Nodes/" cluster/node?/objects.mqsc
-for n in 1 2 3; do ferrymq serve --config cluster/node$n/ferrymq.toml >node$n.log 2>&1 & done
-eventually '[ "$(cat node?.log | grep -c FMQ9043I)" = 3 ]'
+serve_cluster 3
+eventually '[ "$(cat ?.log | grep -c FMQ9043I)" = 3 ]'
 ferrymq put -m QM3 ORDERS 'moves with QM3' --url "https://$(listener 3 mq)"
 
 doc scaling/create-a-queue-manager.1

@@ -1,7 +1,5 @@
 # The creation of a uniform cluster, and the conversion of an ordinary one.
 
-# A loopback address of this process, so that the default ports are free.
-host=127.$((128 | $$ >> 16)).$(($$ >> 8 & 255)).$(($$ & 255))
 doc uniform-clusters/create-one.1 '--nodes 3' "--hosts $host,$host,$host"
 for n in 1 2 3; do eventually "grep FMQ9100I shop/node$n.log"; done
 doc uniform-clusters/create-one.2
@@ -13,7 +11,7 @@ kill $(jobs -p)
 wait
 
 create_cluster 3
-for n in 1 2 3; do ferrymq serve --config cluster/node$n/ferrymq.toml >$n.log 2>&1 & done
+serve_cluster 3
 for n in 1 2 3; do eventually "grep FMQ9100I $n.log && grep /console/ $n.log"; done
 ferrymq put ORDERS before -m QM2
 doc uniform-clusters/convert-an-existing-cluster.1

@@ -1,9 +1,10 @@
 //! `ferrymq qmgr`, `cluster balance` and `cluster drain` in a cluster that is not uniform.
 
 use ferrymq_tests::command_line::json;
+use ferrymq_tests::wait::{block_until, require};
 use serde_json::json;
 
-use super::site::{Site, eventually};
+use super::site::Site;
 
 /// Gives QM1 a remote queue `TO.NEW` and a channel to queue `IN` of `NEW`, which runs on node 3.
 fn connect_new(site: &Site) {
@@ -37,7 +38,8 @@ fn connect_new(site: &Site) {
 fn a_queue_manager_is_created_moved_and_deleted_without_losing_or_inheriting_a_message() {
     let mut site = Site::start(&[], "");
     // The sender outlives its partner, and node 2 keeps QM2 in its configuration.
-    site.warnings.expect(&["AMQ9520E", "AMQ9999E", "FMQ9636W"]);
+    site.nodes
+        .expect_logged(&["AMQ9520E", "AMQ9999E", "FMQ9636W"]);
     site.refuse("qmgr create QM1", 1, &["QM1 already exists"]);
     site.refuse(
         "qmgr create NEW --replicas 2",
@@ -83,14 +85,14 @@ fn a_queue_manager_is_created_moved_and_deleted_without_losing_or_inheriting_a_m
     site.run("qmgr move NEW --to node2");
     assert_eq!(site.listed("NEW")["nodes"], json!(["node2"]));
     site.wait_no_store(3, "NEW");
-    site.kill(3);
+    site.nodes.kill(3);
     site.run("put -m QM1 TO.NEW second");
     site.wait_depth("NEW", "IN", 2);
     site.restart(3);
 
     site.mqsc("NEW", "CLEAR QLOCAL(IN)");
     site.mqsc("QM1", "STOP CHANNEL(QM1.NEW)");
-    eventually(|| {
+    block_until(|| {
         let shown = site.mqsc("QM1", "DISPLAY CHSTATUS(QM1.NEW)");
         shown.contains("STATUS(STOPPED)").then_some(()).ok_or(shown)
     });
@@ -107,14 +109,14 @@ fn a_queue_manager_is_created_moved_and_deleted_without_losing_or_inheriting_a_m
     site.run("put -m QM1 TO.NEW fourth");
     site.wait_depth("NEW", "IN", 1);
 
-    site.kill(2);
+    site.nodes.kill(2);
     site.refuse("qmgr delete QM2", 1, &["QM2 does not answer"]);
     site.run("qmgr delete QM2 --yes");
     assert!(site.has_store(2, "QM2"));
     site.restart(2);
     site.wait_no_store(2, "QM2");
     site.restart(2);
-    assert!(site.log(2).contains("FMQ9636W") && site.listed("QM2").is_null());
+    assert!(site.nodes.logged(2).contains("FMQ9636W") && site.listed("QM2").is_null());
 }
 
 #[test]
@@ -151,21 +153,18 @@ fn replicas_spread_over_zones_and_an_interrupted_drain_is_completed_by_repeating
     site.run("qmgr create C --node node4");
     site.refuse("cluster leave node4 --yes", 1, &["cluster drain node4"]);
     let mut drain = site
-        .command(&["cluster", "drain", "node4", "-q"])
+        .nodes
+        .command(1, &["cluster", "drain", "node4", "-q"])
         .spawn()
         .unwrap();
-    eventually(|| {
-        (!nodes("A").contains(&"node4".into()))
-            .then_some(())
-            .ok_or("A stays".into())
-    });
+    block_until(|| require(!nodes("A").contains(&"node4".into()), "A stays"));
     drain.kill().and_then(|()| drain.wait()).unwrap();
     site.run("cluster drain node4");
     for name in ["A", "B", "C"] {
         site.wait_no_store(4, name);
     }
     site.run("cluster leave node4 --yes");
-    site.kill(4);
+    site.nodes.kill(4);
     for name in ["A", "B", "C"] {
         site.mqsc(name, "PING QMGR");
     }
@@ -185,7 +184,7 @@ fn publications_for_a_deleted_member_do_not_block_the_handover_of_their_sender()
     site.wait_depth("QM1", TO_QM3, 1);
     site.refuse("qmgr delete QM3", 1, &["QM1 has 1 message for QM3"]);
     site.run("qmgr delete QM3 --yes");
-    eventually(|| {
+    block_until(|| {
         let log = site.run(&format!("dlq log -m QM1 --queue {TO_QM3}"));
         let is_logged = log.contains("publication for deleted queue manager QM3");
         is_logged.then_some(()).ok_or(log)

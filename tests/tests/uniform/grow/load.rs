@@ -5,14 +5,13 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-use ferrymq_client::{
-    CcdtSource, ClientFiles, Connection, ConnectionOptions, Get, Put, RevocationPolicy, Route,
-};
+use ferrymq_client::{CcdtSource, Connection, ConnectionOptions, Get, Put, Route};
 use ferrymq_tests::cluster::PATIENCE;
+use ferrymq_tests::wait::block_until;
 use tokio::runtime::Runtime;
 use tokio::task::JoinHandle;
 
-use super::site::{Site, eventually};
+use super::site::Site;
 
 /// Instances of each of the two applications: one for each of five members.
 const INSTANCES: usize = 5;
@@ -51,16 +50,15 @@ struct Load {
 }
 
 fn options(site: &Site, application: &str) -> ConnectionOptions {
-    let mut options = ConnectionOptions::new(Route::Ccdt(CcdtSource::file(site.path("ccdt.json"))));
+    let mut options =
+        ConnectionOptions::new(Route::Ccdt(CcdtSource::file(site.nodes.path("ccdt.json"))));
     options.queue_manager = "*UNIFORM".parse().unwrap();
     options.application = Some(application.to_owned());
     options.in_doubt_timeout = Some(PATIENCE);
-    options.tls = Some(ClientFiles {
-        certificate_and_key: Some((site.path("certs/app.crt"), site.path("certs/app.key"))),
-        authorities: site.path("certs/ca.crt"),
-        revocation_lists: Vec::new(),
-        revocation: RevocationPolicy::default(),
-    });
+    // By default, a client of a group leaves a member that is silent for 2 s.
+    options.heartbeat_timeout = Some(PATIENCE);
+    options.connect_timeout = PATIENCE;
+    options.tls = site.nodes.application(1).tls;
     options
 }
 
@@ -112,7 +110,7 @@ impl Load {
     }
 
     fn wait(&self, what: &str, is_done: impl Fn(&Ledger) -> bool) {
-        eventually(|| {
+        block_until(|| {
             let mut tasks = self.producers.iter().chain(&self.consumers);
             assert!(!tasks.any(JoinHandle::is_finished), "an application failed");
             let ledger = self.shared.ledger();
@@ -150,8 +148,8 @@ impl Load {
 fn a_cluster_grows_to_five_nodes_and_shrinks_to_three_under_load_and_loses_no_message() {
     let mut site = Site::start(&["--replicas=3", "--uniform"], "");
     // The channels of a deleted member are closed.
-    site.warnings
-        .expect(&["is not a member of this queue manager's uniform cluster"]);
+    site.nodes
+        .expect_logged(&["is not a member of this queue manager's uniform cluster"]);
     let load = Load::start(&site);
     load.advance();
     for node in [4, 5] {
@@ -163,7 +161,7 @@ fn a_cluster_grows_to_five_nodes_and_shrinks_to_three_under_load_and_loses_no_me
     }
     load.wait("consumers on all members", |l| l.served_by.len() == 5);
 
-    site.kill(4);
+    site.nodes.kill(4);
     load.advance();
     site.restart(4);
     site.run("replica status --wait --timeout 2m");
@@ -176,7 +174,7 @@ fn a_cluster_grows_to_five_nodes_and_shrinks_to_three_under_load_and_loses_no_me
     for node in [5, 4] {
         site.run(&format!("cluster drain node{node}"));
         site.run(&format!("cluster leave node{node} --yes"));
-        site.kill(node);
+        site.nodes.kill(node);
     }
     load.shared.ledger().served_by.clear();
     load.wait("consumers on the remaining members", |ledger| {
