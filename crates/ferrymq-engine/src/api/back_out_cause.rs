@@ -33,6 +33,25 @@ impl BackOutCause {
     /// Nobody said why.
     #[must_use]
     pub fn backed_out() -> Self {
+        Self {
+            text: BACKED_OUT.to_owned(),
+            rejected: false,
+            released: false,
+        }
+    }
+}
+
+/// A [`BackOutCause`] with its source: the application or the engine.
+#[derive(Debug)]
+pub(crate) struct AttributedCause {
+    pub(crate) text: String,
+    pub(crate) rejected: bool,
+    pub(crate) released: bool,
+    pub(crate) is_from_application: bool,
+}
+
+impl AttributedCause {
+    pub(crate) fn backed_out() -> Self {
         Self::of(BACKED_OUT)
     }
 
@@ -64,25 +83,22 @@ impl BackOutCause {
         }
     }
 
-    /// Whether the text is the application's own.
-    pub(crate) fn is_from_application(&self) -> bool {
-        !["", BACKED_OUT, CONNECTION_LOST, TIMED_OUT].contains(&self.text.as_str())
-            && !self.text.starts_with(CALL_FAILED)
-    }
-
     fn of(text: &str) -> Self {
         Self {
             text: text.to_owned(),
             rejected: false,
             released: false,
+            is_from_application: false,
         }
     }
 
     /// What the application says, or that it says nothing.
-    pub(crate) fn said(cause: Option<Box<Self>>) -> Self {
+    pub(crate) fn said(cause: Option<Box<BackOutCause>>) -> Self {
         cause.map_or_else(Self::backed_out, |cause| Self {
+            is_from_application: !cause.text.is_empty(),
             text: cause_kept(cause.text),
-            ..*cause
+            rejected: cause.rejected,
+            released: cause.released,
         })
     }
 }

@@ -18,6 +18,7 @@ mod survey;
 mod topics;
 mod undo_state;
 
+pub(crate) use back_out_cause::AttributedCause;
 pub use back_out_cause::BackOutCause;
 pub use client::{BackoutAction, BackoutResult, ClientReply, ClientRequest};
 pub use dead_letters::{DeadLetterReply, DeadLetterRequest};

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use ferrymq_types::{ObjectId, Rejection, Sequence};
 
 use super::DeadLetters;
-use crate::api::{BackOutCause, ConnectionId};
+use crate::api::{AttributedCause, ConnectionId};
 use crate::connections::Connections;
 use crate::limits::BACKOUT_THRESHOLD_REACHED;
 use crate::queues::{Failed, Queues};
@@ -36,10 +36,10 @@ impl DeadLetters {
         &mut self,
         connections: &Connections,
         sequence: Sequence,
-        cause: &BackOutCause,
+        cause: &AttributedCause,
         connection: ConnectionId,
     ) {
-        if cause.is_from_application() {
+        if cause.is_from_application {
             let failed = Failed::new(
                 BACKOUT_THRESHOLD_REACHED,
                 &cause.text,

@@ -8,7 +8,7 @@ use ferrymq_types::{Placement, Position, ReasonCode, Sequence};
 use super::receiver::Discard;
 use super::{Engine, PutAdmission};
 use crate::api::{
-    Answer, BackOutCause, ClientReply, ClientRequest, ConnectionId, DeadLetterReply,
+    Answer, AttributedCause, ClientReply, ClientRequest, ConnectionId, DeadLetterReply,
     DeadLetterRequest, Failure, Put, Reply, Request, RequestId, Settlement, Step,
 };
 use crate::channels::PartnerState;
@@ -203,7 +203,7 @@ impl Engine {
                 commit_handler!(self).commit(&mut self.topics, step, connection, id)
             }
             Request::BackOut { id, cause } => {
-                backout_handler!(self).back_out(step, connection, id, &BackOutCause::said(cause))
+                backout_handler!(self).back_out(step, connection, id, &AttributedCause::said(cause))
             }
             Request::Settle {
                 of,
@@ -211,7 +211,7 @@ impl Engine {
                 settlement,
                 cause,
             } => {
-                let cause = BackOutCause::said(cause);
+                let cause = AttributedCause::said(cause);
                 backout_handler!(self).settle(
                     &mut self.topics,
                     step,
@@ -423,14 +423,14 @@ impl Engine {
                 if let Some(unit) = unit
                     && unit.failed_calls.saturating_add(failures_outside) > failures_seen
                 {
-                    let cause = BackOutCause::call_failed(unit.first_failure.as_deref());
+                    let cause = AttributedCause::call_failed(unit.first_failure.as_deref());
                     backout_handler!(self).back_out_unit(step, id, &cause);
                     return Err(Failure::of(ReasonCode::BACKED_OUT, &id));
                 }
                 commit_handler!(self).commit(&mut self.topics, step, connection, id)
             }
             ClientRequest::BackOut { id, cause } => {
-                let cause = BackOutCause::said(cause);
+                let cause = AttributedCause::said(cause);
                 let before = status_handler!(self).before_backout(step, id, None, &cause);
                 let (after, _) = backout_handler!(self).back_out(step, connection, id, &cause)?;
                 Ok((after, status_handler!(self).backout_reply(step, before)))
@@ -441,7 +441,7 @@ impl Engine {
                 id,
                 cause,
             } => {
-                let (settlement, cause) = (Settlement::BackOut(id), BackOutCause::said(cause));
+                let (settlement, cause) = (Settlement::BackOut(id), AttributedCause::said(cause));
                 let before =
                     status_handler!(self).before_backout(step, of, Some(&messages), &cause);
                 let (after, _) = backout_handler!(self).settle(

@@ -6,7 +6,7 @@ use ferrymq_types::{
 };
 
 use super::Engine;
-use crate::api::{Answer, BackOutCause, ConnectionId, Failure, Put, Reply, SenderClaim, Step};
+use crate::api::{Answer, AttributedCause, ConnectionId, Failure, Put, Reply, SenderClaim, Step};
 use crate::entry::ROW_BYTES;
 use crate::handlers::backout::backout_handler;
 use crate::handlers::commit::{CommitRecord, commit_handler};
@@ -97,7 +97,7 @@ impl Engine {
                         backout_handler!(self).back_out_unit(
                             step,
                             batch,
-                            &BackOutCause::backed_out(),
+                            &AttributedCause::backed_out(),
                         );
                     }
                     return Ok((position, Reply::Done));
@@ -110,7 +110,7 @@ impl Engine {
         };
         if let Some(reason) = refusal {
             if owned.is_ok() {
-                backout_handler!(self).back_out_unit(step, batch, &BackOutCause::backed_out());
+                backout_handler!(self).back_out_unit(step, batch, &AttributedCause::backed_out());
             }
             return Err(Failure::of(reason, &key.0));
         }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use ferrymq_types::{ObjectId, UnitOfWorkId};
 
 use super::BackoutHandler;
-use crate::api::{BackOutCause, ConnectionId, Event, Step};
+use crate::api::{AttributedCause, ConnectionId, Event, Step};
 use crate::handlers::readers::reader_handler;
 use crate::queues::Cause;
 use crate::requests::Pending;
@@ -31,7 +31,7 @@ impl BackoutHandler<'_> {
         let read: BTreeSet<ObjectId> = unit.gets.values().map(|locked| locked.queue).collect();
         let application = self.connections.consumer(connection);
         self.transactions.revoke(connection, id);
-        let position = self.back_out_unit(step, id, &BackOutCause::timed_out());
+        let position = self.back_out_unit(step, id, &AttributedCause::timed_out());
         let event = Event::UnitTimedOut {
             application,
             messages: messages as u64,
@@ -72,7 +72,7 @@ impl BackoutHandler<'_> {
         };
         for id in waiting {
             self.transactions.revoke(connection, id);
-            self.back_out_unit(step, id, &BackOutCause::timed_out());
+            self.back_out_unit(step, id, &AttributedCause::timed_out());
             reader_handler!(self).fail_gets_in(step, connection, id);
         }
         self.connections

@@ -10,7 +10,7 @@ use ferrymq_types::{
 };
 
 use super::handler;
-use crate::api::{Answer, BackOutCause, ConnectionId, Failure, Reply, State, Step};
+use crate::api::{Answer, AttributedCause, ConnectionId, Failure, Reply, State, Step};
 use crate::bodies::Bodies;
 use crate::catalog::Catalog;
 use crate::connections::Connections;
@@ -57,7 +57,7 @@ impl BackoutHandler<'_> {
         step: &mut Step<'_>,
         connection: ConnectionId,
         id: UnitOfWorkId,
-        cause: &BackOutCause,
+        cause: &AttributedCause,
     ) -> Answer {
         if let Some(outcome) = self.journal.outcome(id) {
             return match outcome.row.outcome {
@@ -84,7 +84,7 @@ impl BackoutHandler<'_> {
         &mut self,
         step: &mut Step<'_>,
         id: UnitOfWorkId,
-        cause: &BackOutCause,
+        cause: &AttributedCause,
     ) -> Position {
         let after = self.back_out_quietly(step, id, cause);
         self.journal.remember_outcome(
@@ -105,7 +105,7 @@ impl BackoutHandler<'_> {
         &mut self,
         step: &mut Step<'_>,
         id: UnitOfWorkId,
-        cause: &BackOutCause,
+        cause: &AttributedCause,
     ) -> Position {
         let Some(mut unit) = self.transactions.close_unit(self.queues, id) else {
             return Position::ZERO;
@@ -252,7 +252,7 @@ impl BackoutHandler<'_> {
         let open = self.transactions.units_of(connection);
         self.transactions.note_disconnect(self.catalog, &open);
         for id in open {
-            self.back_out_unit(step, id, &BackOutCause::connection_lost());
+            self.back_out_unit(step, id, &AttributedCause::connection_lost());
         }
     }
 
@@ -261,7 +261,7 @@ impl BackoutHandler<'_> {
         let sent = earlier(step.now, age.saturating_add(AGE_MARGIN));
         if let Some(connection) = self.transactions.get(id).map(|unit| unit.connection) {
             self.transactions.revoke(connection, id);
-            self.back_out_unit(step, id, &BackOutCause::resolved());
+            self.back_out_unit(step, id, &AttributedCause::resolved());
             reader_handler!(self).fail_gets_in(step, connection, id);
         } else if self.journal.outcome(id).is_none() && self.journal.has_all_outcomes_since(sent) {
             let row = UnitOfWorkRow {

@@ -4,7 +4,7 @@
 use ferrymq_types::{Sequence, UnitOfWorkId};
 
 use super::BackoutHandler;
-use crate::api::{Answer, BackOutCause, ConnectionId, Reply, Settlement, Step};
+use crate::api::{Answer, AttributedCause, ConnectionId, Reply, Settlement, Step};
 use crate::handlers::commit::{CommitRecord, commit_handler};
 use crate::topics::Topics;
 
@@ -16,7 +16,7 @@ impl BackoutHandler<'_> {
         connection: ConnectionId,
         (of, messages): (UnitOfWorkId, &[Sequence]),
         settlement: Settlement,
-        cause: &BackOutCause,
+        cause: &AttributedCause,
     ) -> Answer {
         let (id, commits) = match settlement {
             Settlement::Commit(id) => (id, true),
@@ -86,7 +86,7 @@ impl BackoutHandler<'_> {
         if !perhaps_shown {
             self.transactions.shown_in(connection, unit, 0);
         }
-        let position = self.back_out_quietly(step, unit, &BackOutCause::backed_out());
+        let position = self.back_out_quietly(step, unit, &AttributedCause::backed_out());
         Ok((position, Reply::Done))
     }
 }

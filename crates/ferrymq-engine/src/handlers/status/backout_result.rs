@@ -7,7 +7,7 @@ use ferrymq_types::{ObjectId, Sequence, UnitOfWorkId};
 
 use super::StatusHandler;
 use crate::api::{
-    BackOutCause, BackoutAction, BackoutResult, ClientReply, Effect, Event, Reply, State, Step,
+    AttributedCause, BackoutAction, BackoutResult, ClientReply, Effect, Event, Reply, State, Step,
 };
 use crate::entry::Entry;
 
@@ -28,7 +28,7 @@ impl StatusHandler<'_> {
         step: &Step<'_>,
         id: UnitOfWorkId,
         only: Option<&[Sequence]>,
-        cause: &BackOutCause,
+        cause: &AttributedCause,
     ) -> Before {
         let messages = self.transactions.get(id).map_or_else(Vec::new, |unit| {
             let locked = |sequence: Sequence| {

@@ -49,6 +49,31 @@ fn the_last_cause_survives_a_restart_and_the_expiry_of_the_message() {
 }
 
 #[test]
+fn regression_an_applications_cause_is_kept_even_if_the_engine_uses_the_same_words() {
+    for text in [
+        "timed out",
+        "connection lost",
+        "backed out",
+        "a call in the unit of work failed",
+    ] {
+        let mut w = world("A", |p| p.max_failures = times(3));
+        w.put(put("A", "x"));
+        for (id, text) in [(unit(1), "db down"), (unit(2), text)] {
+            w.begin(C1, id);
+            w.get_in("A", id);
+            let cause = Some(Box::new(BackOutCause {
+                text: text.into(),
+                ..BackOutCause::backed_out()
+            }));
+            w.done(C1, Request::BackOut { id, cause });
+            w.pass(60 * SECOND);
+        }
+        fail_once(&mut w, "A", 3);
+        assert_eq!(record(&mut w, "DLQ").current.unwrap().cause, text);
+    }
+}
+
+#[test]
 fn dead_letters_do_not_expire_when_deadq_names_another_queue() {
     let mut w = World::new();
     let mut message = with_header(&w, "DLQ");
