@@ -30,6 +30,13 @@ impl MessageDescriptor {
         self.channel_hops & HOPS_MASK
     }
 
+    /// Counts one more channel, and keeps the placement.
+    pub const fn add_hop(&mut self) {
+        if self.hops() < HOPS_MASK {
+            self.channel_hops = self.channel_hops.saturating_add(1);
+        }
+    }
+
     /// Its placement.
     #[must_use]
     pub const fn placement(&self) -> Placement {

@@ -60,7 +60,8 @@ pub(super) fn take_header_off(message: &Message, now: Timestamp) -> Result<Outgo
     // The header in front has no place for them.
     descriptor.properties = message.descriptor.properties.clone();
     descriptor.expires_at = message.descriptor.expires_at.or(descriptor.expires_at);
-    descriptor.channel_hops = message.descriptor.channel_hops.saturating_add(1);
+    descriptor.channel_hops = message.descriptor.channel_hops;
+    descriptor.add_hop();
     descriptor.put_queue_manager = message.descriptor.put_queue_manager.clone();
     if is_moving(message) {
         // The header has no place for the failure history, and rounds the put time.
@@ -295,7 +296,7 @@ impl SenderMca {
         self.counters.bytes_sent = self.counters.bytes_sent.saturating_add(length);
         self.last_message = Some(now);
         let from = &transmission.message.descriptor;
-        if from.channel_hops == 0 {
+        if from.hops() == 0 {
             let waited = microseconds(now.since(from.put_time));
             self.measures.queue_time.add(waited);
         }

@@ -1,13 +1,16 @@
 //! What displays show.
 
 use core::time::Duration;
+use std::sync::Arc;
+
+use ferrymq_types::Placement;
 
 use super::pair::Pair;
 use super::{
     NON_PERSISTENT, PERSISTENT, SEED, after, channel_name, qmgr, queue, receiver_config,
-    sender_config,
+    sender_config, transmission,
 };
-use crate::{ChannelState, SenderMca, silence_limit};
+use crate::{Averages, ChannelState, SenderMca, silence_limit};
 
 #[test]
 fn a_channel_that_never_ran_shows_its_definition() {
@@ -103,5 +106,27 @@ fn the_grace_of_a_silent_partner_is_ibms() {
     assert_eq!(silence_limit(0), None);
     for (interval, limit) in [(1, 3), (59, 177), (60, 120), (300, 360)] {
         assert_eq!(silence_limit(interval), Some(Duration::from_secs(limit)));
+    }
+}
+
+#[test]
+fn regression_xqtime_counts_messages_that_were_put_here_whatever_their_placement() {
+    for placement in [Placement::Free, Placement::Addressed, Placement::Bound] {
+        for (hops, hops_after) in [(0, 1), (1, 2), (0xffff, 0xffff)] {
+            let mut message = transmission("a", "Q", PERSISTENT);
+            let descriptor = &mut Arc::make_mut(&mut message).descriptor;
+            descriptor.channel_hops = hops;
+            descriptor.set_placement(placement);
+            let mut pair = Pair::running();
+            pair.from.put_message(message);
+            pair.settle();
+            let is_measured = pair.sender.status().measures.queue_time != Averages::default();
+            assert_eq!(is_measured, hops == 0, "{placement:?}");
+            let arrived = &pair.to.puts[0].descriptor;
+            assert_eq!(
+                (arrived.hops(), arrived.placement()),
+                (hops_after, placement)
+            );
+        }
     }
 }
