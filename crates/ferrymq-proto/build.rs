@@ -1,33 +1,14 @@
-//! Compiles `proto/` with protox: no protoc is needed.
+//! Generates the public types from the frozen descriptors, and private ones for what `proto/` has gained since (ADR 19).
+
+mod schema_build;
 
 use std::path::PathBuf;
 
 use prost::Message as _;
 
-const FILES: &[&str] = &[
-    "ferrymq/v1/balancing.proto",
-    "ferrymq/v1/messaging.proto",
-    "ferrymq/gossip/v1/applications.proto",
-    "ferrymq/admin/v1/admin.proto",
-    "ferrymq/admin/v1/auth.proto",
-    "ferrymq/admin/v1/cluster.proto",
-    "ferrymq/admin/v1/dlq.proto",
-    "ferrymq/admin/v1/member.proto",
-    "ferrymq/admin/v1/monitor.proto",
-    "ferrymq/admin/v1/placement.proto",
-    "ferrymq/admin/v1/replication.proto",
-    "ferrymq/channel/v1/channel_service.proto",
-    "ferrymq/gossip/v1/gossip_service.proto",
-    "ferrymq/raft/v1/raft_service.proto",
-    "ferrymq/replica/v1/batch_service.proto",
-    "ferrymq/replica/v1/replica_service.proto",
-    "ferrymq/storage/v1/write_set.proto",
-    "ferrymq/storage/v1/definitions.proto",
-    "ferrymq/storage/v1/placement.proto",
-];
-
 /// RPCs that were added to a service after its first release, by generated file. They get a default body, so that existing
 /// implementations of the server trait still compile. tonic's `generate_default_stubs` would remove the traits' stream types.
+/// The list is frozen with the descriptors.
 const ADDED_RPCS: &[(&str, &[&str])] = &[
     (
         "ferrymq.v1.rs",
@@ -67,14 +48,14 @@ const ADDED_RPCS: &[(&str, &[&str])] = &[
 const OWN_CODEC: &[(&str, &str)] = &[("ferrymq.v1.rs", "messaging_server")];
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
-    let root = "../../proto";
-    println!("cargo:rerun-if-changed={root}");
-    let set = protox::compile(FILES, [root])?;
+    let set = schema_build::generate(tonic_prost_build::configure(), &["ferrymq.storage.v1"])?;
     let out = PathBuf::from(std::env::var("OUT_DIR")?);
     // Served by reflection and compared by the test of the schema's rules.
     std::fs::write(out.join("descriptor_set.bin"), set.encode_to_vec())?;
     // Byte fields become `Bytes`: no copy out of the receive buffer.
-    tonic_prost_build::configure().bytes(".").compile_fds(set)?;
+    tonic_prost_build::configure()
+        .bytes(".")
+        .compile_fds(schema_build::frozen()?)?;
     for (file, methods) in ADDED_RPCS {
         let mut code = std::fs::read_to_string(out.join(file))?;
         for method in *methods {

@@ -14,7 +14,9 @@ pub mod slow_disk;
 pub mod status;
 pub mod storage;
 
-/// Generated code.
+include!(concat!(env!("OUT_DIR"), "/schema.rs"));
+
+/// Generated from the schema of release 0.2.0. These types gain no field, variant or method.
 #[allow(
     missing_docs,
     unreachable_pub,
@@ -80,5 +82,5 @@ pub use generated::replica::v1 as replica_v1;
 pub use generated::storage::v1 as storage_v1;
 pub use generated::v1;
 
-/// The descriptor set of all files, for reflection.
+/// The descriptor set of the current schema, for reflection.
 pub const DESCRIPTOR_SET: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/descriptor_set.bin"));
