@@ -28,6 +28,7 @@ mod record;
 mod replace;
 mod replica;
 mod reserve;
+mod revision;
 mod segment;
 mod shared;
 pub mod sim;

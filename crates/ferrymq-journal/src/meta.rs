@@ -1,4 +1,4 @@
-//! `journal.meta`: what stays the same for the life of a journal.
+//! `journal.meta`: the format, and what stays the same for the life of a journal.
 
 use xxhash_rust::xxh3::xxh3_128;
 
@@ -20,6 +20,11 @@ pub(crate) const FORMAT: u32 = 1;
 /// The format of a replica's journal. Its files have the same layout, but its records are not write sets.
 pub(crate) const REPLICA_FORMAT: u32 = 2;
 
+/// The newest revision of the stored rows that this release reads. Each revision adds [`REVISION_STEP`] to the format in the file.
+pub(crate) const REVISION_MAX: u32 = 1;
+
+const REVISION_STEP: u32 = 2;
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Meta {
     /// Keys the checksums of records and of the guard: bytes that somebody put into a message cannot be made to look like a
@@ -27,6 +32,7 @@ pub(crate) struct Meta {
     pub(crate) secret: u64,
     pub(crate) segment_bytes: u64,
     pub(crate) format: u32,
+    pub(crate) revision: u32,
 }
 
 impl Meta {
@@ -39,13 +45,15 @@ impl Meta {
             secret,
             segment_bytes,
             format: FORMAT,
+            revision: 0,
         })
     }
 
     pub(crate) fn create<D: Disk>(&self, disk: &D) -> Result<(), StoreError> {
         let mut bytes = Vec::with_capacity(BYTES);
         bytes.extend_from_slice(MAGIC);
-        bytes.extend_from_slice(&self.format.to_le_bytes());
+        let format = self.format + self.revision * REVISION_STEP;
+        bytes.extend_from_slice(&format.to_le_bytes());
         bytes.extend_from_slice(&[0; 4]);
         bytes.extend_from_slice(&self.segment_bytes.to_le_bytes());
         bytes.extend_from_slice(&self.secret.to_le_bytes());
@@ -84,6 +92,8 @@ impl Meta {
         checksum.copy_from_slice(&bytes[32..48]);
         // The format comes first: a newer one may have its checksum elsewhere.
         let found = u32::try_from(number(8) & u64::from(u32::MAX)).unwrap_or(u32::MAX);
+        let revision = (found.saturating_sub(1) / REVISION_STEP).min(REVISION_MAX);
+        let supported = supported + revision * REVISION_STEP;
         if found > supported {
             return Err(StoreError::NewerFormat {
                 file,
@@ -97,7 +107,8 @@ impl Meta {
         Ok(Self {
             segment_bytes: number(16),
             secret: number(24),
-            format: found,
+            format: found - revision * REVISION_STEP,
+            revision,
         })
     }
 }

@@ -5,6 +5,7 @@ use ferrymq_types::Epoch;
 
 use crate::guard::{self, Block};
 use crate::meta::{Meta, REPLICA_FORMAT};
+use crate::shared::lock;
 use crate::{Disk, Journal, JournalOptions};
 
 /// Whether an existing journal belongs to a replica.
@@ -55,10 +56,10 @@ impl<D: Disk> Journal<D> {
     /// What the disk says.
     pub fn mark_as_replica(&self) -> Result<(), StoreError> {
         let shared = self.syncer().0;
+        let _serial = lock(&shared.serial);
         let meta = Meta {
-            secret: shared.secret,
-            segment_bytes: shared.segment_bytes,
             format: REPLICA_FORMAT,
+            ..Meta::read(&shared.disk, REPLICA_FORMAT)?
         };
         meta.create(&shared.disk)
     }

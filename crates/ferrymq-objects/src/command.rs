@@ -47,7 +47,10 @@ pub struct Author {
 
 impl Command {
     /// The newest version that this code writes. It understands every version up to this one.
-    pub const VERSION: u32 = 12;
+    pub const VERSION: u32 = 13;
+
+    /// The first version in which messages are stored with fields for their undo state and their refusal.
+    pub const VERSION_OF_UNDO_FIELDS: u32 = 13;
 
     /// The first version with uniform clusters, and with queue managers that are moved and deleted by commands.
     pub const VERSION_OF_UNIFORM_CLUSTERS: u32 = 12;

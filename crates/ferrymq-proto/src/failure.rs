@@ -1,12 +1,13 @@
 //! The history of a message that failed, as rows have it.
 
+use bytes::Bytes;
 use ferrymq_types::{
-    Death, DeliveryCount, FailureRecord, Intervention, PastDeaths, QueueManagerName, QueueName,
-    ReasonCode, Rejection, Removal, Sent, Sequence, Timestamp,
+    ChannelName, Death, DeliveryCount, FailureRecord, Intervention, PastDeaths, QueueManagerName,
+    QueueName, ReasonCode, Refusal, Rejection, Removal, Sent, Sequence, Timestamp, UndoState,
 };
 
-use crate::storage::{FormatError, StoredRow, value};
-use crate::storage_v1 as pb;
+use crate::schema::storage::v1 as pb;
+use crate::storage::{FormatError, StoredRow, id, value};
 
 impl StoredRow for FailureRecord {
     fn to_stored(&self) -> Vec<u8> {
@@ -61,6 +62,11 @@ pub(crate) fn failure_to_stored(record: &FailureRecord) -> pb::FailureRecord {
                 moved: done.moved.as_deref().map(sent_to_stored),
                 replaced: done.replaced.clone(),
                 restored: done.restored,
+                undo: done.undo.as_deref().map(undo_to_stored),
+                refusal: done.refusal.as_ref().map(|refusal| pb::Refusal {
+                    channel: refusal.channel.to_string(),
+                    user: refusal.user.clone(),
+                }),
             })
         }),
         removed: record.removed.as_ref().map(|removed| pb::Removal {
@@ -100,6 +106,11 @@ pub(crate) fn failure_from_stored(stored: pb::FailureRecord) -> Result<FailureRe
         done.moved = sent_from_stored(stored.moved)?;
         done.replaced = stored.replaced;
         done.restored = stored.restored;
+        done.undo = stored.undo.map(undo_from_stored).transpose()?;
+        if let Some(refusal) = stored.refusal {
+            let channel = ChannelName::new(&refusal.channel).map_err(|e| value("channel", e))?;
+            done.refusal = Some(Refusal::new(channel, refusal.user));
+        }
         Ok::<_, FormatError>(Box::new(done))
     });
     let removed = stored.removed.map(|removed| {
@@ -158,12 +169,7 @@ impl From<&DeliveryCount> for pb::DeliveryCountRow {
         Self {
             count: delivery.count,
             due: delivery.due.map(Timestamp::as_millis),
-            rejection: delivery.rejection.as_ref().map(|r| pb::Rejection {
-                cause: r.cause.clone(),
-                consumer: r.consumer.clone(),
-                reason: r.reason.get(),
-                is_accounted: r.is_accounted,
-            }),
+            rejection: delivery.rejection.as_deref().map(rejection_to_stored),
         }
     }
 }
@@ -174,17 +180,66 @@ impl TryFrom<pb::DeliveryCountRow> for DeliveryCount {
         Ok(Self {
             count: row.count,
             due: row.due.map(Timestamp::from_millis),
-            rejection: row.rejection.map(|r| {
-                Box::new(Rejection {
-                    reason: match r.reason {
-                        0 => ReasonCode::MESSAGE_REJECTED,
-                        code => ReasonCode::new(code),
-                    },
-                    cause: r.cause,
-                    consumer: r.consumer,
-                    is_accounted: r.is_accounted,
-                })
-            }),
+            rejection: row.rejection.map(rejection_from_stored),
         })
     }
+}
+
+fn rejection_to_stored(r: &Rejection) -> pb::Rejection {
+    pb::Rejection {
+        cause: r.cause.clone(),
+        consumer: r.consumer.clone(),
+        reason: r.reason.get(),
+        is_accounted: r.is_accounted,
+    }
+}
+
+fn rejection_from_stored(r: pb::Rejection) -> Box<Rejection> {
+    Box::new(Rejection {
+        reason: match r.reason {
+            0 => ReasonCode::MESSAGE_REJECTED,
+            code => ReasonCode::new(code),
+        },
+        cause: r.cause,
+        consumer: r.consumer,
+        is_accounted: r.is_accounted,
+    })
+}
+
+fn undo_to_stored(state: &UndoState) -> pb::UndoState {
+    pb::UndoState {
+        queue_manager: Bytes::copy_from_slice(state.queue_manager.as_bytes()),
+        sequence: state.sequence.get(),
+        due: state.due.map(Timestamp::as_millis),
+        failure: state.failure.as_deref().map(rejection_to_stored),
+        header: state.header.clone(),
+        format: state.format.clone(),
+        epoch: state.epoch,
+        backout_count: state.backout_count,
+        is_held: state.is_held,
+        is_death_derived: state.is_death_derived,
+        encoding: state.encoding,
+        coded_character_set_id: state.coded_character_set_id,
+        channel_hops: state.channel_hops,
+        has_put_queue_manager: state.has_put_queue_manager,
+    }
+}
+
+fn undo_from_stored(stored: pb::UndoState) -> Result<Box<UndoState>, FormatError> {
+    let mut state = Box::<UndoState>::default();
+    state.queue_manager = id("queue_manager", &stored.queue_manager)?;
+    state.sequence = Sequence::new(stored.sequence);
+    state.due = stored.due.map(Timestamp::from_millis);
+    state.failure = stored.failure.map(rejection_from_stored);
+    state.header = stored.header;
+    state.format = stored.format;
+    state.epoch = stored.epoch;
+    state.backout_count = stored.backout_count;
+    state.is_held = stored.is_held;
+    state.is_death_derived = stored.is_death_derived;
+    state.encoding = stored.encoding;
+    state.coded_character_set_id = stored.coded_character_set_id;
+    state.channel_hops = stored.channel_hops;
+    state.has_put_queue_manager = stored.has_put_queue_manager;
+    Ok(state)
 }

@@ -82,6 +82,8 @@ pub(crate) struct Parts {
     pub(crate) directory: PathBuf,
     pub(crate) condition: Arc<Condition>,
     pub(crate) objects: Arc<QueueManager>,
+    /// The command version that the cluster has enabled.
+    pub(crate) command_version: u32,
     /// Effects of recovery, to be performed first.
     pub(crate) effects: Vec<Effect>,
     pub(crate) clock: EngineClock,
@@ -508,6 +510,10 @@ impl EngineThread {
                     debug!("the caller stopped waiting for the definition update");
                 }
             }
+            Job::CommandVersion(version) => {
+                self.parts.command_version = version;
+                commit.enable_fields(version, &mut self.parts.engine);
+            }
             Job::Confirm(answer) => self.hold(Position::ZERO, Held::Confirmation(answer)),
             Job::UpkeepDone => commit.if_local(LocalCommit::upkeep_done)?,
             Job::Copied => commit.if_local(LocalCommit::copied)?,
@@ -685,6 +691,9 @@ impl EngineThread {
         self.checkpoint_wait.review(&room, now);
         if changed || self.review_at <= now {
             self.review_at = ferrymq_replica::next_beat(REVIEW_INTERVAL);
+            if puts_allowed {
+                commit.enable_fields(self.parts.command_version, &mut self.parts.engine);
+            }
             commit.report(&self.parts.condition);
             self.parts.clock.shifts().save();
             let is_replicated = matches!(commit, Commit::Group(_));

@@ -219,6 +219,7 @@ pub(crate) fn start(
         directory: path,
         condition: condition.clone(),
         objects,
+        command_version: applied.definitions.command_version,
         effects,
         clock,
         events,

@@ -187,6 +187,9 @@ impl QueueManagers {
                 );
                 continue;
             }
+            // A new command version changes every queue manager. It follows the definitions, which a successor must then have too.
+            let version = applied.definitions.command_version;
+            local.handle.set_command_version(version);
             local.channels.definitions_changed(&objects);
         }
         self.served.send_replace(applied.index);

@@ -3,8 +3,17 @@
 use std::path::{Path, PathBuf};
 
 use ferrymq_journal::{Journal, JournalOptions, OsDisk};
+use ferrymq_objects::Command;
 use ferrymq_store::{Finding, StoreError};
 use ferrymq_types::QueueManagerName;
+
+/// The revision that a store needs before it takes the fields of a command version.
+pub(crate) const fn revision_of(command_version: u32) -> u32 {
+    match command_version {
+        Command::VERSION_OF_UNDO_FIELDS.. => 1,
+        _ => 0,
+    }
+}
 
 /// The directory of a queue manager: its name with what file systems treat specially written as `%` and two digits.
 #[must_use]

@@ -1,7 +1,11 @@
 //! What is known of a message that failed. It goes with the message wherever its queue manager moves it, and is no part of it:
 //! applications cannot set it, and header, body and properties stay as they were put.
 
-use crate::{QueueManagerName, QueueName, ReasonCode, Sequence, Timestamp};
+use bytes::Bytes;
+
+use crate::{
+    ChannelName, QueueManagerId, QueueManagerName, QueueName, ReasonCode, Sequence, Timestamp,
+};
 
 /// Longest cause of a failure, in bytes; more is cut off between two characters.
 pub const CAUSE_LENGTH_MAX: usize = 1024;
@@ -102,11 +106,74 @@ pub struct Removal {
     pub by: String,
 }
 
-/// The last removal, restoration or operator's move of a message. It ends when the message is dead-lettered again.
+/// A message as it was on the queue that an operation took it from: what an undo needs beyond [`Sent`].
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+#[non_exhaustive]
+pub struct UndoState {
+    /// The queue manager that gave out `sequence`.
+    pub queue_manager: QueueManagerId,
+    /// Its run at that time.
+    pub epoch: u64,
+    /// The position on the queue.
+    pub sequence: Sequence,
+    /// Failed deliveries on the queue.
+    pub backout_count: u32,
+    /// The end of a delay.
+    pub due: Option<Timestamp>,
+    /// Why it was held, or else the cause of its last failure.
+    pub failure: Option<Box<Rejection>>,
+    /// It had failed for good, and no queue took it.
+    pub is_held: bool,
+    /// The death in [`Sent::before`] was only in the dead-letter header.
+    pub is_death_derived: bool,
+    /// The headers in front of the body.
+    pub header: Bytes,
+    /// The descriptor's `format`.
+    pub format: String,
+    /// The descriptor's `encoding`.
+    pub encoding: u32,
+    /// The descriptor's `coded_character_set_id`.
+    pub coded_character_set_id: u32,
+    /// The descriptor's `channel_hops`.
+    pub channel_hops: u32,
+    /// Whether the descriptor had a `put_queue_manager`.
+    pub has_put_queue_manager: bool,
+}
+
+impl UndoState {
+    fn length(&self) -> usize {
+        let texts =
+            |failure: &Rejection| failure.cause.len().saturating_add(failure.consumer.len());
+        size_of::<Self>()
+            .saturating_add(self.header.len())
+            .saturating_add(self.failure.as_deref().map_or(0, texts))
+    }
+}
+
+/// The authority check (2035) that made a message a dead letter. A retry repeats it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Refusal {
+    /// The receiving channel.
+    pub channel: ChannelName,
+    /// The user that it ran as; empty is an administrator.
+    pub user: String,
+}
+
+impl Refusal {
+    /// A refusal of `user` on `channel`.
+    #[must_use]
+    pub const fn new(channel: ChannelName, user: String) -> Self {
+        Self { channel, user }
+    }
+}
+
+/// The last removal, restoration or operator's move of a message, and what later ones need. It ends when the message is
+/// dead-lettered again.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 #[non_exhaustive]
 pub struct Intervention {
-    /// When it happened.
+    /// When it happened; zero if there was none.
     pub time: Timestamp,
     /// The id of the operator's command, by which it is undone.
     pub operation: Option<u64>,
@@ -116,6 +183,10 @@ pub struct Intervention {
     pub replaced: Option<String>,
     /// The message was restored or imported: rules and retention leave it to an operator.
     pub restored: bool,
+    /// Only in [`Sent::before`]: the rest of the state to which an undo returns the message.
+    pub undo: Option<Box<UndoState>>,
+    /// The authority check that caused [`FailureRecord::current`].
+    pub refusal: Option<Refusal>,
 }
 
 impl Intervention {
@@ -133,6 +204,8 @@ impl Intervention {
         size_of::<Self>()
             .saturating_add(self.moved.as_ref().map_or(0, |moved| moved.before.length()))
             .saturating_add(self.replaced.as_ref().map_or(0, String::len))
+            .saturating_add(self.undo.as_deref().map_or(0, UndoState::length))
+            .saturating_add(self.refusal.as_ref().map_or(0, |it| it.user.len()))
     }
 }
 
@@ -170,6 +243,22 @@ pub struct FailureRecord {
 }
 
 impl FailureRecord {
+    /// The last removal, restoration or operator's move, if there was one.
+    #[must_use]
+    pub fn last_intervention(&self) -> Option<&Intervention> {
+        let done = self.intervention.as_deref()?;
+        let has_happened = done.time != Timestamp::ZERO || done.restored || done.moved.is_some();
+        has_happened.then_some(done)
+    }
+
+    /// Replaces the last intervention. The refusal stays, because it lasts as long as the death.
+    pub fn set_intervention(&mut self, done: Option<Box<Intervention>>) {
+        let previous = core::mem::replace(&mut self.intervention, done);
+        if let Some(refusal) = previous.and_then(|previous| previous.refusal) {
+            self.intervention.get_or_insert_default().refusal = Some(refusal);
+        }
+    }
+
     /// Whether a death on a queue for a reason would close a circle, or one move too many. What an application rejects goes where it
     /// wants it.
     #[must_use]

@@ -43,7 +43,7 @@ pub use descriptor::{
 pub use distinguished_name::{DistinguishedName, DnAttribute, DnAttributeType};
 pub use failure_record::{
     CAUSE_LENGTH_MAX, DEATHS_KEPT_MAX, Death, FailureRecord, HOPS_MAX, Intervention,
-    LAST_CONSUMER_LENGTH_MAX, PastDeaths, Rejection, Removal, Sent, cause_kept,
+    LAST_CONSUMER_LENGTH_MAX, PastDeaths, Refusal, Rejection, Removal, Sent, UndoState, cause_kept,
 };
 pub use glob::Glob;
 pub use header::{DeadLetterHeader, HeaderError, TransmissionHeader};

@@ -16,7 +16,7 @@ mod statistics;
 mod step;
 mod survey;
 mod topics;
-mod undo_state;
+pub(crate) mod undo_state;
 
 pub(crate) use back_out_cause::AttributedCause;
 pub use back_out_cause::BackOutCause;
@@ -54,4 +54,3 @@ pub use topics::{
     JmsSubscription, PublisherStatus, Subscribe, Subscribed, SubscriptionStatus, TopicName,
     TopicStatus,
 };
-pub(crate) use undo_state::{UndoState, state_before_removal};

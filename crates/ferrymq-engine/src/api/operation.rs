@@ -117,5 +117,5 @@ pub(crate) fn increment<K: Ord>(counts: &mut BTreeMap<K, u64>, key: K) {
 
 /// What was last done to a message.
 pub(crate) fn intervention_of(descriptor: &MessageDescriptor) -> Option<&Intervention> {
-    descriptor.failure.as_ref()?.intervention.as_deref()
+    descriptor.failure.as_ref()?.last_intervention()
 }

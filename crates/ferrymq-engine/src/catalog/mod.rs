@@ -11,8 +11,10 @@ mod presentation;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use ferrymq_objects::{CHANNEL_INITIATION_QUEUE, LocalQueue, Queue, QueueManager, Target, Usage};
-use ferrymq_types::{HOPS_MAX, ObjectId, QueueName, ReasonCode};
+use ferrymq_objects::{
+    CHANNEL_INITIATION_QUEUE, Command, LocalQueue, Queue, QueueManager, Target, Usage,
+};
+use ferrymq_types::{FailureRecord, HOPS_MAX, Intervention, ObjectId, QueueName, ReasonCode};
 
 use crate::api::Failure;
 use crate::limits::Limits;
@@ -25,6 +27,8 @@ pub(crate) struct Catalog {
     /// The definitions in force: those of commands and of dynamic queues.
     qmgr: Arc<QueueManager>,
     limits: Limits,
+    /// Fields of later command versions are not stored.
+    command_version: u32,
     puts_allowed: bool,
     /// The queue manager is to stop and lets what is under way end.
     quiescing: bool,
@@ -43,6 +47,7 @@ impl Catalog {
         Self {
             qmgr,
             limits: Limits::default(),
+            command_version: Command::VERSION_AT_FIRST,
             puts_allowed: true,
             quiescing: false,
             draining: false,
@@ -58,6 +63,24 @@ impl Catalog {
 
     pub(crate) const fn limits(&self) -> &Limits {
         &self.limits
+    }
+
+    pub(crate) const fn command_version(&self) -> u32 {
+        self.command_version
+    }
+
+    pub(crate) fn raise_command_version(&mut self, version: u32) {
+        self.command_version = self.command_version.max(version);
+    }
+
+    /// Removes the fields that may not be stored yet from the record of an arriving message.
+    pub(crate) fn drop_newer_fields(&self, record: &mut FailureRecord) {
+        if self.command_version < Command::VERSION_OF_UNDO_FIELDS {
+            record.intervention.take_if(|done| {
+                done.refusal = None;
+                **done == Intervention::default()
+            });
+        }
     }
 
     /// Whether the disk has room for persistent messages.

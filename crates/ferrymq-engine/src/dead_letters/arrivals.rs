@@ -90,7 +90,7 @@ impl DeadLetters {
             return;
         };
         let record = descriptor.failure.as_deref();
-        if record.is_some_and(|record| record.intervention.is_some()) {
+        if record.is_some_and(|record| record.last_intervention().is_some()) {
             // An import has an entry of its own.
             return;
         }

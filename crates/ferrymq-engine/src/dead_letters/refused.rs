@@ -3,7 +3,8 @@
 use ferrymq_authority::{User, check, needs_of_receiver, records_decide, topic_objects};
 use ferrymq_objects::{PutAuthority, QueueManager, TopicTree};
 use ferrymq_types::{
-    ChannelName, Death, MessageDescriptor, MessageRow, QueueManagerName, ReasonCode,
+    ChannelName, FailureRecord, MessageDescriptor, MessageRow, QueueManagerName, ReasonCode,
+    Refusal,
 };
 
 use super::Origin;
@@ -14,10 +15,25 @@ use crate::api::ObjectName;
 const USER: &str = "user ";
 
 /// Records whom the authority records refused. A channel authentication record may have chosen this user, so the definitions do not tell.
-pub(crate) fn note_refused_user(death: &mut Death, user: Option<&str>) {
-    if let Some(user) = user.filter(|_| death.reason == ReasonCode::NOT_AUTHORIZED) {
+pub(crate) fn note_refusal(record: &mut FailureRecord, channel: &ChannelName, user: &str) {
+    if let Some(death) = &mut record.current
+        && death.reason == ReasonCode::NOT_AUTHORIZED
+    {
         death.last_consumer = format!("{USER}{user}");
+        let refusal = Refusal::new(channel.clone(), user.to_owned());
+        record.intervention.get_or_insert_default().refusal = Some(refusal);
     }
+}
+
+/// A dead letter from before command version 13 has its refusal only in the texts that operators see.
+fn refusal_of(record: &FailureRecord) -> Option<Refusal> {
+    let death = record.current.as_ref()?;
+    let done = record.intervention.as_ref();
+    done.and_then(|done| done.refusal.clone()).or_else(|| {
+        let channel = ChannelName::new(death.by.strip_prefix("channel ")?).ok()?;
+        let user = death.last_consumer.strip_prefix(USER)?;
+        Some(Refusal::new(channel, user.to_owned()))
+    })
 }
 
 /// Whether a dead letter may go to the queue that it names.
@@ -41,10 +57,9 @@ fn is_allowed_now(objects: &QueueManager, row: &MessageRow, origin: &Origin) -> 
         return Some(true);
     }
     let descriptor = &row.descriptor;
-    let death = descriptor.failure.as_ref()?.current.as_ref()?;
-    let channel = ChannelName::new(death.by.strip_prefix("channel ")?).ok()?;
-    let by_context =
-        objects.channels.get(&channel)?.receiving()?.put_authority == PutAuthority::Context;
+    let refusal = refusal_of(descriptor.failure.as_ref()?)?;
+    let channel = objects.channels.get(&refusal.channel)?.receiving()?;
+    let by_context = channel.put_authority == PutAuthority::Context;
     let format =
         dead_letter_header(row).map_or_else(|| descriptor.format.clone(), |header| header.format);
     if format == MessageDescriptor::FORMAT_DEAD_LETTER_HEADER {
@@ -55,7 +70,7 @@ fn is_allowed_now(objects: &QueueManager, row: &MessageRow, origin: &Origin) -> 
         name: name.to_owned(),
         ..User::default()
     };
-    let mut channel_user = user(death.last_consumer.strip_prefix(USER)?);
+    let mut channel_user = user(&refusal.user);
     channel_user.administrator = channel_user.name.is_empty();
     let message_user = user(descriptor.user_identifier.trim_end());
     let elsewhere = origin

@@ -179,6 +179,18 @@ impl Engine {
         self.catalog.drain();
     }
 
+    /// Lets write sets have the fields of command versions up to `version`. Every node must support that version, and the store
+    /// must have a format that older releases refuse. Without this call the engine writes what release 0.2.0 reads.
+    pub fn raise_command_version(&mut self, version: u32) {
+        self.catalog.raise_command_version(version);
+    }
+
+    /// The newest command version whose fields are stored.
+    #[must_use]
+    pub const fn command_version(&self) -> u32 {
+        self.catalog.command_version()
+    }
+
     /// The position of the last write set.
     #[must_use]
     pub const fn position(&self) -> Position {

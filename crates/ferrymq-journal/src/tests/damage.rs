@@ -191,3 +191,23 @@ fn a_newer_format_is_refused_with_a_clear_message() {
     ));
     assert!(error.to_string().contains("use the newer release"));
 }
+
+/// Releases up to 0.2.0 refuse a format above 2.
+#[test]
+fn a_raised_revision_is_a_newer_format_that_copies_and_replicas_keep() {
+    let format = |disk: &SimDisk| disk.read(meta::NAME).unwrap()[8];
+    let ((disk, all), (copy, _)) = (filled(), filled());
+    let journal = started(&disk);
+    for (revision, expected) in [(0, 1), (1, 3), (0, 3)] {
+        journal.syncer().raise_revision(revision).unwrap();
+        assert_eq!(format(&disk), expected);
+    }
+    assert!(journal.syncer().raise_revision(2).is_err());
+    journal.mark_as_replica().unwrap();
+    journal.syncer().copy_revision(&copy).unwrap();
+    drop(journal);
+    assert_eq!((format(&disk), format(&copy)), (4, 3));
+    assert!(crate::is_replica(&disk).unwrap() && !crate::is_replica(&copy).unwrap());
+    assert!(matches!(open(&disk), Err(StoreError::NewerFormat { .. })));
+    assert_eq!(records(&open(&copy).unwrap()), all);
+}

@@ -102,6 +102,36 @@ fn message_row() -> MessageRow {
     }
 }
 
+#[test]
+fn undo_state_and_a_refusal_are_stored_in_fields_that_the_frozen_types_skip() {
+    let mut state = Box::<ferrymq_types::UndoState>::default();
+    state.queue_manager = QueueManagerId::new([1; 16]);
+    (state.epoch, state.sequence, state.backout_count) = (2, Sequence::new(3), 4);
+    state.due = Some(Timestamp::from_millis(5));
+    state.failure = Some(Box::new(Rejection {
+        reason: ReasonCode::Q_FULL,
+        cause: "db down".into(),
+        consumer: "billing".into(),
+        is_accounted: true,
+    }));
+    (state.is_held, state.is_death_derived) = (true, true);
+    (state.header, state.format) = (Bytes::from_static(b"\xff\0"), "MQDEAD".into());
+    (state.encoding, state.coded_character_set_id) = (6, 7);
+    (state.channel_hops, state.has_put_queue_manager) = (8, true);
+    let mut row = message_row();
+    let record = row.descriptor.failure.as_mut().unwrap();
+    let done = record.intervention.as_mut().unwrap();
+    let channel = ChannelName::new("TO.QM1").unwrap();
+    done.refusal = Some(ferrymq_types::Refusal::new(channel, "partner".into()));
+    done.undo = Some(state);
+
+    let stored = row.to_stored();
+    assert_eq!(MessageRow::from_stored(&stored), Ok(row));
+    let frozen = crate::storage_v1::MessageRow::decode(&*stored).unwrap();
+    assert_eq!(frozen.encode_to_vec(), message_row().to_stored());
+    assert_eq!(frozen.try_into(), Ok(message_row()));
+}
+
 fn job() -> JobRow {
     let time = |n| Some(Timestamp::from_millis(n));
     JobRow {

@@ -8,6 +8,7 @@ use tokio::time::Instant;
 use super::group_commit::GroupCommit;
 use super::local_commit::LocalCommit;
 use super::{Condition, Held};
+use crate::store_files::revision_of;
 
 /// A result of the work that runs beside the engine's thread.
 pub(super) enum Progress {
@@ -42,6 +43,21 @@ impl Commit {
         match self {
             Self::Local(local) => local.append(sets, |set| engine.recycle(set)),
             Self::Group(group) => group.submit(sets, gate, |set| engine.recycle(set)),
+        }
+    }
+
+    /// Raises the store's format, and then lets the engine write the fields of command version `version`. After a failure, as on a
+    /// full disk, the engine writes the older form until a later call succeeds.
+    pub(super) fn enable_fields(&self, version: u32, engine: &mut Engine) {
+        let revision = revision_of(version);
+        let raised = match self {
+            _ if revision <= revision_of(engine.command_version()) => Ok(()),
+            Self::Local(local) => local.raise_revision(revision),
+            Self::Group(group) => group.store().raise_revision(revision),
+        };
+        match raised {
+            Ok(()) => engine.raise_command_version(version),
+            Err(error) => tracing::debug!(%error, "cannot raise the store's format yet"),
         }
     }
 

@@ -45,6 +45,8 @@ pub(crate) enum Job {
         index: u64,
         answer: oneshot::Sender<()>,
     },
+    /// The cluster has enabled this command version.
+    CommandVersion(u32),
     /// See [`QueueManagerHandle::confirm`].
     Confirm(oneshot::Sender<()>),
     /// The queue manager becomes replicated.
@@ -358,6 +360,12 @@ impl QueueManagerHandle {
             })
             .map_err(|_| stopping())?;
         done.await.map_err(|_| stopping())
+    }
+
+    /// Lets the engine store the fields of this command version.
+    pub(crate) fn set_command_version(&self, version: u32) {
+        // A failure means that it has stopped, and its successor starts with the version.
+        drop(self.shared.jobs.send(Job::CommandVersion(version)));
     }
 
     /// Tells the engine that the queue manager is to stop: what asks for it fails from now on (2161), the rest goes on.

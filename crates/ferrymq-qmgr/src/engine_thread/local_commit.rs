@@ -76,6 +76,10 @@ impl LocalCommit {
             .map_err(|e| with_causes(&e))
     }
 
+    pub(super) fn raise_revision(&self, revision: u32) -> Result<(), StoreError> {
+        self.syncer.raise_revision(revision)
+    }
+
     pub(super) fn appended(&self) -> Position {
         self.storage.store().position()
     }

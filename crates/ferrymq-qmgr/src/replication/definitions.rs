@@ -3,6 +3,7 @@
 use std::convert::Infallible;
 use std::time::Duration;
 
+use ferrymq_objects::Command;
 use ferrymq_replica::{Replica, ReplicaStore};
 use ferrymq_types::QueueManagerName;
 use tokio::time::{Instant, sleep, timeout};
@@ -10,6 +11,7 @@ use tokio::time::{Instant, sleep, timeout};
 use super::{POLL_INTERVAL, copies, next_poll};
 use crate::engine_thread::Note;
 use crate::replication::Replication;
+use crate::store_files::revision_of;
 
 /// How long a standby may lack the active replica's definitions before it reports that it cannot take over.
 const LAG_MAX: Duration = Duration::from_secs(1);
@@ -58,6 +60,23 @@ pub(super) async fn report_lag(
         }
         next_poll().await;
     }
+}
+
+/// Raises the store's format with the command version, because a standby stores whatever the active replica writes.
+pub(super) async fn raise_format(replication: &Replication, store: &ReplicaStore) -> Infallible {
+    let mut raised = 0;
+    while raised < revision_of(Command::VERSION) {
+        let revision = revision_of(replication.host().metadata().definitions().command_version);
+        if revision > raised {
+            let store = store.clone();
+            match tokio::task::spawn_blocking(move || store.raise_revision(revision)).await {
+                Ok(Ok(())) => raised = revision,
+                failure => tracing::debug!(?failure, "cannot raise the store's format yet"),
+            }
+        }
+        next_poll().await;
+    }
+    std::future::pending().await
 }
 
 /// Waits until node `successor` has the definitions that this node has now. [`report_lag`] is too late for a change that was just

@@ -132,6 +132,7 @@ impl Roles<'_> {
             exit = work => exit,
             never = self.publish() => match never {},
             never = self.hand_over_when_sick(&handed_over) => match never {},
+            never = definitions::raise_format(self.replication, self.store) => match never {},
             never = definitions::report_lag(self.replication, self.store, self.replica) => match never {},
         }
     }

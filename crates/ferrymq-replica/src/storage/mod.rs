@@ -327,7 +327,17 @@ impl ReplicaStore {
     ) -> Result<Position, StoreError> {
         let files = futures::executor::block_on(SnapshotData::Local(self.machine()).files())?;
         files.write_store(directory, self.shared.options.journal, pace)?;
+        let journal = OsDisk::existing(&directory.join(directory::JOURNAL));
+        self.shared.log.syncer().copy_revision(&journal)?;
         Ok(files.checkpoint().applied.state.position)
+    }
+
+    /// Makes the releases that do not know `revision` of the rows refuse this store. Blocks.
+    ///
+    /// # Errors
+    /// As [`ferrymq_journal::JournalSync::raise_revision`].
+    pub fn raise_revision(&self, revision: u32) -> Result<(), StoreError> {
+        self.shared.log.syncer().raise_revision(revision)
     }
 
     pub(crate) fn log(&self) -> LogStorage {

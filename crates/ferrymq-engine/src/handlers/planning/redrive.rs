@@ -262,7 +262,11 @@ impl PlanningHandler<'_> {
         if let Some(id) = plan.operation.id {
             let mut done = Intervention::new(step.now, Some(id));
             done.moved = Some(self.before_move(&moving, 0));
-            message.0.failure.get_or_insert_default().intervention = Some(Box::new(done));
+            message
+                .0
+                .failure
+                .get_or_insert_default()
+                .set_intervention(Some(Box::new(done)));
         }
         let message = on_its_way(self.catalog, step, &destination, message);
         self.plan_order(moving, target, message, order, plan)?;
@@ -395,7 +399,7 @@ impl PlanningHandler<'_> {
         let mut done = Intervention::new(step.now, plan.operation.id);
         done.replaced = replaced;
         done.moved = Some(self.before_move(&moving, 0));
-        record.intervention = Some(Box::new(done));
+        record.set_intervention(Some(Box::new(done)));
         descriptor.failure = Some(record);
         self.plan_order(moving, &target, (descriptor, header), order, plan)
     }
@@ -510,7 +514,8 @@ impl PlanningHandler<'_> {
             (moving.row.descriptor.clone(), moving.row.header.clone());
         let mut record = descriptor.failure.take().unwrap_or_default();
         // These describe it on the queue that it leaves.
-        (record.removed, record.intervention, record.faulted) = (None, None, false);
+        (record.removed, record.faulted) = (None, false);
+        record.set_intervention(None);
         let mut failed = moving.entry.backout_count;
         if record.current.is_none() && !has_header {
             record.die(self.death_by_order(now, moving, order.who), failed);

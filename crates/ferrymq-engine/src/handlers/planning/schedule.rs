@@ -1,10 +1,10 @@
 //! The due time, backout count and hold of a message that a move, an import or an undo puts on a queue.
 
-use ferrymq_types::{Change, DeliveryCount, ObjectId, ReasonCode, Sequence, Timestamp};
+use ferrymq_types::{Change, DeliveryCount, ObjectId, ReasonCode, Sequence, Timestamp, UndoState};
 
 use super::redrive::Moving;
 use super::{Plan, PlanningHandler};
-use crate::api::{UndoState, state_before_removal};
+use crate::api::undo_state::state_before_removal;
 use crate::queues::Failed;
 
 impl Moving {

@@ -3,12 +3,12 @@
 use ferrymq_objects::{LocalQueue, Usage};
 use ferrymq_types::{
     AccountReason, FailureRecord, Intervention, MessageRow, MoveExpiry, ObjectId, QueueName,
-    ReasonCode, Sent, Sequence, Timestamp,
+    ReasonCode, Sent, Sequence, Timestamp, UndoState,
 };
 
 use super::redrive::{Moving, Order, Way};
 use super::{Plan, PlanningHandler};
-use crate::api::{State, Step, UndoState, intervention_of};
+use crate::api::{State, Step, intervention_of, undo_state};
 use crate::dead_letters::{
     Act, dead_letter_header, death_from_header, origin_of, with_header, without_header,
 };
@@ -23,10 +23,10 @@ pub(crate) fn restored(now: Timestamp, operation: Option<u64>) -> Box<Interventi
 
 /// As [`restored`], and an earlier operation on the message can still be undone.
 fn mark_restored(record: &mut FailureRecord, now: Timestamp) {
-    record
-        .intervention
-        .get_or_insert_with(|| restored(now, None))
-        .restored = true;
+    if record.last_intervention().is_none() {
+        record.set_intervention(Some(restored(now, None)));
+    }
+    record.intervention.get_or_insert_default().restored = true;
 }
 
 impl PlanningHandler<'_> {
@@ -55,31 +55,30 @@ impl PlanningHandler<'_> {
             .queues
             .get(moving.queue)
             .and_then(|q| q.poison().get(&moving.sequence));
-        let state = UndoState {
-            queue_manager: self.catalog.qmgr().attributes.id,
-            epoch: self.journal.epoch().get(),
-            sequence: moving.sequence,
-            backout_count: moving.entry.backout_count,
-            due: moving.entry.due,
-            failure: held
-                .map(|held| held.failed().rejection(true))
-                .or_else(|| self.dead_letters.stored_cause(moving.sequence)),
-            is_held: held.is_some(),
-            is_death_derived,
-            header: moving.row.header.clone(),
-            format: descriptor.format.clone(),
-            encoding: descriptor.encoding,
-            coded_character_set_id: descriptor.coded_character_set_id,
-            channel_hops: descriptor.channel_hops,
-            has_put_queue_manager: descriptor.put_queue_manager.is_some(),
-        };
+        let mut state = UndoState::default();
+        state.queue_manager = self.catalog.qmgr().attributes.id;
+        state.epoch = self.journal.epoch().get();
+        state.sequence = moving.sequence;
+        state.backout_count = moving.entry.backout_count;
+        state.due = moving.entry.due;
+        state.failure = held
+            .map(|held| held.failed().rejection(true))
+            .or_else(|| self.dead_letters.stored_cause(moving.sequence));
+        state.is_held = held.is_some();
+        state.is_death_derived = is_death_derived;
+        state.header = moving.row.header.clone();
+        state.format = descriptor.format.clone();
+        state.encoding = descriptor.encoding;
+        state.coded_character_set_id = descriptor.coded_character_set_id;
+        state.channel_hops = descriptor.channel_hops;
+        state.has_put_queue_manager = descriptor.put_queue_manager.is_some();
         let mut sent = Box::new(Sent {
             job,
             from: moving.from.clone(),
             expires_at: descriptor.expires_at,
             before,
         });
-        state.attach(&mut sent);
+        undo_state::attach(state, &mut sent, self.catalog.command_version());
         sent
     }
 
@@ -112,7 +111,7 @@ impl PlanningHandler<'_> {
         {
             // A rule would remove the message again, or retry the original of an edited one.
             let waits = done.operation.is_none() || done.replaced.is_some();
-            if let Some(state) = UndoState::detach(&mut sent) {
+            if let Some(state) = undo_state::detach(&mut sent) {
                 if waits {
                     mark_restored(&mut sent.before, step.now);
                 }
@@ -148,7 +147,7 @@ impl PlanningHandler<'_> {
         order: &Order<'_>,
         plan: &mut Plan,
     ) -> Result<(), ReasonCode> {
-        if let Some(state) = UndoState::detach(&mut sent) {
+        if let Some(state) = undo_state::detach(&mut sent) {
             if sent.job == 0 {
                 // The job that sent it before the operator's move still waits for its outcome.
                 let record = moving.row.descriptor.failure.as_ref();

@@ -20,7 +20,7 @@ use crate::bodies::{Bodies, memory_bytes};
 use crate::catalog::Catalog;
 use crate::channels::Channels;
 use crate::connections::Connections;
-use crate::dead_letters::{DeadLetters, embedded_header, note_refused_user, record_channel};
+use crate::dead_letters::{DeadLetters, embedded_header, note_refusal, record_channel};
 use crate::entry::{ROW_BYTES, new_entry};
 use crate::handlers::commit::{CommitRecord, commit_handler};
 use crate::handlers::messages::message_handler;
@@ -335,9 +335,11 @@ pub(crate) fn recognise_dead_letter(
             &catalog.qmgr().attributes.name,
             channel,
         );
-        let record = put.descriptor.failure.as_mut();
-        if let Some(death) = record.and_then(|record| record.current.as_mut()) {
-            note_refused_user(death, connections.user(connection));
+        if let (Some(record), Some(user)) =
+            (&mut put.descriptor.failure, connections.user(connection))
+        {
+            note_refusal(record, channel, user);
+            catalog.drop_newer_fields(record);
         }
     }
 }

@@ -69,8 +69,9 @@ impl RedistributeHandler<'_> {
             // Jobs, removals and undos belong to one queue manager: they name its queues and positions.
             (failure.sent, failure.removed) = (None, None);
             if let Some(done) = &mut failure.intervention {
-                (done.moved, done.operation) = (None, None);
+                (done.moved, done.operation, done.undo) = (None, None, None);
             }
+            self.catalog.drop_newer_fields(failure);
         }
 
         let (descriptor, bytes) = (&message.descriptor, memory_bytes(&message));

@@ -73,7 +73,8 @@ impl RedriveHandler<'_> {
         if let Some(record) = &mut message.descriptor.failure {
             // These belong to the place where the message was exported.
             (record.sent, record.removed, record.faulted) = (None, None, false);
-            record.intervention = Some(restored(step.now, None));
+            record.set_intervention(Some(restored(step.now, None)));
+            self.catalog.drop_newer_fields(record);
         }
         plan.notes.push(Note {
             message_id: message.descriptor.message_id,

@@ -25,7 +25,7 @@ use crate::{
 const SEEDS: u64 = 40;
 const ROUNDS: u64 = 4;
 const HOUR: Duration = Duration::from_secs(3_600);
-const PURGE: MoveTo = MoveTo::Nowhere { undo: HOUR };
+pub(super) const PURGE: MoveTo = MoveTo::Nowhere { undo: HOUR };
 
 /// All that a queue manager knows about one message.
 #[derive(Debug, PartialEq)]
@@ -84,7 +84,7 @@ fn assert_same(now: &Dump, before: &Dump, context: &str) {
     }
 }
 
-fn ask(w: &mut World, request: DeadLetterRequest) -> DeadLetterReply {
+pub(super) fn ask(w: &mut World, request: DeadLetterRequest) -> DeadLetterReply {
     match w.answer(C1, Request::DeadLetters(Box::new(request))).1 {
         Ok(Reply::DeadLetters(reply)) => *reply,
         other => panic!("{other:?}"),
@@ -102,7 +102,7 @@ fn settle(w: &mut World) {
 }
 
 /// Runs one page with an operation id, and returns how many messages it moved.
-fn operate(w: &mut World, page: Move, id: u64, of_operation: Option<u64>) -> u64 {
+pub(super) fn operate(w: &mut World, page: Move, id: u64, of_operation: Option<u64>) -> u64 {
     let mut operation = Operation::default();
     (operation.id, operation.of_operation) = (Some(id), of_operation);
     let request = DeadLetterRequest::Page(Box::new(page), Box::new(operation));
@@ -113,7 +113,7 @@ fn operate(w: &mut World, page: Move, id: u64, of_operation: Option<u64>) -> u64
     page.moved
 }
 
-fn undo(w: &mut World, id: u64) -> u64 {
+pub(super) fn undo(w: &mut World, id: u64) -> u64 {
     let DeadLetterReply::Queues(sources) = ask(w, DeadLetterRequest::UndoSources(Some(id))) else {
         panic!("no queues");
     };
@@ -165,12 +165,13 @@ fn scheduled(w: &World, queue: &str, body: &str) -> Put {
 
 /// Failures on `A` wait an hour, those on `B` go to `DLQ` with a header, and those on `FIFO` are held, because its backout queue
 /// takes nothing and `DLQ` has no room for their length.
-fn filled(chance: &mut Chance, persistent_only: bool) -> World {
+fn filled(chance: &mut Chance, persistent_only: bool, command_version: u32) -> World {
     let mut w = if chance.one_in(2) {
         World::new()
     } else {
         World::without_cache()
     };
+    w.command_version = command_version;
     policy(&mut w, "A", |p| {
         p.max_failures = times(5);
         (p.initial_delay, p.max_delay) = (Some(3_600_000), Some(3_600_000));
@@ -245,12 +246,24 @@ fn random_page(chance: &mut Chance, before: &Dump) -> Move {
 
 #[test]
 fn random_operations_and_their_undos_change_nothing() {
+    check_random_operations(&[13]);
+}
+
+#[test]
+fn undos_are_exact_when_both_forms_of_undo_state_are_nested() {
+    check_random_operations(&[12, 13]);
+}
+
+/// The command version changes after each operation. It falls only with a restart.
+fn check_random_operations(versions: &[u32]) {
     let mut undone = BTreeMap::new();
     for seed in 1..=SEEDS {
         let chance = &mut Chance(seed.wrapping_mul(0x9e37_79b9_7f4a_7c15));
         let restarts = seed % 3 != 0;
-        let w = &mut filled(chance, restarts);
-        let disturb = |w: &mut World, chance: &mut Chance| {
+        let w = &mut filled(chance, restarts, versions[0]);
+        let mut versions = versions.iter().cycle();
+        let mut disturb = |w: &mut World, chance: &mut Chance| {
+            w.command_version = *versions.next().unwrap();
             w.pass(SECOND);
             if restarts && chance.one_in(2) {
                 w.crash();

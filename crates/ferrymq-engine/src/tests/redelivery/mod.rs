@@ -13,6 +13,7 @@ mod rejecting;
 mod resumption;
 mod safety;
 mod service;
+mod stored_fields;
 mod strict;
 
 use std::time::Duration;

@@ -1,0 +1,99 @@
+//! Undo state and refusals have fields of their own from command version 13 on, and not before.
+
+use ferrymq_objects::{AuthorityChecks, ObjectKind};
+use ferrymq_types::{Message, QueueManagerId, Refusal};
+
+use super::exact_undo::{PURGE, ask, operate, undo};
+use super::moves::request;
+use super::*;
+use crate::tests::cluster::Bench;
+use crate::tests::harness::{channel_name, qmgr_name};
+use crate::{ClientRequest, DeadLetterRequest, MoveTo, REMOVED_QUEUE, SenderClaim};
+
+/// The receiver `IN` and no authority records: only an administrator may put.
+fn guarded(command_version: u32) -> World {
+    let mut bench = Bench::new();
+    bench.define("QM1", ObjectKind::ReceiverChannel, "IN", &[]);
+    let mut w = World::new();
+    w.command_version = command_version;
+    w.alter(|qmgr| {
+        qmgr.channels = bench.w.qmgr.channels.clone();
+        qmgr.attributes.authority_checks = AuthorityChecks::Enabled;
+    });
+    w
+}
+
+/// `IN` runs as `user`, and has dead-lettered a message for `A` with 2035.
+fn refused(command_version: u32, user: &str) -> World {
+    let mut w = guarded(command_version);
+    let run_as = ClientRequest::RunAs {
+        user: user.to_owned(),
+        administrator: false,
+    };
+    w.done(C2, Request::Client(run_as));
+    let bind = Request::OpenReceiver {
+        channel: channel_name("IN"),
+        sender: QueueManagerId::new([9; 16]),
+        sender_name: qmgr_name("QM0"),
+        generation: 1,
+        claim: SenderClaim::default(),
+    };
+    w.answer(C2, bind).1.unwrap();
+    let mut message = put("DLQ", "x");
+    let (descriptor, reason) = (&mut message.descriptor, ReasonCode::NOT_AUTHORIZED);
+    message.header =
+        DeadLetterHeader::wrap(descriptor, &message.header, reason, "A", "QM1", "IN", w.now);
+    w.done_put(C2, Request::Put(Box::new(message)));
+    w
+}
+
+fn refusal(w: &mut World, queue: &str) -> Option<Refusal> {
+    record(w, queue).intervention?.refusal
+}
+
+#[test]
+fn the_command_version_decides_the_stored_form_and_both_work_after_an_upgrade() {
+    for (version, user) in [(12, "partner"), (12, ""), (13, "partner"), (13, "")] {
+        let w = &mut refused(version, user);
+        let expected = (version == 13).then(|| Refusal::new(channel_name("IN"), user.into()));
+        assert_eq!(refusal(w, "DLQ"), expected);
+        assert_eq!(w.rows.account.len(), 1, "its arrival is logged");
+        let before = w.rows.messages.clone();
+
+        operate(w, request("DLQ", MoveTo::Queue(queue_name("BO"))), 1, None);
+        assert_eq!(refusal(w, "BO"), expected);
+        let moved = record(w, "BO").intervention.unwrap().moved.unwrap();
+        let stored = moved.before.intervention.unwrap();
+        assert_eq!(stored.undo.is_some(), version == 13);
+        assert_eq!(stored.moved.is_some(), version == 12, "the envelope");
+
+        w.command_version = 13;
+        operate(w, request("BO", PURGE), 2, None);
+        assert_eq!(refusal(w, REMOVED_QUEUE), expected);
+        w.crash();
+        assert_eq!([undo(w, 2), undo(w, 1)], [1, 1]);
+        assert_eq!(w.rows.messages, before);
+        let retried = operate(w, request("DLQ", MoveTo::Origin), 3, None);
+        assert_eq!(retried == 1, user.is_empty(), "{version}");
+    }
+}
+
+#[test]
+fn an_import_keeps_the_refusal_once_it_may_be_stored_and_a_retry_then_reads_no_text() {
+    for version in [12, 13] {
+        let mut message = Message::clone(&refused(13, "").browse("DLQ")[0].message);
+        let failure = message.descriptor.failure.as_mut().unwrap();
+        let death = failure.current.as_mut().unwrap();
+        (death.by, death.last_consumer) = Default::default();
+        let w = &mut guarded(version);
+        let import = DeadLetterRequest::ImportScheduled {
+            queue: queue_name("DLQ"),
+            messages: vec![(message, None)],
+            who: "operator".into(),
+        };
+        ask(w, import);
+        assert_eq!(refusal(w, "DLQ").is_some(), version == 13);
+        let retried = operate(w, request("DLQ", MoveTo::Origin), 1, None);
+        assert_eq!(retried == 1, version == 13);
+    }
+}
