@@ -2,6 +2,8 @@
 //!
 //! cargo-semver-checks gets finished rustdoc JSON. Left to itself it would build every dependency twice more for each crate.
 
+mod closed_types;
+
 use std::fs;
 use std::io;
 use std::os::unix::fs::PermissionsExt as _;
@@ -21,7 +23,7 @@ const RUSTDOC_WRAPPER: &str = "#!/bin/sh\nRUSTC_BOOTSTRAP=1 exec rustdoc \"$@\"\
 const RUSTDOC_FLAGS: &str = "-Zunstable-options --output-format=json --document-private-items \
                              --document-hidden-items --cap-lints=allow";
 
-/// Fails on a breaking change, whatever the version number. Run it after clippy, whose artifacts it reuses.
+/// Fails on a breaking change, whatever the version number, and on a new closed type. Run it after clippy, whose artifacts it reuses.
 pub(crate) fn check(workspace: &Workspace, python: &Python<'_>) -> Result<(), Outcome> {
     let guard = Guard::new(workspace)?;
     let mut broken = guard.broken_crates()?;
@@ -75,6 +77,14 @@ impl<'a> Guard<'a> {
             if fs::read(&passed).is_ok_and(|passed| passed == json) {
                 continue;
             }
+            let before = fs::read(&released).map_err(failed("read", &released))?;
+            let closed = closed_types::added(&before, &json)
+                .map_err(|error| format!("the rustdoc JSON of {name}: {error}"))?;
+            for path in &closed {
+                eprintln!(
+                    "xtask: the new public type {path} could never grow; make it #[non_exhaustive] or private"
+                );
+            }
             let mut command = self.workspace.command(&tool);
             command
                 .args(["semver-checks", "--release-type=minor", "--package", name])
@@ -83,8 +93,10 @@ impl<'a> Guard<'a> {
                 .arg("--current-rustdoc")
                 .arg(&current);
             match self.workspace.step(&mut command) {
-                Ok(()) => fs::rename(&current, &passed).map_err(failed("write", &passed))?,
-                Err(_) => broken.push(name.clone()),
+                Ok(()) if closed.is_empty() => {
+                    fs::rename(&current, &passed).map_err(failed("write", &passed))?
+                }
+                _ => broken.push(name.clone()),
             }
         }
         Ok(broken)

@@ -1,9 +1,14 @@
-//! Data, gRPC calls, HTTP routes and flags of both releases, and the first format of replicas, still work.
+//! Data, gRPC calls, HTTP routes and flags of all releases, and the first format of replicas, still work.
 
 use std::collections::BTreeSet;
 use std::fs;
 
+use ferrymq_proto::admin_v1::{BrowseMessagesRequest, dlq_client::DlqClient};
+use ferrymq_proto::storage::StoredRow as _;
+use ferrymq_proto::v1::messaging_client::MessagingClient;
 use ferrymq_tests::command_line::{Home, Served, check, json};
+use ferrymq_tests::traffic::{get_from, put_to};
+use ferrymq_types::MessageRow;
 use prost::Message as _;
 use prost_types::{DescriptorProto, EnumDescriptorProto, FileDescriptorSet};
 use serde_json::Value;
@@ -12,7 +17,9 @@ use crate::operating::shell::{self, repository};
 
 const RELEASE: &str = "tests/fixtures/release-0.1";
 
-const LAST_RELEASE: &str = "tests/fixtures/release-cc3105b";
+const SECOND_RELEASE: &str = "tests/fixtures/release-cc3105b";
+
+const LAST_RELEASE: &str = "tests/fixtures/release-47023ef";
 
 /// The same data in the store of a replica, written by `create.sh --replica` of [`RELEASE`].
 const REPLICA: &str = "tests/fixtures/journal-format-2";
@@ -134,7 +141,16 @@ fn a_backup_of_the_last_release_restores_whole() {
 }
 
 #[test]
-fn a_replicated_cluster_of_the_last_release_opens_whole() {
+fn a_data_directory_and_a_backup_of_the_second_release_open_whole() {
+    check_stored_data(SECOND_RELEASE, "ferrymq store check data");
+    check_stored_data(
+        SECOND_RELEASE,
+        "rm -r data; ferrymq backup restore backup data",
+    );
+}
+
+/// Starts the three nodes in `archive`, which `ferrymq init` made with `options`, and runs a script as their administrator.
+fn run_on_cluster(archive: &str, options: &str, script: &str) -> Home {
     // The stored peer addresses are fixed, so test runs on one machine take turns.
     let turn = fs::File::create(std::env::temp_dir().join("ferrymq-cluster-fixture.lock")).unwrap();
     turn.lock().unwrap();
@@ -142,11 +158,61 @@ fn a_replicated_cluster_of_the_last_release_opens_whole() {
     let script = format!(
         r#"
         # For the certificates; the archive has the configuration.
-        ferrymq init . --hosts 127.2.0.1,127.2.0.1,127.2.0.1 --port 21414 --replicas 3
-        tar xf '{}/cluster.tar.xz'
+        ferrymq init . --hosts 127.2.0.1,127.2.0.1,127.2.0.1 --port 21414 {options}
+        tar xf '{}'
         for n in 1 2 3; do ferrymq serve --config node$n/ferrymq.toml >$n.out & done
         for n in 1 2 3; do eventually "grep listens $n.out"; done
         . ./admin.env
+        {script}
+        "#,
+        repository(archive).display()
+    );
+    shell::run(&home, &script);
+    home
+}
+
+#[test]
+fn undoable_refused_and_moving_messages_of_the_last_release_stay_usable() {
+    let script = r"
+        eventually 'ferrymq cluster health'
+        ferrymq -m QM1 dlq undo --all --yes
+        ferrymq -m QM1 dlq undo $(cat operation) --yes
+        ferrymq -m QM1 browse KEPT -o ndjson >kept.new
+        ferrymq -m QM1 dlq retry DEAD.LETTER.QUEUE --all --yes 2>&1 | grep 2035
+        ferrymq -m QM1 mqsc <<END
+        SET AUTHREC PROFILE(CLOSED) OBJTYPE(QUEUE) PRINCIPAL('ferrymq-mca') AUTHADD(PUT,SETALL)
+END
+        ferrymq -m QM1 dlq retry DEAD.LETTER.QUEUE --all --yes
+        ferrymq -m QM1 get CLOSED | grep refused
+        ferrymq -m QM3 get MOVING --wait 120s -o ndjson >moved
+        ";
+    let home = run_on_cluster(
+        &format!("{LAST_RELEASE}/uniform.tar.xz"),
+        "--uniform",
+        script,
+    );
+    let [new, old, moved] = ["kept.new", "kept.ndjson", "moved"].map(|name| {
+        let text = fs::read_to_string(home.directory.path().join(name)).unwrap();
+        Value::from_iter(text.lines().map(json))
+    });
+    assert_eq!(old[0]["backout_count"], 1);
+    assert!(extends(&new, &old), "{new}\n{old}");
+    assert_eq!(moved[0]["body"], "moving");
+    assert_eq!(moved[0]["backout_count"], 1);
+}
+
+#[test]
+fn a_replicated_cluster_of_the_second_release_opens_whole() {
+    check_replicated_cluster(SECOND_RELEASE);
+}
+
+#[test]
+fn a_replicated_cluster_of_the_last_release_opens_whole() {
+    check_replicated_cluster(LAST_RELEASE);
+}
+
+fn check_replicated_cluster(release: &str) {
+    let script = r"
         ferrymq replica status --wait
         ferrymq auth user list -o json >users.new
         for n in 1 2 3; do
@@ -156,10 +222,8 @@ fn a_replicated_cluster_of_the_last_release_opens_whole() {
         ferrymq replica switch QM1 --to node3
         ferrymq put -m QM1 ORDERS.QM2 'sent 3'
         ferrymq get -m QM2 ORDERS --count 3 --wait 120s -o ndjson >received
-        "#,
-        repository(LAST_RELEASE).display()
-    );
-    shell::run(&home, &script);
+        ";
+    let home = run_on_cluster(&format!("{release}/cluster.tar.xz"), "--replicas 3", script);
     let read = |name: &str| fs::read_to_string(home.directory.path().join(name)).unwrap();
     let records = |name: &str| {
         let all = read(name);
@@ -184,10 +248,15 @@ fn a_replicated_cluster_of_the_last_release_opens_whole() {
 
 #[test]
 fn every_http_route_remains() {
-    let fixture = repository(LAST_RELEASE);
-    let old = fs::read_to_string(fixture.join("routes.txt")).unwrap();
+    let lists =
+        [SECOND_RELEASE, LAST_RELEASE].map(|release| repository(release).join("routes.txt"));
+    let old = String::from_iter(lists.iter().map(|list| fs::read_to_string(list).unwrap()));
     assert!(old.lines().count() > 150);
-    let script = format!("'{}/routes.sh' ferrymq", fixture.display());
+    let script = format!(
+        "'{}/routes.sh' ferrymq '{}'",
+        repository(SECOND_RELEASE).display(),
+        lists[1].display()
+    );
     let new = shell::run(&Home::new(), &script);
     let lost = &BTreeSet::from_iter(old.lines()) - &BTreeSet::from_iter(new.lines());
     assert!(lost.is_empty(), "{lost:#?}");
@@ -196,7 +265,7 @@ fn every_http_route_remains() {
 #[test]
 fn every_command_and_flag_remains() {
     let home = Home::new();
-    let lists = [RELEASE, LAST_RELEASE]
+    let lists = [RELEASE, SECOND_RELEASE, LAST_RELEASE]
         .map(|release| fs::read_to_string(repository(release).join("flags.txt")).unwrap());
     for line in lists.iter().flat_map(|list| list.lines()) {
         let (command, flags) = line.split_once(':').unwrap();
@@ -265,10 +334,56 @@ fn schema(descriptors: &[u8]) -> BTreeSet<String> {
 
 #[test]
 fn every_call_and_field_remains() {
-    for release in [RELEASE, LAST_RELEASE] {
+    for release in [RELEASE, SECOND_RELEASE, LAST_RELEASE] {
         let old = schema(&fs::read(repository(release).join("descriptors.bin")).unwrap());
         assert!(old.len() > 500);
         let lost = &old - &schema(ferrymq_proto::DESCRIPTOR_SET);
         assert!(lost.is_empty(), "{release}: {lost:#?}");
     }
+}
+
+#[tokio::test]
+async fn the_frozen_clients_read_a_message_that_has_newer_fields() {
+    let [frozen, released] = [
+        "crates/ferrymq-proto/frozen_descriptors.bin",
+        "tests/fixtures/release-47023ef/descriptors.bin",
+    ]
+    .map(|file| fs::read(repository(file)).unwrap());
+    assert!(frozen == released, "the frozen descriptors have changed");
+    let home = Home::new();
+    let archive = repository(LAST_RELEASE).join("node.tar.gz");
+    shell::run(
+        &home,
+        &format!("tar xzf '{}' ferrymq.toml", archive.display()),
+    );
+    let config = home.directory.path().join("ferrymq.toml");
+    let node = Served::start(&home, config.to_str().unwrap());
+    let run = |script| shell::run(&home, &format!("export FERRYMQ_URL={}\n{script}", node.url));
+    // The format rises with the command version.
+    run("eventually 'od -An -tu1 -j8 -N1 data/qmgrs/QM1/journal/journal.meta | grep -vw 1'");
+    run("ferrymq mqsc -e 'DEFINE QLOCAL(A)'; ferrymq mqsc -e 'DEFINE QLOCAL(B)'");
+
+    let mut messaging = MessagingClient::connect(node.url.clone()).await.unwrap();
+    messaging.put(put_to("A", "x")).await.unwrap();
+    run("ferrymq dlq move A B --all --yes");
+    let mut dlq = DlqClient::connect(node.url.clone()).await.unwrap();
+    let request = BrowseMessagesRequest {
+        queue: "B".into(),
+        export: true,
+        ..Default::default()
+    };
+    let mut answers = dlq.browse_messages(request).await.unwrap().into_inner();
+    let found = answers.message().await.unwrap().unwrap().found.unwrap();
+    let frozen = ferrymq_proto::storage_v1::MessageRow::decode(&*found.record).unwrap();
+    let has_undo_state = [MessageRow::from_stored(&found.record), frozen.try_into()].map(|row| {
+        let done = row.unwrap().descriptor.failure.unwrap().intervention;
+        let before = done.unwrap().moved.unwrap().before;
+        before.intervention.unwrap().undo.is_some()
+    });
+    assert_eq!(has_undo_state, [true, false]);
+    let got = messaging.get(get_from("B")).await.unwrap().into_inner();
+    let Some(ferrymq_proto::v1::get_response::Result::Message(message)) = got.result else {
+        panic!("{got:?}");
+    };
+    assert_eq!(message.data, "x");
 }
