@@ -80,7 +80,7 @@ const COMMANDS: &[(&str, &str)] = &[
     ),
     (
         "upgrade",
-        "upgrade three nodes of either release under load: --from OLD_BINARY [--to NEW_BINARY]",
+        "upgrade three nodes of any release under load: --from OLD_BINARY [--to NEW_BINARY]",
     ),
     (
         "dist",

@@ -23,7 +23,7 @@ pub(super) enum Origin {
 }
 
 impl Origin {
-    /// The clusters that a binary can set up. Both releases report version 0.1.0, but the first has no `init`.
+    /// The clusters that a binary can set up. The first release has no `init`.
     pub(super) fn all_of(binary: &Path) -> Result<Vec<Self>, String> {
         let help = stdout(Command::new(binary).arg("--help"))?;
         if help.lines().any(|line| line.starts_with("  init ")) {
@@ -34,6 +34,15 @@ impl Origin {
 
     pub(super) fn is_replicated(self) -> bool {
         matches!(self, Self::Init { replicas: 2.. })
+    }
+
+    /// The nodes that have a copy of queue manager `n`.
+    pub(super) fn nodes_of(self, n: usize) -> Vec<usize> {
+        if self.is_replicated() {
+            NODES.to_vec()
+        } else {
+            vec![n]
+        }
     }
 
     /// The configuration file of node `n`.
@@ -94,6 +103,10 @@ impl<'a> Release<'a> {
         Ok(())
     }
 
+    pub(super) fn read(self, name: &str) -> Result<Vec<u8>, String> {
+        fs::read(self.launcher.directory().join(name)).map_err(|e| format!("read {name}: {e}"))
+    }
+
     pub(super) fn write(self, name: &str, text: &str) -> Result<(), String> {
         self.launcher.write(name, text)
     }
@@ -122,17 +135,18 @@ impl<'a> Release<'a> {
         self.client("admin", n, &[n], &format!("{channel} {arguments}"))
     }
 
+    /// Runs a command as an administrator of queue manager `n`, on the node where it is active.
+    pub(super) fn operate(self, n: usize, arguments: &str) -> Result<String, String> {
+        let arguments = format!("--channel ADMIN.SVRCONN {arguments}");
+        stdout(&mut self.client("admin", n, &self.origin.nodes_of(n), &arguments))
+    }
+
     /// The command of an application of queue manager `n`.
     pub(super) fn app(self, n: usize, arguments: &str) -> Command {
-        let nodes: &[usize] = if self.origin.is_replicated() {
-            &NODES
-        } else {
-            &[n]
-        };
         self.client(
             "app",
             n,
-            nodes,
+            &self.origin.nodes_of(n),
             &format!("--channel APP.SVRCONN {arguments}"),
         )
     }

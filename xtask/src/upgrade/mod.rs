@@ -2,6 +2,7 @@
 
 mod cluster;
 mod load;
+mod stored_fields;
 
 use std::fs;
 use std::path::Path;
@@ -10,6 +11,7 @@ use ferrymq_launcher::Launcher;
 
 use cluster::{NODES, Origin, Release, eventually, stop};
 use load::{Load, bodies, body, routes};
+use stored_fields::StoredFields;
 
 use crate::run::{Workspace, stdout};
 
@@ -44,6 +46,7 @@ fn upgrade(workspace: &Workspace, origin: Origin, old: &Path, new: &Path) -> Res
         })?;
     }
     NODES.into_iter().try_for_each(|n| populate(old, n))?;
+    let mut fields = StoredFields::write_before(old, origin)?;
 
     Load::during(old, |load| {
         load.wait_for_traffic()?;
@@ -56,6 +59,9 @@ fn upgrade(workspace: &Workspace, origin: Origin, old: &Path, new: &Path) -> Res
             load.wait_for_traffic()?;
             if origin.is_replicated() {
                 check_switches(old, load, n)?;
+            }
+            if let (1, Some(fields)) = (n, &mut fields) {
+                fields.write_during()?;
             }
             check_forwarding(old, &format!("OLD{n}"))?;
             check_forwarding(new, &format!("NEW{n}"))?;
@@ -72,11 +78,16 @@ fn upgrade(workspace: &Workspace, origin: Origin, old: &Path, new: &Path) -> Res
         load.wait_for_traffic()
     })?;
 
+    if let Some(fields) = &mut fields {
+        fields.write_after()?;
+        fields.check_after_crash(new, &mut nodes[0])?;
+    }
     if origin == Origin::Example {
         NODES.into_iter().try_for_each(|n| reset_models(old, n))?;
     }
     NODES.into_iter().try_for_each(|n| check_stored(old, n))?;
     nodes.iter_mut().try_for_each(stop)?;
+    fields.map_or(Ok(()), |fields| fields.check_downgrade_refused())?;
     eprintln!("xtask: definitions, stored messages and dead letters are intact");
     fs::remove_dir_all(&directory).map_err(failed)
 }
