@@ -95,9 +95,9 @@ const CLIENT_NEEDS: &[Need] = &[
     Need {
         name: "chromium",
         why: "the console is tested in a browser",
-        packages: &[&["chromium"]],
+        packages: &[&["chromium-headless-shell"], &["chromium"]],
         required: false,
-        present: || on_path("chromium").is_some(),
+        present: || on_path("chromium-headless-shell").or(on_path("chromium")).is_some(),
     },
     Need {
         name: "jq",
