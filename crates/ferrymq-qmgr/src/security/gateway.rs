@@ -16,6 +16,7 @@ use ferrymq_metadata::Member;
 use ferrymq_proto::admin_v1 as pb;
 use ferrymq_transport::PeerInfo;
 use ferrymq_types::QueueManagerName;
+use futures::future::BoxFuture;
 use http::HeaderValue;
 use serde::{Deserialize, Serialize};
 use tonic::Status;
@@ -126,13 +127,12 @@ impl SignedIn {
 }
 
 /// Where queue managers run.
-#[tonic::async_trait]
 pub(crate) trait Placement: std::fmt::Debug + Send + Sync {
     /// The other node that runs a queue manager; `None` if this one does.
     fn elsewhere(&self, queue_manager: &str) -> Result<Option<Member>, Status>;
 
     /// A connection to the peer listener of another node.
-    async fn connect(&self, member: &Member) -> Result<Channel, Status>;
+    fn connect<'a>(&'a self, member: &'a Member) -> BoxFuture<'a, Result<Channel, Status>>;
 }
 
 /// Signs users in and calls the node's services on their behalf.

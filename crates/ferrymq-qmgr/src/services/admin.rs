@@ -16,6 +16,7 @@ use ferrymq_proto::status::CallError;
 use ferrymq_transport::PeerInfo;
 use ferrymq_types::{ObjectId, QueueManagerName, ReasonCode, Sequence, mqrccf};
 use futures::Stream;
+use futures::future::BoxFuture;
 use tonic::metadata::{BinaryMetadataValue, MetadataMap};
 use tonic::{Request, Response, Status};
 
@@ -27,6 +28,7 @@ use crate::error::call_error_with;
 use crate::queue_managers::LocalQueueManager;
 use crate::security::{self, AdminRequest, Operation};
 use crate::services::dlq::{log::LogReader, reading};
+use crate::services::server_trait::{apply, grpc_service};
 use crate::services::status;
 use crate::text::shorten;
 
@@ -80,7 +82,6 @@ pub(crate) enum Place {
     There(Box<Member>),
 }
 
-#[tonic::async_trait]
 impl security::Placement for AdminService {
     fn elsewhere(&self, queue_manager: &str) -> Result<Option<Member>, Status> {
         Ok(match self.place(queue_manager)? {
@@ -89,8 +90,11 @@ impl security::Placement for AdminService {
         })
     }
 
-    async fn connect(&self, member: &Member) -> Result<tonic::transport::Channel, Status> {
-        self.channel_to(member).await
+    fn connect<'a>(
+        &'a self,
+        member: &'a Member,
+    ) -> BoxFuture<'a, Result<tonic::transport::Channel, Status>> {
+        Box::pin(self.channel_to(member))
     }
 }
 
@@ -285,7 +289,7 @@ const LINES_MAX: usize = 10_000;
 
 type AccountStream = Pin<Box<dyn Stream<Item = Result<pb::ListAccountResponse, Status>> + Send>>;
 
-#[tonic::async_trait]
+#[apply(grpc_service)]
 impl pb::admin_server::Admin for AdminService {
     type DumpStream = DumpStream;
     type ListAccountStream = AccountStream;

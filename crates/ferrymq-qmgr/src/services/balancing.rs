@@ -11,6 +11,7 @@ use tonic::{Request, Response, Status};
 use crate::balancing;
 use crate::engine_thread::handle::QueueManagerHandle;
 use crate::queue_managers::QueueManagers;
+use crate::services::server_trait::{apply, grpc_service};
 
 /// How long `AwaitMove` waits.
 const HOLD: Duration = Duration::from_secs(60);
@@ -56,7 +57,7 @@ impl BalancingService {
     }
 }
 
-#[tonic::async_trait]
+#[apply(grpc_service)]
 impl Balancing for BalancingService {
     async fn await_move(
         &self,

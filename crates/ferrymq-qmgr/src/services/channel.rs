@@ -26,6 +26,7 @@ use crate::channels::{
 };
 use crate::replication::Replication;
 use crate::security::{self, Security};
+use crate::services::server_trait::{apply, grpc_service};
 
 /// How long a caller may take to send its bind.
 const BIND_TIMEOUT: Duration = Duration::from_secs(10);
@@ -174,7 +175,7 @@ fn not_valid(what: &str) -> Close {
     Close::new(CloseReason::ProtocolError, format!("{what} is not valid"))
 }
 
-#[tonic::async_trait]
+#[apply(grpc_service)]
 impl pb::channel_server::Channel for ChannelService {
     type RunStream = RunStream;
 

@@ -14,6 +14,7 @@ use crate::host::Host;
 use crate::network::subject_pattern;
 use crate::replication::placement;
 use crate::services::admin::{AdminService, hosted};
+use crate::services::server_trait::{apply, grpc_service};
 
 /// The service for administrators.
 #[derive(Debug, Clone)]
@@ -43,7 +44,7 @@ pub(super) fn find_member(host: &Host, called: &str) -> Result<Member, Status> {
     })
 }
 
-#[tonic::async_trait]
+#[apply(grpc_service)]
 impl pb::cluster_server::Cluster for ClusterService {
     async fn create_join_token(
         &self,

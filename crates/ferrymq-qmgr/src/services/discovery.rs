@@ -14,6 +14,7 @@ use tonic::{Request, Response, Status};
 use super::channel::Wish;
 use super::load_balancer::{Balanced, connect_again, single_copy_location};
 use crate::replication::Replication;
+use crate::services::server_trait::{apply, grpc_service};
 
 const WAIT_MAX: Duration = Duration::from_secs(30);
 
@@ -41,7 +42,7 @@ impl DiscoveryService {
     }
 }
 
-#[tonic::async_trait]
+#[apply(grpc_service)]
 impl Discovery for DiscoveryService {
     async fn locate(
         &self,

@@ -27,6 +27,7 @@ use crate::engine_thread::dead_letters::{ask, statistics};
 use crate::engine_thread::handle::{Connection, unexpected};
 use crate::security::FoundMessage;
 use crate::services::admin::{AdminService, Place, dlq_client, passed_on};
+use crate::services::server_trait::{apply, grpc_service};
 use crate::services::status;
 use pages::{Browsing, Moving, Pages};
 
@@ -102,7 +103,7 @@ impl DlqService {
     }
 }
 
-#[tonic::async_trait]
+#[apply(grpc_service)]
 impl pb::dlq_server::Dlq for DlqService {
     type ListGroupsStream = GroupStream;
     type BrowseMessagesStream = BrowseStream;

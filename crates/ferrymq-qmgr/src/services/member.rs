@@ -8,6 +8,7 @@ use ferrymq_types::{QueueManagerName, ReasonCode};
 use tonic::{Request, Response, Status};
 
 use crate::commands::{CommandServer, members};
+use crate::services::server_trait::{apply, grpc_service};
 
 #[derive(Debug)]
 pub(crate) struct MemberService(Arc<CommandServer>);
@@ -25,7 +26,7 @@ impl MemberService {
     }
 }
 
-#[tonic::async_trait]
+#[apply(grpc_service)]
 impl UniformMember for MemberService {
     async fn prepare_change(
         &self,

@@ -13,6 +13,7 @@ pub(crate) mod messaging;
 pub(crate) mod monitor;
 pub(crate) mod placement;
 pub(crate) mod replication;
+mod server_trait;
 
 use ferrymq_engine::Failure;
 use ferrymq_types::QueueManagerName;

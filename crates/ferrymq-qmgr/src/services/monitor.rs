@@ -22,6 +22,7 @@ use crate::engine_thread::handle::{Connection, unexpected};
 use crate::error::call_error_with;
 use crate::queue_managers::LocalQueueManager;
 use crate::services::admin::{AdminService, Place};
+use crate::services::server_trait::{apply, grpc_service};
 use crate::services::status;
 
 const DELAYS_MAX: u32 = 12;
@@ -70,7 +71,7 @@ fn client(channel: Channel) -> MonitorClient<Channel> {
     MonitorClient::new(channel).max_decoding_message_size(MESSAGE_LENGTH_MAX as usize)
 }
 
-#[tonic::async_trait]
+#[apply(grpc_service)]
 impl Monitor for MonitorService {
     async fn get_status(
         &self,

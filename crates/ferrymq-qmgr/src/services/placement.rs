@@ -25,6 +25,7 @@ use super::monitor::MonitorService;
 use crate::error::call_error_with;
 use crate::host::Host;
 use crate::replication::Replication;
+use crate::services::server_trait::{apply, grpc_service};
 
 /// How often an operation looks whether a step is complete.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
@@ -170,7 +171,7 @@ fn check_copies(count: usize) -> Result<(), Status> {
     )))
 }
 
-#[tonic::async_trait]
+#[apply(grpc_service)]
 impl Placement for PlacementService {
     async fn list_placement(
         &self,

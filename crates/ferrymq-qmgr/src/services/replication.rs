@@ -14,6 +14,7 @@ use tonic::{Code, Request, Response, Status};
 use super::admin::{AdminService, Callers, Place, passed_on, unknown_queue_manager};
 use super::cluster::{find_member, refused};
 use crate::replication::{TAKEOVER_WAIT, copies};
+use crate::services::server_trait::{apply, grpc_service};
 
 /// How often a switch or recovery checks whether the queue manager serves.
 const PROBE_INTERVAL: Duration = Duration::from_millis(50);
@@ -158,7 +159,7 @@ impl ReplicationService {
     }
 }
 
-#[tonic::async_trait]
+#[apply(grpc_service)]
 impl Replication for ReplicationService {
     async fn list_replicas(
         &self,

@@ -11,6 +11,7 @@ use crate::audit::{Entry, Snapshot};
 use crate::error::call_error_with;
 use crate::security::{self, users};
 use crate::services::admin::{AdminService, Place, passed_on};
+use crate::services::server_trait::{apply, grpc_service};
 
 const PAGE_ENTRIES_MAX: usize = 500;
 /// Well below the 4 MiB that gRPC libraries accept by default.
@@ -65,7 +66,7 @@ impl AuthService {
     }
 }
 
-#[tonic::async_trait]
+#[apply(grpc_service)]
 impl pb::auth_server::Auth for AuthService {
     async fn who_am_i(
         &self,

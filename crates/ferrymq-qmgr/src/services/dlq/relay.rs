@@ -16,6 +16,7 @@ use super::pages::{Moving, Pages};
 use super::{ask, asked, failover, log_move, operation_text};
 use crate::engine_thread::handle::{Connection, QueueManagerHandle, unexpected};
 use crate::services::admin::{AdminService, Place};
+use crate::services::server_trait::{apply, grpc_service};
 use crate::services::status;
 
 pub(super) type Steps = BoxStream<'static, Result<pb::ContinueMoveResponse, Status>>;
@@ -29,7 +30,7 @@ impl RelayService {
     }
 }
 
-#[tonic::async_trait]
+#[apply(grpc_service)]
 impl MoveRelay for RelayService {
     type ContinueMoveStream = Steps;
 

@@ -21,6 +21,7 @@ use crate::application::{
 use crate::movable::Mobility;
 use crate::replication::Replication;
 use crate::security::{self, Security};
+use crate::services::server_trait::{apply, grpc_service};
 use crate::services::{discovery, status};
 
 /// How long a session that has not named its queue manager, and so is not admitted yet, may take to send its first frame.
@@ -121,7 +122,7 @@ fn invalid(caller: &Caller) -> impl Fn(Failure) -> Status + '_ {
     |why| caller.error(why).to_status()
 }
 
-#[tonic::async_trait]
+#[apply(grpc_service)]
 impl v1::messaging_server::Messaging for MessagingService {
     type BrowseStream = Responses<v1::BrowseResponse>;
     type SessionStream = Responses<v1::SessionResponse>;
