@@ -64,7 +64,8 @@ impl<'a> Guard<'a> {
     }
 
     fn broken_crates(&self) -> Result<Vec<String>, Outcome> {
-        let tool = install_semver_checks(self.workspace)?;
+        let tool =
+            crate::tools::compiled(self.workspace, "cargo-semver-checks", SEMVER_CHECKS_VERSION)?;
         if !(self.crates.iter()).all(|name| self.json(name, "released").is_file()) {
             self.document_release()?;
         }
@@ -149,7 +150,8 @@ impl<'a> Guard<'a> {
             .env("RUSTDOCFLAGS", RUSTDOC_FLAGS);
         eprintln!("xtask: writing rustdoc JSON of the {kind} crates");
         // Captured, because cargo repeats clippy's warnings about released lines.
-        stdout(cargo)?;
+        self.workspace
+            .timed(&format!("rustdoc, {kind} crates"), || stdout(cargo))?;
         for name in &self.crates {
             let file = format!("doc/{}.json", name.replace('-', "_"));
             let written = self.workspace.target.join(file);
@@ -170,27 +172,6 @@ fn libraries(files: &str) -> Vec<String> {
         Some(name.to_owned())
     };
     files.lines().filter_map(library).collect()
-}
-
-/// Builds cargo-semver-checks unless it is there, and returns its path.
-fn install_semver_checks(workspace: &Workspace) -> Result<PathBuf, Outcome> {
-    let folder = format!("tools/cargo-semver-checks-{SEMVER_CHECKS_VERSION}");
-    let root = workspace.target.join(folder);
-    let tool = root.join("bin/cargo-semver-checks");
-    if !tool.is_file() {
-        // An interrupted build resumes from this folder.
-        let build = root.join("build");
-        let mut install = workspace.cargo(&["install", "--locked", "cargo-semver-checks"]);
-        install.args(["--version", SEMVER_CHECKS_VERSION]);
-        // Optimising it would take longer than it saves.
-        for setting in ["opt-level=0", "lto=false", "codegen-units=16"] {
-            install.arg(format!("--config=profile.release.{setting}"));
-        }
-        install.arg("--root").arg(&root);
-        workspace.step(install.arg("--target-dir").arg(&build))?;
-        fs::remove_dir_all(&build).map_err(failed("remove", &build))?;
-    }
-    Ok(tool)
 }
 
 fn failed(action: &str, path: &Path) -> impl FnOnce(io::Error) -> String {

@@ -1,8 +1,7 @@
 //! `cargo xtask compare`: builds `ferrymq-compare` with optimisation and runs it. That program has the options.
 
-use std::os::unix::process::CommandExt as _;
 use std::path::PathBuf;
-use std::process::Command;
+use std::process::{Command, ExitCode};
 
 use crate::run::{Outcome, Workspace};
 
@@ -23,8 +22,8 @@ pub(crate) fn build(workspace: &Workspace, packages: &[&str]) -> Result<PathBuf,
     Ok(workspace.target.join("release"))
 }
 
-/// Returns only if something fails before the comparison starts.
-pub(crate) fn run(workspace: &Workspace, arguments: &[String]) -> Result<(), Outcome> {
+/// The target directory stays locked meanwhile, so that no other clone replaces the binary.
+pub(crate) fn run(workspace: &Workspace, arguments: &[String]) -> Result<ExitCode, Outcome> {
     let mut packages = vec![PROGRAM];
     packages.extend(builds_ferrymq(arguments).then_some("ferrymq"));
     let release = build(workspace, &packages)?;
@@ -33,6 +32,12 @@ pub(crate) fn run(workspace: &Workspace, arguments: &[String]) -> Result<(), Out
     if builds_ferrymq(arguments) {
         compare.arg("--binary").arg(release.join("ferrymq"));
     }
-    let error = compare.args(arguments).exec();
-    Err(format!("run {PROGRAM}: {error}").into())
+    let status = compare.args(arguments).status();
+    let code = status
+        .map_err(|error| format!("run {PROGRAM}: {error}"))?
+        .code();
+    Ok(code
+        .and_then(|code| u8::try_from(code).ok())
+        .unwrap_or(1)
+        .into())
 }

@@ -280,7 +280,7 @@ fn execute(command: &str, options: &Options) -> Result<ExitCode, Outcome> {
             };
             bench::run(&workspace, options.binary.as_deref(), &plan)?;
         }
-        "compare" => compare::run(&workspace, &options.passed_on)?,
+        "compare" => return compare::run(&workspace, &options.passed_on),
         "dist" => dist::run(&workspace, &build::release(&workspace)?)?,
         "fuzz" => fuzz::run(&workspace, options.minutes.unwrap_or(1))?,
         "upgrade" => {

@@ -97,7 +97,11 @@ const CLIENT_NEEDS: &[Need] = &[
         why: "the console is tested in a browser",
         packages: &[&["chromium-headless-shell"], &["chromium"]],
         required: false,
-        present: || on_path("chromium-headless-shell").or(on_path("chromium")).is_some(),
+        present: || {
+            on_path("chromium-headless-shell")
+                .or(on_path("chromium"))
+                .is_some()
+        },
     },
     Need {
         name: "jq",

@@ -22,15 +22,19 @@ const TESTS_PER_CORE: usize = 3;
 
 /// The groups that only `--all` runs, each with its nextest filter.
 const ONLY_IN_ALL: &[(&str, &str)] = &[
-("Helm and promtool", "test(/^operating::helm::/)"),
-("chaos with replicas", "test(/^chaos::.*replicated/)"),
-("the flood", "test(survives_a_flood)"),
-("100 members", "test(a_hundred_members_hold)"),
-("the manual's scenarios", "test(/^replication::manual::|_as_printed$/)"),
-(
-    "JMS, rhea and Proton",
-    "test(/^(amqp::stock_clients|(identity|replication)::amqp)::/)",
-)];
+    ("Helm and promtool", "test(/^operating::helm::/)"),
+    ("chaos with replicas", "test(/^chaos::.*replicated/)"),
+    ("the flood", "test(survives_a_flood)"),
+    ("100 members", "test(a_hundred_members_hold)"),
+    (
+        "the manual's scenarios",
+        "test(/^replication::manual::|_as_printed$/)",
+    ),
+    (
+        "JMS, rhea and Proton",
+        "test(/^(amqp::stock_clients|(identity|replication)::amqp)::/)",
+    ),
+];
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) enum Tier {
