@@ -92,6 +92,12 @@ async fn another_user_may_do_only_what_authority_records_allow() {
     fs::hard_link(binary(), &program)
         .or_else(|_| fs::copy(binary(), &program).map(drop))
         .unwrap();
+    // A shared RocksDB may be in a folder that the other user cannot read.
+    let libraries = ferrymq_tests::amqp::run(std::process::Command::new("ldd").arg(&program));
+    for (name, found) in libraries.lines().filter_map(|line| line.split_once(" => ")) {
+        let (library, _) = found.rsplit_once(" (").unwrap();
+        fs::copy(library, directory.path().join(name.trim())).unwrap();
+    }
     let (nodes, url) = node_with_socket(directory.path()).await;
     nodes.expect_logged(&["AMQ8077W"]);
     // It has no account, and keeps our group, which is the socket's.
@@ -100,6 +106,7 @@ async fn another_user_may_do_only_what_authority_records_allow() {
         command
             .uid(54_321)
             .env_clear()
+            .env("LD_LIBRARY_PATH", directory.path())
             .env("HOME", directory.path())
             .current_dir(directory.path());
         command

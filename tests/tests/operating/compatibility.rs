@@ -152,7 +152,11 @@ fn a_data_directory_and_a_backup_of_the_second_release_open_whole() {
 /// Starts the three nodes in `archive`, which `ferrymq init` made with `options`, and runs a script as their administrator.
 fn run_on_cluster(archive: &str, options: &str, script: &str) -> Home {
     // The stored peer addresses are fixed, so test runs on one machine take turns.
-    let turn = fs::File::create(std::env::temp_dir().join("ferrymq-cluster-fixture.lock")).unwrap();
+    let lock = std::env::temp_dir().join("ferrymq-cluster-fixture.lock");
+    // It may belong to another user.
+    let turn = fs::File::create_new(&lock)
+        .or_else(|_| fs::File::open(&lock))
+        .unwrap();
     turn.lock().unwrap();
     let home = Home::new();
     let script = format!(

@@ -21,7 +21,7 @@ fn show(seed: u64) {
     println!("{}", outcome.trace.join("\n"));
     if let Some(violation) = outcome.violation {
         panic!(
-            "seed {seed} violates {violation}\nrepeat with: FERRYMQ_SEED={seed} cargo test -p ferrymq-tests --test sim storage"
+            "seed {seed} violates {violation}\nrepeat with: FERRYMQ_SEED={seed} cargo xtask test sim::storage"
         );
     }
 }

@@ -74,6 +74,6 @@ pub(crate) fn fail(outcome: &Outcome, whole: bool) -> ! {
         .map_or_else(String::new, ToString::to_string);
     panic!(
         "seed {seed} violates {what}\n\
-         repeat with: FERRYMQ_SEED={seed} cargo test -p ferrymq-tests --test sim"
+         repeat with: FERRYMQ_SEED={seed} cargo xtask test sim::seeds"
     );
 }

@@ -14,7 +14,7 @@ fn run_seeds(members: usize, count: u64) -> Vec<Statistics> {
         let statistics = run(seed, members).unwrap_or_else(|violation| {
             panic!(
                 "seed {seed} with {members} members violates {violation}\n\
-                 repeat with: FERRYMQ_SEED={seed} cargo test -p ferrymq-tests --test sim uniform"
+                 repeat with: FERRYMQ_SEED={seed} cargo xtask test --all sim::uniform"
             )
         });
         println!("seed {seed} with {members} members: {statistics:?}");
