@@ -31,7 +31,14 @@ impl<'a> Python<'a> {
         }
         let mut install = python.module(
             ".",
-            &["pip", "install", "--quiet", "-e", &format!("{CLIENT}[dev]")],
+            &[
+                "pip",
+                "install",
+                "--quiet",
+                "--no-compile",
+                "-e",
+                &format!("{CLIENT}[dev]"),
+            ],
         );
         let inputs = [&format!("{CLIENT}/pyproject.toml"), REQUIREMENTS, file!()];
         workspace.if_changed("python/pip", &inputs, || {
