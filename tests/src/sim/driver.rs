@@ -133,7 +133,11 @@ impl World {
         });
         let stopped = self.recover_rows(node, &mut builder, rows, opened.position)?;
         let mut effects = Vec::new();
-        let engine = builder.finish(&mut effects);
+        let mut engine = builder.finish(&mut effects);
+        // The first run writes rows as the last release does, and the later ones meet both forms.
+        if number > 1 {
+            engine.raise_command_version(ferrymq_objects::Command::VERSION);
+        }
         self.trace.add(self.now, || {
             format!("{} starts run {number} at {}", QMGRS[node], opened.position)
         });

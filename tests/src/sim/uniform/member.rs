@@ -181,7 +181,8 @@ impl World {
         });
         rows.into_iter().for_each(|row| recover(&mut builder, row));
         let mut effects = Vec::new();
-        let engine = builder.finish(&mut effects);
+        let mut engine = builder.finish(&mut effects);
+        engine.raise_command_version(ferrymq_objects::Command::VERSION);
         let state = &mut self.members[member];
         state.runs += 1;
         state.running = Some(Running {
