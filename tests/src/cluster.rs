@@ -567,6 +567,12 @@ impl Nodes {
         self.wait_up(number).await;
     }
 
+    /// Kills node `number`, starts it, and waits until its queue manager answers.
+    pub async fn restart(&mut self, number: usize) {
+        self.kill(number);
+        self.bring_up(number).await;
+    }
+
     /// Starts all nodes, and waits until their queue managers answer.
     pub async fn start_all(&mut self) {
         self.start_each(Self::start).await;

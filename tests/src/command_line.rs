@@ -137,7 +137,8 @@ pub fn json(text: &str) -> serde_json::Value {
 /// # Panics
 /// If it does not.
 #[track_caller]
-pub fn assert_has(text: &str, part: &str) {
+pub fn assert_has(text: &(impl AsRef<str> + ?Sized), part: &str) {
+    let text = text.as_ref();
     assert!(text.contains(part), "{part:?} is not in:\n{text}");
 }
 
@@ -230,5 +231,13 @@ impl<'a> Dev<'a> {
     #[track_caller]
     pub fn check(&self, arguments: &[&str], expected_code: i32) -> (String, String) {
         check(&self.home.run(arguments), expected_code)
+    }
+
+    /// Runs MQSC commands that have to succeed.
+    #[track_caller]
+    pub fn define(&self, commands: &[&str]) {
+        let mut arguments = vec!["mqsc"];
+        arguments.extend(commands.iter().flat_map(|command| ["-e", *command]));
+        self.check(&arguments, 0);
     }
 }

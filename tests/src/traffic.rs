@@ -49,10 +49,7 @@ pub async fn produce(options: ConnectOptions, queue: String, count: u64) {
         loop {
             let put = wire::PutRequest {
                 queue: queue.clone(),
-                message: Some(wire::Message {
-                    data: number.to_string().into(),
-                    ..wire::Message::default()
-                }),
+                message: Some(message_of(number.to_string())),
                 unit_of_work_id: bytes::Bytes::copy_from_slice(id(1, number).as_bytes()),
                 ..wire::PutRequest::default()
             };
@@ -112,11 +109,7 @@ impl Consumer {
             session.begin(Some(uow)).await?;
             let mut bodies = Vec::new();
             for _ in 0..10 {
-                let get = wire::GetRequest {
-                    queue: self.queue.clone(),
-                    wait_ms: if bodies.is_empty() { 500 } else { 0 },
-                    ..wire::GetRequest::default()
-                };
+                let get = get_within(&self.queue, if bodies.is_empty() { 500 } else { 0 });
                 match session.get(get, Some(uow)).await? {
                     Some(message) => {
                         bodies.push(String::from_utf8_lossy(&message.data).into_owned());
@@ -191,10 +184,7 @@ pub fn get_from(queue: &str) -> wire::GetRequest {
 /// A get that waits for a message that the test expects.
 #[must_use]
 pub fn get_waiting(queue: &str) -> wire::GetRequest {
-    wire::GetRequest {
-        wait_ms: 60_000,
-        ..get_from(queue)
-    }
+    get_within(queue, 60_000)
 }
 
 /// `put` with a changed descriptor.
@@ -226,4 +216,92 @@ pub async fn drain(client: &Client, queue: &str) -> Vec<u32> {
         numbers.push(u32::from_be_bytes(*head));
     }
     numbers
+}
+
+/// A browse of all messages.
+#[must_use]
+pub fn browse_of(queue: &str) -> wire::BrowseRequest {
+    wire::BrowseRequest {
+        queue: queue.to_owned(),
+        ..wire::BrowseRequest::default()
+    }
+}
+
+/// Opens a queue for gets.
+#[must_use]
+pub fn open_input(queue: &str, input: wire::InputUse) -> wire::OpenCall {
+    wire::OpenCall {
+        queue: queue.to_owned(),
+        input: input.into(),
+        ..wire::OpenCall::default()
+    }
+}
+
+/// Opens a queue for puts.
+#[must_use]
+pub fn open_output(queue: &str) -> wire::OpenCall {
+    wire::OpenCall {
+        queue: queue.to_owned(),
+        output: true,
+        ..wire::OpenCall::default()
+    }
+}
+
+/// Opens a queue for browsing.
+#[must_use]
+pub fn open_browse(queue: &str) -> wire::OpenCall {
+    wire::OpenCall {
+        queue: queue.to_owned(),
+        browse: true,
+        ..wire::OpenCall::default()
+    }
+}
+
+/// A subscription. With a name it is durable, and is resumed if it exists.
+#[must_use]
+pub fn subscribe_to(name: &str, topic: &str) -> wire::SubscribeCall {
+    wire::SubscribeCall {
+        name: name.into(),
+        topic_string: topic.into(),
+        durable: !name.is_empty(),
+        create: true,
+        resume: !name.is_empty(),
+        ..wire::SubscribeCall::default()
+    }
+}
+
+/// `get` as a session's call, outside syncpoint.
+#[must_use]
+pub fn get_call(get: wire::GetRequest) -> wire::GetCall {
+    wire::GetCall {
+        get: Some(get),
+        ..wire::GetCall::default()
+    }
+}
+
+/// A message without a descriptor.
+#[must_use]
+pub fn message_of(data: impl Into<bytes::Bytes>) -> wire::Message {
+    wire::Message {
+        data: data.into(),
+        ..wire::Message::default()
+    }
+}
+
+/// A get that waits. Through a handle, `queue` is empty.
+#[must_use]
+pub fn get_within(queue: &str, wait_ms: u32) -> wire::GetRequest {
+    wire::GetRequest {
+        wait_ms,
+        ..get_from(queue)
+    }
+}
+
+/// A string property.
+#[must_use]
+pub fn text_property(name: &str, text: &str) -> wire::Property {
+    wire::Property {
+        name: name.to_owned(),
+        value: Some(wire::property::Value::String(text.to_owned())),
+    }
 }

@@ -9,6 +9,7 @@ use std::time::Instant;
 
 use ferrymq_client::{Client, ClientError};
 use ferrymq_tests::cluster::{Nodes, binary};
+use ferrymq_tests::command_line::assert_has;
 use ferrymq_tests::traffic::{get_from, put_to};
 use ferrymq_tests::wait::{eventually, require, until};
 
@@ -199,11 +200,7 @@ async fn a_backup_is_refused_where_something_is_and_restored_only_where_nothing_
         &[elsewhere.path(), &elsewhere.path().join("x")],
     );
     assert_eq!(nothing.status.code(), Some(2), "{}", text(&nothing));
-    assert!(
-        text(&nothing).contains("holds no backup"),
-        "{}",
-        text(&nothing)
-    );
+    assert_has(&text(&nothing), "holds no backup");
     let listed = backup(&["list"], &[elsewhere.path()]);
     let said: serde_json::Value = serde_json::from_slice(&listed.stdout).expect("JSON");
     assert_eq!(listed.status.code(), Some(0), "{said}");

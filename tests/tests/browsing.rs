@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use ferrymq_client::{Client, ClientError, ConsumeMode, GotMessage, Queue, Session, wire};
 use ferrymq_tests::cluster::{Nodes, PATIENCE};
-use ferrymq_tests::traffic::{get_from, put_to};
+use ferrymq_tests::traffic::{browse_of, get_call, get_from, open_input, put_to};
 use ferrymq_tests::wait::until;
 use ferrymq_types::ReasonCode;
 
@@ -23,11 +23,9 @@ async fn put(session: &Session, text: &str) {
 
 async fn open(session: &Session, input: wire::InputUse, co_operative: bool) -> Queue<'_> {
     let open = wire::OpenCall {
-        queue: "A".into(),
-        input: input.into(),
         browse: true,
         co_operative,
-        ..wire::OpenCall::default()
+        ..open_input("A", input)
     };
     session.open(open).await.expect("open")
 }
@@ -72,9 +70,8 @@ async fn a_browse_waits_for_the_next_message_and_ends_with_its_session() {
     assert!(queue.browse_with(brief).await.expect("browsed").is_none());
     // As a stream, which ends when nothing has come for so long.
     let request = |wait_ms| wire::BrowseRequest {
-        queue: "A".into(),
         wait_ms,
-        ..wire::BrowseRequest::default()
+        ..browse_of("A")
     };
     let mut stream = client.browse(request(60_000)).await.expect("browsing");
     for number in ["1", "2", "3"] {
@@ -161,9 +158,8 @@ async fn text_is_converted_for_browses_and_consumers_with_a_warning_if_it_cannot
         ("?", ReasonCode::SOURCE_CCSID_ERROR),
     ];
     let request = wire::BrowseRequest {
-        queue: "A".into(),
         convert: convert.convert,
-        ..wire::BrowseRequest::default()
+        ..browse_of("A")
     };
     let mut stream = client.browse(request).await.expect("browsing");
     for (text, warning) in expected {
@@ -247,12 +243,11 @@ async fn co_operating_browses_hand_out_messages_that_are_got_by_their_tokens() {
     let second = two.browse_with(unmarked()).await.expect("browsed");
     assert_eq!(text(second), "2");
     assert!(one.browse_with(unmarked()).await.expect("asked").is_none());
-    let by_token = |token: &[u8]| wire::GetCall {
-        get: Some(wire::GetRequest {
+    let by_token = |token: &[u8]| {
+        get_call(wire::GetRequest {
             message_token: bytes::Bytes::copy_from_slice(token),
             ..wire::GetRequest::default()
-        }),
-        ..wire::GetCall::default()
+        })
     };
     let got = two.get(by_token(&first.token)).await.expect("got");
     assert_eq!(text(got), "1");
@@ -279,10 +274,7 @@ async fn maxmsgl_and_maxinst_of_a_channel_hold_for_its_applications() {
         assert_eq!(refused.reason(), ReasonCode::DATA_LENGTH_ERROR, "{length}");
     }
     assert_eq!(too_long(session.get(get_from("A"), None).await), Some(19));
-    let request = wire::BrowseRequest {
-        queue: "A".into(),
-        ..wire::BrowseRequest::default()
-    };
+    let request = browse_of("A");
     let mut stream = client.browse(request).await.expect("browsing");
     let shown = stream.next().await.expect("browsed").expect("a message");
     assert_eq!(shown.message_length, 19);

@@ -108,8 +108,7 @@ async fn a_channel_that_ran_runs_again_after_a_restart_and_one_that_was_ended_do
     nodes.define(1, "START CHANNEL(QM1.TO.QM2)").await;
     wait_for(&nodes, 1, "STATUS", "RUNNING").await;
     let restart = async |nodes: &mut Nodes| {
-        nodes.kill(1);
-        nodes.bring_up(1).await;
+        nodes.restart(1).await;
     };
     restart(&mut nodes).await;
     wait_for(&nodes, 1, "STATUS", "RUNNING").await;

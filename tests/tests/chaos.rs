@@ -9,7 +9,7 @@ use ferrymq_tests::chaos::{Plan, run};
 use ferrymq_tests::cluster::crash_points_binary;
 use ferrymq_tests::skip::skipped;
 
-fn number(name: &str, default: u64) -> u64 {
+pub(crate) fn number(name: &str, default: u64) -> u64 {
     std::env::var(name)
         .ok()
         .map_or(default, |text| text.parse().expect("a number"))

@@ -3,7 +3,7 @@
 use std::io::{BufRead as _, BufReader, Read as _};
 use std::process::{Command, Stdio};
 
-use ferrymq_tests::command_line::{Dev, Home, check, json};
+use ferrymq_tests::command_line::{Dev, Home, assert_has, check, json};
 use ferrymq_tests::wait::{block_until, require};
 
 #[test]
@@ -94,10 +94,7 @@ fn a_closed_port_is_tried_until_the_time_is_over() {
         6,
     );
     assert!(out.is_empty(), "{out}");
-    assert!(
-        err.contains("ferrymq: put A: MQRC_HOST_NOT_AVAILABLE (2538): "),
-        "{err}"
-    );
+    assert_has(&err, "ferrymq: put A: MQRC_HOST_NOT_AVAILABLE (2538): ");
     let arguments = [
         "get",
         "A",
@@ -314,10 +311,8 @@ fn a_full_queue_refuses_with_its_reason() {
     // One of two fits: that one is told, and so is that not all was done.
     let (ids, err) = dev.check(&["put", "SMALL", "3", "--count", "2"], 3);
     assert_eq!(ids.lines().count(), 1);
-    assert!(
-        err.contains("2053") && err.contains("1 message put"),
-        "{err}"
-    );
+    assert_has(&err, "2053");
+    assert_has(&err, "1 message put");
 }
 
 #[test]
@@ -333,10 +328,7 @@ fn commands_that_fail_are_counted_in_the_report() {
     ];
     let (report, _) = dev.check(&arguments, 10);
     assert!(report.contains("AMQ8147E: "), "{report}");
-    assert!(
-        report.contains("One valid MQSC command could not be processed."),
-        "{report}"
-    );
+    assert_has(&report, "One valid MQSC command could not be processed.");
     let (_, err) = dev.check(&["put", "DOES.NOT.EXIST", "x"], 1);
     assert!(err.contains("MQRC_UNKNOWN_OBJECT_NAME (2085)"), "{err}");
 }
@@ -416,7 +408,7 @@ fn an_account_lists_what_was_cleared() {
     let home = Home::new();
     let dev = Dev::start(&home);
     let (id, _) = dev.check(&["put", "DEV.QUEUE.1", "x", "--persistent"], 0);
-    dev.check(&["mqsc", "-e", "CLEAR QLOCAL(DEV.QUEUE.1)"], 0);
+    dev.define(&["CLEAR QLOCAL(DEV.QUEUE.1)"]);
     let (out, _) = dev.check(&["log", "account", "-o", "ndjson"], 0);
     let entry = json(out.lines().next().unwrap_or_default());
     assert_eq!(entry["message_id"], id.trim_end());
@@ -497,7 +489,7 @@ fn bench_defines_its_default_queues_and_reports_other_missing_queues() {
     let (out, _) = dev.check(&["mqsc", "-e", "DISPLAY QLOCAL(BENCH*) MAXDEPTH"], 0);
     assert_eq!(out.matches("MAXDEPTH(999999999)").count(), 5, "{out}");
     // An existing queue keeps its definition.
-    dev.check(&["mqsc", "-e", "ALTER QLOCAL(BENCH) MAXDEPTH(2)"], 0);
+    dev.define(&["ALTER QLOCAL(BENCH) MAXDEPTH(2)"]);
     assert_eq!(json(&bench("put", 3).1)["error"]["mqrc"], 2053);
 }
 
@@ -660,17 +652,11 @@ fn an_exported_configuration_makes_the_same_one_elsewhere() {
     let options = ["mqsc", "--url", &from.url];
     check(&home.run_with_input(&options, script.as_bytes()), 0);
     let (exported, _) = from.check(&["config", "export"], 0);
-    assert!(
-        exported.contains("DEFINE QLOCAL('orders.in') +\n"),
-        "{exported}"
-    );
+    assert_has(&exported, "DEFINE QLOCAL('orders.in') +\n");
     let options = ["mqsc", "--url", &to.url];
     let applied = elsewhere.run_with_input(&options, exported.as_bytes());
     let (report, _) = check(&applied, 0);
-    assert!(
-        report.contains("All valid MQSC commands were processed."),
-        "{report}"
-    );
+    assert_has(&report, "All valid MQSC commands were processed.");
     let (again, _) = to.check(&["config", "export"], 0);
     assert_eq!(again, exported);
     let (document, _) = to.check(&["config", "export", "-o", "json"], 0);

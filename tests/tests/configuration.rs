@@ -2,7 +2,11 @@
 
 use std::fs;
 
-use ferrymq_tests::command_line::{Dev, Home, Served, check, json};
+use ferrymq_tests::command_line::{Dev, Home, Served, assert_has, check, json};
+
+fn mqsc_at(home: &Home, node: &Served, command: &str) -> String {
+    check(&home.run(&["mqsc", "--url", &node.url, "-e", command]), 0).0
+}
 
 #[test]
 fn a_script_for_ibm_mq_is_judged_without_a_queue_manager() {
@@ -30,10 +34,7 @@ DEFINE QLOCAL(B) +
     let (out, _) = check(&home.run(&[&import[..], &["-o", "json"]].concat()), 10);
     assert_eq!(json(&out)["unsupported"], 1);
     let (out, _) = check(&home.run(&["config", "check", &path]), 10);
-    assert!(
-        out.contains("QLOCAL('A') ACCTQ(ON) has no effect: "),
-        "{out}"
-    );
+    assert_has(&out, "QLOCAL('A') ACCTQ(ON) has no effect: ");
     // The report of a script names the line as well.
     let (out, _) = check(&home.run(&["mqsc", "-v", "-f", &path]), 10);
     assert!(out.contains("\nLine 5 of the input.\n"), "{out}");
@@ -47,10 +48,7 @@ fn a_configuration_of_activemq_becomes_policies() {
     let printed = home.file("printed.xml", text.replace('"', "”"));
     let import = ["config", "import", "--from", "activemq"];
     let (_, err) = check(&home.run(&[&import[..], &[&printed]].concat()), 2);
-    assert!(
-        err.contains("typographic quotes or dashes: ” in place of \""),
-        "{err}"
-    );
+    assert_has(&err, "typographic quotes or dashes: ” in place of \"");
     assert!(err.contains("first on line 2 at character 26"), "{err}");
 
     let plain = home.file("activemq.xml", text);
@@ -63,7 +61,7 @@ fn a_configuration_of_activemq_becomes_policies() {
         out.ends_with("4 accepted, 0 ignored, 0 unsupported, 0 wrong\n"),
         "{out}"
     );
-    dev.check(&["mqsc", "-e", "DEFINE QLOCAL('payments.eu')"], 0);
+    dev.define(&["DEFINE QLOCAL('payments.eu')"]);
     let (shown, _) = dev.check(
         &["mqsc", "-e", "DIS REDELIVERY(*) EFFECTIVE('payments.eu')"],
         0,
@@ -76,8 +74,8 @@ fn a_configuration_of_activemq_becomes_policies() {
 fn a_file_is_compared_and_applied() {
     let home = Home::new();
     let dev = Dev::start(&home);
-    dev.check(&["mqsc", "-e", "DEFINE QLOCAL(A) MAXDEPTH(1)"], 0);
-    dev.check(&["mqsc", "-e", "DEFINE QLOCAL(FULL)"], 0);
+    dev.define(&["DEFINE QLOCAL(A) MAXDEPTH(1)"]);
+    dev.define(&["DEFINE QLOCAL(FULL)"]);
     dev.check(&["put", "FULL", "x"], 0);
     let (exported, _) = dev.check(&["config", "export"], 0);
     let same = home.file("same.mqsc", &exported);
@@ -102,19 +100,14 @@ fn a_file_is_compared_and_applied() {
     let (_, err) = dev.check(&["config", "apply", &wanted, "--prune"], 2);
     assert!(err.contains("--yes"), "{err}");
     let (_, err) = dev.check(&["config", "apply", &wanted, "--prune", "--yes"], 3);
-    assert!(
-        err.contains("QLOCAL('FULL') was not changed: AMQ8143E"),
-        "{err}"
-    );
+    assert_has(&err, "QLOCAL('FULL') was not changed: AMQ8143E");
     let (body, _) = dev.check(&["get", "FULL"], 0);
     assert_eq!(body, "x");
 
     let broken = home.file("broken.mqsc", "DEFINE QLOCAL(C)\nDEFINE QLOCL(D)\n");
     let (_, err) = dev.check(&["config", "apply", &broken], 2);
-    assert!(
-        err.contains("line 2: ") && err.contains("nothing was changed"),
-        "{err}"
-    );
+    assert_has(&err, "line 2: ");
+    assert_has(&err, "nothing was changed");
     dev.check(&["mqsc", "-e", "DIS QL(C)"], 10);
 }
 
@@ -128,7 +121,7 @@ fn a_plan_that_was_approved_overwrites_nothing_that_others_changed_since() {
     let wanted = home.file("wanted.mqsc", text);
     let (out, _) = dev.check(&["config", "diff", &wanted, "-o", "json"], 9);
     let version = json(&out)["version"].to_string();
-    dev.check(&["mqsc", "-e", "ALTER QLOCAL(A) MAXDEPTH(3)"], 0);
+    dev.define(&["ALTER QLOCAL(A) MAXDEPTH(3)"]);
 
     let approved = ["config", "apply", &wanted, "--based-on", &version];
     let (_, err) = dev.check(&approved, 3);
@@ -168,20 +161,11 @@ fn messages_are_moved_to_an_empty_queue_or_added_to_others() {
         dev.check(&["put", "A", body], 0);
     }
     let out = moved("MOVE QLOCAL(A) TOQLOCAL(B)", 10);
-    assert!(
-        out.contains("AMQ8143E: FerryMQ queue B not empty."),
-        "{out}"
-    );
+    assert_has(&out, "AMQ8143E: FerryMQ queue B not empty.");
     let out = moved("MOVE QLOCAL(A) TOQLOCAL(B) TYPE(ADD)", 10);
-    assert!(
-        out.contains("FMQ8053E: 1 message was moved. 1 could not be moved"),
-        "{out}"
-    );
+    assert_has(&out, "FMQ8053E: 1 message was moved. 1 could not be moved");
     let out = moved("MOVE QLOCAL(A) TOQLOCAL(NONE)", 10);
-    assert!(
-        out.contains("AMQ8147E: FerryMQ object NONE not found."),
-        "{out}"
-    );
+    assert_has(&out, "AMQ8147E: FerryMQ object NONE not found.");
     for body in ["1", "2", "3"] {
         assert_eq!(dev.check(&["get", "B"], 0).0, body);
     }
@@ -215,10 +199,7 @@ fn what_does_nothing_is_said_and_what_is_secret_is_not() {
     let dev = Dev::start(&home);
     let define = "DEFINE AUTHINFO(A) AUTHTYPE(CRLLDAP) CONNAME('h') LDAPPWD('hidden word')";
     let (out, _) = dev.check(&["mqsc", "-e", define], 0);
-    assert!(
-        out.contains("FMQ8030I: The value of LDAPPWD is not stored"),
-        "{out}"
-    );
+    assert_has(&out, "FMQ8030I: The value of LDAPPWD is not stored");
     assert!(!out.contains("hidden word"), "{out}");
     let alter = "ALTER QMGR SSLKEYR(A)";
     let (out, _) = dev.check(&["mqsc", "-e", alter], 0);
@@ -231,7 +212,7 @@ fn what_does_nothing_is_said_and_what_is_secret_is_not() {
     // The node listens on a free port: on that one a listener can be started.
     let port = dev.url.rsplit(':').next().expect("a port").to_owned();
     let here = format!("DEFINE LISTENER(HERE) PORT({port})");
-    dev.check(&["mqsc", "-e", &here, "-e", "START LISTENER(HERE)"], 0);
+    dev.define(&[&here, "START LISTENER(HERE)"]);
     let elsewhere = [
         "mqsc",
         "-e",
@@ -240,10 +221,7 @@ fn what_does_nothing_is_said_and_what_is_secret_is_not() {
         "START LISTENER(X)",
     ];
     let (out, _) = dev.check(&elsewhere, 10);
-    assert!(
-        out.contains("FMQ8028E: Listener 'X' is not started on port 1"),
-        "{out}"
-    );
+    assert_has(&out, "FMQ8028E: Listener 'X' is not started on port 1");
 }
 
 #[test]
@@ -266,31 +244,12 @@ fn scripts_are_run_at_the_start_and_tell_what_became_of_them() {
     let (said, _) = check(&home.run(&["config", "autoconfig", "--url", &node.url]), 10);
     assert!(said.contains("10.mqsc: 1 command, 0 failed\n"), "{said}");
     assert!(said.contains("20.mqsc: 3 commands, 1 failed\n"), "{said}");
-    assert!(
-        said.contains("     4  DEFINE QLOCAL(A) REPLACE: "),
-        "{said}"
-    );
-    let display = [
-        "mqsc",
-        "--url",
-        &node.url,
-        "-e",
-        "DISPLAY QLOCAL(ORDERS) MAXDEPTH",
-    ];
-    let (shown, _) = check(&home.run(&display), 0);
+    assert_has(&said, "     4  DEFINE QLOCAL(A) REPLACE: ");
+    let shown = mqsc_at(&home, &node, "DISPLAY QLOCAL(ORDERS) MAXDEPTH");
     assert!(shown.contains("MAXDEPTH(7)"), "{shown}");
-    let display = [
-        "mqsc",
-        "--url",
-        &node.url,
-        "-e",
-        "DISPLAY QREMOTE(TO.QM1) DESCR RQMNAME",
-    ];
-    let (shown, _) = check(&home.run(&display), 0);
-    assert!(
-        shown.contains("DESCR(of QM1)") && shown.contains("RQMNAME(qm.Two)"),
-        "{shown}"
-    );
+    let shown = mqsc_at(&home, &node, "DISPLAY QREMOTE(TO.QM1) DESCR RQMNAME");
+    assert_has(&shown, "DESCR(of QM1)");
+    assert_has(&shown, "RQMNAME(qm.Two)");
     drop(node);
 
     // What the files say now holds from the next start on.
@@ -298,14 +257,7 @@ fn scripts_are_run_at_the_start_and_tell_what_became_of_them() {
     fs::remove_file(scripts.join("20.mqsc")).expect("removed");
     let node = Served::start(&home, &config);
     check(&home.run(&["config", "autoconfig", "--url", &node.url]), 0);
-    let display = [
-        "mqsc",
-        "--url",
-        &node.url,
-        "-e",
-        "DISPLAY QLOCAL(ORDERS) MAXDEPTH",
-    ];
-    let (shown, _) = check(&home.run(&display), 0);
+    let shown = mqsc_at(&home, &node, "DISPLAY QLOCAL(ORDERS) MAXDEPTH");
     assert!(shown.contains("MAXDEPTH(8)"), "{shown}");
 }
 

@@ -2,20 +2,17 @@
 
 use std::time::Duration;
 
-use ferrymq_client::{Client, ConnectOptions, Session, wire};
+use ferrymq_client::{Client, ConnectOptions, Session};
 use ferrymq_tests::cluster::{Nodes, PATIENCE};
 use ferrymq_tests::command_line::{Dev, Home, json};
-use ferrymq_tests::traffic::{get_from, get_waiting, put_to};
+use ferrymq_tests::traffic::{browse_of, get_from, get_waiting, get_within, put_to};
 use ferrymq_tests::wait::{block_until, require, until};
 use ferrymq_types::DeadLetterHeader;
 
 /// Gets a message in a unit of work and backs that out; `false` if none comes.
 async fn fail_next(session: &Session, queue: &str, wait: Duration) -> bool {
     let unit = session.begin(None).await.expect("begun");
-    let get = wire::GetRequest {
-        wait_ms: u32::try_from(wait.as_millis()).expect("short"),
-        ..get_from(queue)
-    };
+    let get = get_within(queue, u32::try_from(wait.as_millis()).expect("short"));
     let got = session.get(get, Some(unit)).await.expect("got");
     let cause = "customer 17 is locked";
     let back = session.back_because(unit, cause, false).await;
@@ -30,13 +27,9 @@ async fn eighteen_deliveries_then_poison_and_the_way_back() {
     let home = Home::new();
     let dev = Dev::start(&home);
     let run = |arguments: &[&str]| dev.check(arguments, 0).0;
-    run(&[
-        "mqsc",
-        "-e",
+    dev.define(&[
         "DEFINE QLOCAL(ORDERS) DEFPSIST(YES)",
-        "-e",
         "DEFINE REDELIVERY('ORDERS') MAXFAIL(6) DLQMODE(INDIVIDUAL)",
-        "-e",
         "DEFINE DLQRULE(AGAIN) ORIGQ(ORDERS) DLQACT(RETRY) MAXCYCLES(2) CYCLEDELAY(0)",
     ]);
     let options = ConnectOptions::new(dev.url.parse().expect("a url"));
@@ -50,10 +43,7 @@ async fn eighteen_deliveries_then_poison_and_the_way_back() {
         assert!(came, "delivery {delivery}");
     }
     // Whether it is poison by now is for the service to say; behind that no delivery comes.
-    let poison = wire::BrowseRequest {
-        queue: "ORDERS;POISON".to_owned(),
-        ..wire::BrowseRequest::default()
-    };
+    let poison = browse_of("ORDERS;POISON");
     until("it is on its poison queue", async || {
         match client.browse(poison.clone()).await {
             Ok(mut found) => found.next().await.is_ok_and(|found| found.is_some()),
@@ -102,13 +92,9 @@ async fn eighteen_deliveries_then_each_of_the_other_outcomes() {
         let rule = format!(
             "DEFINE DLQRULE({outcome}) ORIGQ({outcome}) DLQACT(RETRY) MAXCYCLES(2) CYCLEDELAY(0) POISONACT({outcome})"
         );
-        run(&[
-            "mqsc",
-            "-e",
+        dev.define(&[
             &format!("DEFINE QLOCAL({outcome}) DEFPSIST(YES)"),
-            "-e",
             &format!("DEFINE REDELIVERY({outcome}) MAXFAIL(6) DLQMODE(INDIVIDUAL)"),
-            "-e",
             &rule,
         ]);
         client.put(put_to(outcome, outcome)).await.expect("put");
@@ -207,11 +193,8 @@ async fn a_job_sends_a_canary_first_and_can_be_undone() {
     let home = Home::new();
     let dev = Dev::start(&home);
     let run = |arguments: &[&str]| dev.check(arguments, 0).0;
-    run(&[
-        "mqsc",
-        "-e",
+    dev.define(&[
         "DEFINE QLOCAL(ORDERS) DEFPSIST(YES)",
-        "-e",
         "DEFINE REDELIVERY('ORDERS') MAXFAIL(1) DLQMODE(INDIVIDUAL)",
     ]);
     let options = ConnectOptions::new(dev.url.parse().expect("a url"));
@@ -261,13 +244,9 @@ async fn a_message_is_edited_and_goes_on_its_way() {
     let home = Home::new();
     let dev = Dev::start(&home);
     let run = |arguments: &[&str]| dev.check(arguments, 0).0;
-    run(&[
-        "mqsc",
-        "-e",
+    dev.define(&[
         "DEFINE QLOCAL(ORDERS) DEFPSIST(YES)",
-        "-e",
         "DEFINE REDELIVERY('ORDERS') MAXFAIL(1) DLQMODE(INDIVIDUAL)",
-        "-e",
         "DEFINE DLQRULE(WATCH) ALERT(YES)",
     ]);
     run(&["put", "ORDERS", "amount: 1o", "--property", "region=EU"]);
@@ -318,8 +297,7 @@ async fn a_rules_table_is_run() {
     let home = Home::new();
     let dev = Dev::start(&home);
     let run = |arguments: &[&str]| dev.check(arguments, 0).0;
-    let mut define = vec!["mqsc"];
-    for command in [
+    dev.define(&[
         "DEFINE QLOCAL(DEAD) USAGE(DLQ)",
         "ALTER QMGR DEADQ(DEAD)",
         "DEFINE QLOCAL(ORDERS) BOTHRESH(1)",
@@ -327,10 +305,7 @@ async fn a_rules_table_is_run() {
         "DEFINE QLOCAL(NEWS) BOTHRESH(1)",
         "DEFINE QLOCAL(CLOSED) PUT(DISABLED)",
         "DEFINE QLOCAL(SUPPORT)",
-    ] {
-        define.extend(["-e", command]);
-    }
-    run(&define);
+    ]);
     let options = ConnectOptions::new(dev.url.parse().expect("a url"));
     let client = Client::connect(&options).await.expect("connected");
     for (queue, count) in [("ORDERS", 2), ("BILLS", 1), ("NEWS", 1)] {
@@ -384,7 +359,7 @@ fn rules_and_policies_are_set_tried_and_removed() {
     let home = Home::new();
     let dev = Dev::start(&home);
     let run = |arguments: &[&str]| dev.check(arguments, 0).0;
-    run(&["mqsc", "-e", "DEFINE QLOCAL(ORDERS)"]);
+    dev.define(&["DEFINE QLOCAL(ORDERS)"]);
     let policy = ["dlq", "policy", "set", "ORDERS", "MAXFAIL(1)"];
     run(&[&policy[..], &["DLQMODE(INDIVIDUAL)"]].concat());
     let listed = run(&["dlq", "policy"]);

@@ -10,8 +10,8 @@ use ferrymq_client::admin_wire::{
 };
 use ferrymq_client::{Client, ConsumeMode, Session, wire};
 use ferrymq_tests::cluster::{APPLICATION_CHANNEL, Nodes};
-use ferrymq_tests::command_line::{Dev, Home, check, json, text};
-use ferrymq_tests::traffic::{get_from, get_waiting, put_to};
+use ferrymq_tests::command_line::{Dev, Home, assert_has, check, json, text};
+use ferrymq_tests::traffic::{browse_of, described, get_from, get_waiting, put_to, text_property};
 use ferrymq_tests::wait::{block_until, eventually, require};
 use ferrymq_types::MessageId;
 
@@ -37,10 +37,7 @@ async fn get_in_unit(
 }
 
 async fn browse(client: &Client, queue: &str) -> Vec<wire::Message> {
-    let request = wire::BrowseRequest {
-        queue: queue.to_owned(),
-        ..wire::BrowseRequest::default()
-    };
+    let request = browse_of(queue);
     let mut found = Vec::new();
     let mut messages = client.browse(request).await.expect("browsed");
     while let Some(response) = messages.next().await.expect("a message") {
@@ -95,10 +92,7 @@ async fn a_message_dies_after_three_deliveries_and_comes_back_as_it_was() {
     let message = put.message.get_or_insert_default();
     let descriptor = message.descriptor.get_or_insert_default();
     descriptor.priority = Some(7);
-    descriptor.properties = vec![wire::Property {
-        name: "colour".into(),
-        value: Some(wire::property::Value::String("red".into())),
-    }];
+    descriptor.properties = vec![text_property("colour", "red")];
     let put = client.put(put).await.expect("put");
 
     // A backout with a cause, a session that ends without a word, and one more backout.
@@ -129,8 +123,7 @@ async fn a_message_dies_after_three_deliveries_and_comes_back_as_it_was() {
     assert_eq!(dead.len(), 1, "it is there when the backout is answered");
     assert!(browse(&client, "A").await.is_empty());
 
-    nodes.kill(1);
-    nodes.bring_up(1).await;
+    nodes.restart(1).await;
     let client = nodes.client(1).await;
     let dead = browse(&client, "DLQ.A").await;
     let descriptor = dead[0].descriptor.as_ref().expect("described");
@@ -263,8 +256,7 @@ async fn a_delay_outlives_a_restart_and_lets_others_pass() {
     let (unit, _) = get_in_unit(&session, "A").await;
     let failed = Instant::now();
     session.back(unit).await.expect("backed out");
-    nodes.kill(1);
-    nodes.bring_up(1).await;
+    nodes.restart(1).await;
     let client = nodes.client(1).await;
     let first = client.get(get_from("B")).await.expect("got");
     assert_eq!(&first.expect("a message").data[..], b"fast");
@@ -298,13 +290,8 @@ async fn expired_and_failed_messages_land_on_two_queues() {
     ] {
         assert!(shown.lines().any(|l| l == expected), "{expected}\n{shown}");
     }
-    let short = |text: &str| {
-        let mut put = put_to("A", text.to_owned());
-        let message = put.message.get_or_insert_default();
-        // One second.
-        message.descriptor.get_or_insert_default().expiry = Some(10);
-        put
-    };
+    // One second.
+    let short = |text: &str| described(put_to("A", text.to_owned()), |d| d.expiry = Some(10));
     let session = client.session().await.expect("session");
     // On a busy machine its time may pass before it is got: then another one is put.
     let unit = loop {
@@ -527,10 +514,7 @@ fn regression_an_empty_filter_value_moves_and_removes_nothing() {
         &["purge", "DEV.QUEUE.1", "--all", "--expect", "2", "--yes"],
         2,
     );
-    assert!(
-        refused.contains("1 message matches, but --expect is 2"),
-        "{refused}"
-    );
+    assert_has(&refused, "1 message matches, but --expect is 2");
     dev.check(
         &["purge", "DEV.QUEUE.1", "--all", "--expect", "1", "--yes"],
         0,
@@ -632,10 +616,7 @@ fn the_command_line_shows_and_moves_dead_messages() {
         "{shown}"
     );
     let (_, unknown) = run(&["dlq", "show", "00"], 4);
-    assert!(
-        unknown.contains("no failed message has the id"),
-        "{unknown}"
-    );
+    assert_has(&unknown, "no failed message has the id");
 
     // Nobody moves everything by mistake.
     let (_, asked) = run(&["dlq", "retry", "DLQ.DEV.QUEUE.1"], 2);

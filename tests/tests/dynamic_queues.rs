@@ -2,7 +2,9 @@
 
 use ferrymq_client::{Client, Queue, Session, wire};
 use ferrymq_tests::cluster::{APPLICATION_CHANNEL, Nodes, binary};
-use ferrymq_tests::traffic::{get_from, non_persistent, put_to};
+use ferrymq_tests::traffic::{
+    get_call, get_from, get_within, non_persistent, open_input, open_output, put_to,
+};
 use ferrymq_tests::wait::until;
 use ferrymq_types::ReasonCode;
 
@@ -15,26 +17,18 @@ async fn node() -> (Nodes, Client) {
     .await
 }
 
+fn get() -> wire::GetCall {
+    get_call(get_within("", 10_000))
+}
+
 /// Opens a model for input, and for questions.
 async fn open<'a>(session: &'a Session, model: &str, name: &str) -> Queue<'a> {
     let open = wire::OpenCall {
-        queue: model.into(),
-        input: wire::InputUse::AsQueueDefined.into(),
         inquire: true,
         dynamic_queue: name.into(),
-        ..wire::OpenCall::default()
+        ..open_input(model, wire::InputUse::AsQueueDefined)
     };
     session.open(open).await.expect("opened")
-}
-
-fn get() -> wire::GetCall {
-    wire::GetCall {
-        get: Some(wire::GetRequest {
-            wait_ms: 10_000,
-            ..wire::GetRequest::default()
-        }),
-        ..wire::GetCall::default()
-    }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -141,11 +135,7 @@ async fn a_permanent_dynamic_queue_survives_a_kill_with_its_messages_and_a_tempo
     let refused = session.put(non_persistent("GONE", "x"), None).await;
     let refused = refused.expect_err("gone");
     assert_eq!(refused.reason(), ReasonCode::UNKNOWN_OBJECT_NAME);
-    let open_kept = wire::OpenCall {
-        queue: "KEPT".into(),
-        input: wire::InputUse::Shared.into(),
-        ..wire::OpenCall::default()
-    };
+    let open_kept = open_input("KEPT", wire::InputUse::Shared);
     let kept = session.open(open_kept.clone()).await.expect("opened");
     let refused = kept.close_with(wire::CloseOption::Delete).await;
     assert_eq!(
@@ -233,11 +223,7 @@ async fn usage_changes_only_on_an_empty_queue_that_nobody_has_open() {
     nodes
         .define(1, "DEFINE QMODEL(CHANNELS) USAGE(XMITQ)")
         .await;
-    let model = wire::OpenCall {
-        queue: "CHANNELS".into(),
-        output: true,
-        ..wire::OpenCall::default()
-    };
+    let model = open_output("CHANNELS");
     let refused = session.open(model).await.expect_err("not to be opened");
     assert_eq!(refused.reason(), ReasonCode::OBJECT_TYPE_ERROR);
     nodes

@@ -1,18 +1,13 @@
 //! Triggers and events of a real node: what applications and operators read from its queues.
 
-use std::time::Duration;
-
 use ferrymq_client::{Client, ClientError, ConsumeMode, Session, wire};
 use ferrymq_tests::cluster::{Nodes, PATIENCE};
-use ferrymq_tests::traffic::{get_from, put_to};
+use ferrymq_tests::traffic::{get_call, get_from, get_within, open_input, put_to};
+use ferrymq_tests::wait::until;
 use ferrymq_types::{PcfMessage, PcfParameter, PcfValue, TriggerMessage};
 
 fn for_input(queue: &str) -> wire::OpenCall {
-    wire::OpenCall {
-        queue: queue.to_owned(),
-        input: wire::InputUse::Shared.into(),
-        ..wire::OpenCall::default()
-    }
+    open_input(queue, wire::InputUse::Shared)
 }
 
 /// Puts in order.
@@ -58,13 +53,7 @@ async fn a_trigger_monitor_is_told_of_every_message_and_what_to_start_for_it() {
     put(&session, "ORDERS", 2).await;
     // One for those that were there when it was opened, one for each that came then.
     for n in 0..3 {
-        let get = wire::GetCall {
-            get: Some(wire::GetRequest {
-                wait_ms: 20_000,
-                ..wire::GetRequest::default()
-            }),
-            ..wire::GetCall::default()
-        };
+        let get = get_call(get_within("", 20_000));
         let got = tokio::time::timeout(PATIENCE, start.get(get)).await;
         let got = got.expect("in time").expect("a get");
         let message = got.unwrap_or_else(|| panic!("trigger message {n}")).message;
@@ -110,8 +99,7 @@ async fn a_depth_trigger_stays_off_over_a_restart_until_the_queue_is_altered() {
     assert!(nodes.define(1, display).await.contains("NOTRIGGER"));
     drop(start);
     drop(session);
-    nodes.kill(1);
-    nodes.bring_up(1).await;
+    nodes.restart(1).await;
     assert!(nodes.define(1, display).await.contains("NOTRIGGER"));
     let client = nodes.client(1).await;
     let session = client.session().await.expect("a session");
@@ -202,11 +190,7 @@ async fn a_consumer_that_waits_for_credit_reads_its_queue_for_triggers_and_for_n
     let refused = refused.expect("in time").expect_err("it is another's");
     assert!(format!("{refused:?}").contains("2042"), "{refused:?}");
     consumer.stop().await.expect("stopped");
-    let told = tokio::time::timeout(PATIENCE, async {
-        while take(&client, "START.Q").await.is_none() {
-            tokio::time::sleep(Duration::from_millis(10)).await;
-        }
-    });
-    told.await.expect("the last that read the queue went");
+    let is_told = async || take(&client, "START.Q").await.is_some();
+    until("the last that read the queue went", is_told).await;
     start.close().await.expect("close");
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use ferrymq_client::{Client, Queue, wire};
 use ferrymq_tests::cluster::Nodes;
-use ferrymq_tests::traffic::get_from;
+use ferrymq_tests::traffic::{get_from, message_of, open_input, open_output};
 use ferrymq_types::{MessageDescriptor, ReasonCode, UnitOfWorkId};
 
 const MEMBERS: usize = 5;
@@ -15,16 +15,13 @@ async fn node() -> (Nodes, Client) {
 }
 
 fn open(input: bool) -> wire::OpenCall {
-    wire::OpenCall {
-        queue: "A".into(),
-        input: if input {
-            wire::InputUse::Shared.into()
-        } else {
-            wire::InputUse::Unspecified.into()
-        },
-        browse: input,
-        output: !input,
-        ..wire::OpenCall::default()
+    if input {
+        wire::OpenCall {
+            browse: true,
+            ..open_input("A", wire::InputUse::Shared)
+        }
+    } else {
+        open_output("A")
     }
 }
 
@@ -134,25 +131,13 @@ async fn groups_over_a_session_are_browsed_in_order_matched_and_said_to_be_incom
             put.await.expect("put");
         }
     }
-    let alone = output.put_in_order(
-        wire::Message {
-            data: "alone".into(),
-            ..wire::Message::default()
-        },
-        None,
-    );
+    let alone = output.put_in_order(message_of("alone"), None);
     let alone = alone.await.expect("put");
     assert_eq!(
         (alone.group_id.len(), alone.message_sequence_number),
         (0, 0)
     );
-    let broken = other.put_in_order(
-        wire::Message {
-            data: "x".into(),
-            ..wire::Message::default()
-        },
-        None,
-    );
+    let broken = other.put_in_order(message_of("x"), None);
     assert_eq!(
         broken.await.expect_err("in no group").reason(),
         ReasonCode::INCOMPLETE_GROUP
@@ -164,8 +149,7 @@ async fn groups_over_a_session_are_browsed_in_order_matched_and_said_to_be_incom
     assert_eq!(output.close().await.expect("closed"), ReasonCode::NONE);
     drop(session);
     // What the groups are is known again after a restart.
-    nodes.kill(1);
-    nodes.bring_up(1).await;
+    nodes.restart(1).await;
     let client = nodes.client(1).await;
     let session = client.session().await.expect("a session");
     let input = session.open(open(true)).await.expect("open");

@@ -2,7 +2,7 @@
 
 use ferrymq_client::Session;
 use ferrymq_tests::cluster::{Nodes, crash_points_binary};
-use ferrymq_tests::traffic::{get_from, put_to};
+use ferrymq_tests::traffic::{browse_of, get_from, put_to};
 use ferrymq_types::MESSAGE_LENGTH_MAX;
 
 /// 1 MiB.
@@ -56,10 +56,7 @@ async fn regression_a_message_above_the_limit_of_requests_is_got_browsed_and_dum
     }
     assert_eq!(dumped, 1);
     let client = nodes.client(1).await;
-    let browse = ferrymq_client::wire::BrowseRequest {
-        queue: "A".into(),
-        ..Default::default()
-    };
+    let browse = browse_of("A");
     let mut browse = client.browse(browse).await.expect("browsing");
     let browsed = browse.next().await.expect("browsed").expect("a message");
     assert!(browsed.message.is_some_and(|m| m.data == long));

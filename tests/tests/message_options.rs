@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use ferrymq_client::{Queue, Session, wire};
 use ferrymq_tests::cluster::{APPLICATION_CHANNEL, Nodes};
+use ferrymq_tests::traffic::{get_call, open_input, open_output};
 use ferrymq_types::ReasonCode;
 
 async fn node() -> Nodes {
@@ -14,27 +15,12 @@ async fn node() -> Nodes {
     nodes
 }
 
-async fn open<'a>(session: &'a Session, queue: &str, open: wire::OpenCall) -> Queue<'a> {
+async fn input<'a>(session: &'a Session, queue: &str) -> Queue<'a> {
     let open = wire::OpenCall {
-        queue: queue.into(),
-        ..open
+        save_all_context: true,
+        ..open_input(queue, wire::InputUse::Shared)
     };
     session.open(open).await.expect("open")
-}
-
-fn for_input() -> wire::OpenCall {
-    wire::OpenCall {
-        input: wire::InputUse::Shared.into(),
-        save_all_context: true,
-        ..wire::OpenCall::default()
-    }
-}
-
-fn for_output() -> wire::OpenCall {
-    wire::OpenCall {
-        output: true,
-        ..wire::OpenCall::default()
-    }
 }
 
 fn put(descriptor: wire::MessageDescriptor, request: wire::PutRequest) -> wire::PutCall {
@@ -71,7 +57,7 @@ async fn a_context_is_set_by_the_queue_manager_or_passed_on_and_never_forged() {
         message_id: vec![7; 24].into(),
         ..wire::MessageDescriptor::default()
     };
-    let to_a = open(&session, "A", for_output()).await;
+    let to_a = session.open(open_output("A")).await.expect("open");
     let done = to_a
         .put_as(put(
             forged(),
@@ -86,7 +72,7 @@ async fn a_context_is_set_by_the_queue_manager_or_passed_on_and_never_forged() {
     assert_eq!(done.reason, ReasonCode::PRIORITY_EXCEEDS_MAXIMUM.get());
     assert_ne!(done.message_id, vec![7; 24]);
     assert_eq!(done.correlation_id.len(), 24);
-    let from_a = open(&session, "A", for_input()).await;
+    let from_a = input(&session, "A").await;
     let first = get(&from_a).await;
     assert_ne!(first.user_identifier, "root");
     assert_eq!(
@@ -100,9 +86,9 @@ async fn a_context_is_set_by_the_queue_manager_or_passed_on_and_never_forged() {
     // Passed on with its origin, which is the time of the first put.
     let passes = wire::OpenCall {
         pass_all_context: true,
-        ..for_output()
+        ..open_output("B")
     };
-    let to_b = open(&session, "B", passes).await;
+    let to_b = session.open(passes).await.expect("open");
     tokio::time::sleep(Duration::from_millis(5)).await;
     to_b.put_as(put(
         forged(),
@@ -114,7 +100,7 @@ async fn a_context_is_set_by_the_queue_manager_or_passed_on_and_never_forged() {
     ))
     .await
     .expect("passed on");
-    let from_b = open(&session, "B", for_input()).await;
+    let from_b = input(&session, "B").await;
     let second = get(&from_b).await;
     assert_eq!(second.put_time_ms, first.put_time_ms);
     assert_eq!(second.user_identifier, first.user_identifier);
@@ -135,9 +121,8 @@ async fn a_context_is_set_by_the_queue_manager_or_passed_on_and_never_forged() {
         assert_eq!(refused.reason(), ReasonCode::NOT_AUTHORIZED);
     }
     let sets = wire::OpenCall {
-        queue: "A".into(),
         set_all_context: true,
-        ..for_output()
+        ..open_output("A")
     };
     let refused = session.open(sets).await.expect_err("refused");
     assert_eq!(refused.reason(), ReasonCode::NOT_AUTHORIZED);
@@ -147,7 +132,7 @@ async fn a_context_is_set_by_the_queue_manager_or_passed_on_and_never_forged() {
 async fn text_is_converted_for_whoever_asks_and_consumed_all_the_same_if_it_cannot_be() {
     let nodes = node().await;
     let session = nodes.session(1).await;
-    let to_a = open(&session, "A", for_output()).await;
+    let to_a = session.open(open_output("A")).await.expect("open");
     let text = |data: &'static [u8], ccsid| {
         let descriptor = wire::MessageDescriptor {
             format: "MQSTR".into(),
@@ -166,13 +151,12 @@ async fn text_is_converted_for_whoever_asks_and_consumed_all_the_same_if_it_cann
     for call in [text(hello, 37), text(hello, 37), text(b"\xff", 1208)] {
         to_a.put_as(call).await.expect("put");
     }
-    let from_a = open(&session, "A", for_input()).await;
-    let wanted = |convert| wire::GetCall {
-        get: Some(wire::GetRequest {
+    let from_a = input(&session, "A").await;
+    let wanted = |convert| {
+        get_call(wire::GetRequest {
             convert,
             ..wire::GetRequest::default()
-        }),
-        ..wire::GetCall::default()
+        })
     };
     let as_put = from_a.get(wanted(None)).await.expect("got").expect("one");
     assert_eq!(&as_put.message.data[..], hello);
@@ -199,7 +183,7 @@ async fn text_is_converted_for_whoever_asks_and_consumed_all_the_same_if_it_cann
 async fn a_node_that_ends_wakes_who_waits_and_asked_for_it() {
     let mut nodes = node().await;
     let session = nodes.session(1).await;
-    let from_a = open(&session, "A", for_input()).await;
+    let from_a = input(&session, "A").await;
     let waits = from_a.get(wire::GetCall {
         get: Some(wire::GetRequest {
             fail_if_quiescing: true,

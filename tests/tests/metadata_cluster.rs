@@ -19,6 +19,7 @@ mod support;
 use ferrymq_metadata::conformance::{Empty, raft_storage};
 use ferrymq_metadata::{InitializeError, MetadataConfig, ProposeError, Role};
 use ferrymq_objects::{Author, Command};
+use ferrymq_tests::command_line::assert_has;
 use ferrymq_tests::warnings::MEMBERS_CHANGE;
 use ferrymq_types::ReasonCode;
 
@@ -305,10 +306,7 @@ async fn inv_r4_an_emptied_data_directory_under_an_old_id_is_refused() {
     let status = cluster.node(leader).members().await;
     let first = status.members.iter().find(|m| m.member.id == 1).unwrap();
     let problem = first.problem.as_deref().unwrap();
-    assert!(
-        problem.contains("has changed; restore the original"),
-        "{problem}"
-    );
+    assert_has(&problem, "has changed; restore the original");
     cluster.end().await;
 }
 

@@ -2,7 +2,7 @@
 
 use ferrymq_client::{Client, ConsumeMode, wire};
 use ferrymq_tests::cluster::{Nodes, PATIENCE};
-use ferrymq_tests::traffic::{get_from, put_to};
+use ferrymq_tests::traffic::{browse_of, get_call, get_from, open_input, put_to};
 use ferrymq_types::{MessageDescriptor, Properties, Property, PropertyValue, ReasonCode, rfh2};
 
 /// A node with queues of every property control, and a client.
@@ -119,13 +119,9 @@ async fn a_forced_header_comes_with_a_browse_a_get_and_a_delivery_and_survives_a
     for _ in 0..3 {
         client.put(with_header("FORCED")).await.expect("put");
     }
-    nodes.kill(1);
-    nodes.bring_up(1).await;
+    nodes.restart(1).await;
     let client = nodes.client(1).await;
-    let browse = wire::BrowseRequest {
-        queue: "FORCED".into(),
-        ..wire::BrowseRequest::default()
-    };
+    let browse = browse_of("FORCED");
     let mut browsed = client.browse(browse).await.expect("browses");
     let first = browsed.next().await.expect("browsed").expect("there");
     let is_whole = |message: &wire::Message| {
@@ -140,25 +136,20 @@ async fn a_forced_header_comes_with_a_browse_a_get_and_a_delivery_and_survives_a
 
     let session = client.session().await.expect("a session");
     let open = wire::OpenCall {
-        queue: "FORCED".into(),
-        input: wire::InputUse::Shared.into(),
         browse: true,
-        ..wire::OpenCall::default()
+        ..open_input("FORCED", wire::InputUse::Shared)
     };
     let queue = session.open(open).await.expect("opened");
     let browsed = queue.browse(wire::BrowseStep::First, false).await;
     is_whole(&browsed.expect("browsed").expect("there"));
     // Text behind a header is converted before the header says how it is written.
-    let get = wire::GetCall {
-        get: Some(wire::GetRequest {
-            convert: Some(wire::Conversion {
-                coded_character_set_id: 819,
-                encoding: 0,
-            }),
-            ..wire::GetRequest::default()
+    let get = get_call(wire::GetRequest {
+        convert: Some(wire::Conversion {
+            coded_character_set_id: 819,
+            encoding: 0,
         }),
-        ..wire::GetCall::default()
-    };
+        ..wire::GetRequest::default()
+    });
     let got = queue.get(get).await.expect("got").expect("there");
     let (data, _, descriptor) = unfolded(&got.message);
     assert_eq!(data, b"sch\xf6n");

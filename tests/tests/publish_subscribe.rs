@@ -2,8 +2,8 @@
 
 use ferrymq_client::{Client, Session, Subscription, wire};
 use ferrymq_tests::cluster::Nodes;
-use ferrymq_tests::command_line::{Dev, Home, json, text};
-use ferrymq_tests::traffic::{get_from, put_to};
+use ferrymq_tests::command_line::{Dev, Home, assert_has, json, text};
+use ferrymq_tests::traffic::{described, get_call, get_from, get_within, put_to, subscribe_to};
 use ferrymq_types::ReasonCode;
 
 async fn node() -> (Nodes, Client) {
@@ -22,26 +22,9 @@ fn publication(topic: &str, body: &str) -> wire::PutRequest {
     }
 }
 
-fn wanted(name: &str, topic: &str) -> wire::SubscribeCall {
-    wire::SubscribeCall {
-        name: name.into(),
-        topic_string: topic.into(),
-        durable: !name.is_empty(),
-        create: true,
-        resume: !name.is_empty(),
-        ..wire::SubscribeCall::default()
-    }
-}
-
 /// The data and the topic of the next message.
 async fn next(subscription: &Subscription<'_>) -> Option<(String, String)> {
-    let get = wire::GetCall {
-        get: Some(wire::GetRequest {
-            wait_ms: 10_000,
-            ..wire::GetRequest::default()
-        }),
-        ..wire::GetCall::default()
-    };
+    let get = get_call(get_within("", 10_000));
     let queue = subscription.messages.as_ref().expect("its queue is open");
     let message = queue.get(get).await.expect("got")?.message;
     let properties = message.descriptor.unwrap_or_default().properties;
@@ -69,9 +52,9 @@ async fn depth(session: &Session, queue: &str) -> bool {
 async fn a_killed_node_keeps_durable_subscriptions_and_retained_publications() {
     let (mut nodes, client) = node().await;
     let session = client.session().await.expect("a session");
-    let kept = session.subscribe(wanted("kept", "ferry/#")).await;
+    let kept = session.subscribe(subscribe_to("kept", "ferry/#")).await;
     kept.expect("subscribed").close().await.expect("closed");
-    let gone = session.subscribe(wanted("", "ferry/#")).await;
+    let gone = session.subscribe(subscribe_to("", "ferry/#")).await;
     let gone = gone.expect("subscribed").queue;
     nodes
         .define(1, "DEFINE SUB(ADMIN) TOPICSTR('ferry/+') DEST(A)")
@@ -80,27 +63,21 @@ async fn a_killed_node_keeps_durable_subscriptions_and_retained_publications() {
     let mut retained = publication("ferry/dover", "12:15");
     retained.retain = true;
     client.put(retained).await.expect("published");
-    let mut persistent = publication("ferry/calais", "13:00");
-    if let Some(descriptor) = persistent
-        .message
-        .as_mut()
-        .and_then(|m| m.descriptor.as_mut())
-    {
-        descriptor.persistence = wire::Persistence::Persistent.into();
-    }
+    let persistent = described(publication("ferry/calais", "13:00"), |d| {
+        d.set_persistence(wire::Persistence::Persistent);
+    });
     client.put(persistent).await.expect("published");
 
-    nodes.kill(1);
-    nodes.bring_up(1).await;
+    nodes.restart(1).await;
 
     let client = nodes.client(1).await;
     let session = client.session().await.expect("a session");
-    let kept = session.subscribe(wanted("kept", "ferry/#")).await;
+    let kept = session.subscribe(subscribe_to("kept", "ferry/#")).await;
     let kept = kept.expect("taken up");
     assert!(kept.resumed);
     // Of its messages those are left that were persistent.
     expect(&kept, "13:00", "ferry/calais").await;
-    let new = session.subscribe(wanted("", "ferry/+")).await;
+    let new = session.subscribe(subscribe_to("", "ferry/+")).await;
     expect(&new.expect("subscribed"), "12:15", "ferry/dover").await;
     let admin = session.get(get_from("A"), None).await.expect("got");
     assert_eq!(admin.expect("one").data, "13:00");
@@ -124,7 +101,7 @@ async fn publications_are_in_the_unit_of_work_of_their_publisher() {
     let (nodes, client) = node().await;
     let session = client.session().await.expect("a session");
     let subscription = session
-        .subscribe(wanted("", "a"))
+        .subscribe(subscribe_to("", "a"))
         .await
         .expect("subscribed");
     let open = wire::OpenCall {
@@ -162,10 +139,8 @@ async fn publications_are_in_the_unit_of_work_of_their_publisher() {
         .mqsc(1, 1, "DISPLAY TPSTATUS('a')")
         .await
         .expect("shown");
-    assert!(
-        shown.contains("SUBCOUNT(1)") && shown.contains("PUBCOUNT(1)"),
-        "{shown}"
-    );
+    assert_has(&shown, "SUBCOUNT(1)");
+    assert_has(&shown, "PUBCOUNT(1)");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -179,10 +154,8 @@ async fn commands_publish_and_subscribe() {
     assert_eq!(json(&published)["topic"], "news/sport");
     let status = ["mqsc", "-e", "DISPLAY SBSTATUS('reader') DURABLE NUMMSGS"];
     let shown = node.check(&status, 0).0;
-    assert!(
-        shown.contains("NUMMSGS(2)") && shown.contains("DURABLE(YES)"),
-        "{shown}"
-    );
+    assert_has(&shown, "NUMMSGS(2)");
+    assert_has(&shown, "DURABLE(YES)");
     // What came meanwhile; and then it is gone.
     let sub = [&sub[..], &["--remove"]].concat();
     assert_eq!(node.check(&sub, 0).0, "new");

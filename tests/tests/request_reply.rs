@@ -7,7 +7,7 @@ use std::time::Duration;
 use ferrymq_client::{Client, ReplyQueue, Session, reply_to, wire};
 use ferrymq_tests::cluster::Nodes;
 use ferrymq_tests::command_line::{Dev, Home, check, json};
-use ferrymq_tests::traffic::{get_from, get_waiting, put_to};
+use ferrymq_tests::traffic::{get_from, get_waiting, message_of, put_to};
 use ferrymq_types::ReasonCode;
 
 const WAIT: Duration = Duration::from_secs(60);
@@ -43,10 +43,7 @@ async fn serve_one(session: &Session) -> wire::MessageDescriptor {
     let got = session.get(get, Some(unit_of_work)).await.expect("got");
     let request = got.expect("a request");
     let descriptor = request.descriptor.clone().expect("a descriptor");
-    let answer = wire::Message {
-        data: [&request.data[..], b"!"].concat().into(),
-        ..wire::Message::default()
-    };
+    let answer = message_of([&request.data[..], b"!"].concat());
     let put = reply_to(&descriptor, answer).expect("a reply queue");
     session
         .put(put, Some(unit_of_work))
@@ -150,13 +147,7 @@ async fn a_persistent_request_gets_a_persistent_reply_which_a_temporary_queue_re
         client.session().await.expect("a session"),
         client.session().await.expect("a session"),
     );
-    let persistent = || {
-        let mut put = ask("important", 0);
-        let message = put.message.as_mut().expect("a message");
-        let descriptor = message.descriptor.as_mut().expect("a descriptor");
-        descriptor.set_persistence(wire::Persistence::Persistent);
-        put
-    };
+    let persistent = || put_to("SERVICE", "important");
     let requester = asking.requester(model("PERMANENT")).await.expect("opened");
     let (reply, _) = tokio::join!(requester.request(persistent(), WAIT), serve_one(&answering));
     let message = reply.expect("asked").message.expect("a reply");

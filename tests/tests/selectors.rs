@@ -2,7 +2,7 @@
 
 use ferrymq_client::{Client, ClientError, ConsumeMode, wire};
 use ferrymq_tests::cluster::{Nodes, PATIENCE};
-use ferrymq_tests::traffic::{get_from, put_to};
+use ferrymq_tests::traffic::{described, get_from, open_browse, open_input, open_output, put_to};
 use ferrymq_tests::wait::until;
 use ferrymq_types::ReasonCode;
 
@@ -55,11 +55,9 @@ async fn properties_come_back_as_put_and_select() {
     let session = client.session().await.expect("session");
     let queue = session
         .open(wire::OpenCall {
-            queue: "A".into(),
-            input: wire::InputUse::Shared.into(),
             browse: true,
             selector: "number > 40 AND colour LIKE 'r%'".into(),
-            ..wire::OpenCall::default()
+            ..open_input("A", wire::InputUse::Shared)
         })
         .await
         .expect("opened");
@@ -120,26 +118,17 @@ async fn bad_selectors_and_properties_are_refused_with_their_codes() {
         assert_eq!(reason.get(), code, "{text}");
         assert!(text.contains(said), "{text}");
         let open = session.open(wire::OpenCall {
-            queue: "A".into(),
-            browse: true,
             selector: selector.to_owned(),
-            ..wire::OpenCall::default()
+            ..open_browse("A")
         });
         assert_eq!(self::reason(open.await.map(|_| ())).0.get(), code);
     }
     let open = session.open(wire::OpenCall {
-        queue: "A".into(),
-        output: true,
         selector: "TRUE".into(),
-        ..wire::OpenCall::default()
+        ..open_output("A")
     });
     assert_eq!(reason(open.await.map(|_| ())).0.get(), 2516);
-    let with = |properties| {
-        let mut put = numbered(1);
-        let message = put.message.get_or_insert_default();
-        message.descriptor.get_or_insert_default().properties = properties;
-        put
-    };
+    let with = |properties| described(numbered(1), |d| d.properties = properties);
     use wire::property::Value;
     let long = Value::String("x".repeat(70_000));
     for (properties, code) in [
@@ -168,10 +157,8 @@ async fn what_a_selector_judged_is_told_with_a_message_without_one_and_with_deli
     let (got, examined) = counted.expect("answered");
     assert_eq!((got.map(|_| ()), examined), (None, 300));
     let open = wire::OpenCall {
-        queue: "A".into(),
-        input: wire::InputUse::Shared.into(),
         selector: "number >= 99".into(),
-        ..wire::OpenCall::default()
+        ..open_input("A", wire::InputUse::Shared)
     };
     let queue = session.open(open).await.expect("opened");
     let counted = queue.get_counted(wire::GetCall::default()).await;
@@ -201,11 +188,9 @@ async fn a_selection_of_more_than_ten_thousand_messages_is_logged() {
     let session = client.session().await.expect("session");
     let mut answers = Vec::new();
     for number in 0..10_000 {
-        let mut put = numbered(number);
-        let descriptor = put.message.as_mut().and_then(|m| m.descriptor.as_mut());
-        descriptor
-            .expect("described")
-            .set_persistence(wire::Persistence::NonPersistent);
+        let put = described(numbered(number), |d| {
+            d.set_persistence(wire::Persistence::NonPersistent);
+        });
         answers.push(session.send_put_brief(put, None).await.expect("sent"));
     }
     for answer in answers {

@@ -2,7 +2,7 @@
 
 use ferrymq_client::{Client, ClientError, ConsumeMode, Consumer, Session, wire};
 use ferrymq_tests::cluster::{APPLICATION_CHANNEL, Nodes, PATIENCE};
-use ferrymq_tests::traffic::{get_from, get_waiting, put_to};
+use ferrymq_tests::traffic::{get_from, get_waiting, get_within, open_input, put_to};
 use ferrymq_types::{ReasonCode, UnitOfWorkId};
 
 const MIB: usize = 1024 * 1024;
@@ -36,6 +36,11 @@ async fn put_numbers(session: &Session, count: u32) {
     assert_eq!(ids.len(), count as usize, "each has an id of its own");
 }
 
+async fn consume(session: &Session, queue: &str, mode: ConsumeMode, credit: u32) -> Consumer {
+    let consumer = session.consume(get_from(queue), mode, credit).await;
+    consumer.expect("consuming")
+}
+
 async fn text(consumer: &mut Consumer) -> (u64, String, u32) {
     let next = tokio::time::timeout(PATIENCE, consumer.next()).await;
     let delivered = next.expect("in time").expect("delivered");
@@ -53,10 +58,7 @@ async fn pushed_messages_come_in_order_within_credit_and_are_settled_one_by_one_
     let (nodes, client) = node().await;
     let session = client.session().await.expect("a session");
     put_numbers(&session, 1000).await;
-    let mut consumer = session
-        .consume(get_from("A"), ConsumeMode::Settle, 100)
-        .await
-        .expect("consuming");
+    let mut consumer = consume(&session, "A", ConsumeMode::Settle, 100).await;
     let mut held = Vec::new();
     for n in 0..100 {
         let (delivery, data, _) = text(&mut consumer).await;
@@ -97,10 +99,7 @@ async fn l3_a_consumer_with_a_full_window_goes_on_when_it_settles() {
     nodes.define(1, "ALTER QMGR MAXUMSGS(20)").await;
     let session = client.session().await.expect("a session");
     put_numbers(&session, 200).await;
-    let mut consumer = session
-        .consume(get_from("A"), ConsumeMode::Settle, 1000)
-        .await
-        .expect("consuming");
+    let mut consumer = consume(&session, "A", ConsumeMode::Settle, 1000).await;
     // What is settled makes room for as many before the next are locked, else the unit of work would hold too many: 2024.
     for _ in 0..10 {
         let mut window = Vec::new();
@@ -142,10 +141,7 @@ async fn a_pushed_message_joins_the_unit_of_work_of_what_is_made_of_it() {
     let (nodes, client) = node().await;
     let session = client.session().await.expect("a session");
     put_numbers(&session, 2).await;
-    let mut consumer = session
-        .consume(get_from("A"), ConsumeMode::Settle, 10)
-        .await
-        .expect("consuming");
+    let mut consumer = consume(&session, "A", ConsumeMode::Settle, 10).await;
     let (first, ..) = text(&mut consumer).await;
     let (second, ..) = text(&mut consumer).await;
     let unit = UnitOfWorkId::new([7; 16]);
@@ -187,20 +183,14 @@ async fn inv_a5_what_a_lost_session_was_pushed_and_did_not_settle_comes_again() 
     let session = client.session().await.expect("a session");
     put_numbers(&session, 3).await;
     let lost = client.session().await.expect("a session");
-    let mut consumer = lost
-        .consume(get_from("A"), ConsumeMode::Settle, 10)
-        .await
-        .expect("consuming");
+    let mut consumer = consume(&lost, "A", ConsumeMode::Settle, 10).await;
     for _ in 0..3 {
         text(&mut consumer).await;
     }
     // When this is answered, the node knows what the application was given.
     lost.begin(None).await.expect("begun");
     drop((consumer, lost));
-    let mut consumer = session
-        .consume(get_from("A"), ConsumeMode::NoSyncpoint, 1)
-        .await
-        .expect("consuming");
+    let mut consumer = consume(&session, "A", ConsumeMode::NoSyncpoint, 1).await;
     for n in 0..3 {
         let (_, data, backouts) = text(&mut consumer).await;
         assert_eq!((data, backouts), (n.to_string(), 1));
@@ -218,10 +208,7 @@ async fn messages_that_the_application_was_not_given_come_again_as_they_were() {
     put_numbers(&session, 5).await;
     for settles in [true, false] {
         let other = client.session().await.expect("a session");
-        let mut consumer = other
-            .consume(get_from("A"), ConsumeMode::Settle, 10)
-            .await
-            .expect("consuming");
+        let mut consumer = consume(&other, "A", ConsumeMode::Settle, 10).await;
         let (delivery, data, backouts) = text(&mut consumer).await;
         assert_eq!(
             (data.as_str(), backouts),
@@ -234,10 +221,7 @@ async fn messages_that_the_application_was_not_given_come_again_as_they_were() {
         let on_their_way = consumer.stop().await.expect("stopped");
         assert!(on_their_way.len() <= 4);
     }
-    let mut consumer = session
-        .consume(get_from("A"), ConsumeMode::NoSyncpoint, 1)
-        .await
-        .expect("consuming");
+    let mut consumer = consume(&session, "A", ConsumeMode::NoSyncpoint, 1).await;
     for n in 1..5 {
         let (_, data, backouts) = text(&mut consumer).await;
         assert_eq!((data, backouts), (n.to_string(), u32::from(n == 1)));
@@ -275,10 +259,7 @@ async fn of_what_a_killed_application_held_only_what_it_was_given_has_failed() {
     nodes
         .wait_for(1, "DISPLAY QSTATUS(A) IPPROCS", "IPPROCS", "0")
         .await;
-    let mut consumer = session
-        .consume(get_from("A"), ConsumeMode::NoSyncpoint, 20)
-        .await
-        .expect("consuming");
+    let mut consumer = consume(&session, "A", ConsumeMode::NoSyncpoint, 20).await;
     for n in 0..20 {
         let (_, data, backouts) = text(&mut consumer).await;
         assert_eq!((data, backouts), (n.to_string(), u32::from(n < 4)));
@@ -299,10 +280,7 @@ async fn what_an_application_leaves_lying_is_taken_from_it() {
     let unit = hangs.begin(None).await.expect("begun");
     let got = hangs.get(get_from("A"), Some(unit)).await.expect("got");
     assert_eq!(&got.expect("a message").data[..], b"A");
-    let mut consumer = hangs
-        .consume(get_from("B"), ConsumeMode::Settle, 1)
-        .await
-        .expect("consuming");
+    let mut consumer = consume(&hangs, "B", ConsumeMode::Settle, 1).await;
     let (delivery, ..) = text(&mut consumer).await;
     for queue in ["A", "B"] {
         let get = get_waiting(queue);
@@ -331,10 +309,7 @@ async fn a_consumer_ends_with_the_reason_and_without_credit_there_is_none() {
     assert_eq!(reason("A", 0).await, ReasonCode::OPTIONS_ERROR);
     assert_eq!(reason("NONE", 1).await, ReasonCode::UNKNOWN_OBJECT_NAME);
     put_numbers(&session, 1).await;
-    let mut consumer = session
-        .consume(get_from("A"), ConsumeMode::Settle, 2)
-        .await
-        .expect("consuming");
+    let mut consumer = consume(&session, "A", ConsumeMode::Settle, 2).await;
     let (delivery, ..) = text(&mut consumer).await;
     nodes.define(1, "ALTER QLOCAL(A) GET(DISABLED)").await;
     let error = consumer.next().await.expect_err("ended");
@@ -382,10 +357,7 @@ async fn inv_c6_large_messages_pass_in_chunks_and_hold_up_nothing() {
     session.commit(unit).await.expect("committed");
     begun.wait().await.expect("begun");
     put.wait().await.expect("put");
-    let mut consumer = session
-        .consume(get_from("A"), ConsumeMode::Settle, 1)
-        .await
-        .expect("consuming");
+    let mut consumer = consume(&session, "A", ConsumeMode::Settle, 1).await;
     let delivered = consumer.next().await.expect("delivered");
     assert!(delivered.message.data == data, "byte for byte");
 }
@@ -397,10 +369,7 @@ async fn inv_l3_a_client_that_stops_reading_holds_up_only_itself() {
     let session = client.session().await.expect("a session");
     let idle = nodes.client(1).await;
     let idle = idle.session().await.expect("a session");
-    let consumer = idle
-        .consume(get_from("A"), ConsumeMode::NoSyncpoint, 1_000_000)
-        .await
-        .expect("consuming");
+    let consumer = consume(&idle, "A", ConsumeMode::NoSyncpoint, 1_000_000).await;
 
     for _ in 0..20 {
         put_numbers(&session, 1000).await;
@@ -415,10 +384,7 @@ async fn inv_l3_a_client_that_stops_reading_holds_up_only_itself() {
 async fn a_get_that_waits_ends_with_its_session() {
     let (_nodes, client) = node().await;
     let session = client.session().await.expect("a session");
-    let get = wire::GetRequest {
-        wait_ms: 3_600_000,
-        ..get_from("A")
-    };
+    let get = get_within("A", 3_600_000);
     let waiting = session.send_get(get, None).await.expect("sent");
     let other = client.session().await.expect("a session");
     let closing = tokio::time::timeout(PATIENCE, session.close()).await;
@@ -438,11 +404,9 @@ async fn a_queue_is_opened_browsed_with_locks_got_under_the_cursor_and_closed() 
     let session = client.session().await.expect("a session");
     put_numbers(&session, 3).await;
     let open = |input: wire::InputUse, browse| wire::OpenCall {
-        queue: "A".into(),
-        input: input.into(),
         browse,
         output: true,
-        ..wire::OpenCall::default()
+        ..open_input("A", input)
     };
     let queue = session
         .open(open(wire::InputUse::Exclusive, true))

@@ -5,22 +5,20 @@ use std::time::Instant;
 
 use ferrymq_client::Session;
 use ferrymq_client::wire::PutRequest;
-use ferrymq_tests::cluster::{APPLICATION_CHANNEL, Nodes, binary};
+use ferrymq_tests::cluster::Nodes;
 use ferrymq_tests::small_disk::SmallDisk;
 use ferrymq_tests::traffic::{get_from, non_persistent, put_to};
 use ferrymq_tests::wait::until;
 use ferrymq_tests::warnings::DISK_FULL;
 use ferrymq_types::ReasonCode;
 
+use crate::storage_faults;
+
 /// Bytes of a message.
 const LENGTH: usize = 8 * 1024;
 
 async fn start(nodes: &mut Nodes) -> Session {
-    nodes.bring_up(1).await;
-    nodes
-        .define(1, "DEFINE QLOCAL(A) MAXDEPTH(1000000) REPLACE")
-        .await;
-    nodes.define(1, APPLICATION_CHANNEL).await;
+    storage_faults::start(nodes).await;
     nodes.session(1).await
 }
 
@@ -53,6 +51,26 @@ async fn get(session: &Session, number: u32) {
     assert!(data[4..].iter().all(|b| u32::from(*b) == number % 251));
 }
 
+/// Puts until one is refused. Returns how many fitted, and the reason.
+async fn fill(session: &Session) -> (u32, ReasonCode) {
+    for puts in 0..20_000 {
+        if let Err(reason) = put(session, puts..puts + 1).await {
+            return (puts, reason);
+        }
+    }
+    panic!("no put is refused");
+}
+
+/// Puts a persistent message, and gets it after the `count` messages before it.
+async fn drain_to_persistent(session: &Session, count: u32) {
+    session.put(put_to("A", "last"), None).await.expect("put");
+    for number in 0..count {
+        get(session, number).await;
+    }
+    let last = session.get(get_from("A"), None).await.expect("got");
+    assert_eq!(&last.expect("a message").data[..], b"last");
+}
+
 fn bytes_in(directory: &Path) -> u64 {
     let entries = std::fs::read_dir(directory).into_iter().flatten();
     let lengths = entries.map(|e| e.and_then(|e| e.metadata()).map_or(0, |m| m.len()));
@@ -70,11 +88,7 @@ fn resident(nodes: &Nodes) -> u64 {
 
 /// The position of the journal of a node that does not run.
 fn position(nodes: &Nodes) -> u64 {
-    let output = std::process::Command::new(binary())
-        .args(["store", "check", "-o", "json"])
-        .arg(nodes.data(1).join("qmgrs/QM1"))
-        .output()
-        .expect("run ferrymq");
+    let output = storage_faults::store_check(&nodes.data(1).join("qmgrs/QM1"));
     let said: serde_json::Value = serde_json::from_slice(&output.stdout).expect("JSON");
     said[0]["position"].as_u64().expect("a position")
 }
@@ -141,27 +155,12 @@ async fn at_the_limit_of_the_disk_puts_are_refused_with_2071_and_others_go_on() 
     nodes.expect_logged(&["FMQ9015E"]);
     nodes.set_storage(1, "non_persistent_memory = \"4MiB\"\nspill = \"32MiB\"\n");
     let session = start(&mut nodes).await;
-    let mut puts = 0;
-    let refusal = loop {
-        match put(&session, puts..puts + 1).await {
-            Ok(()) => puts += 1,
-            Err(reason) => break reason,
-        }
-        assert!(puts < 20_000, "no limit");
-    };
+    let (puts, refusal) = fill(&session).await;
     assert_eq!(refusal, ReasonCode::STORAGE_NOT_AVAILABLE);
     assert!(puts > 4_000, "{puts} fitted");
     nodes.wait_logged(1, "FMQ9015E").await;
     // Persistent messages are not concerned.
-    session
-        .put(put_to("A", b"last".to_vec()), None)
-        .await
-        .expect("put");
-    for number in 0..puts {
-        get(&session, number).await;
-    }
-    let last = session.get(get_from("A"), None).await.expect("got");
-    assert_eq!(&last.expect("a message").data[..], b"last");
+    drain_to_persistent(&session, puts).await;
     put(&session, 0..1_000).await.expect("there is room again");
 }
 
@@ -177,26 +176,11 @@ async fn inv_s5_on_a_full_disk_puts_are_refused_with_2192_until_there_is_room() 
         return;
     };
     let session = start(&mut nodes).await;
-    let mut puts = 0;
-    let refusal = loop {
-        match put(&session, puts..puts + 1).await {
-            Ok(()) => puts += 1,
-            Err(reason) => break reason,
-        }
-        assert!(puts < 20_000, "the disk does not fill");
-    };
+    let (puts, refusal) = fill(&session).await;
     assert_eq!(refusal, ReasonCode::STORAGE_MEDIUM_FULL);
     assert!(puts > 2_000, "{puts} fitted");
     // Persistent messages are on another disk, and what was taken is there.
-    session
-        .put(put_to("A", b"last".to_vec()), None)
-        .await
-        .expect("put");
-    for number in 0..puts {
-        get(&session, number).await;
-    }
-    let last = session.get(get_from("A"), None).await.expect("got");
-    assert_eq!(&last.expect("a message").data[..], b"last");
+    drain_to_persistent(&session, puts).await;
     until("puts succeed again", async || {
         let check = |reason: &ReasonCode| assert_eq!(*reason, ReasonCode::STORAGE_MEDIUM_FULL);
         put(&session, 0..1_000).await.inspect_err(check).is_ok()

@@ -20,7 +20,7 @@ async fn started() -> Nodes {
     nodes
 }
 
-async fn start(nodes: &mut Nodes) {
+pub(crate) async fn start(nodes: &mut Nodes) {
     nodes.bring_up(1).await;
     nodes
         .define(1, "DEFINE QLOCAL(A) MAXDEPTH(1000000) REPLACE")
@@ -41,7 +41,7 @@ async fn drain(nodes: &Nodes) -> Vec<u32> {
     traffic::drain(&nodes.client(1).await, "A").await
 }
 
-fn store_check(directory: &Path) -> Output {
+pub(crate) fn store_check(directory: &Path) -> Output {
     Command::new(binary())
         .args(["store", "check", "-o", "json"])
         .arg(directory)

@@ -260,9 +260,6 @@ impl World {
         random.fill(&mut id);
         let mut put = crate::traffic::put_to(queue, name.data(100));
         put.unit_of_work_id = bytes::Bytes::copy_from_slice(&id);
-        if let Some(descriptor) = put.message.as_mut().and_then(|m| m.descriptor.as_mut()) {
-            descriptor.persistence = wire::Persistence::Persistent.into();
-        }
         loop {
             let connection = self.connect(name.flow.from).await;
             match bounded(connection.session.put(put.clone(), None)).await {
@@ -408,11 +405,8 @@ impl Producer {
             wire::Persistence::NonPersistent
         };
         let data = name.data(length);
-        let mut put = crate::traffic::put_to(&format!("OUT.{}", self.flow.to), data);
-        if let Some(descriptor) = put.message.as_mut().and_then(|m| m.descriptor.as_mut()) {
-            descriptor.persistence = persistence.into();
-        }
-        put
+        let put = crate::traffic::put_to(&format!("OUT.{}", self.flow.to), data);
+        crate::traffic::described(put, |d| d.set_persistence(persistence))
     }
 
     fn unit_of_work(&mut self) -> UnitOfWorkId {

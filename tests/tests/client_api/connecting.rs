@@ -2,7 +2,7 @@
 
 use ferrymq_proto::v1::{self, session_answer::Answer, session_call::Call};
 use ferrymq_tests::cluster::Nodes;
-use ferrymq_tests::traffic::{get_from, put_to};
+use ferrymq_tests::traffic::{get_call, get_from, open_browse, put_to, subscribe_to};
 use serde_json::json;
 
 use crate::client_api::support::*;
@@ -40,10 +40,7 @@ async fn regression_no_call_is_served_by_a_queue_manager_that_it_did_not_name() 
     stub.put(put_at("QM1")).await.unwrap();
     let mut session = Session::open(&mut stub).await;
     let calls = vec![
-        Call::Get(v1::GetCall {
-            get: Some(get_at("QM2")),
-            ..Default::default()
-        }),
+        Call::Get(get_call(get_at("QM2"))),
         Call::Put(v1::PutCall {
             put: Some(put_at("QM2")),
             ..Default::default()
@@ -86,10 +83,7 @@ async fn regression_sessions_reach_each_queue_manager_of_a_node() {
     }
     for name in ["QM2", "QM1"] {
         let mut session = Session::open(&mut stub).await;
-        let call = Call::Get(v1::GetCall {
-            get: Some(get_at(name)),
-            ..Default::default()
-        });
+        let call = Call::Get(get_call(get_at(name)));
         let Answer::Get(got) = session.call(call).await else {
             panic!("{name} refused")
         };
@@ -306,16 +300,12 @@ async fn regression_a_selector_error_says_where_and_why() {
     let mut session = Session::open(&mut stub).await;
     for call in [
         Call::Open(v1::OpenCall {
-            queue: "A".into(),
-            browse: true,
             selector: selector.into(),
-            ..Default::default()
+            ..open_browse("A")
         }),
         Call::Subscribe(v1::SubscribeCall {
-            topic_string: "news".into(),
-            create: true,
             selector: selector.into(),
-            ..Default::default()
+            ..subscribe_to("", "news")
         }),
     ] {
         let Answer::Error(error) = session.call(call).await else {

@@ -1,7 +1,7 @@
 //! Ordinary input is accepted, and the error for wrong input names the field.
 
 use ferrymq_proto::v1::{self, session_answer::Answer, session_call::Call};
-use ferrymq_tests::traffic::{get_from, put_to};
+use ferrymq_tests::traffic::{get_from, put_to, subscribe_to};
 use ferrymq_types::{MessageDescriptor, Properties, Property, PropertyValue, rfh2};
 
 use crate::client_api::support::*;
@@ -232,13 +232,8 @@ async fn resuming_a_subscription_with_other_terms_shows_both() {
     let (_nodes, mut stub) = node(&[]).await;
     let subscribe = |topic: &str, selector: &str| {
         Call::Subscribe(v1::SubscribeCall {
-            name: "audit".into(),
-            topic_string: topic.into(),
             selector: selector.into(),
-            durable: true,
-            create: true,
-            resume: true,
-            ..Default::default()
+            ..subscribe_to("audit", topic)
         })
     };
     let mut session = Session::open(&mut stub).await;

@@ -129,14 +129,7 @@ async fn regression_reply_and_sub_go_on_after_a_restart() {
 fn regression_output_trouble_does_not_count_against_messages() {
     let home = Home::new();
     let dev = Dev::start(&home);
-    dev.check(
-        &[
-            "mqsc",
-            "-e",
-            "DEFINE QLOCAL(Q) BOTHRESH(1) BOQNAME(DEV.QUEUE.2)",
-        ],
-        0,
-    );
+    dev.define(&["DEFINE QLOCAL(Q) BOTHRESH(1) BOQNAME(DEV.QUEUE.2)"]);
     let to_full_disk = |line| {
         check(
             &command(&home, line)

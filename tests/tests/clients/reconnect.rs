@@ -5,6 +5,7 @@ use std::time::Duration;
 use ferrymq_client::{Connection, ConnectionError, Get, Outcome, Put, Reconnect, ReplyQueue, wire};
 use ferrymq_tests::cluster::PATIENCE;
 use ferrymq_tests::command_line::assert_has;
+use ferrymq_tests::traffic::{open_input, open_output};
 use futures::poll;
 use nix::sys::signal::Signal;
 use serde_json::json;
@@ -139,14 +140,7 @@ async fn a_frozen_node_is_left_and_its_put_is_in_doubt_until_it_returns() {
 async fn handles_consumers_and_subscriptions_survive_a_restart_and_a_transaction_reports_2003() {
     let mut site = Site::start(1).await;
     let connection = Connection::connect(site.options("QM1")).await.unwrap();
-    let queue = connection
-        .open(wire::OpenCall {
-            queue: "ORDERS".into(),
-            output: true,
-            ..Default::default()
-        })
-        .await
-        .unwrap();
+    let queue = connection.open(open_output("ORDERS")).await.unwrap();
     let kept = connection.subscribe(durable()).await.unwrap();
     let plain = connection
         .subscribe(wire::SubscribeCall {
@@ -214,10 +208,8 @@ async fn objects_that_the_old_session_holds_are_restored_when_it_ends() {
     let (_site, relay, connection) = relayed().await;
     let subscription = connection.subscribe(durable()).await.unwrap();
     let model = wire::OpenCall {
-        queue: "SYSTEM.DEFAULT.MODEL.QUEUE".into(),
-        input: wire::InputUse::Shared.into(),
         output: true,
-        ..Default::default()
+        ..open_input("SYSTEM.DEFAULT.MODEL.QUEUE", wire::InputUse::Shared)
     };
     let temporary = connection.open(model).await.unwrap();
     relay.set(Fault::CutClient);

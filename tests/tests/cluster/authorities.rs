@@ -2,7 +2,10 @@
 
 use ferrymq_client::{Client, ClientError, wire};
 use ferrymq_tests::cluster::{APPLICATION_CHANNEL, Nodes};
-use ferrymq_tests::traffic::{get_from, put_to};
+use ferrymq_tests::command_line::assert_has;
+use ferrymq_tests::traffic::{
+    get_from, non_persistent, open_browse, open_input, put_to, subscribe_to,
+};
 use ferrymq_tests::wait::until;
 
 const APP: &str = "PRINCIPAL('app')";
@@ -40,11 +43,7 @@ async fn put_get_browse(nodes: &Nodes, name: &str) -> [u32; 3] {
         Ok(session) => session,
         Err(error) => return [code(put), error.reason().get(), error.reason().get()],
     };
-    let browse = wire::OpenCall {
-        queue: "IN".into(),
-        browse: true,
-        ..wire::OpenCall::default()
-    };
+    let browse = open_browse("IN");
     let browse = code(session.open(browse).await);
     let get = session.get(get_from("IN"), None).await;
     [code(put), code(get), browse]
@@ -62,10 +61,7 @@ async fn two_applications_may_do_what_records_allow_each() {
     assert_eq!(put_get_browse(&nodes, "other").await, [0, 0, 0]);
 
     let first = set(&nodes, "OBJTYPE(QMGR)", APP, "AUTHADD(CONNECT)").await;
-    assert!(
-        first.contains("FMQ8034W: Authority records are now enforced"),
-        "{first}"
-    );
+    assert_has(&first, "FMQ8034W: Authority records are now enforced");
     assert_eq!(put_get_browse(&nodes, "app").await, [2035, 2035, 2035]);
     let queue = "PROFILE('I*') OBJTYPE(QUEUE)";
     set(&nodes, queue, APP, "AUTHADD(PUT,GET)").await;
@@ -97,21 +93,15 @@ async fn two_applications_may_do_what_records_allow_each() {
     // Who makes a queue from a model may do everything with it; nobody else may.
     let model = "PROFILE('SYSTEM.DEFAULT.MODEL.QUEUE') OBJTYPE(QUEUE)";
     let open = || wire::OpenCall {
-        queue: "SYSTEM.DEFAULT.MODEL.QUEUE".into(),
-        input: wire::InputUse::AsQueueDefined.into(),
         dynamic_queue: "REPLY.*".into(),
-        ..wire::OpenCall::default()
+        ..open_input("SYSTEM.DEFAULT.MODEL.QUEUE", wire::InputUse::AsQueueDefined)
     };
     set(&nodes, model, APP, "AUTHADD(GET)").await;
     assert_eq!(code(session.open(open()).await), 2035);
     set(&nodes, model, APP, "AUTHADD(DSP)").await;
     let made = session.open(open()).await.expect("made");
     let name = made.resolved_queue.clone();
-    let mut to_myself = put_to(&name, "to myself".to_owned());
-    if let Some(message) = &mut to_myself.message {
-        let descriptor = message.descriptor.get_or_insert_default();
-        descriptor.persistence = wire::Persistence::NonPersistent.into();
-    }
+    let to_myself = non_persistent(&name, "to myself");
     session.put(to_myself, None).await.expect("put");
     let by_other = client(&nodes, "other")
         .await
@@ -160,11 +150,7 @@ async fn topics_are_published_to_and_subscribed_by_those_who_may() {
         code(app.put(put).await)
     };
     let subscribe = async |topic: &str| {
-        let call = wire::SubscribeCall {
-            topic_string: topic.into(),
-            create: true,
-            ..wire::SubscribeCall::default()
-        };
+        let call = subscribe_to("", topic);
         code(session.subscribe(call).await.map(drop))
     };
     let all = async || {

@@ -2,6 +2,8 @@
 
 use ferrymq_client::{Client, wire};
 use ferrymq_tests::cluster::Nodes;
+use ferrymq_tests::command_line::assert_has;
+use ferrymq_tests::traffic::get_from;
 use ferrymq_tests::warnings::REFUSALS;
 
 /// As which user a message of the application arrives, or why it may not connect.
@@ -14,10 +16,7 @@ async fn user(nodes: &Nodes) -> Result<String, u32> {
         ..wire::PutRequest::default()
     };
     client.put(put).await.map_err(|e| e.reason().get())?;
-    let get = wire::GetRequest {
-        queue: "IN".into(),
-        ..wire::GetRequest::default()
-    };
+    let get = get_from("IN");
     let got = client.get(get).await.map_err(|e| e.reason().get())?;
     let descriptor = got.and_then(|got| got.descriptor);
     Ok(descriptor.unwrap_or_default().user_identifier)
@@ -74,9 +73,9 @@ async fn chlauth_maps_and_refuses_applications_and_queue_managers() {
         .define(1, "DISPLAY CHLAUTH('APP.X') MATCH(RUNCHECK) ADDRESS('192.0.2.7') CLNTUSER('app') SSLPEER('CN=app,O=FerryMQ')")
         .await;
     assert!(checked.contains("CHLAUTH(APP.*)"), "{checked}");
-    assert!(
-        checked.contains("AMQ9783I: Channel will run using MCAUSER('orders')."),
-        "{checked}"
+    assert_has(
+        &checked,
+        "AMQ9783I: Channel will run using MCAUSER('orders').",
     );
     let bad = nodes
         .mqsc(
@@ -105,8 +104,7 @@ async fn chlauth_maps_and_refuses_applications_and_queue_managers() {
     nodes.define(2, "PING CHANNEL(QM2.TO.QM1)").await;
 
     // The records are definitions as others are: a restart keeps them.
-    nodes.kill(1);
-    nodes.bring_up(1).await;
+    nodes.restart(1).await;
     let shown = nodes
         .define(1, "DISPLAY CHLAUTH('APP.*') TYPE(SSLPEERMAP) ALL")
         .await;

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use ferrymq_client::wire;
 use ferrymq_tests::cluster::{APPLICATION_CHANNEL, Nodes};
-use ferrymq_tests::traffic::{get_from, get_waiting, put_to};
+use ferrymq_tests::traffic::{get_from, get_waiting, open_output, put_to};
 use ferrymq_tests::wait::{eventually, require, until};
 
 /// `CLWLWGHT` of QM2, QM3 and QM4.
@@ -79,10 +79,8 @@ async fn a_cluster_queue_spreads_by_weight_and_survives_the_loss_of_a_place() {
     let session = client.session().await.expect("a session");
     let bound = loop {
         let open = wire::OpenCall {
-            queue: "ORDERS".into(),
-            output: true,
             binding: wire::Binding::OnOpen.into(),
-            ..wire::OpenCall::default()
+            ..open_output("ORDERS")
         };
         let queue = session.open(open).await.expect("opened");
         if queue.resolved_queue_manager == "QM4" {

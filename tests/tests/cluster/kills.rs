@@ -6,14 +6,10 @@ use ferrymq_tests::cluster::Nodes;
 use ferrymq_tests::traffic;
 use rand::{RngExt as _, SeedableRng as _};
 
+use crate::chaos::number;
+
 /// How often a node is killed; `FERRYMQ_KILLS` says otherwise.
 const KILLS: u32 = 10;
-
-fn number(name: &str, default: u64) -> u64 {
-    std::env::var(name)
-        .ok()
-        .map_or(default, |text| text.parse().expect("a number"))
-}
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn inv_c1_kills_at_random_moments_lose_and_repeat_nothing() {
@@ -41,8 +37,7 @@ async fn inv_c1_kills_at_random_moments_lose_and_repeat_nothing() {
         // The random moment of the kill.
         tokio::time::sleep(Duration::from_millis(random.random_range(20..400))).await;
         let node = if random.random_bool(0.5) { 1 } else { 2 };
-        nodes.kill(node);
-        nodes.bring_up(node).await;
+        nodes.restart(node).await;
         if (kill + 1) % 10 == 0 {
             println!(
                 "{} kills, producer done: {}",
@@ -70,12 +65,7 @@ async fn inv_c1_kills_at_random_moments_lose_and_repeat_nothing() {
     // The sender deletes its last batch only after the confirmation.
     nodes.wait_depth(1, "QM2", 0).await;
     for (queue, node) in [("IN", 2), ("DLQ", 2)] {
-        let display = format!("DISPLAY QLOCAL({queue}) CURDEPTH");
-        let depth = nodes.attribute(node, &display, "CURDEPTH").await;
-        assert_eq!(
-            depth.as_deref(),
-            Some("0"),
-            "{queue} of QM{node} at the end"
-        );
+        let depth = nodes.depth(node, queue).await;
+        assert_eq!(depth, 0, "{queue} of QM{node} at the end");
     }
 }

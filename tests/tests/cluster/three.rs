@@ -2,6 +2,7 @@
 
 use ferrymq_client::{Client, wire};
 use ferrymq_tests::cluster::{APPLICATION_CHANNEL, Nodes};
+use ferrymq_tests::traffic::{get_within, message_of};
 use ferrymq_tests::wait::eventually;
 
 async fn three() -> Nodes {
@@ -58,21 +59,14 @@ async fn inv_r3_without_a_majority_definitions_are_refused_and_messages_flow() {
         "{refused}"
     );
     let client = nodes.client(1).await;
-    let message = wire::Message {
-        data: "x".into(),
-        ..wire::Message::default()
-    };
+    let message = message_of("x");
     let put = wire::PutRequest {
         queue: "A".into(),
         message: Some(message),
         ..wire::PutRequest::default()
     };
     client.put(put).await.expect("put without a majority");
-    let get = wire::GetRequest {
-        queue: "A".into(),
-        wait_ms: 1000,
-        ..wire::GetRequest::default()
-    };
+    let get = get_within("A", 1000);
     let got = client.get(get).await.expect("get").expect("the message");
     assert_eq!(&got.data[..], b"x");
     // Once a majority has settled the log, the node surely refuses at once or takes the change again.

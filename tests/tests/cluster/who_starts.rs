@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use ferrymq_tests::cluster::{Nodes, PATIENCE};
+use ferrymq_tests::command_line::assert_has;
 use ferrymq_tests::traffic;
 use ferrymq_tests::wait::{eventually, require, until};
 use ferrymq_tests::warnings::REFUSALS;
@@ -64,8 +65,7 @@ async fn every_message_arrives_once(nodes: &mut Nodes, starter: usize) {
     for number in [1, 2] {
         // The moment of the kill is anybody's.
         tokio::time::sleep(Duration::from_millis(150)).await;
-        nodes.kill(number);
-        nodes.bring_up(number).await;
+        nodes.restart(number).await;
         run(nodes, starter).await;
     }
     producer.await.expect("the producer");
@@ -87,10 +87,7 @@ async fn requester_server_the_requester_starts_and_the_server_sends() {
         let shown = nodes.define(number, &display).await;
         assert!(shown.contains(&format!("CHLTYPE({of_type})")), "{shown}");
         assert!(shown.contains(&format!("RQMNAME({partner})")), "{shown}");
-        assert!(
-            shown.contains(&format!("SSLPEER(CN={partner},O=FerryMQ)")),
-            "{shown}"
-        );
+        assert_has(&shown, &format!("SSLPEER(CN={partner},O=FerryMQ)"));
     }
 }
 
@@ -118,8 +115,7 @@ async fn sender_receiver_and_sender_requester_the_sender_starts() {
 async fn a_requester_that_ran_calls_again_when_its_queue_manager_starts() {
     let mut nodes = two("SVR", "RQSTR", &[2]).await;
     run(&nodes, 2).await;
-    nodes.kill(2);
-    nodes.bring_up(2).await;
+    nodes.restart(2).await;
     let display = format!("DISPLAY CHSTATUS({CHANNEL}) ALL");
     for number in [2, 1] {
         nodes.wait_for(number, &display, "STATUS", "RUNNING").await;

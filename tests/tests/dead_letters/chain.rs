@@ -7,7 +7,9 @@ use ferrymq_client::admin_wire::{ListAccountRequest, MoveExpiry, MoveFilter, Mov
 use ferrymq_client::{Client, Session, wire};
 use ferrymq_tests::cluster::Nodes;
 use ferrymq_tests::command_line::text;
-use ferrymq_tests::traffic::{get_from, get_waiting, put_to};
+use ferrymq_tests::traffic::{
+    get_from, get_waiting, non_persistent, open_browse, put_to, text_property,
+};
 use ferrymq_tests::wait::{eventually, require, until};
 use ferrymq_types::DeadLetterHeader;
 
@@ -242,11 +244,7 @@ async fn a_dead_letter_queue_is_not_deleted_with_what_is_on_it() {
     let session = client.session().await.expect("session");
     client.put(put_to("A", "x")).await.expect("put");
     fail_next(&session, "A").await;
-    let browse = wire::OpenCall {
-        queue: "DLQ.A".into(),
-        browse: true,
-        ..wire::OpenCall::default()
-    };
+    let browse = open_browse("DLQ.A");
     let open = session.open(browse).await.expect("opened");
     let refused = open.close_with(wire::CloseOption::DeletePurge).await;
     assert_eq!(refused.expect_err("refused").reason().get(), 2045);
@@ -300,10 +298,7 @@ async fn what_comes_back_is_as_it_was_put_and_expires_as_chosen() {
         descriptor.persistence = persistence.into();
         descriptor.priority = Some(7);
         descriptor.expiry = Some(HOUR);
-        descriptor.properties = vec![wire::Property {
-            name: "colour".into(),
-            value: Some(wire::property::Value::String("red".into())),
-        }];
+        descriptor.properties = vec![text_property("colour", "red")];
         let properties = descriptor.properties.clone();
         for (expiry, expires) in [
             (MoveExpiry::Remaining, true),
@@ -347,10 +342,7 @@ async fn usedlq_no_stops_the_channel_or_discards_by_persistence() {
     let nowhere = "DEFINE QREMOTE(NOWHERE) RNAME(NOT.THERE) RQMNAME(QM2) XMITQ(QM2)";
     nodes.define(1, nowhere).await;
     let client = nodes.client(1).await;
-    let mut fast = put_to("NOWHERE", "fast");
-    let message = fast.message.get_or_insert_default();
-    let descriptor = message.descriptor.get_or_insert_default();
-    descriptor.persistence = wire::Persistence::NonPersistent.into();
+    let fast = non_persistent("NOWHERE", "fast");
     client.put(fast).await.expect("put");
     let discarded = discarded_at(&nodes, 2).await;
     assert_eq!(discarded, BTreeSet::from([2085]), "unknown queue");

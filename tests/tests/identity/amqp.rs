@@ -5,6 +5,7 @@ use std::process::{Child, Command, Stdio};
 
 use ferrymq_tests::amqp::{self, Endpoint, Library, StockClient};
 use ferrymq_tests::cluster::{Nodes, private_address};
+use ferrymq_tests::command_line::assert_has;
 use ferrymq_tests::wait::until;
 use serde_json::{Value, json};
 
@@ -140,14 +141,10 @@ async fn amqp_connections_are_shown_audited_and_ended_when_their_admission_is_re
         .define(1, "DISPLAY CHSTATUS(AMQP) CHLTYPE(AMQP) ALL")
         .await;
     let connections = site.nodes.define(1, "DISPLAY CONN(*) ALL").await;
-    assert!(
-        status.contains("MCAUSER(bob)") && status.contains("STATUS(RUNNING)"),
-        "{status}"
-    );
-    assert!(
-        connections.contains("CHANNEL(AMQP)") && connections.contains("USERID(bob)"),
-        "{connections}"
-    );
+    assert_has(&status, "MCAUSER(bob)");
+    assert_has(&status, "STATUS(RUNNING)");
+    assert_has(&connections, "CHANNEL(AMQP)");
+    assert_has(&connections, "USERID(bob)");
     let scraped =
         amqp::run(Command::new("curl").args(["-sS", &format!("http://{metrics}/metrics")]));
     assert!(

@@ -1,7 +1,7 @@
 //! The audit log, and secrets in output.
 
 use ferrymq_tests::cluster::Nodes;
-use ferrymq_tests::command_line::json;
+use ferrymq_tests::command_line::{assert_has, json};
 
 use crate::identity::support::{Caller, PASSWORD, add_user, cli, cli_error, one_node};
 use crate::identity::web::Web;
@@ -17,8 +17,7 @@ async fn the_log_survives_a_kill_and_reveals_an_edit() {
     nodes.mqsc(1, 1, "DELETE QLOCAL(Q)").await.unwrap_err();
     cli(&nodes, "browse Q --channel APP");
     cli(&nodes, "dump --all");
-    nodes.kill(1);
-    nodes.bring_up(1).await;
+    nodes.restart(1).await;
 
     let listed = cli(&nodes, "log audit -o json");
     let summary = |line| {
@@ -59,10 +58,7 @@ async fn the_log_survives_a_kill_and_reveals_an_edit() {
     )
     .unwrap();
     let error = cli_error(&nodes, "log audit --verify");
-    assert!(
-        error.contains("1.jsonl, line 2: entry 2 does not match its hash"),
-        "{error}"
-    );
+    assert_has(&error, "1.jsonl, line 2: entry 2 does not match its hash");
 }
 
 #[tokio::test]

@@ -2,7 +2,7 @@
 
 use ferrymq_client::wire;
 use ferrymq_tests::cluster::Nodes;
-use ferrymq_tests::command_line::text;
+use ferrymq_tests::command_line::{assert_has, text};
 use ferrymq_tests::traffic::put_to;
 use ferrymq_tests::warnings::REFUSALS;
 
@@ -149,10 +149,7 @@ async fn a_partner_exchanges_messages_and_its_ca_issues_nobody_else() {
         &nodes,
         "auth explain - --via APP.SVRCONN --client-cert false-app.crt",
     );
-    assert!(
-        explained.contains("CA is not trusted for channel APP.SVRCONN"),
-        "{explained}"
-    );
+    assert_has(&explained, "CA is not trusted for channel APP.SVRCONN");
 
     // A sender accepts the bank's certificate only on the bank's channel.
     let alter = format!(

@@ -8,8 +8,8 @@ use ferrymq_client::{Client, ClientError, wire};
 use ferrymq_proto::DESCRIPTOR_SET;
 use ferrymq_tests::amqp::{Endpoint, Library, StockClient};
 use ferrymq_tests::cluster::{Nodes, private_address};
-use ferrymq_tests::command_line::{check, text};
-use ferrymq_tests::traffic::put_to;
+use ferrymq_tests::command_line::{assert_has, check, text};
+use ferrymq_tests::traffic::{open_input, put_to, subscribe_to, text_property};
 use ferrymq_tests::warnings::REFUSALS;
 use ferrymq_types::{DeadLetterHeader, MessageDescriptor, ReasonCode, Timestamp};
 use prost::Message as _;
@@ -294,10 +294,8 @@ impl Site {
     async fn create_queue(&self, name: &str) -> u32 {
         let session = self.nodes.session(2).await;
         let open = wire::OpenCall {
-            queue: "MODEL".into(),
             dynamic_queue: name.into(),
-            input: wire::InputUse::AsQueueDefined.into(),
-            ..wire::OpenCall::default()
+            ..open_input("MODEL", wire::InputUse::AsQueueDefined)
         };
         code(session.open(open).await)
     }
@@ -316,10 +314,7 @@ impl Site {
             "auth explain app WAGES.ALIAS --group Applications --need put",
         );
         assert!(explained.contains("OBJTYPE(TOPIC)"), "{explained}");
-        let topic = wire::Property {
-            name: "mqps.Top".into(),
-            value: Some(wire::property::Value::String("wages".into())),
-        };
+        let topic = text_property("mqps.Top", "wages");
         let descriptor = wire::MessageDescriptor {
             properties: vec![topic],
             ..wire::MessageDescriptor::default()
@@ -416,7 +411,7 @@ impl Site {
                 let session = self.nodes.session(2).await;
                 let to_payroll = wire::SubscribeCall {
                     queue: "PAYROLL".into(),
-                    ..subscription("")
+                    ..subscribe_to("", "news")
                 };
                 assert_eq!(code(session.subscribe(to_payroll).await), 2035);
             }
@@ -433,7 +428,7 @@ impl Site {
                         .await
                         .expect("a session");
                     session
-                        .subscribe(subscription(subscription_name))
+                        .subscribe(subscribe_to(subscription_name, "news"))
                         .await?
                         .close()
                         .await
@@ -522,10 +517,7 @@ impl Site {
                     let table = format!("WAIT(NO) RETRYINT(1)\nACTION({action})\n");
                     std::fs::write(self.nodes.path("rules"), table).expect("write the table");
                     let (_, output) = self.cli(2, "dlq run -f rules DLQ");
-                    assert!(
-                        output.contains("is refused: MQRC_NOT_AUTHORIZED"),
-                        "{output}"
-                    );
+                    assert_has(&output, "is refused: MQRC_NOT_AUTHORIZED");
                 }
                 std::fs::write(
                     self.nodes.path("rules"),
@@ -664,18 +656,6 @@ impl Site {
 
 fn code<T>(result: Result<T, ClientError>) -> u32 {
     result.map_or_else(|error| error.reason().get(), |_| 0)
-}
-
-/// A subscription to `news`, durable if it has a name.
-fn subscription(name: &str) -> wire::SubscribeCall {
-    wire::SubscribeCall {
-        name: name.into(),
-        topic_string: "news".into(),
-        durable: !name.is_empty(),
-        create: true,
-        resume: !name.is_empty(),
-        ..wire::SubscribeCall::default()
-    }
 }
 
 fn with_descriptor(

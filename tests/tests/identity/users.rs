@@ -212,34 +212,14 @@ pub(crate) fn check_local_connections() {
         ],
         0,
     );
-    dev.check(
-        &[
-            "mqsc",
-            "-e",
-            "DEFINE AUTHINFO(PW) AUTHTYPE(IDPWOS)",
-            "-e",
-            "ALTER QMGR CONNAUTH(PW)",
-        ],
-        0,
-    );
+    dev.define(&[
+        "DEFINE AUTHINFO(PW) AUTHTYPE(IDPWOS)",
+        "ALTER QMGR CONNAUTH(PW)",
+    ]);
     dev.check(&put, 0);
-    dev.check(
-        &[
-            "mqsc",
-            "-e",
-            "ALTER AUTHINFO(PW) AUTHTYPE(IDPWOS) CHCKCLNT(REQUIRED)",
-        ],
-        0,
-    );
+    dev.define(&["ALTER AUTHINFO(PW) AUTHTYPE(IDPWOS) CHCKCLNT(REQUIRED)"]);
     assert_needs_password(&put);
-    dev.check(
-        &[
-            "mqsc",
-            "-e",
-            "ALTER AUTHINFO(PW) AUTHTYPE(IDPWOS) CHCKCLNT(NONE) CHCKLOCL(REQUIRED)",
-        ],
-        0,
-    );
+    dev.define(&["ALTER AUTHINFO(PW) AUTHTYPE(IDPWOS) CHCKCLNT(NONE) CHCKLOCL(REQUIRED)"]);
     assert_needs_password(&put);
     assert_needs_password(&["auth", "whoami"]);
 }

@@ -7,7 +7,7 @@ use std::process::Command;
 
 use ferrymq_client::wire;
 use ferrymq_tests::cluster::wall_clock;
-use ferrymq_tests::traffic::{described, drain, get_from, put_to};
+use ferrymq_tests::traffic::{described, drain, get_from, get_within, put_to};
 use ferrymq_tests::wait::until;
 use tonic_health::pb::{
     HealthCheckRequest, health_check_response::ServingStatus, health_client::HealthClient,
@@ -124,10 +124,7 @@ async fn timestamps_follow_a_clock_step_and_nothing_expires_early() {
     let put = |n| client.put(put_with("Q", n, |d| d.expiry = Some(18_000)));
     put(0).await.unwrap();
     put(1).await.unwrap();
-    let waiting = client.get(wire::GetRequest {
-        wait_ms: 50_000,
-        ..get_from("EMPTY")
-    });
+    let waiting = client.get(get_within("EMPTY", 50_000));
     let (woken, ()) = tokio::join!(waiting, async {
         step_clock(&node, 0).await;
         put_all(&client, "EMPTY", 0..1, 10).await;
@@ -162,10 +159,7 @@ async fn a_step_back_prolongs_neither_waits_nor_lifetimes() {
         .put(put_with("Q", 0, |d| d.expiry = Some(15)))
         .await
         .unwrap();
-    let waiting = client.get(wire::GetRequest {
-        wait_ms: 1600,
-        ..get_from("EMPTY")
-    });
+    let waiting = client.get(get_within("EMPTY", 1600));
     let (ended, ()) = tokio::join!(waiting, step_clock(&node, -3600));
     assert!(ended.unwrap().is_none());
     assert!(drain(&client, "Q").await.is_empty());

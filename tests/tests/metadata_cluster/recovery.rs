@@ -6,6 +6,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use ferrymq_metadata::{ForcedRecovery, ForcedRecoveryError, RecoveryOptions, force_recovery};
+use ferrymq_tests::command_line::assert_has;
 use ferrymq_tests::warnings::MEMBERS_CHANGE;
 use ferrymq_types::ReasonCode;
 
@@ -194,10 +195,7 @@ async fn forced_recovery_is_refused_beside_a_majority_or_later_definitions() {
     cluster.stop(5).await;
     cluster.stop(4).await;
     let refused = recover(&cluster, 1, true).await.unwrap_err().to_string();
-    assert!(
-        refused.contains("available (node1, node2, node3)"),
-        "{refused}"
-    );
+    assert_has(&refused, "available (node1, node2, node3)");
     cluster.stop(3).await;
     let refused = recover(&cluster, 1, false).await.unwrap_err().to_string();
     assert!(refused.contains("node2 has later definitions"), "{refused}");

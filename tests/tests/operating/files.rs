@@ -1,6 +1,6 @@
 //! A file is read as it was meant, or refused with line and cause before anything changes.
 
-use ferrymq_tests::command_line::{Dev, Home, check};
+use ferrymq_tests::command_line::{Dev, Home, assert_has, check};
 
 use crate::operating::shell::{self, repository};
 
@@ -85,10 +85,7 @@ fn a_blocking_rule_that_cannot_work_stops_the_script_before_it_opens_a_channel()
         script(b"SET CHLAUTH(PIER) TYPE(SSLPEERMAP) SSLPEER('O=S\xfcd') USERSRC(NOACCESS)");
     for (reader, code) in READERS.into_iter().zip([20, 2, 2]) {
         let (_, error) = dev.check(&[reader, &[&latin1]].concat(), code);
-        assert!(
-            error.contains("line 2: the text is not valid UTF-8"),
-            "{error}"
-        );
+        assert_has(&error, "line 2: the text is not valid UTF-8");
     }
     for rule in [
         "SET CHLAUTH(PIER) TYPE(ADDRESSMAP) ADDRESS('*.guests.example') USERSRC(NOACCESS)",

@@ -6,7 +6,7 @@ use std::net::TcpListener;
 use std::process::Stdio;
 
 use ferrymq_tests::cluster::private_address;
-use ferrymq_tests::command_line::{Dev, Home, check, json};
+use ferrymq_tests::command_line::{Dev, Home, assert_has, check, json};
 
 use crate::operating::shell::{self, repository};
 
@@ -40,10 +40,8 @@ fn the_instructions_in_cluster_toml_work_as_written() {
         .filter_map(|line| line.strip_prefix("#   "))
         .collect();
     let out = shell::run(&home, &commands.join("\n"));
-    assert!(
-        out.contains("first order") && out.contains("QM2\trunning"),
-        "{out}"
-    );
+    assert_has(&out, "first order");
+    assert_has(&out, "QM2\trunning");
 }
 
 #[test]

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use ferrymq_tests::command_line::Home;
+use ferrymq_tests::command_line::{Home, assert_has};
 
 use crate::operating::shell::{self, repository};
 
@@ -188,10 +188,8 @@ fn every_command_has_a_man_page() {
         .collect();
     assert_eq!(BTreeSet::from_iter(files(&directory, "1")), expected);
     let page = read(directory.join("ferrymq-dlq-retry.1")).replace(r"\-", "-");
-    assert!(
-        page.contains("[--dry-run]") && page.contains("[--expect <N>]"),
-        "{page}"
-    );
+    assert_has(&page, "[--dry-run]");
+    assert_has(&page, "[--expect <N>]");
 }
 
 #[test]

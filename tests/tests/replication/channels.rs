@@ -53,7 +53,7 @@ pub(crate) async fn start_flows(site: &Site, one: &Connection) -> [Flow; 4] {
 async fn a_sender_cannot_displace_one_with_a_higher_epoch() {
     let home = Home::new();
     let dev = Dev::start(&home);
-    dev.check(&["mqsc", "-e", "DEFINE CHANNEL(IN) CHLTYPE(RCVR)"], 0);
+    dev.define(&["DEFINE CHANNEL(IN) CHLTYPE(RCVR)"]);
     let transport = tonic::transport::Endpoint::from_shared(dev.url.clone())
         .unwrap()
         .connect_lazy();

@@ -5,7 +5,7 @@ use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use ferrymq_tests::command_line::text;
+use ferrymq_tests::command_line::{assert_has, text};
 use ferrymq_tests::wait::eventually;
 use ferrymq_tests::warnings::REPLICA_REBUILT;
 
@@ -132,8 +132,6 @@ async fn regression_a_replica_that_contradicts_its_leader_is_rebuilt_and_drops_n
     group.switch_to(1).await;
     assert_eq!(group.numbers("Q").await, [0, 2, 3, 4, 5, 6, 7, 8, 9]);
     let log = group.nodes.logged(1);
-    assert!(
-        log.contains("FMQ9834E") && log.contains("FMQ9853W"),
-        "{log}"
-    );
+    assert_has(&log, "FMQ9834E");
+    assert_has(&log, "FMQ9853W");
 }

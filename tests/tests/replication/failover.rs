@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use ferrymq_client::{Client, wire};
 use ferrymq_tests::command_line::json;
-use ferrymq_tests::traffic::{get_from, put_to};
+use ferrymq_tests::traffic::{get_from, put_to, subscribe_to};
 use ferrymq_tests::wait::eventually;
 use ferrymq_types::ReasonCode;
 
@@ -47,13 +47,8 @@ async fn back_out_first(group: &Group, queue: &str) {
 
 fn subscription() -> wire::SubscribeCall {
     wire::SubscribeCall {
-        name: "S".into(),
-        topic_string: "news".into(),
         queue: "NEWS".into(),
-        durable: true,
-        create: true,
-        resume: true,
-        ..Default::default()
+        ..subscribe_to("S", "news")
     }
 }
 

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use ferrymq_proto::admin_v1 as pb;
 use ferrymq_proto::admin_v1::replication_server::{Replication, ReplicationServer};
-use ferrymq_tests::command_line::{Home, check, json, text};
+use ferrymq_tests::command_line::{Home, assert_has, check, json, text};
 use ferrymq_tests::slow_disk::HUNG;
 use ferrymq_tests::wait::eventually;
 use ferrymq_tests::warnings::{MEMBERS_CHANGE, REPLICA_REBUILT};
@@ -144,10 +144,7 @@ async fn regression_a_node_with_old_definitions_is_not_counted_and_not_switched_
             .await;
     }
     let refusal = group.try_run(2, "replica switch QM1 --to n3").unwrap_err();
-    assert!(
-        refusal.contains("has the definitions up to index"),
-        "{refusal}"
-    );
+    assert_has(&refusal, "has the definitions up to index");
     eventually(async || {
         let status = json(&group.try_run(2, "replica status -ojson")?);
         let n3 = &status["qmgrs"][0]["replicas"][2];

@@ -3,7 +3,7 @@
 use std::process::Command;
 
 use ferrymq_tests::cluster::{Nodes, private_address};
-use ferrymq_tests::command_line::text;
+use ferrymq_tests::command_line::{assert_has, text};
 use ferrymq_tests::wait::eventually;
 
 use crate::replication::support::{Group, QUICK};
@@ -32,10 +32,7 @@ async fn a_restarted_node_is_ready_for_a_rollout_once_its_replicas_have_been_in_
     group.restart(3);
     wait_for("", &["no majority", "] 200"]).await;
     let alone = probe("?require=replicas");
-    assert!(
-        alone.contains("not in sync since the node started: QM1"),
-        "{alone}"
-    );
+    assert_has(&alone, "not in sync since the node started: QM1");
     assert!(alone.ends_with("] 503"), "{alone}");
 
     group.restart(1);

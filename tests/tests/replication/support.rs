@@ -11,7 +11,7 @@ use ferrymq_proto::admin_v1::ReplicaSet;
 use ferrymq_tests::cluster::{APPLICATION_CHANNEL, Nodes};
 use ferrymq_tests::command_line::{check, json, text};
 use ferrymq_tests::slow_disk::SlowDisks;
-use ferrymq_tests::traffic::put_to;
+use ferrymq_tests::traffic::{browse_of, put_to};
 use ferrymq_tests::wait::eventually;
 use ferrymq_tests::warnings::{NODE_STOPS, REPLICA_REBUILT};
 use nix::sys::signal::Signal;
@@ -258,10 +258,7 @@ impl Group {
 
     pub(crate) async fn browse(&self, queue: &str) -> Vec<wire::Message> {
         let browse = async |client: &Client| {
-            let request = wire::BrowseRequest {
-                queue: queue.to_owned(),
-                ..Default::default()
-            };
+            let request = browse_of(queue);
             let (mut stream, mut messages) = (client.browse(request).await?, Vec::new());
             while let Some(response) = stream.next().await? {
                 messages.extend(response.message);

@@ -2,7 +2,7 @@
 
 use ferrymq_tests::command_line::{assert_has, check, code};
 
-use crate::tls::pki::{APPLICATION, AUTHORITY, EXPIRED, Spec};
+use crate::tls::pki::{APPLICATION, AUTHORITY, EXPIRED};
 use crate::tls::site::Site;
 
 #[tokio::test]
@@ -33,11 +33,9 @@ async fn sec_p1_to_p9_sslpeer_and_match_peer_compare_attributes_and_not_printed_
     ] {
         site.pki.issue(
             "x",
-            Spec {
-                subject,
-                extensions: "subjectAltName=DNS:app",
-                ..APPLICATION
-            },
+            APPLICATION
+                .named(subject)
+                .with_extensions("subjectAltName=DNS:app"),
         );
         assert_eq!(site.admits("x", ""), admitted, "{subject}");
         let matched = site.run(&format!("cert match-peer --cert x.crt --peer {pattern}"));
@@ -54,11 +52,9 @@ async fn sec_p1_to_p9_sslpeer_and_match_peer_compare_attributes_and_not_printed_
         let key = &format!("{} -config mask.cnf", APPLICATION.key);
         site.pki.issue(
             "x",
-            Spec {
-                subject: "/O=Bank/OU=Apps/OU=Pay/CN=app",
-                key,
-                ..APPLICATION
-            },
+            APPLICATION
+                .named("/O=Bank/OU=Apps/OU=Pay/CN=app")
+                .with_key(key),
         );
         assert!(site.admits("x", ""), "{mask}");
     }
@@ -75,44 +71,13 @@ async fn sec_p10_p12_k1_invalid_chains_and_old_protocols_are_refused() {
     site.start(1).await;
     let pki = &site.pki;
     let extensions = "basicConstraints=critical,CA:true,pathlen:0\nnameConstraints=critical,permitted;DNS:bank.test";
-    pki.issue(
-        "issuing",
-        Spec {
-            extensions,
-            ..AUTHORITY
-        },
-    );
-    pki.issue(
-        "deep",
-        Spec {
-            subject: "/CN=Deep",
-            issuer: "issuing",
-            ..AUTHORITY
-        },
-    );
-    let named = |extensions| Spec {
-        issuer: "issuing",
-        extensions,
-        ..APPLICATION
-    };
+    pki.issue("issuing", AUTHORITY.with_extensions(extensions));
+    pki.issue("deep", AUTHORITY.named("/CN=Deep").issued_by("issuing"));
+    let named = |extensions| APPLICATION.issued_by("issuing").with_extensions(extensions);
     for (case, spec, admitted) in [
         ("P-256", APPLICATION, true),
-        (
-            "Ed25519",
-            Spec {
-                key: "ed25519",
-                ..APPLICATION
-            },
-            true,
-        ),
-        (
-            "RSA",
-            Spec {
-                key: "rsa:2048",
-                ..APPLICATION
-            },
-            true,
-        ),
+        ("Ed25519", APPLICATION.with_key("ed25519"), true),
+        ("RSA", APPLICATION.with_key("rsa:2048"), true),
         (
             "intermediate",
             named("subjectAltName=DNS:a.bank.test"),
@@ -123,78 +88,23 @@ async fn sec_p10_p12_k1_invalid_chains_and_old_protocols_are_refused() {
             named("subjectAltName=DNS:a.other.test"),
             false,
         ),
-        (
-            "path length",
-            Spec {
-                issuer: "deep",
-                ..APPLICATION
-            },
-            false,
-        ),
-        (
-            "issued by a leaf",
-            Spec {
-                issuer: "other",
-                ..APPLICATION
-            },
-            false,
-        ),
-        (
-            "self-signed",
-            Spec {
-                issuer: "",
-                ..APPLICATION
-            },
-            false,
-        ),
-        (
-            "expired",
-            Spec {
-                options: EXPIRED,
-                ..APPLICATION
-            },
-            false,
-        ),
+        ("path length", APPLICATION.issued_by("deep"), false),
+        ("issued by a leaf", APPLICATION.issued_by("other"), false),
+        ("self-signed", APPLICATION.issued_by(""), false),
+        ("expired", APPLICATION.with_options(EXPIRED), false),
         (
             "not yet valid",
-            Spec {
-                options: "-startdate 20980101000000Z -enddate 20990101000000Z",
-                ..APPLICATION
-            },
+            APPLICATION.with_options("-startdate 20980101000000Z -enddate 20990101000000Z"),
             false,
         ),
         (
             "server only",
-            Spec {
-                extensions: "extendedKeyUsage=serverAuth",
-                ..APPLICATION
-            },
+            APPLICATION.with_extensions("extendedKeyUsage=serverAuth"),
             false,
         ),
-        (
-            "CA as leaf",
-            Spec {
-                subject: APPLICATION.subject,
-                ..AUTHORITY
-            },
-            false,
-        ),
-        (
-            "weak key",
-            Spec {
-                key: "rsa:1024",
-                ..APPLICATION
-            },
-            false,
-        ),
-        (
-            "weak hash",
-            Spec {
-                options: "-md sha1",
-                ..APPLICATION
-            },
-            false,
-        ),
+        ("CA as leaf", AUTHORITY.named(APPLICATION.subject), false),
+        ("weak key", APPLICATION.with_key("rsa:1024"), false),
+        ("weak hash", APPLICATION.with_options("-md sha1"), false),
     ] {
         pki.issue("x", spec);
         pki.concatenate("x.crt", &["x.crt", "deep.crt", "issuing.crt", "other.crt"]);
@@ -225,21 +135,9 @@ async fn regression_the_newest_list_of_each_issuer_key_applies_in_any_order() {
     let mut site = Site::prepare(1, false).await;
     let pki = &site.pki;
     for root in ["first", "second"] {
-        pki.issue(
-            root,
-            Spec {
-                issuer: "",
-                ..AUTHORITY
-            },
-        );
+        pki.issue(root, AUTHORITY.issued_by(""));
         for state in ["good", "revoked"] {
-            pki.issue(
-                &format!("{root}-{state}"),
-                Spec {
-                    issuer: root,
-                    ..APPLICATION
-                },
-            );
+            pki.issue(&format!("{root}-{state}"), APPLICATION.issued_by(root));
         }
         pki.list(root, &format!("{root}-old.crl"), &[], "");
         pki.list(

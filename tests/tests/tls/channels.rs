@@ -21,15 +21,7 @@ fn add_label(site: &Site, number: usize, label: &str, spec: Spec<'_>) {
 #[tokio::test]
 async fn regression_sslciph_admits_only_its_protocol_versions_and_suites() {
     let mut site = Site::prepare(1, false).await;
-    add_label(
-        &site,
-        1,
-        "rsa",
-        Spec {
-            key: "rsa:2048",
-            ..NODE
-        },
-    );
+    add_label(&site, 1, "rsa", NODE.with_key("rsa:2048"));
     site.start(1).await;
     let clients = [
         "--tls-max 1.2 --ciphers ECDHE-ECDSA-AES128-GCM-SHA256",
@@ -135,7 +127,7 @@ async fn both_ends_of_a_message_channel_apply_sslciph_and_certlabl() {
                 &site,
                 number,
                 &format!("label{number}"),
-                Spec { subject, ..NODE },
+                NODE.named(subject),
             );
             site.start(number).await;
         }
@@ -181,15 +173,7 @@ async fn both_ends_of_a_message_channel_apply_sslciph_and_certlabl() {
 #[tokio::test]
 async fn a_cluster_sender_takes_sslciph_but_not_certlabl_from_its_partner() {
     let mut site = Site::prepare(2, true).await;
-    add_label(
-        &site,
-        2,
-        "cluster",
-        Spec {
-            subject: "/CN=cluster",
-            ..NODE
-        },
-    );
+    add_label(&site, 2, "cluster", NODE.named("/CN=cluster"));
     site.nodes.start_all().await;
     site.define_objects(1).await;
     for (number, label) in [(1, " "), (2, "cluster")] {

@@ -2,7 +2,7 @@
 
 use ferrymq_tests::command_line::{assert_has, check, json};
 
-use crate::tls::pki::{AUTHORITY, EXPIRED, OUTDATED, Spec};
+use crate::tls::pki::{AUTHORITY, EXPIRED, OUTDATED};
 use crate::tls::site::{NODE, Site};
 
 const CHECK: &str = "serve --check --config n1.toml";
@@ -13,13 +13,7 @@ async fn nodes_and_clients_read_pkcs12_encrypted_pkcs8_der_and_windows_text() {
     let pki = &site.pki;
     pki.write("password", "\u{feff}s3cr\u{e4}t\r\n");
     pki.issue("issuing", AUTHORITY);
-    site.issue_node(
-        "QM1",
-        Spec {
-            issuer: "issuing",
-            ..NODE
-        },
-    );
+    site.issue_node("QM1", NODE.issued_by("issuing"));
     pki.list("ca", "ca.crl", &["other"], "");
     pki.list("issuing", "issuing.crl", &[], "");
     for command in [
@@ -86,13 +80,8 @@ async fn nodes_and_clients_read_pkcs12_encrypted_pkcs8_der_and_windows_text() {
         );
     }
     site.pki.write("wrong", "hunter2");
-    site.pki.issue(
-        "p521",
-        Spec {
-            key: "ec -pkeyopt ec_paramgen_curve:P-521",
-            ..NODE
-        },
-    );
+    site.pki
+        .issue("p521", NODE.with_key("ec -pkeyopt ec_paramgen_curve:P-521"));
     site.pki.write("v1.crt", include_str!("version1.crt"));
     for (files, cause) in [
         ("--key aes.key", "aes.key: the file is encrypted"),
@@ -131,39 +120,18 @@ async fn regression_serve_check_names_files_that_cannot_work() {
     let refused = |cause| assert_has(&check(&site.run(CHECK), 2).1, cause);
     pki.issue("issuing", AUTHORITY);
     for (spec, cause) in [
+        (NODE.with_options(EXPIRED), "expired at 2021-01-01"),
         (
-            Spec {
-                options: EXPIRED,
-                ..NODE
-            },
-            "expired at 2021-01-01",
-        ),
-        (
-            Spec {
-                extensions: "extendedKeyUsage=serverAuth",
-                ..NODE
-            },
+            NODE.with_extensions("extendedKeyUsage=serverAuth"),
             "lacks clientAuth",
         ),
         (
-            Spec {
-                extensions: "extendedKeyUsage=clientAuth",
-                ..NODE
-            },
+            NODE.with_extensions("extendedKeyUsage=clientAuth"),
             "lacks serverAuth",
         ),
+        (NODE.named("/O=FerryMQ/CN=QM9"), "ssl_peer"),
         (
-            Spec {
-                subject: "/O=FerryMQ/CN=QM9",
-                ..NODE
-            },
-            "ssl_peer",
-        ),
-        (
-            Spec {
-                issuer: "issuing",
-                ..NODE
-            },
+            NODE.issued_by("issuing"),
             "intermediate certificate is missing",
         ),
     ] {
@@ -192,20 +160,11 @@ async fn regression_serve_check_names_files_that_cannot_work() {
 #[tokio::test]
 async fn a_single_node_may_have_a_server_only_certificate_from_another_ca() {
     let site = Site::prepare(1, false).await;
-    site.pki.issue(
-        "public",
-        Spec {
-            issuer: "",
-            ..AUTHORITY
-        },
-    );
+    site.pki.issue("public", AUTHORITY.issued_by(""));
     site.issue_node(
         "QM1",
-        Spec {
-            issuer: "public",
-            extensions: "extendedKeyUsage=serverAuth",
-            ..NODE
-        },
+        NODE.issued_by("public")
+            .with_extensions("extendedKeyUsage=serverAuth"),
     );
     assert_has(&check(&site.run(CHECK), 0).1, "lacks clientAuth");
 }
@@ -215,12 +174,9 @@ async fn cert_inspect_agrees_with_openssl() {
     let site = Site::prepare(1, false).await;
     site.issue_node(
         "x",
-        Spec {
-            subject: "/O=O'Neil,~Inc./CN=x",
-            key: "rsa:2048",
-            options: EXPIRED,
-            ..NODE
-        },
+        NODE.named("/O=O'Neil,~Inc./CN=x")
+            .with_key("rsa:2048")
+            .with_options(EXPIRED),
     );
     site.pki.list("ca", "ca.crl", &["x"], "");
     site.pki

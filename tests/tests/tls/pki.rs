@@ -25,6 +25,28 @@ pub(crate) struct Spec<'a> {
     pub(crate) options: &'a str,
 }
 
+impl<'a> Spec<'a> {
+    pub(crate) fn named(self, subject: &'a str) -> Self {
+        Self { subject, ..self }
+    }
+
+    pub(crate) fn issued_by(self, issuer: &'a str) -> Self {
+        Self { issuer, ..self }
+    }
+
+    pub(crate) fn with_key(self, key: &'a str) -> Self {
+        Self { key, ..self }
+    }
+
+    pub(crate) fn with_extensions(self, extensions: &'a str) -> Self {
+        Self { extensions, ..self }
+    }
+
+    pub(crate) fn with_options(self, options: &'a str) -> Self {
+        Self { options, ..self }
+    }
+}
+
 pub(crate) const APPLICATION: Spec<'static> = Spec {
     subject: "/O=FerryMQ/OU=Applications/CN=app",
     issuer: "ca",

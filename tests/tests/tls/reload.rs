@@ -8,7 +8,7 @@ use ferrymq_tests::command_line::{assert_has, check};
 use ferrymq_tests::wait::until;
 use nix::sys::signal::Signal;
 
-use crate::tls::pki::{APPLICATION, AUTHORITY, EXPIRED, OUTDATED, Spec};
+use crate::tls::pki::{APPLICATION, AUTHORITY, EXPIRED, OUTDATED};
 use crate::tls::site::{NODE, Site, works};
 
 #[tokio::test(flavor = "multi_thread")]
@@ -23,19 +23,10 @@ async fn regression_a_bad_renewal_is_refused_and_does_not_hold_back_a_revocation
 
     site.pki.copy("QM1", "good");
     for (spec, cause) in [
+        (NODE.with_options(EXPIRED), "expired at"),
+        (NODE.issued_by(""), "not from a trusted CA"),
         (
-            Spec {
-                options: EXPIRED,
-                ..NODE
-            },
-            "expired at",
-        ),
-        (Spec { issuer: "", ..NODE }, "not from a trusted CA"),
-        (
-            Spec {
-                extensions: "extendedKeyUsage=serverAuth",
-                ..NODE
-            },
+            NODE.with_extensions("extendedKeyUsage=serverAuth"),
             "lacks clientAuth",
         ),
     ] {
@@ -83,10 +74,7 @@ async fn an_outdated_list_fails_readiness_but_only_an_expired_certificate_ends_a
         let date = format!("{}{}Z", end.date8(), &end.time8()[..6]);
         site.pki.issue(
             "brief",
-            Spec {
-                options: &format!("-enddate {date}"),
-                ..APPLICATION
-            },
+            APPLICATION.with_options(&format!("-enddate {date}")),
         );
         site.pki.list(
             "ca",
@@ -145,28 +133,10 @@ async fn an_outdated_list_that_is_accepted_still_revokes() {
 #[tokio::test(flavor = "multi_thread")]
 async fn x1_certificates_and_the_ca_rotate_under_bench_without_an_unrelated_disconnect() {
     let mut site = Site::prepare(1, false).await;
-    site.pki.issue(
-        "next",
-        Spec {
-            issuer: "",
-            ..AUTHORITY
-        },
-    );
-    site.pki.issue(
-        "app",
-        Spec {
-            issuer: "next",
-            ..APPLICATION
-        },
-    );
+    site.pki.issue("next", AUTHORITY.issued_by(""));
+    site.pki.issue("app", APPLICATION.issued_by("next"));
     site.issue_node("renewed", NODE);
-    site.issue_node(
-        "moved",
-        Spec {
-            issuer: "next",
-            ..NODE
-        },
-    );
+    site.issue_node("moved", NODE.issued_by("next"));
     site.pki.concatenate("trusted.crt", &["ca.crt"]);
     site.pki.concatenate("ca.crt", &["ca.crt", "next.crt"]);
     site.nodes.reconfigure(1, "ca.crt", "trusted.crt");

@@ -9,6 +9,7 @@ use ferrymq_client::{
     CcdtSource, Connection, ConnectionOptions, Event, Get, Put, ReplyQueue, Route, wire,
 };
 use ferrymq_tests::cluster::{Nodes, PATIENCE};
+use ferrymq_tests::traffic::{open_browse, open_input, subscribe_to};
 use futures::future::join_all;
 use serde_json::json;
 use tempfile::TempDir;
@@ -98,20 +99,6 @@ impl Site {
     }
 }
 
-fn open(queue: &str) -> wire::OpenCall {
-    wire::OpenCall {
-        queue: queue.to_owned(),
-        ..wire::OpenCall::default()
-    }
-}
-
-fn for_input(queue: &str, input: wire::InputUse) -> wire::OpenCall {
-    wire::OpenCall {
-        input: input.into(),
-        ..open(queue)
-    }
-}
-
 /// A message that stays on `QM1` although that is suspended.
 fn bound_to_first(queue: &str) -> wire::PutRequest {
     wire::PutRequest {
@@ -122,7 +109,7 @@ fn bound_to_first(queue: &str) -> wire::PutRequest {
 
 /// Takes messages from `WORK` for ever, in one of three ways, and reports each after its commit.
 async fn work(connection: Connection, style: usize, report: impl Fn(wire::Message)) {
-    let shared = for_input("WORK", wire::InputUse::Shared);
+    let shared = open_input("WORK", wire::InputUse::Shared);
     let queue = connection.open(shared).await.unwrap();
     let mut consumer = queue.consume(Get::default(), 20);
     let wait = || Get::queue("WORK").wait(Duration::MAX);
@@ -232,18 +219,11 @@ async fn an_instance_stays_with_its_reason_until_nothing_ties_it_to_its_member()
     let tied = ["temporary", "subscriber", "browser", "exclusive"];
     let connections = join_all(tied.map(|name| site.connect(name))).await;
     let requester = connections[0].requester(ReplyQueue::default()).await;
-    let subscribe = wire::SubscribeCall {
-        topic_string: "news".into(),
-        create: true,
-        ..wire::SubscribeCall::default()
-    };
+    let subscribe = subscribe_to("", "news");
     let subscription = connections[1].subscribe(subscribe).await;
-    let browse = wire::OpenCall {
-        browse: true,
-        ..open("WORK")
-    };
+    let browse = open_browse("WORK");
     let cursor = connections[2].open(browse).await;
-    let single = for_input("SINGLE", wire::InputUse::AsQueueDefined);
+    let single = open_input("SINGLE", wire::InputUse::AsQueueDefined);
     let single = connections[3].open(single).await;
     let handles = (
         requester.unwrap(),
@@ -345,8 +325,7 @@ async fn a_client_keeps_its_peer_name_and_its_group_and_reconnects_beyond_its_ta
     // The only member in the table refuses applications, and the one that the client has learned restarts.
     site.nodes.define(1, "STOP CHANNEL(APP.SVRCONN)").await;
     site.nodes.expect_logged(&["AMQ9558E"]);
-    site.nodes.kill(2);
-    site.nodes.bring_up(2).await;
+    site.nodes.restart(2).await;
     let receipt = free.put(Put::queue("REPLIES")).await.unwrap();
     assert_eq!(receipt.queue_manager, "QM2");
 

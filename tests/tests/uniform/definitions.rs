@@ -3,7 +3,8 @@
 use ferrymq_client::wire;
 use ferrymq_proto::channel_v1 as pb;
 use ferrymq_tests::cluster::{APPLICATION_CHANNEL, Nodes, PATIENCE};
-use ferrymq_tests::traffic::{get_waiting, put_to};
+use ferrymq_tests::command_line::assert_has;
+use ferrymq_tests::traffic::{get_waiting, open_output, put_to};
 use ferrymq_tls::{ClientTls, ServerRule};
 
 const SHARED: [&str; 7] = [
@@ -80,19 +81,12 @@ async fn what_one_member_cannot_accept_changes_nothing_and_names_it() {
     second.put(put_to("ORDERS", "kept")).await.unwrap();
     for command in ["DELETE QLOCAL(ORDERS)", "ALTER QLOCAL(ORDERS) USAGE(XMITQ)"] {
         let report = nodes.mqsc(1, 1, command).await.unwrap_err();
-        assert!(
-            report.contains("ORDERS on member QM2 not empty"),
-            "{report}"
-        );
+        assert_has(&report, "ORDERS on member QM2 not empty");
     }
     first.put(put_to("ORDERS", "kept")).await.unwrap();
 
     let session = second.session().await.unwrap();
-    let open = wire::OpenCall {
-        queue: "ORDERS".into(),
-        output: true,
-        ..wire::OpenCall::default()
-    };
+    let open = open_output("ORDERS");
     let handle = session.open(open).await.unwrap();
     let purge = "DELETE QLOCAL(ORDERS) PURGE";
     let report = nodes.mqsc(1, 1, purge).await.unwrap_err();

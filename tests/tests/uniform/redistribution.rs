@@ -6,7 +6,9 @@ use std::net::SocketAddr;
 use ferrymq_client::{Client, ConsumeMode, wire};
 use ferrymq_tests::cluster::{APPLICATION_CHANNEL, Nodes, PATIENCE, private_address};
 use ferrymq_tests::command_line::http_get;
-use ferrymq_tests::traffic::{described, get_from, get_waiting, put_to};
+use ferrymq_tests::traffic::{
+    described, get_from, get_waiting, open_output, put_to, text_property,
+};
 use ferrymq_tests::wait::until;
 
 /// Three members, and the address of the first one's metrics.
@@ -113,10 +115,8 @@ async fn backlogs_move_and_bound_messages_stay(nodes: &Nodes, clients: &[Client;
     clients[2].put(named).await.expect("put");
     let session = clients[0].session().await.expect("a session");
     let open = wire::OpenCall {
-        queue: "ORDERS".into(),
-        output: true,
         binding: wire::Binding::OnOpen.into(),
-        ..wire::OpenCall::default()
+        ..open_output("ORDERS")
     };
     let bound = put_to("ORDERS", "bound").message.expect("a message");
     let queue = session.open(open).await.expect("opened");
@@ -137,10 +137,7 @@ async fn backlogs_move_and_bound_messages_stay(nodes: &Nodes, clients: &[Client;
 async fn a_selector_finds_its_messages(nodes: &Nodes, clients: &[Client; 3]) {
     for colour in ["red", "green", "blue"] {
         let put = described(put_to("COLOURS", colour), |d| {
-            d.properties.push(wire::Property {
-                name: "colour".into(),
-                value: Some(wire::property::Value::String(colour.into())),
-            });
+            d.properties.push(text_property("colour", colour));
         });
         clients[0].put(put).await.expect("put");
     }

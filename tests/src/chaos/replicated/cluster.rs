@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
+use ferrymq_client::Client;
 use ferrymq_client::admin_wire::{Replica, ReplicaSet};
-use ferrymq_client::{Client, wire};
 use futures::future::try_join_all;
 use nix::sys::signal::Signal;
 use rand::RngExt as _;
@@ -14,7 +14,7 @@ use crate::chaos::history::{Flow, Name, Outcome};
 use crate::chaos::workload::Connection;
 use crate::chaos::{Chaos, HOSTS, Verdict, eventually};
 use crate::cluster::{Nodes, PATIENCE};
-use crate::traffic::put_to;
+use crate::traffic::{browse_of, put_to};
 
 /// Holds messages from before the conversion until the end, so every snapshot must carry them.
 pub(super) const BACKLOG: &str = "BACKLOG";
@@ -202,10 +202,7 @@ impl Cluster {
             active.node == node,
             format!("node {node} does not stay active"),
         )?;
-        let request = wire::BrowseRequest {
-            queue: BACKLOG.to_owned(),
-            ..Default::default()
-        };
+        let request = browse_of(BACKLOG);
         let client = active.client.with_timeout(Some(PATIENCE));
         let (mut stream, mut found) = (client.browse(request).await?, Vec::new());
         while let Some(response) = stream.next().await? {

@@ -12,7 +12,7 @@ use tokio::time::sleep;
 
 use crate::chaos::history::{Flow, Name, Outcome};
 use crate::chaos::workload::{Trouble, World, bounded};
-use crate::traffic::{get_from, put_to};
+use crate::traffic::{get_from, get_within, put_to};
 
 /// The share of transactions that are backed out.
 const BACKOUTS: f64 = 0.05;
@@ -262,10 +262,7 @@ async fn get_all(
 ) -> Result<(), Trouble> {
     bounded(Box::pin(async {
         session.begin(Some(id)).await?;
-        let first = wire::GetRequest {
-            wait_ms: 300,
-            ..get_from("IN")
-        };
+        let first = get_within("IN", 300);
         messages.extend(session.get(first, Some(id)).await?);
         let mut answers = Vec::new();
         for _ in 0..more {
