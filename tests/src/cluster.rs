@@ -210,6 +210,13 @@ impl Nodes {
         nodes
     }
 
+    /// A started cluster [with elections](Nodes::with_elections).
+    pub async fn started_for_elections(count: usize) -> Self {
+        let mut nodes = Self::prepare(count, true).await.with_elections();
+        nodes.start_all().await;
+        nodes
+    }
+
     /// `QM1` alone, with these definitions and a connected application.
     pub async fn single(definitions: &[&str]) -> (Self, Client) {
         let nodes = Self::started(1, false).await;

@@ -29,9 +29,7 @@ async fn received(nodes: &Nodes, count: usize) -> Vec<String> {
 }
 
 async fn depth(nodes: &Nodes, number: usize, queue: &str) -> String {
-    let display = format!("DISPLAY QLOCAL({queue}) CURDEPTH");
-    let depth = nodes.attribute(number, &display, "CURDEPTH").await;
-    depth.expect("a queue with a depth")
+    nodes.depth(number, queue).await.to_string()
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -506,6 +504,5 @@ async fn a_receiver_sends_what_nobody_takes_to_a_dead_letter_queue_elsewhere() {
     nodes.define(2, "ALTER QMGR DEADQ(OUT.1)").await;
     nodes.define(2, "DELETE QLOCAL(IN)").await;
     send(&nodes, "lost").await;
-    let display = "DISPLAY QLOCAL(IN) CURDEPTH";
-    nodes.wait_for(1, display, "CURDEPTH", "1").await;
+    nodes.wait_depth(1, "IN", 1).await;
 }

@@ -560,14 +560,7 @@ fn the_command_line_shows_and_moves_dead_messages() {
         let output = home.run(&[arguments, &["--url", &url]].concat());
         check(&output, code)
     };
-    run(
-        &[
-            "mqsc",
-            "-e",
-            "DEFINE REDELIVERY('DEV.>') MAXFAIL(1) DLQMODE(INDIVIDUAL)",
-        ],
-        0,
-    );
+    dev.define(&["DEFINE REDELIVERY('DEV.>') MAXFAIL(1) DLQMODE(INDIVIDUAL)"]);
     let (_, nothing) = run(&["dlq", "list"], 4);
     assert!(nothing.contains("no dead letters"), "{nothing}");
     fail_three(&url);
@@ -651,10 +644,7 @@ fn the_command_line_shows_and_moves_dead_messages() {
     );
     assert!(moved.starts_with("Moved 2 of 2 matching"), "{moved}");
     // A queue that does not take it: it stays, and the command says so.
-    run(
-        &["mqsc", "-e", "ALTER QLOCAL(DEV.QUEUE.1) PUT(DISABLED)"],
-        0,
-    );
+    dev.define(&["ALTER QLOCAL(DEV.QUEUE.1) PUT(DISABLED)"]);
     let (refused, _) = run(
         &["dlq", "retry", "DLQ.DEV.QUEUE.1", "--all", "-o", "json"],
         3,

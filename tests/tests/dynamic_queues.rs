@@ -234,8 +234,7 @@ async fn usage_changes_only_on_an_empty_queue_that_nobody_has_open() {
 /// A change that waits for the cluster closes its queue, and that is opened again though nobody waits for the answer any more.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_queue_is_served_again_after_a_change_that_was_broken_off() {
-    let mut nodes = Nodes::prepare(2, true).await.with_elections();
-    nodes.start_all().await;
+    let mut nodes = Nodes::started_for_elections(2).await;
     nodes.define(1, "DEFINE QLOCAL(A)").await;
     nodes.define(1, APPLICATION_CHANNEL).await;
     let client = nodes.client(1).await.with_timeout(None);

@@ -9,9 +9,7 @@ const MIB: usize = 1024 * 1024;
 
 /// A node with queue A, and a client.
 async fn node() -> (Nodes, Client) {
-    let mut nodes = Nodes::prepare(1, false).await;
-    let client = start(&mut nodes).await;
-    (nodes, client)
+    Nodes::single(&["DEFINE QLOCAL(A)", "DEFINE QLOCAL(B)"]).await
 }
 
 async fn start(nodes: &mut Nodes) -> Client {

@@ -2,6 +2,7 @@
 
 use ferrymq_proto::v1::{self, session_answer::Answer, session_call::Call};
 use ferrymq_tests::cluster::Nodes;
+use ferrymq_tests::command_line::assert_has;
 use ferrymq_tests::traffic::{get_call, get_from, open_browse, put_to, subscribe_to};
 use serde_json::json;
 
@@ -226,14 +227,7 @@ async fn regression_an_error_text_has_reason_code_object_and_field() {
         "{answer:?}"
     );
     session.send(vec![call(oversized)]);
-    assert!(
-        session
-            .close()
-            .await
-            .unwrap_err()
-            .message()
-            .contains("2031")
-    );
+    assert_has(&session.close().await.unwrap_err().message(), "2031");
 }
 
 #[tokio::test]

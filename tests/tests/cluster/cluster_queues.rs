@@ -184,8 +184,7 @@ async fn a_publication_reaches_subscriptions_at_other_queue_managers_once() {
         put.topic_string = topic.to_owned();
         session.put(put, None).await.expect("published");
     }
-    let there = "DISPLAY QLOCAL(NEWS) CURDEPTH";
-    nodes.wait_for(3, there, "CURDEPTH", "2").await;
+    nodes.wait_depth(3, "NEWS", 2).await;
     let reader = nodes.client(3).await;
     for body in ["late", "all on time"] {
         let get = get_waiting("NEWS");

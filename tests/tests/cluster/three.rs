@@ -5,12 +5,6 @@ use ferrymq_tests::cluster::{APPLICATION_CHANNEL, Nodes};
 use ferrymq_tests::traffic::{get_within, message_of};
 use ferrymq_tests::wait::eventually;
 
-async fn three() -> Nodes {
-    let mut nodes = Nodes::prepare(3, true).await.with_elections();
-    nodes.start_all().await;
-    nodes
-}
-
 async fn leader(nodes: &Nodes, ask: usize) -> Option<usize> {
     let client = Client::connect(&nodes.administrator(ask)).await.ok()?;
     let members = client.admin().members().await.ok()?;
@@ -20,7 +14,7 @@ async fn leader(nodes: &Nodes, ask: usize) -> Option<usize> {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn inv_r1_a_definition_survives_the_loss_of_the_leader() {
-    let mut nodes = three().await;
+    let mut nodes = Nodes::started_for_elections(3).await;
     // Said to a node that does not host the queue manager, and perhaps does not lead.
     let report = nodes
         .mqsc(3, 1, "DEFINE QLOCAL(A) MAXDEPTH(7)")
@@ -45,7 +39,7 @@ async fn inv_r1_a_definition_survives_the_loss_of_the_leader() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn inv_r3_without_a_majority_definitions_are_refused_and_messages_flow() {
-    let mut nodes = three().await;
+    let mut nodes = Nodes::started_for_elections(3).await;
     nodes.define(1, "DEFINE QLOCAL(A)").await;
     nodes.define(1, APPLICATION_CHANNEL).await;
     nodes.kill(2);

@@ -268,8 +268,7 @@ async fn a_retry_of_all_ends_though_everything_fails_at_once() {
             fail_next(&session, "A").await;
         }
     });
-    let display = "DISPLAY QLOCAL(DLQ.A) CURDEPTH";
-    nodes.wait_for(1, display, "CURDEPTH", "100").await;
+    nodes.wait_depth(1, "DLQ.A", 100).await;
     let moved = retry(&nodes, "DLQ.A", MoveFilter::default()).await;
     assert_eq!(moved.moved, MESSAGES as u64);
     fails.await.expect("each failed twice");
@@ -355,8 +354,7 @@ async fn usedlq_no_stops_the_channel_or_discards_by_persistence() {
         matches!(status.as_deref(), Some("RETRYING" | "STOPPED"))
     })
     .await;
-    let depth = nodes.attribute(1, "DISPLAY QLOCAL(QM2) CURDEPTH", "CURDEPTH");
-    assert_eq!(depth.await.as_deref(), Some("2"), "order is kept");
+    assert_eq!(nodes.depth(1, "QM2").await, 2, "order is kept");
     assert_eq!(discarded_at(&nodes, 2).await, discarded);
 }
 

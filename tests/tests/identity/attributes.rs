@@ -146,9 +146,7 @@ async fn every_restriction_is_enforced_or_fails_closed() {
                     .send(put_to("OUT.1", "x"))
                     .await
                     .unwrap();
-                nodes
-                    .wait_for(1, &format!("DISPLAY QLOCAL({rest})"), "CURDEPTH", "1")
-                    .await;
+                nodes.wait_depth(1, rest, 1).await;
             }
             "disconnects-partner" => {
                 until("the running channel is cut off", async || {

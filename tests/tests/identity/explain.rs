@@ -1,6 +1,6 @@
 //! `auth explain` agrees with real connections, and its commands work.
 
-use ferrymq_tests::command_line::json;
+use ferrymq_tests::command_line::{assert_has, json};
 
 use crate::identity::support::{Caller, PASSWORD, add_user, cli, one_node, run};
 
@@ -16,11 +16,9 @@ async fn following_the_printed_commands_admits_the_client() {
     add_user(&nodes, "alice");
     cli(&nodes, "auth user disable alice");
     run(&nodes, 1, OBSTACLES).await;
-    assert!(
-        nodes
-            .define(1, "DISPLAY CHLAUTH(*)")
-            .await
-            .contains("USERSRC(NOACCESS)")
+    assert_has(
+        &nodes.define(1, "DISPLAY CHLAUTH(*)").await,
+        "USERSRC(NOACCESS)",
     );
     let caller = Caller::connect(&nodes, 1, Some("app"))
         .await

@@ -505,23 +505,15 @@ async fn a_receiver_needs_put_authority_for_a_local_reply_queue() {
     run(&nodes, 1, confined).await;
     let caller = Caller::connect(&nodes, 2, Some("app")).await;
     // An arrival report, then an exception report too, which is dead-lettered along with its message.
-    for (report, depth) in [(0x700, "1"), (0x700_0700, "3")] {
+    for (report, depth) in [(0x700, 1), (0x700_0700, 3)] {
         let mut put = put_to("OUT.1", "x");
         let descriptor = put.message.as_mut().unwrap().descriptor.as_mut().unwrap();
         descriptor.report = report;
         descriptor.reply_to_queue = "Q".into();
         descriptor.reply_to_queue_manager = "QM1".into();
         caller.send(put).await.unwrap();
-        nodes
-            .wait_for(1, "DISPLAY QLOCAL(DLQ)", "CURDEPTH", depth)
-            .await;
-        assert_eq!(
-            nodes
-                .attribute(1, "DISPLAY QLOCAL(Q)", "CURDEPTH")
-                .await
-                .unwrap(),
-            "0"
-        );
+        nodes.wait_depth(1, "DLQ", depth).await;
+        assert_eq!(nodes.depth(1, "Q").await, 0);
     }
 }
 

@@ -97,11 +97,7 @@ fn a_blocking_rule_that_cannot_work_stops_the_script_before_it_opens_a_channel()
             &["config", "import", "--from", "ibm", "--dry-run", &path],
             10,
         );
-        assert!(
-            dev.check(&["config", "apply", &path], 2)
-                .1
-                .contains("line 2")
-        );
+        assert_has(&dev.check(&["config", "apply", &path], 2).1, "line 2");
     }
     dev.check(&["mqsc", "-e", "DISPLAY CHANNEL(PIER)"], 10);
 }

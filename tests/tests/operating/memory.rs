@@ -8,7 +8,7 @@ use bytes::Bytes;
 use ferrymq_client::{Client, ClientError, Session, wire};
 use ferrymq_tests::cgroup::MemoryGroup;
 use ferrymq_tests::cluster::{APPLICATION_CHANNEL, Nodes, private_address};
-use ferrymq_tests::command_line::{check, text};
+use ferrymq_tests::command_line::{assert_has, check, text};
 use ferrymq_tests::skip::skipped;
 use ferrymq_tests::traffic::{get_from, non_persistent, put_to};
 use ferrymq_tests::wait::until;
@@ -234,12 +234,8 @@ async fn at_its_limit_a_node_refuses_applications_and_holds_channels_back() {
     assert!(said.contains("2071"), "{said}");
     assert!(metric(metrics, "memory_refused_puts_total") >= 5.0);
     let ready = curl(&["-f", &format!("http://{metrics}/readyz")]);
-    assert!(
-        ready.contains(r#""memory","ok":true,"degraded":true"#),
-        "{ready}"
-    );
-    let waiting = nodes.attribute(1, "DISPLAY QLOCAL(QM2) CURDEPTH", "CURDEPTH");
-    assert_ne!(waiting.await.unwrap(), "0");
+    assert_has(&ready, r#""memory","ok":true,"degraded":true"#);
+    assert_ne!(nodes.depth(1, "QM2").await, 0);
 
     assert_eq!(drain(&session, "FILL", &body).await, filled);
     let mut arrived = 0;

@@ -2,6 +2,7 @@
 
 use ferrymq_client::wire;
 use ferrymq_tests::cluster::Nodes;
+use ferrymq_tests::command_line::assert_has;
 use ferrymq_tests::traffic::{get_from, put_to};
 use ferrymq_tests::wait::eventually;
 use ferrymq_tests::warnings::MEMBERS_CHANGE;
@@ -81,12 +82,7 @@ async fn a_running_queue_manager_is_converted_with_its_messages_and_sessions() {
 
     drop(session);
     group.terminate(1);
-    assert!(
-        group
-            .nodes
-            .logged(1)
-            .contains("handed the queue manager over")
-    );
+    assert_has(&group.nodes.logged(1), "handed the queue manager over");
     assert_eq!(group.numbers("Q").await, Vec::from_iter(1..next));
     assert!(group.browse("FAST").await.is_empty());
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use ferrymq_client::{Client, wire};
-use ferrymq_tests::command_line::json;
+use ferrymq_tests::command_line::{assert_has, json};
 use ferrymq_tests::traffic::{get_from, put_to, subscribe_to};
 use ferrymq_tests::wait::eventually;
 use ferrymq_types::ReasonCode;
@@ -138,11 +138,9 @@ async fn stored_state_survives_the_death_of_the_active_replica(group: &mut Group
         .collect();
     assert_eq!(ids.len(), 15);
 
-    assert!(
-        group
-            .mqsc("DISPLAY QLOCAL(LATER) CURDEPTH")
-            .await
-            .contains("CURDEPTH(1)")
+    assert_has(
+        &group.mqsc("DISPLAY QLOCAL(LATER) CURDEPTH").await,
+        "CURDEPTH(1)",
     );
     assert_eq!(
         group

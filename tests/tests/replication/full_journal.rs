@@ -37,8 +37,7 @@ async fn outrun_checkpoints(nodes: &Nodes, disks: &SlowDisks, client: &Client) {
         nodes.numbers().for_each(|number| disks.heal(number));
     };
     tokio::join!(join_all((0..4).map(produce)), heal);
-    let depth = nodes.attribute(1, "DISPLAY QLOCAL(Q) CURDEPTH", "CURDEPTH");
-    assert_eq!(depth.await.as_deref(), Some("80"));
+    assert_eq!(nodes.depth(1, "Q").await, 80);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]

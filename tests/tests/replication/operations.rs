@@ -114,10 +114,7 @@ async fn regression_a_recovery_discards_a_later_copy_only_when_told_to() {
         .force_recovery("QM1", "n2")
         .await
         .unwrap_err();
-    assert!(
-        refusal.to_string().contains("node n3 has a later copy"),
-        "{refusal}"
-    );
+    assert_has(&refusal.to_string(), "node n3 has a later copy");
 
     let recovered = json(&group.run(1, "replica recover QM1 --from n3 --yes -ojson"));
     assert_eq!(recovered["source"], copies[2]);

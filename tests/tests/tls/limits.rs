@@ -132,11 +132,8 @@ async fn requests_beyond_the_connection_memory_fail_and_the_connection_stays_usa
     for _ in 0..2 {
         put().await.unwrap();
     }
-    let depth = site
-        .nodes
-        .attribute(1, "DISPLAY QLOCAL(Q) CURDEPTH", "CURDEPTH")
-        .await;
-    assert_eq!(depth, Some((8 - errors.len()).to_string()));
+    let depth = site.nodes.depth(1, "Q").await;
+    assert_eq!(depth, 8 - errors.len() as u64);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -23,8 +23,7 @@ struct Site {
 impl Site {
     /// All members but `QM1` are suspended.
     async fn start(count: usize) -> Self {
-        let mut nodes = Nodes::prepare(count, true).await.with_elections();
-        nodes.start_all().await;
+        let nodes = Nodes::started_for_elections(count).await;
         for number in 1..=count {
             nodes.define(number, "ALTER QMGR UNICLUS(G)").await;
         }

@@ -92,8 +92,7 @@ async fn what_one_member_cannot_accept_changes_nothing_and_names_it() {
     let report = nodes.mqsc(1, 1, purge).await.unwrap_err();
     assert!(report.contains("ORDERS on member QM2 in use"), "{report}");
     for node in 1..=2 {
-        let depth = nodes.attribute(node, "DISPLAY QLOCAL(ORDERS) CURDEPTH", "CURDEPTH");
-        assert_eq!(depth.await.unwrap(), "1");
+        assert_eq!(nodes.depth(node, "ORDERS").await, 1);
     }
     handle.close().await.unwrap();
     nodes.define(1, purge).await;
@@ -106,8 +105,7 @@ async fn what_one_member_cannot_accept_changes_nothing_and_names_it() {
     let report = nodes.mqsc(1, 1, delete).await.unwrap_err();
     assert!(report.contains("FMQ9661E: Member QM2"), "{report}");
     nodes.bring_up(2).await;
-    let display = "DISPLAY QLOCAL(WHILE.DOWN) CURDEPTH";
-    nodes.wait_for(2, display, "CURDEPTH", "0").await;
+    nodes.wait_depth(2, "WHILE.DOWN", 0).await;
     nodes.define(1, delete).await;
 }
 
