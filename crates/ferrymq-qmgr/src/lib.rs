@@ -54,6 +54,7 @@ mod small_file;
 mod statistics;
 mod store_check;
 mod store_files;
+mod store_format;
 #[cfg(test)]
 mod tests;
 mod text;

@@ -55,6 +55,7 @@ use crate::services::messaging::routes::{application_routes, messaging_routes};
 use crate::services::monitor::MonitorService;
 use crate::services::placement::PlacementService;
 use crate::services::replication::ReplicationService;
+use crate::store_format::follow_command_version;
 use crate::text::with_causes;
 use crate::web::{WebApp, WebListener};
 
@@ -272,6 +273,7 @@ pub(crate) async fn assemble(
     shutdown: &CancellationToken,
 ) -> Result<(Arc<Node>, Arc<CommandServer>), RunError> {
     let metadata = open_metadata(&config, joined, network.clone()).await?;
+    let definitions_log = metadata.1.log.clone();
     let shutdown = shutdown.child_token();
     let host = Host::new(
         config,
@@ -300,6 +302,10 @@ pub(crate) async fn assemble(
         .spawn(autoconfig::follow_takeovers(server.clone(), taken_over));
     host.tasks()
         .spawn(commands::receivers::maintain(server.clone()));
+    // An older release must not start at all: it could build a new replica, take over, and drop the newer fields.
+    host.tasks().clone().spawn(async move {
+        follow_command_version(&host, move |to| definitions_log.raise_revision(to)).await;
+    });
     Ok((node, server))
 }
 

@@ -365,6 +365,7 @@ async fn the_frozen_clients_read_a_message_that_has_newer_fields() {
     let run = |script| shell::run(&home, &format!("export FERRYMQ_URL={}\n{script}", node.url));
     // The format rises with the command version.
     run("eventually 'od -An -tu1 -j8 -N1 data/qmgrs/QM1/journal/journal.meta | grep -vw 1'");
+    run("eventually 'od -An -tu1 -j8 -N1 data/metadata/log/journal.meta | grep -vw 1'");
     run("ferrymq mqsc -e 'DEFINE QLOCAL(A)'; ferrymq mqsc -e 'DEFINE QLOCAL(B)'");
 
     let mut messaging = MessagingClient::connect(node.url.clone()).await.unwrap();

@@ -92,6 +92,7 @@ const RUNTIME_ORDER: &[&str] = &[
     "connections",
     "network",
     "host",
+    "store_format",
     // Security.
     "audit",
     "authorities",

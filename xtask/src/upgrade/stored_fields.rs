@@ -86,6 +86,14 @@ impl<'a> StoredFields<'a> {
             }
             let (Ok(said) | Err(said)) = self.old.run(&format!("store check node{n}/data"));
             expect(&said, "use the newer release")?;
+            let mut node = self.old.serve(n)?;
+            if eventually(|| node.exited())?.success()
+                || !self.old.has_logged(n, "use the newer release")
+            {
+                return Err(format!(
+                    "the old release did not refuse node {n}; see its log"
+                ));
+            }
         }
         eprintln!(
             "xtask: undo state and refusals work in both forms; the old release refuses the stores"

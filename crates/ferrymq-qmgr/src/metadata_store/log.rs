@@ -203,6 +203,12 @@ impl RecordLog for DefinitionsLog {
 }
 
 impl LogHandle {
+    /// As [`JournalSync::raise_revision`].
+    pub(crate) fn raise_revision(&self, revision: u32) -> Result<(), StoreError> {
+        self.state()
+            .run(|journal| journal.syncer().raise_revision(revision))
+    }
+
     fn state(&self) -> MutexGuard<'_, State> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }

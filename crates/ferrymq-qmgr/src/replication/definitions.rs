@@ -3,7 +3,6 @@
 use std::convert::Infallible;
 use std::time::Duration;
 
-use ferrymq_objects::Command;
 use ferrymq_replica::{Replica, ReplicaStore};
 use ferrymq_types::QueueManagerName;
 use tokio::time::{Instant, sleep, timeout};
@@ -11,7 +10,7 @@ use tokio::time::{Instant, sleep, timeout};
 use super::{POLL_INTERVAL, copies, next_poll};
 use crate::engine_thread::Note;
 use crate::replication::Replication;
-use crate::store_files::revision_of;
+use crate::store_format::follow_command_version;
 
 /// How long a standby may lack the active replica's definitions before it reports that it cannot take over.
 const LAG_MAX: Duration = Duration::from_secs(1);
@@ -64,18 +63,8 @@ pub(super) async fn report_lag(
 
 /// Raises the store's format with the command version, because a standby stores whatever the active replica writes.
 pub(super) async fn raise_format(replication: &Replication, store: &ReplicaStore) -> Infallible {
-    let mut raised = 0;
-    while raised < revision_of(Command::VERSION) {
-        let revision = revision_of(replication.host().metadata().definitions().command_version);
-        if revision > raised {
-            let store = store.clone();
-            match tokio::task::spawn_blocking(move || store.raise_revision(revision)).await {
-                Ok(Ok(())) => raised = revision,
-                failure => tracing::debug!(?failure, "cannot raise the store's format yet"),
-            }
-        }
-        next_poll().await;
-    }
+    let store = store.clone();
+    follow_command_version(replication.host(), move |to| store.raise_revision(to)).await;
     std::future::pending().await
 }
 
