@@ -87,7 +87,7 @@ impl StockClient {
             .filter(|installation| installation.is_dir());
         if installation.is_none() {
             skipped(format!(
-                "FERRYMQ_AMQP_CLIENTS lacks {name}; `cargo xtask test --all` installs it with Maven, pip or npm"
+                "the steps that need {name}, which `cargo xtask test --all` installs in FERRYMQ_AMQP_CLIENTS"
             ));
         }
         Some(Self {

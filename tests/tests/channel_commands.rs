@@ -221,11 +221,13 @@ async fn regression_a_full_queue_holds_fast_messages_up_and_a_stop_loses_none() 
 async fn regression_force_breaks_off_at_once_though_the_partner_reads_nothing() {
     let nodes = held_up().await;
     nodes.expect_logged(&["FMQ9021W", "FMQ9802W"]);
+    let start = std::time::Instant::now();
     nodes
         .define(1, "STOP CHANNEL(QM1.TO.QM2) MODE(FORCE)")
         .await;
     wait_for(&nodes, 1, "STATUS", "STOPPED").await;
-
+    // A channel's timeouts would end it too, after a minute.
+    assert!(start.elapsed() < PATIENCE / 2, "{:?}", start.elapsed());
     // What was taken from the transmission queue and never left is lost, and said to be.
     nodes.wait_logged(1, "FMQ9805").await;
 }

@@ -39,6 +39,20 @@ pub(crate) fn release(workspace: &Workspace) -> Result<PathBuf, Outcome> {
     built(workspace, "release")
 }
 
+/// Runs cargo in the mirror of the sources.
+pub(crate) fn cargo(workspace: &Workspace, arguments: &[String]) -> Result<(), Outcome> {
+    let mut cargo = workspace.cargo(&[]);
+    match arguments.first().map_or("", String::as_str) {
+        "test" => cargo.env("FERRYMQ_BIN", development(workspace)?),
+        "build" | "check" | "doc" | "run" => &mut cargo,
+        _ => {
+            let usage = "cargo takes build, check, doc, run or test, because it runs in a copy of the sources";
+            return Err(Outcome::Usage(usage.to_owned()));
+        }
+    };
+    workspace.step(cargo.args(arguments))
+}
+
 fn built(workspace: &Workspace, profile: &str) -> Result<PathBuf, Outcome> {
     let binary = workspace.target.join(profile).join("ferrymq");
     if binary.is_file() {

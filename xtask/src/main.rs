@@ -88,7 +88,7 @@ const COMMANDS: &[(&str, &str)] = &[
     ),
     (
         "cargo",
-        "run cargo with these arguments on the build that the other commands use",
+        "run cargo build, check, doc, run or test on the build that the other commands use",
     ),
     ("setup", "install missing build dependencies"),
     ("docs", "build the documentation of the workspace"),
@@ -267,7 +267,7 @@ fn execute(command: &str, options: &Options) -> Result<ExitCode, Outcome> {
         "tidy" => tidy::check(&workspace)?,
         "fix" => lint::fix(&workspace)?,
         "sim" => suites::simulate(&workspace, options)?,
-        "cargo" => workspace.step(workspace.cargo(&[]).args(&options.passed_on))?,
+        "cargo" => build::cargo(&workspace, &options.passed_on)?,
         "chaos" => chaos::run(&workspace, options)?,
         "bench" => {
             let plan = bench::Plan {

@@ -58,6 +58,8 @@ pub(crate) fn test(workspace: &Workspace, tier: Tier, filters: &[String]) -> Res
         .args(filters)
         .env("FERRYMQ_SKIPPED", &skipped)
         .env("FERRYMQ_TEST_TIMES", &times);
+    // A changed crate may have no unit tests, but a filter must match.
+    nextest.args((tier == Tier::Quick && filters.is_empty()).then_some("--no-tests=warn"));
     let result = match tier {
         Tier::Quick => quick(workspace, nextest),
         _ => full(workspace, nextest, tier, filters.is_empty()),
@@ -112,13 +114,16 @@ fn quick(workspace: &Workspace, mut nextest: Command) -> Result<(), Outcome> {
         .unwrap_or_else(|_| "HEAD".to_owned());
     let files = git(&["diff", "--name-only", "--no-renames", pushed.trim()])?
         + &git(&["ls-files", "--others", "--exclude-standard"])?;
+    if files.lines().any(|file| file.starts_with("Cargo.")) {
+        return workspace.step(nextest.args(build::WORKSPACE).args(["--lib", "--bins"]));
+    }
     let packages = packages_of(&workspace.root, &files);
     if packages.is_empty() {
         eprintln!("xtask: no crate differs from {pushed:.8}, so no test runs");
         return Ok(());
     }
     // `ferrymq` has no library, so selecting it adds only its features: those with which the dependencies are built already.
-    nextest.args(["--package=ferrymq", build::CRASH_POINTS, "--no-tests=warn"]);
+    nextest.args(["--package=ferrymq", build::CRASH_POINTS]);
     let mut arguments = BTreeSet::new();
     for name in packages {
         arguments.insert(format!("--package={name}"));

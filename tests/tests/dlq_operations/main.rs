@@ -11,7 +11,6 @@ mod previews;
 mod rules_tables;
 mod undo;
 
-
 use ferrymq_tests::command_line::{Home, Served, check, http_get, json};
 use ferrymq_tests::wait::{block_until, require};
 use serde_json::Value;

@@ -1,7 +1,7 @@
 //! Rules for the text of Rust files.
 
 use std::collections::BTreeMap;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use super::{Finding, files_below, read};
 use crate::run::Outcome;
@@ -34,7 +34,24 @@ pub(super) fn check(root: &Path) -> Result<Vec<Finding>, Outcome> {
             findings.extend(check_log_ids(&relative, &text, &mut log_ids));
         }
     }
+    findings.extend(unlisted_suites(&root.join("tests"))?);
     Ok(findings)
+}
+
+/// Cargo does not look for new files in `tests/tests`.
+fn unlisted_suites(package: &Path) -> Result<Vec<Finding>, Outcome> {
+    let folder = package.join("tests");
+    let lists = read(&package.join("Cargo.toml"))? + &read(&folder.join("nodes.rs"))?;
+    let unlisted = |path: PathBuf| {
+        let file = path.strip_prefix(&folder).ok()?.to_str()?;
+        let name = file.trim_end_matches(".rs").trim_end_matches("/main");
+        let entries = [format!("mod {name};"), format!("name = \"{name}\"")];
+        let is_built = name.contains('/') || entries.iter().any(|entry| lists.contains(entry));
+        let advice = "is never built: add it to tests/tests/nodes.rs";
+        (!is_built).then(|| Finding::new(format!("tests/tests/{file}"), "suites", advice))
+    };
+    let files = files_below(&folder, "rs")?.into_iter();
+    Ok(files.filter_map(unlisted).collect())
 }
 
 /// Operators look log lines up by their numbers: one that is ours means one thing, so it is in one file. `seen` says in which.
