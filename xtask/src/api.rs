@@ -120,6 +120,11 @@ impl<'a> Guard<'a> {
         let manifest = source.join("Cargo.toml");
         let text = fs::read_to_string(&manifest).map_err(failed("read", &manifest))?;
         let text = text.replacen("\nversion = \"", "\nversion = \"0.0.0-released.", 1);
+        // With its own profiles, the release would compile every dependency again.
+        let current = self.workspace.source().join("Cargo.toml");
+        let current = fs::read_to_string(&current).map_err(failed("read", &current))?;
+        let profiles = |manifest: &str| manifest.find("\n[profile.").unwrap_or(manifest.len());
+        let text = [&text[..profiles(&text)], &current[profiles(&current)..]].concat();
         fs::write(&manifest, text).map_err(failed("write", &manifest))?;
         self.document(self.workspace.cargo(&[]).current_dir(&source), "released")?;
         fs::remove_file(&archive).map_err(failed("remove", &archive))?;
