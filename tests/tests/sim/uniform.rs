@@ -6,10 +6,11 @@ use ferrymq_tests::sim::uniform::{Statistics, run};
 
 use crate::sim::support::number;
 
-/// Runs the seeds from 1 on, and returns the statistics of each.
+/// Runs the seeds from `FERRYMQ_SIM_FIRST` or 1 on, and returns the statistics of each.
 fn run_seeds(members: usize, count: u64) -> Vec<Statistics> {
     let count = number("FERRYMQ_UNIFORM_SEEDS").unwrap_or(count);
-    let seeds = number("FERRYMQ_SEED").map_or(1..=count, |seed| seed..=seed);
+    let first = number("FERRYMQ_SIM_FIRST").unwrap_or(1);
+    let seeds = number("FERRYMQ_SEED").map_or(first..=first + count - 1, |seed| seed..=seed);
     let checked = seeds.map(|seed| {
         let statistics = run(seed, members).unwrap_or_else(|violation| {
             panic!(
@@ -25,7 +26,7 @@ fn run_seeds(members: usize, count: u64) -> Vec<Statistics> {
 
 /// Seeds in which nothing happened would hold anything.
 fn assert_eventful(runs: &[Statistics]) {
-    let is_chosen = number("FERRYMQ_SEED").is_some();
+    let is_chosen = number("FERRYMQ_SEED").is_some() || number("FERRYMQ_SIM_FIRST") > Some(1);
     let total = |of: fn(&Statistics) -> u64| runs.iter().map(of).sum::<u64>();
     for (what, count) in [
         ("moves", total(|s| s.moves)),
