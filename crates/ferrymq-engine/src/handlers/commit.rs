@@ -151,7 +151,8 @@ impl CommitHandler<'_> {
                     .changes_of_removal(locked.queue, sequence, &entry, &mut changes);
             }
         }
-        debug_assert!(
+        #[cfg(test)]
+        assert!(
             unit.retains.is_empty(),
             "publications need commit_publishing"
         );

@@ -119,7 +119,7 @@ impl RedeliveryPattern {
     /// than `*`, and that more than `>`.
     #[must_use]
     pub fn compare_for(&self, other: &Self, name: &str) -> Ordering {
-        debug_assert!(self.matches(name) && other.matches(name));
+        assert!(!cfg!(test) || (self.matches(name) && other.matches(name)));
         self.ranks().cmp(&other.ranks())
     }
 

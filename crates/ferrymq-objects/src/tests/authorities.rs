@@ -1,9 +1,9 @@
 //! Authority records: profiles, and what SET, DELETE and the deletion of objects do with them.
 
-use super::Bench;
+use super::{Bench, assert_read_back};
 use crate::{
     Action, Authority, AuthorityChange, AuthorityObject, AuthorityProfile, CommandError,
-    DeleteKind, Entity, ObjectKind, Remembered, authority_from_attributes, authority_to_attributes,
+    DeleteKind, Entity, ObjectKind, authority_from_attributes, authority_to_attributes,
 };
 
 fn profile(name: &str) -> AuthorityProfile {
@@ -57,16 +57,7 @@ fn authorities_are_added_and_removed_and_records_deleted() {
         .apply(change("A.**", AuthorityChange::Delete))
         .unwrap_err();
     assert_eq!(missing.reason().get(), 2085);
-    let remembered = Remembered {
-        request: [1; 16],
-        index: 12,
-        outcome: Err(missing),
-    };
-    let words = remembered.outcome_words();
-    assert_eq!(
-        Remembered::from_words([1; 16], 12, &words),
-        Some(remembered)
-    );
+    assert_read_back([1; 16], Err(missing));
 }
 
 #[test]

@@ -6,7 +6,7 @@ use ferrymq_types::{
     ChannelName, ObjectId, ProcessName, QueueManagerId, QueueManagerName, QueueName,
 };
 
-use super::{Bench, attributes, define, number, text, word};
+use super::{Bench, assert_read_back, attributes, define, number, text, word};
 use crate::ObjectKind::{
     AliasQueue, LocalQueue, Process, ReceiverChannel, RemoteQueue, RequesterChannel, SenderChannel,
     ServerChannel, ServerConnectionChannel,
@@ -524,16 +524,7 @@ fn every_remembered_answer_comes_back_from_its_words() {
     .into_iter()
     .map(Err);
     for outcome in good.chain(bad) {
-        let remembered = Remembered {
-            request: [5; 16],
-            index: 12,
-            outcome,
-        };
-        let words = remembered.outcome_words();
-        assert_eq!(
-            Remembered::from_words([5; 16], 12, &words),
-            Some(remembered)
-        );
+        assert_read_back([5; 16], outcome);
     }
     assert_eq!(
         Remembered::from_words([5; 16], 12, &["NEWER".to_owned()]),
@@ -567,16 +558,7 @@ fn a_process_is_defined_altered_and_deleted_beside_a_queue_of_its_name() {
     assert_eq!(shown(queue(&b, "ORDERS"), "PROCESS"), text("ORDERS"));
     let missing = b.apply(delete(Process, "ORDERS")).unwrap_err();
     assert_eq!(missing.reason().get(), 2085);
-    let remembered = Remembered {
-        request: [1; 16],
-        index: 12,
-        outcome: Err(missing),
-    };
-    let words = remembered.outcome_words();
-    assert_eq!(
-        Remembered::from_words([1; 16], 12, &words),
-        Some(remembered)
-    );
+    assert_read_back([1; 16], Err(missing));
 }
 
 #[test]

@@ -2,11 +2,11 @@
 
 use ferrymq_types::Timestamp;
 
-use super::{Bench, attributes, text};
+use super::{Bench, assert_read_back, attributes, text};
 use crate::{
     Action, Applied, AttributeValue, Author, AuthorityChange, AuthorityObject, AuthorityProfile,
     ChannelRuleType, Command, CommandError, DefinitionKey, DeleteKind, Entity, LastChange,
-    ObjectClass, ObjectKind, Remembered, RuleChange,
+    ObjectClass, ObjectKind, RuleChange,
 };
 
 /// A queue manager of a cluster whose nodes all understand this release.
@@ -193,16 +193,7 @@ fn refusals_are_remembered_with_who_was_first() {
             },
         },
     ] {
-        let remembered = Remembered {
-            request: [1; 16],
-            index: 12,
-            outcome: Err(refused),
-        };
-        let words = remembered.outcome_words();
-        assert_eq!(
-            Remembered::from_words([1; 16], 12, &words),
-            Some(remembered)
-        );
+        assert_read_back([1; 16], Err(refused));
     }
 }
 

@@ -23,7 +23,7 @@ use ferrymq_types::{QueueManagerId, QueueManagerName, Timestamp};
 pub(crate) use self::scaling::count_work;
 use crate::{
     Action, Applied, AttributeValue, Attributes, Command, CommandError, Definitions, ObjectKind,
-    QueueManager,
+    QueueManager, Remembered,
 };
 
 /// Definitions with the queue manager `QM1`, and a counter that makes each request new.
@@ -119,4 +119,19 @@ fn word(t: &str) -> AttributeValue {
 
 fn number(n: u64) -> AttributeValue {
     AttributeValue::Number(n)
+}
+
+/// Checks that a remembered outcome is read back from its words.
+#[track_caller]
+fn assert_read_back(request: [u8; 16], outcome: Result<Applied, CommandError>) {
+    let remembered = Remembered {
+        request,
+        index: 12,
+        outcome,
+    };
+    let words = remembered.outcome_words();
+    assert_eq!(
+        Remembered::from_words(request, 12, &words),
+        Some(remembered)
+    );
 }
