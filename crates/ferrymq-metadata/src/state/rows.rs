@@ -492,7 +492,7 @@ impl Loader {
     /// What all rows together say. `None`: there is no row.
     ///
     /// # Errors
-    /// [`StoreError::Corrupt`] if rows are missing.
+    /// [`StoreError::Corrupt`] if rows are missing; [`StoreError::NewerFormat`] if the cluster uses a newer command version.
     pub(super) fn finish(self) -> Result<Option<Applicable>, StoreError> {
         let Some(state) = self.state else {
             if self.definitions == 0 && self.requests == 0 && self.loaded.users.is_empty() {
@@ -500,6 +500,13 @@ impl Loader {
             }
             return Err(StoreError::corrupt(NAME, None, "the state row is missing"));
         };
+        if state.command_version > Command::VERSION {
+            return Err(StoreError::NewerFormat {
+                file: NAME.to_owned(),
+                found: state.command_version,
+                supported: Command::VERSION,
+            });
+        }
         if state.definitions != self.definitions || state.requests != self.requests {
             return Err(StoreError::corrupt(
                 NAME,
