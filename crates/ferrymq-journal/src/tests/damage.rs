@@ -198,6 +198,10 @@ fn a_raised_revision_is_a_newer_format_that_copies_and_replicas_keep() {
     let format = |disk: &SimDisk| disk.read(meta::NAME).unwrap()[8];
     let ((disk, all), (copy, _)) = (filled(), filled());
     let journal = started(&disk);
+    disk.set_room(Some(0));
+    let refused = journal.syncer().raise_revision(1).unwrap_err();
+    assert!(refused.is_no_space(), "{refused}");
+    disk.set_room(None);
     for (revision, expected) in [(0, 1), (1, 3), (0, 3)] {
         journal.syncer().raise_revision(revision).unwrap();
         assert_eq!(format(&disk), expected);

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use futures::stream;
 use openraft::EntryPayload;
 use openraft::storage::{RaftSnapshotBuilder as _, RaftStateMachine as _};
+use openraft::type_config::alias::SnapshotOf;
 
 use ferrymq_objects::{
     Action, AttributeValue, Authority, AuthorityChange, AuthorityObject, AuthorityProfile, Command,
@@ -12,8 +13,8 @@ use ferrymq_objects::{
 use ferrymq_store::StoreError;
 
 use super::{MemoryState, blank, by, command, create, define, entry, log_id, raised};
-use crate::state::{SnapshotDirectory, StateMachine};
-use crate::types::{Entry, Proposal};
+use crate::state::{SnapshotDirectory, SnapshotFile, StateMachine};
+use crate::types::{Entry, Proposal, TypeConfig};
 
 struct Machine {
     directory: tempfile::TempDir,
@@ -40,6 +41,11 @@ impl Machine {
     fn snapshot(&self) -> std::path::PathBuf {
         self.directory.path().join("definitions.snapshot")
     }
+}
+
+async fn snapshot_of(machine: &mut StateMachine) -> SnapshotOf<TypeConfig, SnapshotFile> {
+    let mut builder = machine.get_snapshot_builder().await;
+    builder.build_snapshot().await.unwrap()
 }
 
 async fn apply(machine: &mut StateMachine, entries: Vec<Entry>) -> std::io::Result<()> {
@@ -295,12 +301,7 @@ async fn inv_r2_a_snapshot_makes_another_node_the_same() {
     let leader = Machine::new();
     let mut from = leader.open().unwrap();
     apply(&mut from, some_entries()).await.unwrap();
-    let snapshot = from
-        .get_snapshot_builder()
-        .await
-        .build_snapshot()
-        .await
-        .unwrap();
+    let snapshot = snapshot_of(&mut from).await;
 
     let follower = Machine::new();
     let mut to = follower.open().unwrap();
@@ -328,12 +329,7 @@ async fn inv_r6_a_snapshot_whose_rows_were_not_written_is_there_at_the_next_star
     let leader = Machine::new();
     let mut from = leader.open().unwrap();
     apply(&mut from, some_entries()).await.unwrap();
-    let snapshot = from
-        .get_snapshot_builder()
-        .await
-        .build_snapshot()
-        .await
-        .unwrap();
+    let snapshot = snapshot_of(&mut from).await;
     // What a receiver has: a file of its own.
     let follower = Machine::new();
     let receiving = SnapshotDirectory::open(follower.directory.path(), "test").unwrap();
@@ -378,15 +374,11 @@ async fn inv_s3_a_flipped_bit_in_a_snapshot_is_found() {
     apply(&mut open, vec![blank(1, 0), entry(1, 1, &create(1))])
         .await
         .unwrap();
-    let made = open
-        .get_snapshot_builder()
-        .await
-        .build_snapshot()
-        .await
-        .unwrap();
+    let made = snapshot_of(&mut open).await;
     drop(made);
     let file = machine.snapshot();
     let good = fs::read(&file).unwrap();
+    let current = async || machine.open().unwrap().get_current_snapshot().await;
     for byte in (0..good.len())
         .step_by(7)
         .chain(good.len() - 20..good.len())
@@ -394,12 +386,7 @@ async fn inv_s3_a_flipped_bit_in_a_snapshot_is_found() {
         let mut bad = good.clone();
         bad[byte] ^= 1 << (byte % 8);
         fs::write(&file, &bad).unwrap();
-        let refused = machine
-            .open()
-            .unwrap()
-            .get_current_snapshot()
-            .await
-            .unwrap_err();
+        let refused = current().await.unwrap_err();
         assert!(
             refused.to_string().contains("definitions.snapshot"),
             "{byte}: {refused}"
@@ -407,30 +394,12 @@ async fn inv_s3_a_flipped_bit_in_a_snapshot_is_found() {
     }
     for length in [0, 7, 8, good.len() / 2, good.len() - 1] {
         fs::write(&file, &good[..length]).unwrap();
-        machine
-            .open()
-            .unwrap()
-            .get_current_snapshot()
-            .await
-            .unwrap_err();
+        current().await.unwrap_err();
     }
     fs::write(&file, [good.as_slice(), b"x"].concat()).unwrap();
-    machine
-        .open()
-        .unwrap()
-        .get_current_snapshot()
-        .await
-        .unwrap_err();
+    current().await.unwrap_err();
     fs::write(&file, good).unwrap();
-    assert!(
-        machine
-            .open()
-            .unwrap()
-            .get_current_snapshot()
-            .await
-            .unwrap()
-            .is_some()
-    );
+    assert!(current().await.unwrap().is_some());
 }
 
 #[tokio::test]
@@ -442,11 +411,7 @@ async fn an_older_snapshot_does_not_take_the_place_of_a_newer_one() {
     apply(&mut open, vec![entry(1, 1, &create(1))])
         .await
         .unwrap();
-    open.get_snapshot_builder()
-        .await
-        .build_snapshot()
-        .await
-        .unwrap();
+    snapshot_of(&mut open).await;
     let late = slow.build_snapshot().await.unwrap();
     assert_eq!(late.meta.last_log_id, Some(log_id(1, 0)));
     let current = open.get_current_snapshot().await.unwrap().unwrap();
@@ -454,4 +419,23 @@ async fn an_older_snapshot_does_not_take_the_place_of_a_newer_one() {
     drop(late);
     let left = fs::read_dir(machine.directory.path()).unwrap().count();
     assert_eq!(left, 1);
+}
+
+#[tokio::test]
+async fn a_newer_command_version_is_refused_in_the_log_and_in_the_rows() {
+    use prost::Message as _;
+
+    let (machine, newer) = (Machine::new(), Command::VERSION + 1);
+    let mut open = machine.open().unwrap();
+    apply(&mut open, vec![blank(1, 0)]).await.unwrap();
+    assert!(apply(&mut open, vec![raised(1, 1, newer)]).await.is_err());
+    let state = ferrymq_proto::storage_v1::DefinitionsState {
+        command_version: newer,
+        ..Default::default()
+    };
+    let mut rows = machine.rows.rows.lock().unwrap();
+    // Protobuf takes the last value of a repeated tag.
+    state.encode(rows.get_mut(&b"s"[..]).unwrap()).unwrap();
+    drop(rows);
+    assert!(matches!(machine.open(), Err(StoreError::NewerFormat { found, .. }) if found == newer));
 }
