@@ -97,11 +97,7 @@ async fn sec_w4_silent_sockets_do_not_keep_others_out() {
 #[tokio::test]
 async fn sec_w6_garbage_does_not_end_the_accept_loop() {
     let site = Site::new("CN=Test CA");
-    let mut server = Server::tls(
-        site.server_files(),
-        ClientVerification::Optional,
-        ServerLimits::default(),
-    );
+    let mut server = site.server(ClientVerification::Optional);
     for noise in [
         &b"GET / HTTP/1.1\r\nHost: x\r\n\r\n"[..],
         &[0; 64],
@@ -229,11 +225,7 @@ async fn an_address_in_use_is_an_error_that_names_it() {
 #[tokio::test]
 async fn targets_are_tried_in_order_and_the_most_telling_failure_is_reported() {
     let site = Site::new("CN=Test CA");
-    let server = Server::tls(
-        site.server_files(),
-        ClientVerification::Optional,
-        ServerLimits::default(),
-    );
+    let server = site.server(ClientVerification::Optional);
     // Bound and closed again: nobody listens there.
     let gone: Target = {
         let socket = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();

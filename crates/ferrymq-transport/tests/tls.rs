@@ -12,11 +12,7 @@ use rustls::{AlertDescription, CertificateError};
 #[tokio::test]
 async fn both_ends_learn_the_certificate_of_the_other() {
     let site = Site::new("CN=Test CA,O=FerryMQ");
-    let server = Server::tls(
-        site.server_files(),
-        ClientVerification::Required,
-        ServerLimits::default(),
-    );
+    let server = site.server(ClientVerification::Required);
     let own = site.write("app", &site.client("CN=app,OU=Trade,OU=Payments,O=Bank"));
     let tls = site.client_tls(Some(&own), ServerRule::HostName);
     let connection = server.connect(Some(&tls)).await.unwrap();
@@ -48,11 +44,7 @@ async fn both_ends_learn_the_certificate_of_the_other() {
 #[tokio::test]
 async fn sec_p12_no_client_certificate_is_seen_as_none() {
     let site = Site::new("CN=Test CA");
-    let server = Server::tls(
-        site.server_files(),
-        ClientVerification::Optional,
-        ServerLimits::default(),
-    );
+    let server = site.server(ClientVerification::Optional);
     let tls = site.client_tls(None, ServerRule::HostName);
     let connection = server.connect(Some(&tls)).await.unwrap();
     call(&connection).await.unwrap();
@@ -65,11 +57,7 @@ async fn sec_p12_no_client_certificate_is_seen_as_none() {
 #[tokio::test]
 async fn sec_p12_a_required_certificate_that_is_missing_refuses() {
     let site = Site::new("CN=Test CA");
-    let mut server = Server::tls(
-        site.server_files(),
-        ClientVerification::Required,
-        ServerLimits::default(),
-    );
+    let mut server = site.server(ClientVerification::Required);
     let tls = site.client_tls(None, ServerRule::HostName);
     let error = call_refused(&server, Some(&tls)).await;
     assert_eq!(
@@ -92,11 +80,7 @@ async fn sec_p12_a_required_certificate_that_is_missing_refuses() {
 #[tokio::test]
 async fn sec_k3_a_server_with_another_name_is_refused_and_named() {
     let site = Site::new("CN=Test CA");
-    let server = Server::tls(
-        site.server_files(),
-        ClientVerification::Optional,
-        ServerLimits::default(),
-    );
+    let server = site.server(ClientVerification::Optional);
     let rule = ServerRule::Name(pattern("CN=QM2,O=FerryMQ"));
     let error = server
         .connect(Some(&site.client_tls(None, rule)))
@@ -174,11 +158,7 @@ async fn sec_p10_another_authority_expiry_and_a_server_only_usage_refuse() {
     let site = Site::new("CN=Test CA");
     // The same name, another key.
     let stranger = Site::new("CN=Test CA");
-    let mut server = Server::tls(
-        site.server_files(),
-        ClientVerification::Optional,
-        ServerLimits::default(),
-    );
+    let mut server = site.server(ClientVerification::Optional);
     let foreign = stranger.write("app", &stranger.client("CN=app"));
     let expired = site.write(
         "expired",
@@ -300,11 +280,7 @@ async fn sec_p10_a_revoked_client_is_refused_once_the_list_is_loaded() {
 #[tokio::test]
 async fn sec_k2_plain_text_on_a_tls_port_and_tls_on_a_plain_port_are_refused() {
     let site = Site::new("CN=Test CA");
-    let mut server = Server::tls(
-        site.server_files(),
-        ClientVerification::Optional,
-        ServerLimits::default(),
-    );
+    let mut server = site.server(ClientVerification::Optional);
     let connection = server.connect(None).await.unwrap();
     call(&connection).await.unwrap_err();
     let refusal = server.refusal().await;

@@ -69,11 +69,7 @@ fn every_browse_that_waits_sees_a_message_before_a_get_takes_it() {
 #[test]
 fn a_browse_that_waits_sees_what_comes_behind_its_cursor_and_nothing_else() {
     for cached in [true, false] {
-        let mut w = if cached {
-            World::new()
-        } else {
-            World::without_cache()
-        };
+        let mut w = World::caching(cached);
         w.put(put("A", "1"));
         let handle = opened(&mut w, C1, "A", ALL);
         let next = waiting(&w, BrowseStep::Next(handle));
@@ -90,11 +86,7 @@ fn a_browse_that_waits_sees_what_comes_behind_its_cursor_and_nothing_else() {
 #[test]
 fn a_browse_that_waits_for_ids_or_by_a_selector_sees_what_it_wants() {
     for cached in [true, false] {
-        let mut w = if cached {
-            World::new()
-        } else {
-            World::without_cache()
-        };
+        let mut w = World::caching(cached);
         w.put(put("A", "0"));
         let matching = MatchIds {
             correlation_id: Some(correlation(7)),
@@ -262,11 +254,7 @@ fn a_call_that_fails_leaves_what_its_handle_has_locked() {
     ];
     for cached in [true, false] {
         for (case, request, reason) in &table {
-            let mut w = if cached {
-                World::new()
-            } else {
-                World::without_cache()
-            };
+            let mut w = World::caching(cached);
             w.alter(|q| q.attributes.max_uncommitted_messages = 1);
             w.begin(C1, unit(1));
             w.put(Put {

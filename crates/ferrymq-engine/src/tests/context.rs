@@ -7,6 +7,7 @@ use ferrymq_types::{
     AccountingToken, ApplicationType, MessageDescriptor, ReasonCode, Timestamp, UnitOfWorkId,
 };
 
+use super::handles;
 use super::harness::{C1, C2, World, get, put, queue_name};
 use crate::{
     Browse, BrowseStep, Context, ContextUse, Failure, Get, HandleId, Input, InputUse, Object,
@@ -30,17 +31,7 @@ fn open(w: &mut World, queue: &str, input: bool, context: ContextUse) -> HandleI
         context,
         ..OpenOptions::default()
     };
-    let name = ObjectName::local(queue_name(queue));
-    let reply = ask(
-        w,
-        Request::Open {
-            name,
-            options,
-            selector: None,
-            dynamic_name: None,
-        },
-    )
-    .unwrap();
+    let reply = ask(w, handles::open(queue, options)).unwrap();
     let Reply::Opened(opened) = reply else {
         panic!("{reply:?}");
     };
@@ -257,16 +248,7 @@ fn context_options_that_do_not_fit_the_use_of_a_queue_are_refused() {
             context,
             ..OpenOptions::default()
         };
-        let name = ObjectName::local(queue_name("A"));
-        let refusal = w.refusal(
-            C1,
-            Request::Open {
-                name,
-                options,
-                selector: None,
-                dynamic_name: None,
-            },
-        );
+        let refusal = w.refusal(C1, handles::open("A", options));
         assert_eq!(refusal, ReasonCode::OPTIONS_ERROR);
     }
 }

@@ -11,6 +11,7 @@ use ferrymq_types::{
     Properties, Property, PropertyValue, ReasonCode,
 };
 
+use super::handles::NOTHING;
 use super::harness::{C1, C2, World, definitions, get, local, put, put_np, queue_name, unit};
 use crate::{
     CloseOption, Closing, ConnectionId, Event, Get, HandleId, InputUse, Limits, ObjectName,
@@ -19,21 +20,9 @@ use crate::{
 
 const BOTH: OpenOptions = OpenOptions {
     input: Some(InputUse::AsQueueDefined),
-    browse: false,
-    co_operative: false,
     output: true,
-    inquire: false,
-    context: crate::ContextUse {
-        save_all: false,
-        pass_identity: false,
-        pass_all: false,
-        set_identity: false,
-        set_all: false,
-    },
-    fail_if_quiescing: false,
-    set: false,
     may_delete: true,
-    binding: None,
+    ..NOTHING
 };
 
 const OUTPUT: OpenOptions = OpenOptions {

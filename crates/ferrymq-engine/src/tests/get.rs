@@ -41,11 +41,7 @@ fn inv_o1_o2_messages_come_by_priority_and_in_put_order_or_first_in_first_out() 
         ("FIFO", "low1 high1 low2 high2"),
     ] {
         for cached in [true, false] {
-            let mut w = if cached {
-                World::new()
-            } else {
-                World::without_cache()
-            };
+            let mut w = World::caching(cached);
             w.put(with_priority(queue, "low1", 1));
             w.put(with_priority(queue, "high1", 5));
             w.put(Put {
@@ -75,11 +71,7 @@ fn inv_o5_order_holds_over_a_restart() {
 #[test]
 fn gets_by_id_find_their_message_in_memory_and_in_the_store() {
     for cached in [true, false] {
-        let mut w = if cached {
-            World::new()
-        } else {
-            World::without_cache()
-        };
+        let mut w = World::caching(cached);
         w.put(with_ids("A", "1", 1, 7));
         w.put(with_ids("A", "2", 2, 8));
         w.put(with_ids("A", "3", 2, 7));
@@ -126,11 +118,7 @@ fn inhibited_gets_are_2016_also_through_an_alias_and_end_waits() {
 #[test]
 fn a_message_longer_than_the_buffer_stays() {
     for cached in [true, false] {
-        let mut w = if cached {
-            World::new()
-        } else {
-            World::without_cache()
-        };
+        let mut w = World::caching(cached);
         w.put(put("A", "12345"));
         let short = Get {
             length_max: Some(4),

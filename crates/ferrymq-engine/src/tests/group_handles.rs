@@ -143,11 +143,7 @@ fn gets_in_logical_order_come_one_at_a_time() {
 #[test]
 fn a_browse_goes_through_groups_in_order() {
     for cached in [true, false] {
-        let mut w = if cached {
-            World::new()
-        } else {
-            World::without_cache()
-        };
+        let mut w = World::caching(cached);
         interleaved(&mut w);
         w.put(member(named("A"), group(3), 2, LAST, "z2"));
         w.put(put("A", "c"));

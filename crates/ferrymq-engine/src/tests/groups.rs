@@ -387,11 +387,7 @@ fn a_group_ends_at_the_highest_number() {
 fn groups_are_got_one_after_the_other_each_whole() {
     for get in [in_order, whole] {
         for cached in [true, false] {
-            let mut w = if cached {
-                World::new()
-            } else {
-                World::without_cache()
-            };
+            let mut w = World::caching(cached);
             interleaved(&mut w);
             let h = opened(&mut w, C1, "A", ALL);
             assert_eq!(drained(&mut w, &get(h)), "a x1 x2 x3 y1 y2 y3 b");

@@ -8,7 +8,7 @@ use crate::{
     ObjectName, OpenOptions, Opened, Put, Reply, Request, Source,
 };
 
-const NOTHING: OpenOptions = OpenOptions {
+pub(super) const NOTHING: OpenOptions = OpenOptions {
     input: None,
     browse: false,
     co_operative: false,
@@ -26,7 +26,7 @@ const NOTHING: OpenOptions = OpenOptions {
     may_delete: false,
     binding: None,
 };
-const SHARED: OpenOptions = OpenOptions {
+pub(super) const SHARED: OpenOptions = OpenOptions {
     input: Some(InputUse::Shared),
     ..NOTHING
 };
@@ -42,7 +42,7 @@ const OUTPUT: OpenOptions = OpenOptions {
     output: true,
     ..NOTHING
 };
-const BROWSE: OpenOptions = OpenOptions {
+pub(super) const BROWSE: OpenOptions = OpenOptions {
     browse: true,
     ..NOTHING
 };
@@ -57,7 +57,7 @@ const GET_AND_BROWSE: OpenOptions = OpenOptions {
     ..SHARED
 };
 
-fn open(queue: &str, options: OpenOptions) -> Request {
+pub(super) fn open(queue: &str, options: OpenOptions) -> Request {
     Request::Open {
         selector: None,
         name: ObjectName::local(queue_name(queue)),

@@ -273,6 +273,15 @@ impl World {
         }
     }
 
+    /// The usual world, or one without a cache.
+    pub(super) fn caching(cached: bool) -> Self {
+        if cached {
+            Self::new()
+        } else {
+            Self::without_cache()
+        }
+    }
+
     /// A world in which persistent messages are never kept in memory.
     pub(super) fn without_cache() -> Self {
         let limits = Limits {

@@ -4,26 +4,13 @@ use ferrymq_objects::{Attributes, DefaultInputUse, ObjectKind, Queue};
 use ferrymq_types::{AttributeValue, ReasonCode};
 
 use super::dynamic::with_models;
+use super::handles::NOTHING;
 use super::harness::{C1, C2, World, put, put_np, queue_name};
 use crate::{HandleId, InputUse, Inquired, Limits, ObjectName, OpenOptions, Reply, Request};
 
 const INQUIRE: OpenOptions = OpenOptions {
-    input: None,
-    browse: false,
-    co_operative: false,
-    output: false,
     inquire: true,
-    context: crate::ContextUse {
-        save_all: false,
-        pass_identity: false,
-        pass_all: false,
-        set_identity: false,
-        set_all: false,
-    },
-    fail_if_quiescing: false,
-    set: false,
-    may_delete: false,
-    binding: None,
+    ..NOTHING
 };
 
 const SET: OpenOptions = OpenOptions {

@@ -4,32 +4,14 @@ use std::time::Duration;
 
 use ferrymq_types::{Priority, ReasonCode};
 
-use super::handles::opened;
+use super::handles::{BROWSE, opened};
 use super::harness::{C1, C2, World, get, put, queue_name, unit};
 use crate::limits::MARKS_STEP_MAX;
 use crate::{
     Browse, BrowseStep, CloseOption, ConnectionId, Get, HandleId, MarkOptions, MatchIds,
-    OpenOptions, Put, Reply, Request, RequestId,
+    OpenOptions, Reply, Request, RequestId,
 };
 
-const BROWSE: OpenOptions = OpenOptions {
-    browse: true,
-    input: None,
-    output: false,
-    inquire: false,
-    set: false,
-    may_delete: false,
-    binding: None,
-    fail_if_quiescing: false,
-    co_operative: false,
-    context: crate::ContextUse {
-        save_all: false,
-        pass_identity: false,
-        pass_all: false,
-        set_identity: false,
-        set_all: false,
-    },
-};
 const CO_OPERATIVE: OpenOptions = OpenOptions {
     co_operative: true,
     ..BROWSE
@@ -313,14 +295,23 @@ fn many_marked_messages_are_passed_over_in_steps() {
     w.alter_local("A", |q| q.max_depth = 10_000);
     let handle = opened(&mut w, C1, "A", BROWSE);
     let count = MARKS_STEP_MAX * 2 + 10;
-    for number in 0..count {
-        w.put(Put {
-            priority: Priority::new(1),
-            ..put("A", &number.to_string())
-        });
+    let id = |number| RequestId(u64::MAX - number as u64);
+    let requests = (0..count).flat_map(|number| {
+        let mut put = put("A", &number.to_string());
+        put.priority = Priority::new(1);
         let next = with_marks(BrowseStep::Next(handle), FOR_HANDLE);
-        let id = w.ask(C1, Request::Browse(next));
-        assert_eq!(text_of(&w, id), Some(Ok(number.to_string())));
+        [
+            (id(count + number), Request::Put(Box::new(put))),
+            (id(number), Request::Browse(next)),
+        ]
+    });
+    // In one input, because the harness checks every message after each.
+    w.input(crate::Input::Requests {
+        connection: C1,
+        requests: requests.collect(),
+    });
+    for number in 0..count {
+        assert_eq!(text_of(&w, id(number)), Some(Ok(number.to_string())));
     }
     w.put(put("A", "last"));
     let id = w.ask(

@@ -10,13 +10,14 @@ use ferrymq_types::{
 };
 
 use super::cluster::{Bench, text, transmission_queue, word};
+use super::handles::{self, SHARED};
 use super::harness::{C1, C2, channel_name, correlation, get, put, qmgr_name, queue_name, unit};
 use crate::limits::{
     INCOMPLETE_GROUP_WAIT, MOVE_REST, MOVE_STALL, MOVE_WINDOW, POLLING_PERIOD, PRESENCE_INTERVAL,
 };
 use crate::{
-    ClientReply, ClientRequest, ConsumerFilter, Get, InputUse, Object, ObjectName, Offer,
-    OpenOptions, Presence, Readiness, Reply, Request, SenderClaim, Source,
+    ClientReply, ClientRequest, ConsumerFilter, Get, Object, ObjectName, Offer, Presence,
+    Readiness, Reply, Request, SenderClaim, Source,
 };
 
 /// QM1 to QM4 with the queue `U`, in the uniform cluster C.
@@ -63,15 +64,7 @@ fn presence(bench: &mut Bench) -> Arc<Presence> {
 
 /// The get of a new handle of connection 2.
 fn open(bench: &mut Bench) -> Get {
-    let open = Request::Open {
-        name: ObjectName::local(queue_name("U")),
-        options: OpenOptions {
-            input: Some(InputUse::Shared),
-            ..OpenOptions::default()
-        },
-        dynamic_name: None,
-        selector: None,
-    };
+    let open = handles::open("U", SHARED);
     match bench.w.answer(C2, open).1 {
         Ok(Reply::Opened(opened)) => Get::of(Source::Handle(opened.handle)),
         other => panic!("{other:?}"),

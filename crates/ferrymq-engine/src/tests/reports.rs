@@ -133,11 +133,7 @@ fn report_cod_goes_with_a_message_that_is_settled() {
 #[test]
 fn report_expiration_comes_when_a_message_expires_in_memory_or_on_disk() {
     for cached in [true, false] {
-        let mut w = if cached {
-            World::new()
-        } else {
-            World::without_cache()
-        };
+        let mut w = World::caching(cached);
         let mut p = asking(EXPIRATION * WITH_FULL_DATA, "x");
         p.descriptor.expires_at = w.until(Duration::from_secs(1));
         w.put(p);

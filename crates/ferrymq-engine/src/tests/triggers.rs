@@ -5,11 +5,9 @@ use std::time::Duration;
 use ferrymq_objects::{Enabled, LocalQueue, Process, Queue, TriggerType, Usage};
 use ferrymq_types::{Priority, ProcessName, ReasonCode, Timestamp};
 
+use super::handles::{self, SHARED};
 use super::harness::{C1, C2, World, definitions, get, local, put, queue_name, unit};
-use crate::{
-    CloseOption, ConnectionId, Get, HandleId, Input, InputUse, Limits, ObjectName, OpenOptions,
-    Put, Reply, Request,
-};
+use crate::{CloseOption, ConnectionId, Get, HandleId, Input, Limits, Put, Reply, Request};
 
 /// The trigger monitor.
 const MONITOR: ConnectionId = ConnectionId(90);
@@ -44,19 +42,7 @@ pub(super) fn world(trigger_type: TriggerType) -> World {
 }
 
 fn open(w: &mut World, connection: ConnectionId, queue: &str) -> HandleId {
-    let request = Request::Open {
-        selector: None,
-        name: ObjectName::local(queue_name(queue)),
-        options: OpenOptions {
-            input: Some(InputUse::Shared),
-            ..OpenOptions::default()
-        },
-        dynamic_name: None,
-    };
-    match w.answer(connection, request).1 {
-        Ok(Reply::Opened(opened)) => opened.handle,
-        other => panic!("{other:?}"),
-    }
+    handles::opened(w, connection, queue, SHARED)
 }
 
 fn close(w: &mut World, connection: ConnectionId, handle: HandleId) {
@@ -546,15 +532,7 @@ fn two_causes_in_one_step_trigger_once() {
     let reader = open(&mut w, SERVER, "T");
     w.put(put("T", "x"));
     // The same frame closes the queue and opens the initiation queue.
-    let opens = Request::Open {
-        selector: None,
-        name: ObjectName::local(queue_name("IQ")),
-        options: OpenOptions {
-            input: Some(InputUse::Shared),
-            ..OpenOptions::default()
-        },
-        dynamic_name: None,
-    };
+    let opens = handles::open("IQ", SHARED);
     let requests = vec![
         (
             crate::RequestId(w.next_request + 1),
@@ -624,15 +602,7 @@ fn a_message_that_is_moved_to_a_queue_triggers_as_one_that_is_put() {
 #[test]
 fn a_frame_of_calls_triggers_by_what_was_open_at_each() {
     let mut w = monitored(TriggerType::First);
-    let opens = Request::Open {
-        selector: None,
-        name: ObjectName::local(queue_name("T")),
-        options: OpenOptions {
-            input: Some(InputUse::Shared),
-            ..OpenOptions::default()
-        },
-        dynamic_name: None,
-    };
+    let opens = handles::open("T", SHARED);
     let requests = [
         Request::Put(Box::new(put("T", "before anybody reads"))),
         opens,

@@ -35,11 +35,7 @@ fn check_dead(w: &mut World, body: &[u8]) {
 #[test]
 fn a_message_that_cannot_be_sent_is_dead_lettered_and_its_batch_goes_on_without_it() {
     for cached in [true, false] {
-        let mut w = if cached {
-            World::new()
-        } else {
-            World::without_cache()
-        };
+        let mut w = World::caching(cached);
         for n in 1..=3 {
             let mut p = put("R", &n.to_string());
             p.descriptor.format = "MQSTR".into();

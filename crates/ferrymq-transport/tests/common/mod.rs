@@ -91,6 +91,11 @@ impl Site {
         }
     }
 
+    /// A server with this site's certificate and the default limits.
+    pub fn server(&self, verification: ClientVerification) -> Server {
+        Server::tls(self.server_files(), verification, ServerLimits::default())
+    }
+
     pub fn client(&self, subject: &str) -> Issued {
         self.authority
             .issue_client(&parse_subject(subject).unwrap(), validity())

@@ -28,10 +28,7 @@ fn said(w: &World, wanted: Alert, on: bool) -> usize {
 }
 
 fn dead() -> World {
-    let mut w = world("A", |p| {
-        p.max_failures = times(1);
-        p.dead_letter_mode = Some(DeadLetterMode::Individual);
-    });
+    let mut w = dying_after("A", 1);
     w.put(put("A", "x"));
     fail_once(&mut w, "A", 1);
     w

@@ -70,11 +70,7 @@ fn what_was_made_here_and_fits_nowhere_goes_to_the_queue_of_another_queue_manage
 #[test]
 fn what_expires_on_its_way_follows_the_policies_of_its_destination() {
     for cache in [true, false] {
-        let mut w = if cache {
-            World::new()
-        } else {
-            World::without_cache()
-        };
+        let mut w = World::caching(cache);
         policy(&mut w, ">", |p| {
             p.expiry_action = Some(ExpiryAction::ExpiryQueue)
         });
@@ -129,11 +125,7 @@ fn regression_a_report_from_a_transmission_queue_is_about_the_message_as_it_was_
     const RETURNED: u32 = 0x0700_0000 | 0x0800_0000;
     for (options, body, dead) in [(WITH_DATA, 100, 1), (RETURNED, 200, 0)] {
         for cache in [true, false] {
-            let mut w = if cache {
-                World::new()
-            } else {
-                World::without_cache()
-            };
+            let mut w = World::caching(cache);
             w.alter_local("XQ", |q| q.backout_threshold = 1);
             let mut asks = put("R", &"x".repeat(200));
             asks.descriptor.format = "MQSTR".into();

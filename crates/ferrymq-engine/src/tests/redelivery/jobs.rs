@@ -23,10 +23,7 @@ fn order(from: &str) -> JobOrder {
 
 /// A world with so many dead messages on `DLQ.A`.
 fn dead(count: u32) -> World {
-    let mut w = world("A", |p| {
-        p.max_failures = times(1);
-        p.dead_letter_mode = Some(DeadLetterMode::Individual);
-    });
+    let mut w = dying_after("A", 1);
     w.begin(C1, unit(1));
     for n in 0..count {
         w.put(put("A", &n.to_string()));

@@ -185,10 +185,7 @@ fn g2_a_message_leaves_its_circle_once_a_backout_queue_leads_elsewhere() {
 /// It only has the name: it can be made the dead-letter queue that policies want, or be deleted.
 #[test]
 fn regression_a_queue_with_the_name_of_a_dead_letter_queue_is_changed_and_deleted() {
-    let mut w = world("A", |p| {
-        p.max_failures = times(1);
-        p.dead_letter_mode = Some(DeadLetterMode::Individual);
-    });
+    let mut w = dying_after("A", 1);
     let name = queue_name("DLQ.A");
     w.alter(|qmgr| {
         let queue = super::super::harness::local(60, "DLQ.A");

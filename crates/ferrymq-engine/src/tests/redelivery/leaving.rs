@@ -37,11 +37,7 @@ fn who_asked_for_it_hears_that_a_message_was_given_up() {
                 (EXCEPTION | DISCARD_MSG, 0, 0),
                 (EXCEPTION_WITH_FULL_DATA | DISCARD_MSG, 200, 0),
             ] {
-                let mut w = if cache {
-                    World::new()
-                } else {
-                    World::without_cache()
-                };
+                let mut w = World::caching(cache);
                 w.alter_local("A", |q| q.backout_threshold = 1);
                 w.put(asking(options, &long, persistence));
                 w.put(put("A", "good"));

@@ -40,10 +40,7 @@ fn row_4_what_fails_is_back_in_its_place_and_counted() {
 #[test]
 fn row_13_what_somebody_has_does_not_expire() {
     for commits in [true, false] {
-        let mut w = world("A", |p| {
-            p.max_failures = times(3);
-            p.dead_letter_mode = Some(DeadLetterMode::Individual);
-        });
+        let mut w = dying_after("A", 3);
         let mut short = put("A", "x");
         short.descriptor.expires_at = w.until(SECOND);
         w.put(short);

@@ -41,6 +41,14 @@ fn world(pattern: &str, change: impl FnOnce(&mut RedeliveryPolicy)) -> World {
     w
 }
 
+/// A world where messages go to their queue's own dead-letter queue after so many failures.
+fn dying_after(pattern: &str, failures: u32) -> World {
+    world(pattern, |p| {
+        p.max_failures = times(failures);
+        p.dead_letter_mode = Some(DeadLetterMode::Individual);
+    })
+}
+
 fn policy(w: &mut World, pattern: &str, change: impl FnOnce(&mut RedeliveryPolicy)) {
     w.alter(|qmgr| {
         let pattern = RedeliveryPattern::new(pattern).unwrap();
@@ -241,10 +249,7 @@ fn a_message_for_ever_fails_at_most_a_hundred_times_a_second() {
 /// The dead-letter queue of a queue is made with the first message that comes to it, in one write set.
 #[test]
 fn row_6_the_dead_letter_queue_is_made_by_the_message_that_needs_it() {
-    let mut w = world(">", |p| {
-        p.max_failures = times(2);
-        p.dead_letter_mode = Some(DeadLetterMode::Individual);
-    });
+    let mut w = dying_after(">", 2);
     let (_, done) = w.put(put("A", "first"));
     w.put(put("A", "second"));
     assert_eq!(
@@ -294,10 +299,7 @@ fn row_6_the_dead_letter_queue_is_made_by_the_message_that_needs_it() {
 
 #[test]
 fn non_persistent_messages_find_their_dead_letter_queue_after_a_restart_too() {
-    let mut w = world(">", |p| {
-        p.max_failures = times(1);
-        p.dead_letter_mode = Some(DeadLetterMode::Individual);
-    });
+    let mut w = dying_after(">", 1);
     w.put(put_np("A", "np"));
     fail_once(&mut w, "A", 1);
     assert_eq!(w.browse_texts("DLQ.A"), ["np"]);
@@ -317,10 +319,7 @@ fn non_persistent_messages_find_their_dead_letter_queue_after_a_restart_too() {
 #[test]
 fn the_chain_is_tried_in_order() {
     let chain = |spoiled: usize| {
-        let mut w = world("A", |p| {
-            p.max_failures = times(1);
-            p.dead_letter_mode = Some(DeadLetterMode::Individual);
-        });
+        let mut w = dying_after("A", 1);
         w.alter_local("A", |q| {
             q.backout_requeue_name = Some(queue_name(if spoiled > 0 { "NONE" } else { "BO" }));
         });
@@ -368,10 +367,7 @@ fn the_chain_is_tried_in_order() {
 
 #[test]
 fn the_record_says_what_happened_and_to_whom() {
-    let mut w = world("A", |p| {
-        p.max_failures = times(2);
-        p.dead_letter_mode = Some(DeadLetterMode::Individual);
-    });
+    let mut w = dying_after("A", 2);
     w.put(put("A", "x"));
     fail_once(&mut w, "A", 1);
     let connection = ConnectionId(77);
@@ -409,10 +405,7 @@ fn the_record_says_what_happened_and_to_whom() {
 /// Acceptance check 7, G1: what is on a dead-letter queue stays there however often somebody backs it out.
 #[test]
 fn row_33_g1_a_consumer_on_a_dead_letter_queue_may_fail_for_ever() {
-    let mut w = world(">", |p| {
-        p.max_failures = times(1);
-        p.dead_letter_mode = Some(DeadLetterMode::Individual);
-    });
+    let mut w = dying_after(">", 1);
     w.put(put("A", "x"));
     fail_once(&mut w, "A", 1);
     for number in 2..=51 {
@@ -468,10 +461,7 @@ fn g2_a_circle_in_which_an_application_rejects_is_none() {
 /// What was made for messages that failed is no application's, and no operator's as long as more may come there.
 #[test]
 fn a_dead_letter_queue_is_deleted_by_nobody_while_policies_name_it() {
-    let mut w = world("A", |p| {
-        p.max_failures = times(1);
-        p.dead_letter_mode = Some(DeadLetterMode::Individual);
-    });
+    let mut w = dying_after("A", 1);
     w.put(put("A", "x"));
     fail_once(&mut w, "A", 1);
     for option in [CloseOption::Delete, CloseOption::DeletePurge] {
@@ -558,11 +548,7 @@ fn expiring(w: &World, body: &str, persistence: Persistence) -> crate::Put {
 #[test]
 fn rows_11_and_12_expired_and_failed_messages_land_on_two_queues() {
     for cache in [true, false] {
-        let mut w = if cache {
-            World::new()
-        } else {
-            World::without_cache()
-        };
+        let mut w = World::caching(cache);
         policy(&mut w, ">", |p| {
             p.max_failures = times(5);
             p.initial_delay = Some(60_000);
@@ -649,11 +635,7 @@ fn dl_i6_what_failed_is_kept_when_it_expires_wherever_there_is_a_dead_letter_que
 #[test]
 fn an_expiry_that_is_to_be_reported_is_reported_and_kept() {
     for cache in [true, false] {
-        let mut w = if cache {
-            World::new()
-        } else {
-            World::without_cache()
-        };
+        let mut w = World::caching(cache);
         policy(&mut w, "A", |p| {
             p.expiry_action = Some(ExpiryAction::ExpiryQueue)
         });

@@ -36,11 +36,7 @@ pub(super) fn page(w: &mut World, request: Move) -> MovedPage {
 
 /// A world with dead letters of `A` on `DLQ.A`, and of `B` on `DLQ`.
 pub(super) fn dead(cache: bool) -> World {
-    let mut w = if cache {
-        World::new()
-    } else {
-        World::without_cache()
-    };
+    let mut w = World::caching(cache);
     policy(&mut w, "A", |p| {
         p.max_failures = times(1);
         p.dead_letter_mode = Some(DeadLetterMode::Individual);
@@ -238,10 +234,7 @@ fn messages_that_are_killed_leave_an_account_entry_each() {
 
 #[test]
 fn what_is_left_of_an_expiry_is_given_again() {
-    let mut w = world("A", |p| {
-        p.max_failures = times(1);
-        p.dead_letter_mode = Some(DeadLetterMode::Individual);
-    });
+    let mut w = dying_after("A", 1);
     for (number, expiry, expected) in [
         (1, MoveExpiry::Remaining, Some(10 * SECOND)),
         (2, MoveExpiry::Never, None),

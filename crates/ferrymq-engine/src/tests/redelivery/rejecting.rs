@@ -15,11 +15,7 @@ fn because(text: &str, rejected: bool) -> Option<Box<BackOutCause>> {
 #[test]
 fn row_8_a_message_that_is_rejected_leaves_at_once() {
     for cache in [true, false] {
-        let mut w = if cache {
-            World::new()
-        } else {
-            World::without_cache()
-        };
+        let mut w = World::caching(cache);
         policy(&mut w, "A", |p| {
             p.dead_letter_mode = Some(DeadLetterMode::Individual)
         });

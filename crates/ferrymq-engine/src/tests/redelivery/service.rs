@@ -12,10 +12,7 @@ const DELAY: Duration = Duration::from_secs(1_800);
 
 /// A world where messages of `A` die at once on `DLQ.A`, with a rule.
 fn world(change: impl FnOnce(&mut DeadLetterRule)) -> World {
-    let mut w = super::world("A", |p| {
-        p.max_failures = times(1);
-        p.dead_letter_mode = Some(DeadLetterMode::Individual);
-    });
+    let mut w = dying_after("A", 1);
     rule(&mut w, "R", change);
     w
 }

@@ -37,11 +37,7 @@ fn a_get_by_correlation_id_goes_on_when_what_held_it_up_is_delivered() {
 #[test]
 fn a_selector_passes_nothing_that_waits_and_misses_nothing_behind_it() {
     for cache in [true, false] {
-        let mut w = if cache {
-            World::new()
-        } else {
-            World::without_cache()
-        };
+        let mut w = World::caching(cache);
         policy(&mut w, "A", |p| {
             p.max_failures = times(9);
             p.initial_delay = Some(1000);

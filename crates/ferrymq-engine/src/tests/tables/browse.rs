@@ -184,19 +184,7 @@ fn mqget_browse_options_by_states() {
             Done,
         ),
     ];
-    let mut different = Vec::new();
-    for (option, make, state_name, state, expected) in table {
-        let mut w = World::new();
-        state(&mut w);
-        let request = make(&mut w);
-        let found = outcome(&mut w, Request::Browse(request));
-        if found != *expected {
-            different.push(format!(
-                "{option}, {state_name}: {found:?} for {expected:?}"
-            ));
-        }
-    }
-    assert!(different.is_empty(), "{different:#?}");
+    check_table(table, Request::Browse);
 }
 
 /// How the wait of a browse ends: as that of a get, but that a message stays for others.

@@ -349,19 +349,7 @@ fn mqget_options_by_states() {
         ),
         ("unknown queue", of_no_queue, "idle", nothing, Failed(2085)),
     ];
-    let mut different = Vec::new();
-    for (option, make, state_name, state, expected) in table {
-        let mut w = World::new();
-        state(&mut w);
-        let request = make(&mut w);
-        let found = outcome(&mut w, Request::Get(request));
-        if found != *expected {
-            different.push(format!(
-                "{option}, {state_name}: {found:?} for {expected:?}"
-            ));
-        }
-    }
-    assert!(different.is_empty(), "{different:#?}");
+    check_table(table, Request::Get);
 }
 
 /// How a wait ends (mq-semantics 4.3: 2033, 2016, 2161, closed).

@@ -54,6 +54,25 @@ pub(super) fn outcome(w: &mut World, request: Request) -> Outcome {
 
 pub(super) type State = fn(&mut World);
 
+/// A named option, a named state, and what the call comes to.
+type Case<'a, T> = (&'a str, fn(&mut World) -> T, &'a str, State, Outcome);
+
+fn check_table<T>(table: &[Case<'_, T>], call: impl Fn(T) -> Request) {
+    let mut different = Vec::new();
+    for (option, make, state_name, state, expected) in table {
+        let mut w = World::new();
+        state(&mut w);
+        let request = make(&mut w);
+        let found = outcome(&mut w, call(request));
+        if found != *expected {
+            different.push(format!(
+                "{option}, {state_name}: {found:?} for {expected:?}"
+            ));
+        }
+    }
+    assert!(different.is_empty(), "{different:#?}");
+}
+
 pub(super) fn nothing(_: &mut World) {}
 
 pub(super) fn put_inhibited(w: &mut World) {
