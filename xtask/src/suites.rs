@@ -26,6 +26,19 @@ const ONLY_IN_ALL: &[(&str, &str)] = &[
     ("chaos with replicas", "test(/^chaos::.*replicated/)"),
     ("the flood", "test(survives_a_flood)"),
     ("100 members", "test(a_hundred_members_hold)"),
+    ("planted faults", "test(planted_faults)"),
+    (
+        "clusters under load",
+        "test(/^(uniform::(grow|mesh)|replication::(clients|catch_up)|cluster::kills|channel_load)::/)",
+    ),
+    (
+        "filled disks and memory",
+        "test(/^(spilling|large_messages|machine::disk)::/)",
+    ),
+    (
+        "the repair of replicas",
+        "test(/^replication::(repair|divergence|operations|sick_leader)::/)",
+    ),
     (
         "the manual's scenarios",
         "test(/^replication::manual::|_as_printed$/)",
@@ -164,6 +177,8 @@ fn full(
         nextest.arg(format!("--filterset=not ({})", groups.join(" | ")));
         let options = env::var("PYTEST_ADDOPTS").unwrap_or_default();
         nextest.env("PYTEST_ADDOPTS", format!("-m 'not tools' {options}"));
+        // Each chaos scenario once, without the random faults after them.
+        nextest.env("FERRYMQ_CHAOS_SECONDS", "0");
         // With CI=true a skipped test fails, but this tier needs neither root nor the AMQP clients.
         nextest.env_remove("CI");
     }

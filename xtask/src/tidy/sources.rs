@@ -45,7 +45,7 @@ fn unlisted_suites(package: &Path) -> Result<Vec<Finding>, Outcome> {
     let unlisted = |path: PathBuf| {
         let file = path.strip_prefix(&folder).ok()?.to_str()?;
         let name = file.trim_end_matches(".rs").trim_end_matches("/main");
-        let entries = [format!("mod {name};"), format!("name = \"{name}\"")];
+        let entries = [format!("\nmod {name};"), format!("name = \"{name}\"")];
         let is_built = name.contains('/') || entries.iter().any(|entry| lists.contains(entry));
         let advice = "is never built: add it to tests/tests/nodes.rs";
         (!is_built).then(|| Finding::new(format!("tests/tests/{file}"), "suites", advice))
