@@ -31,7 +31,8 @@ impl Site {
             "DEFINE CHANNEL(APP.SVRCONN) CHLTYPE(SVRCONN) SSLCIPH(ANY_TLS12_OR_HIGHER)",
             "DEFINE QLOCAL(WORK) DEFPSIST(YES)",
             "DEFINE QLOCAL(AHEAD) DEFPSIST(YES)",
-            "DEFINE QLOCAL(REPLIES)",
+            // A suspended member would hand a reply to another one.
+            "DEFINE QLOCAL(REPLIES) UNIFORM(NO)",
             "DEFINE QLOCAL(SINGLE) NOSHARE",
         ] {
             nodes.define(1, command).await;
