@@ -25,27 +25,38 @@ const ONLY_IN_ALL: &[(&str, &str)] = &[
     ("Helm and promtool", "test(/^operating::helm::/)"),
     ("chaos with replicas", "test(/^chaos::.*replicated/)"),
     ("the flood", "test(survives_a_flood)"),
-    ("100 members", "test(a_hundred_members_hold)"),
-    ("planted faults", "test(planted_faults)"),
+    (
+        "large simulations",
+        "test(/a_hundred_members_hold|fifty_nodes|planted_faults/)",
+    ),
     (
         "clusters under load",
-        "test(/^(uniform::(grow|mesh)|replication::(clients|catch_up)|cluster::kills|channel_load)::/)",
+        "test(/^(uniform::(grow|mesh)|cluster::(kills|who_starts|cluster_queues)|channel_load)::/)",
     ),
     (
-        "filled disks and memory",
-        "test(/^(spilling|large_messages|machine::disk)::/)",
+        "machine faults",
+        "test(/^(spilling|large_messages|machine|storage_faults)::/)",
     ),
     (
-        "the repair of replicas",
-        "test(/^replication::(repair|divergence|operations|sick_leader)::/)",
+        "every bit flip and crash point",
+        "test(/inv_s3_a_flipped_bit|fault_p2_a/)",
     ),
     (
-        "the manual's scenarios",
-        "test(/^replication::manual::|_as_printed$/)",
+        "replicas beyond failover",
+        "binary(nodes) & test(/^replication::/) - test(::failover::)",
     ),
+    (
+        "older releases and file encodings",
+        "test(/^operating::(compatibility|files)::/)",
+    ),
+    (
+        "the longer Python and REST files",
+        "test(/^python::.*test_(injection|programs|examples|reconnect|balancing|prefetch|rest_native|objects|failover)$/)",
+    ),
+    ("the manual's scenarios", "test(/_as_printed$/)"),
     (
         "JMS, rhea and Proton",
-        "test(/^(amqp::stock_clients|(identity|replication)::amqp)::/)",
+        "test(/^(amqp::stock_clients|identity::amqp)::/)",
     ),
 ];
 
@@ -94,7 +105,7 @@ pub(crate) fn test(workspace: &Workspace, tier: Tier, filters: &[String]) -> Res
     if tier != Tier::All {
         let groups = Vec::from_iter(ONLY_IN_ALL.iter().map(|(name, _)| *name)).join("; ");
         eprintln!(
-            "xtask: left to `cargo xtask test --all`: browsers, Spring, nginx, grpcurl and pymqrest; {groups}"
+            "xtask: left to `cargo xtask test --all`: more seeds; browsers, Spring, nginx, grpcurl and pymqrest; {groups}"
         );
     }
     result
@@ -177,6 +188,10 @@ fn full(
         nextest.arg(format!("--filterset=not ({})", groups.join(" | ")));
         let options = env::var("PYTEST_ADDOPTS").unwrap_or_default();
         nextest.env("PYTEST_ADDOPTS", format!("-m 'not tools' {options}"));
+        // The simulators then take their own, smaller numbers of seeds.
+        if env::var_os("FERRYMQ_SIM_SEEDS").is_none() {
+            nextest.env_remove("FERRYMQ_SIM_SEEDS");
+        }
         // Each chaos scenario once, without the random faults after them.
         nextest.env("FERRYMQ_CHAOS_SECONDS", "0");
         // With CI=true a skipped test fails, but this tier needs neither root nor the AMQP clients.
