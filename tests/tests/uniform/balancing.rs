@@ -315,7 +315,7 @@ async fn a_client_keeps_its_peer_name_and_its_group_and_reconnects_beyond_its_ta
     site.wait_for_counts("free", &[0, 1]).await;
     for (application, connection) in [("strict", strict), ("east", east)] {
         site.wait_for_reason(application, "NOTARGET").await;
-        let receipt = connection.put(Put::queue("REPLIES")).await.unwrap();
+        let receipt = connection.put(Put::queue("WORK")).await.unwrap();
         assert_eq!(receipt.queue_manager, "QM1");
         connection.close().await;
     }
@@ -326,7 +326,7 @@ async fn a_client_keeps_its_peer_name_and_its_group_and_reconnects_beyond_its_ta
     site.nodes.define(1, "STOP CHANNEL(APP.SVRCONN)").await;
     site.nodes.expect_logged(&["AMQ9558E"]);
     site.nodes.restart(2).await;
-    let receipt = free.put(Put::queue("REPLIES")).await.unwrap();
+    let receipt = free.put(Put::queue("WORK")).await.unwrap();
     assert_eq!(receipt.queue_manager, "QM2");
 
     site.nodes.define(1, "START CHANNEL(APP.SVRCONN)").await;
