@@ -14,13 +14,16 @@ use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use ferrymq_transport::PeerInfo;
 use futures::{StreamExt as _, stream};
+use tokio::time::timeout_at;
 
 use crate::app::App;
 use crate::error::{Error, Result};
 use crate::node::Interface;
 
-/// The time that a client has to send a request body.
+/// The time that a client has for each [`BODY_STEP_BYTES`] of a request body.
 const BODY_TIMEOUT: Duration = Duration::from_secs(30);
+/// One step holds a sign-in, so a client without credentials gets no more time.
+const BODY_STEP_BYTES: usize = 16 * 1024;
 
 /// A body up to this length is read for so long, even if the response does not depend on it.
 const DISCARDED_BYTES_MAX: usize = 64 * 1024;
@@ -160,17 +163,55 @@ pub(crate) fn header<'a>(headers: &'a HeaderMap, name: &str) -> Option<&'a str> 
 
 /// Reads a request body within the size and time limits.
 pub(crate) async fn read_body(body: Body, bytes_max: usize) -> Result<Bytes> {
-    let read = tokio::time::timeout(BODY_TIMEOUT, axum::body::to_bytes(body, bytes_max)).await;
-    read.map_err(|_| {
+    read_in_steps(body, bytes_max, BODY_TIMEOUT).await
+}
+
+async fn read_in_steps(body: Body, bytes_max: usize, step: Duration) -> Result<Bytes> {
+    let late = |_| {
         Error::new(
             StatusCode::REQUEST_TIMEOUT,
             "the request body did not arrive in time",
         )
-    })?
-    .map_err(|_| {
-        Error::new(
-            StatusCode::PAYLOAD_TOO_LARGE,
-            format!("the request body is incomplete or longer than {bytes_max} bytes"),
-        )
-    })
+    };
+    let (mut parts, mut bytes) = (body.into_data_stream(), Vec::new());
+    let mut deadline = Instant::now() + step;
+    while let Some(part) = timeout_at(deadline.into(), parts.next())
+        .await
+        .map_err(late)?
+    {
+        let Some(part) = part
+            .ok()
+            .filter(|part| bytes.len() + part.len() <= bytes_max)
+        else {
+            let text = format!("the request body is incomplete or longer than {bytes_max} bytes");
+            return Err(Error::new(StatusCode::PAYLOAD_TOO_LARGE, text));
+        };
+        if bytes.len() % BODY_STEP_BYTES + part.len() >= BODY_STEP_BYTES {
+            deadline = Instant::now() + step;
+        }
+        bytes.extend_from_slice(&part);
+    }
+    // A message may keep this buffer for long, so its spare room is freed.
+    Ok(bytes.into_boxed_slice().into())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_slow_body_is_read_and_a_stalled_one_is_not() {
+        let step = Duration::from_secs(2);
+        let parts = || {
+            stream::iter(0..12).then(move |_| async move {
+                tokio::time::sleep(step / 10).await;
+                std::io::Result::Ok(vec![0; BODY_STEP_BYTES])
+            })
+        };
+        let read = |body| read_in_steps(body, usize::MAX, step);
+        let stalled = Body::from_stream(parts().take(1).chain(stream::pending()));
+        let (slow, stalled) = tokio::join!(read(Body::from_stream(parts())), read(stalled));
+        assert_eq!(slow.unwrap().len(), 12 * BODY_STEP_BYTES);
+        assert!(stalled.is_err());
+    }
 }

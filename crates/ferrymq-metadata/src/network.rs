@@ -1,7 +1,7 @@
 //! The calling half of what nodes say to each other.
 
+use std::collections::VecDeque;
 use std::future::Future;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
@@ -42,12 +42,18 @@ type RpcError = RPCError<TypeConfig>;
 /// How long a snapshot waits for a connection.
 const CONNECT_PATIENCE: Duration = Duration::from_secs(10);
 
-/// How long an append may take: up to 4 MiB on a slow link, and a sync. openraft suggests the heartbeat interval, which it
+/// How long an append may take, beyond its [`transfer_time`]. openraft suggests the heartbeat interval, which it
 /// enforces itself for heartbeats.
 const APPEND_PATIENCE: Duration = Duration::from_secs(10);
 
 /// openraft backs off only while it produces a request, so it would retry a failed connection in a busy loop.
 pub(crate) const APPEND_RETRY_DELAY: Duration = Duration::from_millis(50);
+
+/// How long `bytes` may take on a slow link, at 32 kbit/s. The connection is shared, so its activity says nothing about one call.
+/// Keepalive ends a dead connection sooner.
+const fn transfer_time(bytes: u64) -> Duration {
+    Duration::from_secs(bytes / 4_000)
+}
 
 /// Makes connections to nodes.
 #[derive(Debug, Clone)]
@@ -351,11 +357,13 @@ impl NetStreamAppend<TypeConfig> for Connection {
                 return Ok(stream::empty().boxed());
             }
             let patience = APPEND_PATIENCE.max(option.soft_ttl());
-            let sent = Arc::new(AtomicU64::new(0));
+            // The lengths of the requests that await an answer.
+            let sent = Arc::new(Mutex::new(VecDeque::new()));
             let counted = Arc::clone(&sent);
             let requests = input.map(move |request| {
-                counted.fetch_add(1, Ordering::Relaxed);
-                append_to_proto(&request)
+                let request = append_to_proto(&request);
+                lock(&counted).push_back(prost::Message::encoded_len(&request) as u64);
+                request
             });
             let opened = async {
                 let mut client = this.client(patience).await?;
@@ -367,12 +375,13 @@ impl NetStreamAppend<TypeConfig> for Connection {
                 tokio::time::sleep(APPEND_RETRY_DELAY).await;
             }
             let answers = opened?;
-            let answers = stream::unfold(Some((answers, 0_u64)), move |state| {
+            let answers = stream::unfold(Some(answers), move |state| {
                 let sent = Arc::clone(&sent);
                 async move {
-                    let (mut answers, received) = state?;
+                    let mut answers = state?;
                     loop {
-                        let waiting = sent.load(Ordering::Relaxed) > received;
+                        let oldest = lock(&sent).front().copied();
+                        let patience = patience + transfer_time(oldest.unwrap_or(0));
                         match tokio::time::timeout(patience, answers.next()).await {
                             Ok(Some(Ok(answer))) => {
                                 let result = this.appended(answer).await;
@@ -383,15 +392,15 @@ impl NetStreamAppend<TypeConfig> for Connection {
                                         lock(heartbeats).answered_at = Some(Instant::now());
                                     }
                                 }
-                                let next = (answers, received.saturating_add(1));
-                                return Some((result, goes_on.then_some(next)));
+                                lock(&sent).pop_front();
+                                return Some((result, goes_on.then_some(answers)));
                             }
                             Ok(Some(Err(status))) => {
                                 return Some((Err(this.failed(&status)), None));
                             }
                             Ok(None) => return None,
                             // Something was under way all the time, and no answer came.
-                            Err(_) if waiting => {
+                            Err(_) if oldest.is_some() => {
                                 let error = this.timed_out(RPCTypes::AppendEntries, patience);
                                 return Some((Err(error), None));
                             }
@@ -442,7 +451,8 @@ impl NetSnapshot<TypeConfig> for Connection {
         cancel: impl Future<Output = ReplicationClosed> + OptionalSend + 'static,
         option: RPCOption,
     ) -> Result<SnapshotResponse<TypeConfig>, StreamingError<TypeConfig>> {
-        let timeout = option.soft_ttl();
+        let length = snapshot.snapshot.reader().map_or(0, |(_, length)| length);
+        let timeout = option.soft_ttl() + transfer_time(length);
         let sending = tokio::time::timeout(timeout, self.send_snapshot(vote, snapshot));
         tokio::select! {
             closed = cancel => Err(StreamingError::Closed(closed)),

@@ -23,10 +23,11 @@ use tokio_rustls::client::TlsStream;
 use tokio_util::sync::CancellationToken;
 use tonic::transport::{Channel as GrpcChannel, Endpoint};
 
+use crate::activity::Activity;
 use crate::error::{ConnectError, TlsFault};
+use crate::keepalive::{HYPER_PING_TIMEOUT, Keepalive, Meter, Metered};
 use crate::limits::{
-    CLIENT_KEEPALIVE_INTERVAL, CONNECTION_WINDOW_BYTES, FRAME_BYTES_MAX, HEADER_LIST_BYTES_MAX,
-    KEEPALIVE_TIMEOUT, STREAM_WINDOW_BYTES,
+    CONNECTION_WINDOW_BYTES, FRAME_BYTES_MAX, HEADER_LIST_BYTES_MAX, STREAM_WINDOW_BYTES,
 };
 use crate::peer::{Disconnect, PeerInfo};
 use crate::registry::{ConnectionRegistry, Registration};
@@ -120,6 +121,7 @@ pub struct Connection {
     server: Arc<ServerInfo>,
     name: Arc<str>,
     failure: Failure,
+    activity: Activity,
     /// The first byte from the server. Closed with the socket.
     first_byte: watch::Receiver<Option<u8>>,
 }
@@ -130,7 +132,7 @@ type Failure = Arc<Mutex<Option<io::Error>>>;
 impl Connection {
     /// Connects and waits for the server's first HTTP/2 frame, so that a frozen server, a refused certificate and plain text
     /// to a TLS port all fail here. The connection is given up when the server is silent for `heartbeat_timeout`
-    /// (default: [`CLIENT_KEEPALIVE_INTERVAL`] plus [`KEEPALIVE_TIMEOUT`]).
+    /// (default: [`crate::CLIENT_KEEPALIVE_INTERVAL`] plus [`crate::KEEPALIVE_TIMEOUT`]).
     ///
     /// # Errors
     /// As [`connect`].
@@ -186,7 +188,10 @@ impl Connection {
                 certificate: None,
                 cipher_suite: None,
             };
-            Self::over(Box::new(socket), None, &name, server, heartbeat_timeout)
+            let meter = Arc::<Meter>::default();
+            let stream: Box<dyn Stream> = Box::new(meter.attach(socket));
+            let stream = Keepalive::client(stream, meter, heartbeat_timeout);
+            Self::over(Box::new(stream), None, &name, server)
                 .await?
                 .greeted()
                 .await
@@ -221,15 +226,15 @@ impl Connection {
     }
 
     async fn over(
-        stream: Box<dyn Stream>,
+        stream: Box<Keepalive<Box<dyn Stream>>>,
         registered: Option<(Disconnect, Registration)>,
         name: &str,
         server: ServerInfo,
-        heartbeat_timeout: Option<Duration>,
     ) -> Result<Self, ConnectError> {
         let failure = Failure::default();
+        let (activity, ping_interval) = (stream.activity(), stream.ping_interval());
         let (io, first_byte) = ClientIo::new(stream, registered, Arc::clone(&failure));
-        let channel = speak_grpc(&server.target, io, heartbeat_timeout)
+        let channel = speak_grpc(&server.target, io, ping_interval)
             .await
             .map_err(|error| {
                 let cause = failure
@@ -243,6 +248,7 @@ impl Connection {
             server: Arc::new(server),
             name: name.into(),
             failure,
+            activity,
             first_byte,
         })
     }
@@ -279,6 +285,12 @@ impl Connection {
     #[must_use]
     pub fn channel(&self) -> GrpcChannel {
         self.channel.clone()
+    }
+
+    /// The progress of its calls.
+    #[must_use]
+    pub fn activity(&self) -> Activity {
+        self.activity.clone()
     }
 
     /// Who is at the other end.
@@ -365,7 +377,7 @@ async fn establish(
     heartbeat_timeout: Option<Duration>,
     registry: Option<&ConnectionRegistry>,
 ) -> Result<Connection, ConnectError> {
-    let mut registered = None;
+    let (mut registered, mut logged_as) = (None, None);
     let mut server = ServerInfo {
         target: target.clone(),
         address,
@@ -373,6 +385,8 @@ async fn establish(
         certificate: None,
         cipher_suite: None,
     };
+    let meter = Arc::<Meter>::default();
+    let tcp = meter.attach(tcp);
     let stream: Box<dyn Stream> = match tls {
         None => Box::new(tcp),
         Some(tls) => {
@@ -393,6 +407,7 @@ async fn establish(
                 peer.certificate.clone_from(&server.certificate);
                 peer.chain = session.peer_certificates().unwrap_or_default().into();
                 peer.scope = Arc::new(tls.scope_of_server(&peer.chain));
+                logged_as = Some(peer.clone());
                 (
                     Disconnect::of(&peer),
                     registry.register(PeerRole::Server, peer),
@@ -401,14 +416,8 @@ async fn establish(
             Box::new(stream)
         }
     };
-    Connection::over(
-        stream,
-        registered,
-        &target.to_string(),
-        server,
-        heartbeat_timeout,
-    )
-    .await
+    let stream = Box::new(Keepalive::client(stream, meter, heartbeat_timeout).logged_as(logged_as));
+    Connection::over(stream, registered, &target.to_string(), server).await
 }
 
 /// The first address that accepts.
@@ -478,9 +487,9 @@ async fn open_socket(address: SocketAddr) -> io::Result<TcpStream> {
 
 async fn shake_hands(
     target: &Target,
-    tcp: TcpStream,
+    tcp: Metered<TcpStream>,
     tls: &ClientTls,
-) -> Result<TlsStream<TcpStream>, ConnectError> {
+) -> Result<TlsStream<Metered<TcpStream>>, ConnectError> {
     let name = target.to_string();
     let server_name =
         ServerName::try_from(target.host.clone()).map_err(|_| ConnectError::Unreachable {
@@ -504,12 +513,8 @@ async fn shake_hands(
 async fn speak_grpc(
     target: &Target,
     io: ClientIo,
-    heartbeat_timeout: Option<Duration>,
+    ping_after: Duration,
 ) -> io::Result<GrpcChannel> {
-    let (ping_after, ping_timeout) = heartbeat_timeout
-        .map_or((CLIENT_KEEPALIVE_INTERVAL, KEEPALIVE_TIMEOUT), |total| {
-            (total / 4, total / 4 * 3)
-        });
     let endpoint = Endpoint::from_shared(format!("http://{target}"))
         .map_err(io::Error::other)?
         .initial_stream_window_size(STREAM_WINDOW_BYTES)
@@ -517,7 +522,7 @@ async fn speak_grpc(
         .max_frame_size(FRAME_BYTES_MAX)
         .http2_max_header_list_size(HEADER_LIST_BYTES_MAX)
         .http2_keep_alive_interval(ping_after)
-        .keep_alive_timeout(ping_timeout)
+        .keep_alive_timeout(HYPER_PING_TIMEOUT)
         .keep_alive_while_idle(true);
     let mut only = Some(TokioIo::new(io));
     let connector =

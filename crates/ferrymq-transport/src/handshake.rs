@@ -55,13 +55,13 @@ impl Handshake {
                     gid: peer.gid(),
                     pid: peer.pid(),
                 });
-                return Ok(Some(Box::new(stream)));
+                return Ok(Some(Box::new(info.meter.attach(stream))));
             }
         };
         tcp.set_nodelay(true).map_err(RefusalCause::Io)?;
         info.local_address = tcp.local_addr().ok();
         let ListenerSecurity::Tls(reloader) = &self.security else {
-            return Ok(Some(Box::new(tcp)));
+            return Ok(Some(Box::new(info.meter.attach(tcp))));
         };
         let mut first = [0];
         // Some load balancers end their check with a reset.
@@ -69,7 +69,7 @@ impl Handshake {
             return Ok(None);
         }
         if self.accepts_plain_text && first != [TLS_FIRST_BYTE] {
-            return Ok(Some(Box::new(tcp)));
+            return Ok(Some(Box::new(info.meter.attach(tcp))));
         }
         self.tls(tcp, reloader, info).await.map(Some)
     }
@@ -80,7 +80,7 @@ impl Handshake {
         reloader: &TlsReloader,
         info: &mut PeerInfo,
     ) -> Result<Box<dyn Stream>, RefusalCause> {
-        let start = LazyConfigAcceptor::new(Acceptor::default(), tcp)
+        let start = LazyConfigAcceptor::new(Acceptor::default(), info.meter.attach(tcp))
             .await
             .map_err(tls_cause)?;
         let config = {

@@ -3,10 +3,12 @@
 //! **Invariants:** nothing is decided here but who may connect at all (TLS, deadlines, counts): channels, authorities and messages are unknown;
 //! plain text is for loopback addresses and health probes only; no task outlives the future or the handle that started it.
 
+mod activity;
 mod condition;
 mod connect;
 mod error;
 mod handshake;
+mod keepalive;
 mod limits;
 mod listener;
 mod peer;
@@ -16,6 +18,7 @@ mod request_memory;
 mod slots;
 mod socket;
 
+pub use activity::Activity;
 pub use condition::Condition;
 pub use connect::{Connection, ServerInfo, Target, TargetError, connect};
 pub use error::{ConnectError, ListenError, TlsFault};

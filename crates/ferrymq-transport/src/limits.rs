@@ -13,7 +13,7 @@ pub const CONNECTIONS_PER_ADDRESS_MAX: usize = 5_000;
 /// Bytes of partly received requests on one connection: two messages of the largest size that a node can allow.
 pub const REQUEST_MEMORY_BYTES_MAX: usize = 256 * 1024 * 1024;
 
-/// How long a connection of a listener that offers HTTP/1.1 may go without being sent anything. HTTP/1.1 has no keepalive pings.
+/// How long a connection of a listener that offers HTTP/1.1 may go without being sent anything or uploading. HTTP/1.1 has no keepalive pings.
 pub const HTTP1_IDLE_TIMEOUT: Duration = Duration::from_secs(10 * 60);
 
 /// TLS handshakes under way at once. One more ends the oldest: a peer that is silent is always older than one that is at work, so silent
@@ -131,4 +131,11 @@ pub fn server_builder(limits: &ServerLimits) -> Server {
         .http2_keepalive_interval(Some(limits.keepalive_interval))
         .http2_keepalive_timeout(Some(limits.keepalive_timeout))
         .accept_http1(false)
+}
+
+/// As [`server_builder`], for a [`Listener`](crate::Listener) only. It leaves the keepalive timeout to the listener, which does not take
+/// a slow transfer for silence.
+#[must_use]
+pub fn listener_server(limits: &ServerLimits) -> Server {
+    server_builder(limits).http2_keepalive_timeout(Some(crate::keepalive::HYPER_PING_TIMEOUT))
 }

@@ -19,6 +19,7 @@ use tonic::transport::server::Router;
 
 use crate::error::{ListenError, TlsFault};
 use crate::handshake::Handshake;
+use crate::keepalive::Keepalive;
 use crate::limits::{ACCEPT_PAUSE, CONNECTIONS_PER_ADDRESS_MAX, HTTP1_IDLE_TIMEOUT, ServerLimits};
 use crate::peer::{PeerInfo, PeerIo};
 use crate::registry::ConnectionRegistry;
@@ -274,7 +275,7 @@ impl Listener {
         Arc::clone(&self.shared.stats)
     }
 
-    /// Serves `router` (made by [`server_builder`](crate::server_builder)) until `shutdown` is cancelled; then refuses new connections, asks the
+    /// Serves `router` (made by [`listener_server`](crate::listener_server)) until `shutdown` is cancelled; then refuses new connections, asks the
     /// peers to finish, and ends what is still open after the grace period. Long streams should watch the same token and end by themselves.
     ///
     /// Dropping the future ends accepting and every open connection at once.
@@ -518,7 +519,7 @@ async fn establish(
     let refused = |cause| Refusal { address, cause };
     let deadline = shared.limits.handshake_deadline;
     let mut info = PeerInfo::new(address, None, shared.cut.child_token());
-    let stream = match timeout(deadline, shared.handshake.run(accepted, &mut info)).await {
+    let mut stream = match timeout(deadline, shared.handshake.run(accepted, &mut info)).await {
         Ok(Ok(Some(stream))) => stream,
         Ok(Ok(None)) => return Ok(()),
         Ok(Err(cause)) => return Err(refused(cause)),
@@ -526,6 +527,11 @@ async fn establish(
     };
     let registration = shared.registry.register(PeerRole::Client, info.clone());
     let idle_timeout = shared.handshake.options.http1.then_some(HTTP1_IDLE_TIMEOUT);
+    if shared.is_http {
+        // A browser that vanishes is not worth a warning.
+        let logged_as = idle_timeout.is_none().then(|| info.clone());
+        stream = Box::new(Keepalive::server(stream, &info, &shared.limits).logged_as(logged_as));
+    }
     let mut io = PeerIo::new(
         stream,
         info,

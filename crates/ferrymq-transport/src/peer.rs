@@ -17,7 +17,9 @@ use tokio::time::{Instant, Sleep, sleep};
 use tokio_util::sync::{CancellationToken, WaitForCancellationFutureOwned};
 use tonic::transport::server::Connected;
 
+use crate::activity::Activity;
 use crate::condition::{Condition, Conditions};
+use crate::keepalive::{DATA_BYTES_MIN, Meter};
 use crate::limits::{PREFACE_BYTES, ServerLimits};
 use crate::registry::Registration;
 use crate::slots::Slot;
@@ -58,6 +60,8 @@ pub struct PeerInfo {
     /// The peer's process, on a Unix socket. Its `address` is then `127.0.0.1:0`.
     pub os_credentials: Option<OsCredentials>,
     pub(crate) incomplete_bytes: Arc<AtomicUsize>,
+    pub(crate) meter: Arc<Meter>,
+    activity: Activity,
     application: Arc<OnceLock<String>>,
     conditions: Arc<Conditions>,
     cut: CancellationToken,
@@ -83,6 +87,8 @@ impl PeerInfo {
             certificate_label: None,
             os_credentials: None,
             incomplete_bytes: Arc::default(),
+            meter: Arc::default(),
+            activity: Activity::default(),
             application: Arc::default(),
             conditions: Arc::default(),
             cut,
@@ -92,6 +98,22 @@ impl PeerInfo {
     /// Names the application at the other end, for the log. The first name stays.
     pub fn name_application(&self, name: &str) {
         self.application.get_or_init(|| name.to_owned());
+    }
+
+    /// The progress of the calls on an accepted HTTP/2 connection.
+    #[must_use]
+    pub fn activity(&self) -> Activity {
+        self.activity.clone()
+    }
+
+    pub(crate) fn log_silence(&self, silence: Duration) {
+        tracing::warn!(
+            id = "FMQ9422W",
+            address = %self.address,
+            application = self.application.get(),
+            silent_seconds = silence.as_secs(),
+            "keepalive timeout: connection closed because the peer did not answer a ping; its open units of work are backed out"
+        );
     }
 
     /// Ends this connection at once, with everything that runs on it.
@@ -184,11 +206,8 @@ pub struct PeerIo {
     disconnect: Disconnect,
     /// Until so many bytes have come, by then.
     preface: Option<(usize, Pin<Box<Sleep>>)>,
-    /// The idle timeout, and its timer, which every write restarts.
+    /// The idle timeout, and its timer, which writes and uploads restart.
     idle: Option<(Duration, Pin<Box<Sleep>>)>,
-    /// When bytes last arrived; `None` if none have, or if the peer has closed the connection.
-    last_read: Option<Instant>,
-    keepalive_timeout: Duration,
     _slot: Slot,
     _registration: Registration,
 }
@@ -214,8 +233,6 @@ impl PeerIo {
             info,
             preface: Some((PREFACE_BYTES, Box::pin(sleep(limits.preface_deadline)))),
             idle: idle_timeout.map(|timeout| (timeout, Box::pin(sleep(timeout)))),
-            last_read: None,
-            keepalive_timeout: limits.keepalive_timeout,
             _slot: slot,
             _registration: registration,
         }
@@ -223,7 +240,6 @@ impl PeerIo {
 
     pub(crate) fn remove_http_deadlines(&mut self) {
         (self.preface, self.idle) = (None, None);
-        self.keepalive_timeout = Duration::MAX;
     }
 
     /// Who is at the other end.
@@ -245,32 +261,15 @@ impl PeerIo {
     }
 
     fn note_write(&mut self, written: Poll<io::Result<usize>>) -> Poll<io::Result<usize>> {
-        if let Poll::Ready(Err(_)) = written {
-            self.last_read = None;
-        }
-        if let (Poll::Ready(Ok(_)), Some((timeout, timer))) = (&written, &mut self.idle) {
-            timer.as_mut().reset(Instant::now() + *timeout);
+        if let Poll::Ready(Ok(_)) = written {
+            self.restart_idle_timer();
         }
         written
     }
-}
 
-impl Drop for PeerIo {
-    /// hyper reports no missed ping. It is the one reason for which it ends a silent HTTP/2 connection that neither side has closed.
-    fn drop(&mut self) {
-        let is_pinged = self.preface.is_none() && self.idle.is_none();
-        if let Some(silence) = self.last_read.map(|at| at.elapsed())
-            && silence >= self.keepalive_timeout
-            && is_pinged
-            && !self.info.is_disconnected()
-        {
-            tracing::warn!(
-                id = "FMQ9422W",
-                address = %self.info.address,
-                application = self.info.application.get(),
-                silent_seconds = silence.as_secs(),
-                "connection closed because the peer did not answer a ping; its open units of work are backed out"
-            );
+    fn restart_idle_timer(&mut self) {
+        if let Some((timeout, timer)) = &mut self.idle {
+            timer.as_mut().reset(Instant::now() + *timeout);
         }
     }
 }
@@ -293,8 +292,8 @@ impl AsyncRead for PeerIo {
         this.check_open(cx)?;
         let before = buf.filled().len();
         let polled = Pin::new(&mut this.stream).poll_read(cx, buf);
-        if polled.is_ready() {
-            this.last_read = (buf.filled().len() > before).then(Instant::now);
+        if buf.filled().len() >= before + DATA_BYTES_MIN {
+            this.restart_idle_timer();
         }
         if let Some((missing, deadline)) = &mut this.preface {
             *missing = missing.saturating_sub(buf.filled().len().saturating_sub(before));

@@ -166,6 +166,7 @@ const CRATES: &[(&str, Layer, May)] = &[
             "ferrymq-journal",
             "ferrymq-store-rocksdb",
             "ferrymq-voter",
+            "ferrymq-transport",
             "ferrymq-metadata",
         ]),
     ),

@@ -185,7 +185,11 @@ impl<'a> AppendStream<'a> {
                     }
                 }
                 () = &mut self.stalled, if input_ended || !self.window.is_empty() => {
-                    return Err(self.peer.bulk.timed_out(self.peer.local.config.stall_max()));
+                    let limit = self.peer.local.config.stall_max();
+                    match self.peer.bulk.last_progress() {
+                        Some(at) if at.elapsed() < limit => self.stalled.as_mut().reset(at + limit),
+                        _ => return Err(self.peer.bulk.timed_out(limit)),
+                    }
                 }
             }
         }

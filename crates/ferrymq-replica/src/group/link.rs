@@ -16,6 +16,7 @@ use tonic::{Code, Extensions, Request, Response, Status};
 use ferrymq_metadata::{Connecting, Metadata, with_cause};
 use ferrymq_proto::replica_v1 as pb;
 use ferrymq_proto::replica_v1::replica_service_client::ReplicaServiceClient;
+use ferrymq_transport::Activity;
 
 use super::answer::Answer;
 use super::batch::Control;
@@ -76,6 +77,8 @@ pub(super) struct Link {
     node: u64,
     connection: Mutex<Option<Opening>>,
     last_call: LastTime,
+    /// `None` on a shared link, where the traffic of other calls must not extend a time limit.
+    activity: Option<Activity>,
 }
 
 impl Link {
@@ -83,7 +86,8 @@ impl Link {
     fn open(&self) -> Opening {
         let mut connection = lock(&self.connection);
         let opening = connection.get_or_insert_with(|| {
-            let task = tokio::spawn(self.transport.connect(self.node));
+            let activity = self.activity.clone().unwrap_or_default();
+            let task = tokio::spawn(activity.watch(self.transport.connect(self.node)));
             let opened = task.map(|joined| match joined {
                 Ok(connected) => connected.map_err(|error| with_cause(error.as_ref())),
                 Err(error) => Err(error.to_string()),
@@ -122,8 +126,25 @@ impl Link {
             let request = Request::from_parts(address.add_to(headers)?, extensions, message);
             method(client, request).await
         });
-        let result = tokio::time::timeout(timeout, call).await;
-        result.unwrap_or_else(|_| Err(self.timed_out(timeout)))
+        self.wait(timeout, std::pin::pin!(call)).await?
+    }
+
+    /// Waits for `timeout`, and longer while a dedicated link moves data.
+    pub(super) async fn wait<T>(
+        &self,
+        timeout: Duration,
+        answer: impl Future<Output = T>,
+    ) -> Result<T, String> {
+        let result = match &self.activity {
+            Some(activity) => activity.timeout(timeout, answer).await,
+            None => tokio::time::timeout(timeout, answer).await,
+        };
+        result.map_err(|_| self.timed_out(timeout))
+    }
+
+    /// When a dedicated link last moved data.
+    pub(super) fn last_progress(&self) -> Option<Instant> {
+        self.activity.as_ref().map(Activity::last_progress)
     }
 
     /// Makes one call to the node, without a time limit.
@@ -207,12 +228,17 @@ impl Links {
             node,
             connection: Mutex::default(),
             last_call: LastTime::default(),
+            activity: Some(Activity::default()),
         }
     }
 
     pub(super) fn control(&self, node: u64) -> Arc<Control> {
         let mut control = lock(&self.control);
-        let start = || Arc::new(Control::start(self.dedicated(node)));
+        let shared = || Link {
+            activity: None,
+            ..self.dedicated(node)
+        };
+        let start = || Arc::new(Control::start(shared()));
         Arc::clone(control.entry(node).or_insert_with(start))
     }
 

@@ -162,12 +162,11 @@ impl Peer {
         let mut chunks = call.await?;
         let mut body = Vec::new();
         loop {
-            match tokio::time::timeout(timeout, chunks.message()).await {
-                Ok(Ok(Some(chunk))) if chunk.data.is_empty() => return Ok(body),
-                Ok(Ok(Some(chunk))) => body.extend_from_slice(&chunk.data),
-                Ok(Ok(None)) => return Err("the body is incomplete".to_owned()),
-                Ok(Err(status)) => return Err(self.bulk.failed(&status)),
-                Err(_) => return Err(self.bulk.timed_out(timeout)),
+            match self.bulk.wait(timeout, chunks.message()).await? {
+                Ok(Some(chunk)) if chunk.data.is_empty() => return Ok(body),
+                Ok(Some(chunk)) => body.extend_from_slice(&chunk.data),
+                Ok(None) => return Err("the body is incomplete".to_owned()),
+                Err(status) => return Err(self.bulk.failed(&status)),
             }
         }
     }

@@ -11,8 +11,6 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream, tcp};
 use tokio::sync::{mpsc, watch};
 use tonic::metadata::MetadataMap;
-use tonic::transport::server::TcpIncoming;
-use tonic::transport::{Endpoint, Server};
 use tonic::{Extensions, Status};
 
 use ferrymq_journal::JournalOptions;
@@ -20,6 +18,9 @@ use ferrymq_metadata::Connecting;
 use ferrymq_store::StoreOptions;
 use ferrymq_store::conformance::message;
 use ferrymq_store_rocksdb::RocksOptions;
+use ferrymq_transport::{
+    Listener, ListenerHandle, ListenerSecurity, ServerLimits, listener_server,
+};
 use ferrymq_types::{BodyId, Position, QueueManagerName, WriteSet};
 
 use crate::{
@@ -37,6 +38,7 @@ struct Relays {
     node: u64,
     addresses: BTreeMap<u64, SocketAddr>,
     isolated: watch::Receiver<BTreeSet<u64>>,
+    slow: watch::Receiver<Option<u64>>,
 }
 
 impl Relays {
@@ -58,7 +60,13 @@ impl Relays {
                 .wait_for(|nodes| nodes.is_disjoint(&ends))
                 .await
                 .ok()?;
-            to.write_all(&buffer[..length]).await.ok()?;
+            let is_slow = *self.slow.borrow() == Some(peer);
+            for packet in buffer[..length].chunks(if is_slow { 800 } else { length }) {
+                if is_slow {
+                    tokio::time::sleep(Duration::from_micros(packet.len() as u64 * 125)).await;
+                }
+                to.write_all(packet).await.ok()?;
+            }
         }
     }
 }
@@ -73,8 +81,10 @@ impl Transport for Relays {
         let relays = self.clone();
         Box::pin(async move {
             let relay = TcpListener::bind("127.0.0.1:0").await?;
-            let endpoint = Endpoint::from_shared(format!("http://{}", relay.local_addr()?))?;
-            let channel = endpoint.connect().await?;
+            let targets = [relay.local_addr()?.into()];
+            let channel = ferrymq_transport::connect(&targets, None, PATIENCE)
+                .await?
+                .channel();
             let client = relay.accept().await?.0;
             let server = TcpStream::connect(relays.addresses[&node]).await?;
             client.set_nodelay(true)?;
@@ -140,30 +150,34 @@ pub(super) struct Cluster {
     running: BTreeMap<u64, (Replica, ReplicaStore)>,
     wanted: Vec<u64>,
     isolated: watch::Sender<BTreeSet<u64>>,
+    /// The node to which each connection has 64 kbit/s.
+    pub(super) slow: watch::Sender<Option<u64>>,
+    _servers: Vec<ListenerHandle>,
     pub(super) acknowledged: u64,
     directory: tempfile::TempDir,
 }
 
 impl Cluster {
     pub(super) fn new() -> Self {
-        let bind = |node| (node, TcpIncoming::bind(([127, 0, 0, 1], 0).into()).unwrap());
-        let listeners: Vec<(u64, TcpIncoming)> = (1..=5).map(bind).collect();
-        let addresses = listeners
-            .iter()
-            .map(|(node, on)| (*node, on.local_addr().unwrap()));
+        let (any, limits) = (([127, 0, 0, 1], 0).into(), ServerLimits::default());
+        let bind = || Listener::bind(any, ListenerSecurity::PlainLoopback, limits.clone()).unwrap();
+        let listeners: Vec<(u64, Listener)> = (1..=5).map(|node| (node, bind())).collect();
+        let addresses = listeners.iter().map(|(node, on)| (*node, on.local_addr()));
         let addresses: BTreeMap<_, _> = addresses.collect();
         let isolated = watch::Sender::default();
-        let mut nodes = BTreeMap::new();
+        let slow = watch::Sender::default();
+        let (mut nodes, mut servers) = (BTreeMap::new(), Vec::new());
         for (node, listener) in listeners {
             let replicas = Replicas::new(Arc::new(Relays {
                 node,
                 addresses: addresses.clone(),
                 isolated: isolated.subscribe(),
+                slow: slow.subscribe(),
             }));
-            let server = Server::builder()
+            let server = listener_server(&limits)
                 .add_service(replicas.service())
                 .add_optional_service((node != WITHOUT_BATCHES).then(|| replicas.batch_service()));
-            tokio::spawn(server.serve_with_incoming(listener.with_nodelay(Some(true))));
+            servers.push(listener.start(server));
             nodes.insert(node, replicas);
         }
         Self {
@@ -171,6 +185,8 @@ impl Cluster {
             running: BTreeMap::new(),
             wanted: vec![1, 2, 3],
             isolated,
+            slow,
+            _servers: servers,
             acknowledged: 0,
             directory: tempfile::tempdir().unwrap(),
         }

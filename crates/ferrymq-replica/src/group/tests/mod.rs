@@ -267,3 +267,13 @@ async fn a_survey_reports_no_group_only_if_all_nodes_answer() {
         Survey::Exists
     );
 }
+
+#[tokio::test]
+async fn a_follower_receives_an_entry_that_takes_longer_than_the_stall_limit() {
+    let mut cluster = Cluster::of_three().await;
+    let leader = cluster.put(1).await.node;
+    cluster.converge().await;
+    cluster.slow.send_replace(Some(next_node(leader)));
+    cluster.put(1).await;
+    cluster.converge().await;
+}
