@@ -89,8 +89,8 @@ class Cluster(launcher.Cluster):
 class Proxy:
     """Forwards TCP to a port. Losses apply to the connections that are open at that moment."""
 
-    def __init__(self, port, host="127.0.0.1", delay=0):
-        self._delay = delay
+    def __init__(self, port, host="127.0.0.1", delay=0, is_slow=False):
+        self._delay, self._is_slow = delay, is_slow
         self._listener = socket.create_server((host, 0))
         self.port = self._listener.getsockname()[1]
         self.lost_bytes = 0
@@ -130,7 +130,9 @@ class Proxy:
 
     def _forward(self, source, sink):
         with contextlib.suppress(OSError):
-            while data := source.recv(65536):
+            while data := source.recv(1600 if self._is_slow else 65536):
+                if self._is_slow:
+                    time.sleep(len(data) / 16_000)
                 if source in self._muted:
                     self.lost_bytes += len(data)
                 else:

@@ -11,6 +11,7 @@ import pytest
 from harness import PATIENCE, Proxy, background, contents, fails, wait_until
 
 import ferrymq
+from ferrymq._receipts import RECEIPT, Receipts
 from ferrymq._thread_host import ThreadHost
 
 
@@ -121,6 +122,29 @@ def test_a_slow_address_has_the_whole_connect_timeout(cluster, qm1, closed_port)
         url = f"https://127.0.0.1:{slow.port},127.0.0.1:{closed_port}"
         with cluster.connect("", url=url, heartbeat_timeout=None) as connection:
             assert connection.queue_manager == "QM1"
+
+
+def test_a_long_message_crosses_a_slow_proxy_in_both_directions(cluster, qm1, define):
+    queue, body = define(), bytes(150_000)
+    with contextlib.closing(Proxy(qm1.port, is_slow=True)) as slow:
+        url = f"https://127.0.0.1:{slow.port}"
+        limits = {"heartbeat_timeout": 5, "call_timeout": 6}
+        with cluster.connect("", url=url, reconnect="no", **limits) as connection:
+            connection.put(queue, body)
+            assert connection.get(queue).data == body
+
+
+def test_a_receipt_goes_between_frames_however_they_are_split():
+    stream, boundaries = bytes(24), []
+    for kind, flags, length in [(4, 0, 0), (1, 0, 3), (9, 4, 2), (0, 0, 30)]:
+        stream += bytes([0, 0, length, kind, flags]) + bytes(4 + length)
+        boundaries += [] if kind == 1 else [len(stream)]
+    for size in range(1, len(stream)):
+        receipts = Receipts()
+        for at in range(0, len(stream), size):
+            receipts.sent(stream[at : at + size])
+            expected = RECEIPT if min(at + size, len(stream)) in boundaries else b""
+            assert [receipts.received(1000, now) for now in (0, 1, 1.5)] == [b"", expected, b""]
 
 
 def test_a_silent_address_does_not_hold_up_the_next(dev, silent_port):

@@ -20,9 +20,12 @@ from typing import NamedTuple
 
 from . import _tls
 from ._endpoint import Channel
+from ._receipts import DATA_BYTES_MIN, RECEIPT, Receipts
 from .errors import MQError, Reason
 
 NO_SIGPIPE = getattr(socket, "MSG_NOSIGNAL", 0)
+PROGRESS_QUERY = b"?"
+"""Asks at which `time.monotonic` a long transfer last made progress."""
 _BLOCK_BYTES = 16 * 1024
 """The size of a TLS record: a read of this size leaves nothing buffered where poll cannot see."""
 _TICK_SECONDS = 0.1
@@ -92,8 +95,9 @@ def main() -> None:
 def serve(status: socket.socket, plain: socket.socket) -> None:
     """Secure `plain` as the `Request` on `status` says, and relay until `status` is closed.
 
-    The first value sent on `status` is grpcio's target or an `MQError`. A second is the `MQError`
-    that ended the connection; it is sent before grpcio can notice the end.
+    The first value sent on `status` is grpcio's target or an `MQError`. The last is the `MQError`
+    that ended the connection; it is sent before grpcio can notice the end. Those between answer
+    a `PROGRESS_QUERY`.
     """
     with contextlib.ExitStack() as resources, contextlib.suppress(OSError):
         resources.enter_context(status).setblocking(True)
@@ -145,12 +149,14 @@ def _accept(status: socket.socket) -> socket.socket | None:
 def _relay(
     status: socket.socket, local: socket.socket, remote: socket.socket, silence_max: float
 ) -> None:
-    inbound, outbound = _Pipe(remote, local), _Pipe(local, remote)
+    receipts = Receipts()
+    inbound, outbound = _Pipe(remote, local), _Pipe(local, remote, receipts)
     local.setblocking(False)
     remote.setblocking(False)
     poll = select.poll()
     poll.register(status, select.POLLIN)
     watching, asked, silence, unanswered = False, False, 0.0, 0.0
+    progress_at = 0.0
     while not _application_ended.is_set():
         start = time.monotonic()
         poll.register(local, outbound.source_events | inbound.sink_events)
@@ -158,10 +164,18 @@ def _relay(
         ready = dict(poll.poll(_TICK_SECONDS * 1000))
         if status.fileno() in ready:
             # A byte says that the client is admitted: from now on silence counts.
-            if not status.recv(1):
+            if not (word := status.recv(1)):
                 return
+            if word == PROGRESS_QUERY:
+                send(status, progress_at)
             watching = True
-        received, sent = inbound.pump(ready), outbound.pump(ready)
+        received = inbound.pump(ready)
+        # A receipt comes in a TLS record of its own, and pings are longer.
+        if received >= DATA_BYTES_MIN or received == len(RECEIPT):
+            progress_at = start
+        if received and not outbound.sink_events:
+            outbound.insert(receipts.received(received, time.monotonic()))
+        sent = outbound.pump(ready)
         # Pings wait behind an upload, so a server that accepts full blocks counts as alive.
         if received or sent == _BLOCK_BYTES or remote.fileno() in ready or not watching:
             asked, silence, unanswered = False, 0.0, 0.0
@@ -179,7 +193,10 @@ def _relay(
 class _Pipe:
     """One direction of the relay. It buffers at most one block."""
 
-    def __init__(self, source: socket.socket, sink: socket.socket) -> None:
+    def __init__(
+        self, source: socket.socket, sink: socket.socket, receipts: Receipts | None = None
+    ) -> None:
+        self._receipts = receipts
         self._source = source
         self._sink = sink
         self._block = b""
@@ -192,6 +209,9 @@ class _Pipe:
     def sink_events(self) -> int:
         return select.POLLOUT if self._block else 0
 
+    def insert(self, frame: bytes) -> None:
+        self._block += frame
+
     def pump(self, ready: dict[int, int]) -> int:
         """Move what can be moved without blocking, and return the number of bytes written."""
         try:
@@ -199,6 +219,8 @@ class _Pipe:
                 self._block = self._source.recv(_BLOCK_BYTES)
                 if not self._block:
                     raise ConnectionError("the connection was closed")
+                if self._receipts:
+                    self._receipts.sent(self._block)
             written = self._sink.send(self._block) if self._block else 0
         except _WOULD_BLOCK:
             return 0

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import itertools
 import os
+import time
 import weakref
 from collections import deque
 from collections.abc import Callable
@@ -121,11 +122,16 @@ class Session:
         timeout = waits + self._call_timeout
         # If Python was busy for that long, the answer may be there and not yet read.
         late = min(self._call_timeout, _LATE_ANSWER_SECONDS)
-        if not await wait(pending, timeout=timeout, stoppable=waits > 0) and not await wait(
-            pending, timeout=late
-        ):
-            text = f"no answer within call_timeout ({self._call_timeout:g} s)"
-            self.fail(MQError(Reason.CONNECTION_BROKEN, text))
+        while not await wait(pending, timeout=timeout, stoppable=waits > 0):
+            queried_at = time.monotonic()
+            self.transport.query_progress()
+            if await wait(pending, timeout=late):
+                break
+            timeout = self.transport.progress_at + self._call_timeout - queried_at
+            if timeout <= 0:
+                text = f"no answer within call_timeout ({self._call_timeout:g} s)"
+                self.fail(MQError(Reason.CONNECTION_BROKEN, text))
+                break
         return pending.result()
 
     async def close(self, timeout: float) -> None:

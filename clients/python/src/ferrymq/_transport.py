@@ -116,6 +116,16 @@ class Transport:
         if self._tunnel:
             self._tunnel.watch()
 
+    def query_progress(self) -> None:
+        """Have `progress_at` brought up to date, which takes a moment."""
+        if self._tunnel:
+            self._tunnel.query_progress()
+
+    @property
+    def progress_at(self) -> float:
+        """At which `time.monotonic` a long transfer over TLS last made progress."""
+        return self._tunnel.progress_at if self._tunnel else 0.0
+
     async def locate(
         self, timeout: float, hold: float = 0, min_epoch: int = 0
     ) -> pb.Location | None:

@@ -52,6 +52,8 @@ class Tunnel:
         _tls.channel_context(files, channel, queue_manager)
         _helper.start()
         self._failure: MQError | None = None
+        self._progress_at = 0.0
+        self._reading = threading.Lock()
         deadline = Deadline(timeout)
         with contextlib.ExitStack() as cleanup:
             with _connect_tcp(address, timeout) as plain:
@@ -75,10 +77,29 @@ class Tunnel:
     @property
     def failure(self) -> MQError | None:
         """Why the relay ended the connection, if it did."""
-        with contextlib.suppress(OSError):
-            if not self._failure and isinstance(error := _relay.receive(self._status), MQError):
-                self._failure = error
+        self._read_status()
         return self._failure
+
+    @property
+    def progress_at(self) -> float:
+        """The last answer to `query_progress`."""
+        self._read_status()
+        return self._progress_at
+
+    def query_progress(self) -> None:
+        # Unread answers must not fill the socket.
+        self._read_status()
+        with contextlib.suppress(OSError):
+            self._status.send(_relay.PROGRESS_QUERY, _relay.NO_SIGPIPE)
+
+    def _read_status(self) -> None:
+        with self._reading, contextlib.suppress(OSError):
+            while not self._failure:
+                value = _relay.receive(self._status)
+                if isinstance(value, MQError):
+                    self._failure = value
+                elif isinstance(value, float):
+                    self._progress_at = value
 
     def watch(self) -> None:
         """From now on, end the connection when the server is silent."""
