@@ -44,6 +44,13 @@ groups:
         annotations:
           summary: "{{ $labels.channel }} at {{ $labels.qmgr }} is retrying or stopped. Run DISPLAY CHSTATUS."
 
+      - alert: FerryMQTransmissionHeld
+        expr: max_over_time(ferrymq_transmission_held[90s]) == 1
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "No channel is sending the messages on {{ $labels.queue }} at {{ $labels.qmgr }}: {{ $labels.cause }}{{ with $labels.message_id }} {{ . }}{{ end }}. Run ferrymq cluster health."
+
       # A busy channel nearly always has a batch in doubt.
       - alert: FerryMQChannelInDoubt
         expr: ferrymq_channel_in_doubt == 1 unless increase(ferrymq_channel_batches_total[150s]) > 0

@@ -75,6 +75,21 @@ tests:
 
   - interval: 1m
     input_series:
+      - {series: 'ferrymq_transmission_held{qmgr="QM1",queue="A",channel="C",cause="MESSAGE",message_id="0a1b"}', values: 1 1 stale 1 1 1}
+      - {series: 'ferrymq_transmission_held{qmgr="QM1",queue="B",cause="NOCHANNEL"}', values: 1x5}
+      - {series: 'ferrymq_transmission_held{qmgr="QM1",queue="BRIEF",cause="ERROR"}', values: 1 1 stale}
+    alert_rule_test:
+      - {alertname: FerryMQTransmissionHeld, eval_time: 4m, exp_alerts: []}
+      - alertname: FerryMQTransmissionHeld
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {severity: critical, qmgr: "QM1", queue: "A", channel: "C", cause: "MESSAGE", message_id: "0a1b"}
+            exp_annotations: {summary: "No channel is sending the messages on A at QM1: MESSAGE 0a1b. Run ferrymq cluster health."}
+          - exp_labels: {severity: critical, qmgr: "QM1", queue: "B", cause: "NOCHANNEL"}
+            exp_annotations: {summary: "No channel is sending the messages on B at QM1: NOCHANNEL. Run ferrymq cluster health."}
+
+  - interval: 1m
+    input_series:
       - {series: 'ferrymq_channel_in_doubt{qmgr="QM1",channel="C"}', values: 1x40}
       - {series: 'ferrymq_channel_batches_total{qmgr="QM1",channel="C"}', values: 0+1x9 10x30}
     alert_rule_test:

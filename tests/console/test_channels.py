@@ -49,6 +49,26 @@ def test_a_channel_is_stopped_pinged_and_started(page: Page, cluster: Cluster) -
     wait_until(target.bodies, ["first", "second", "third"])
 
 
+def test_a_blocked_channel_names_its_message_and_the_command(page: Page, cluster: Cluster) -> None:
+    target = cluster.queue("QM1")
+    source = remote("QM2", target)
+    cluster.mqsc("QM1", f"ALTER QLOCAL({target.name}) PUT(DISABLED)")
+    cluster.mqsc("QM1", "ALTER CHANNEL(QM2.TO.QM1) CHLTYPE(RCVR) USEDLQ(NO) MRRTY(0)")
+    cluster.mqsc("QM2", "ALTER CHANNEL(QM2.TO.QM1) CHLTYPE(SDR) USEDLQ(NO)")
+    try:
+        source.put("blocking")
+        page.goto("/console/?more=yes")
+        follow(row(page, "Channel QM2.TO.QM1 is blocked by message"), "Diagnose")
+        shows(page, "MQRC_PUT_INHIBITED")
+        shows(page, "ferrymq move QM1 ")
+        check_accessibility(page)
+    finally:
+        cluster.mqsc("QM1", f"ALTER QLOCAL({target.name}) PUT(ENABLED)")
+        cluster.mqsc("QM2", "START CHANNEL(QM2.TO.QM1)")
+    wait_until(target.bodies, ["blocking"])
+    expect(page.locator("main")).not_to_contain_text("Why it is not sending")
+
+
 def test_the_last_error_is_shown_as_text(page: Page, cluster: Cluster) -> None:
     cluster.mqsc("QM3", "ALTER CHANNEL(QM3.TO.QM2) CHLTYPE(SDR) SSLPEER('CN=\"<img src=x>\"')")
     page.goto("/console/channels")

@@ -82,20 +82,40 @@ async fn rule_13_reset_channel_begins_anew_with_the_number_that_is_given() {
     wait_for(&nodes, 1, "LSTSEQNO", "500").await;
     // The partner follows.
     wait_for(&nodes, 2, "LSTSEQNO", "500").await;
-    // This end alone: the sender goes on with 501, and another number is an error.
+    // At the receiver it does not stop a sender whose numbers agree.
+    nodes.define(2, "RESET CHANNEL(QM1.TO.QM2) SEQNUM(7)").await;
     nodes.define(1, "STOP CHANNEL(QM1.TO.QM2)").await;
     wait_for(&nodes, 1, "STATUS", "STOPPED").await;
-    nodes.define(2, "RESET CHANNEL(QM1.TO.QM2) SEQNUM(7)").await;
-    nodes.define(1, "START CHANNEL(QM1.TO.QM2)").await;
-    nodes.wait_logged(2, "AMQ9526E").await;
-    wait_for(&nodes, 1, "STATUS", "STOPPED").await;
-    nodes
-        .define(2, "RESET CHANNEL(QM1.TO.QM2) SEQNUM(501)")
-        .await;
+    nodes.define(1, "PING CHANNEL(QM1.TO.QM2)").await;
     nodes.define(1, "START CHANNEL(QM1.TO.QM2)").await;
     send(&nodes, "three").await;
     wait_for(&nodes, 2, "LSTSEQNO", "501").await;
-    assert_eq!(received(&nodes, 3).await, ["one", "two", "three"]);
+
+    // A sender that is defined again has forgotten its numbers and its reset.
+    nodes.define(1, "STOP CHANNEL(QM1.TO.QM2)").await;
+    wait_for(&nodes, 1, "STATUS", "STOPPED").await;
+    for command in [
+        "DEFINE CHANNEL(COPY) CHLTYPE(SDR) LIKE(QM1.TO.QM2)",
+        "DELETE CHANNEL(QM1.TO.QM2)",
+        "DEFINE CHANNEL(QM1.TO.QM2) CHLTYPE(SDR) LIKE(COPY)",
+    ] {
+        nodes.define(1, command).await;
+    }
+    let cause = "0 here, 501 at the partner: the sender has no record of earlier messages: its channel was deleted";
+    let ping = nodes
+        .mqsc(1, 1, "PING CHANNEL(QM1.TO.QM2)")
+        .await
+        .expect_err("the numbers disagree");
+    assert!(ping.contains("AMQ9526E") && ping.contains(cause), "{ping}");
+    send(&nodes, "four").await;
+    nodes.wait_logged(1, cause).await;
+    wait_for(&nodes, 1, "STATUS", "STOPPED").await;
+    for verb in ["RESET", "PING", "START"] {
+        nodes
+            .define(1, &format!("{verb} CHANNEL(QM1.TO.QM2)"))
+            .await;
+    }
+    assert_eq!(received(&nodes, 4).await, ["one", "two", "three", "four"]);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

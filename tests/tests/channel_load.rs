@@ -4,7 +4,7 @@
 use ferrymq_tests::command_line::{Home, check, json};
 
 /// The rows, as they come.
-const ROWS: [&str; 7] = [
+const ROWS: [&str; 9] = [
     "persistent",
     "cpu",
     "distance",
@@ -12,6 +12,8 @@ const ROWS: [&str; 7] = [
     "quiet",
     "reconnect",
     "single",
+    "wan",
+    "slow",
 ];
 
 #[test]

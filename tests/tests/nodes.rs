@@ -7,6 +7,8 @@ mod backup;
 mod browsing;
 mod channel_bad_input;
 mod channel_commands;
+mod channel_delivery;
+mod channel_holds;
 mod channel_load;
 mod chaos;
 mod cli;

@@ -5,6 +5,7 @@
 
 mod sim {
     mod faults;
+    mod progress;
     mod seeds;
     mod storage;
     mod support;

@@ -190,3 +190,44 @@ async fn inv_s5_on_a_full_disk_puts_are_refused_with_2192_until_there_is_room() 
     nodes.kill(1);
     drop(disk);
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn regression_a_publication_is_spilled_saved_and_restored_once() {
+    const SUBSCRIBERS: usize = 12;
+    const BODY: usize = 300_000;
+    const ONCE: u64 = 6 * BODY as u64;
+    let mut nodes = Nodes::prepare(1, false).await;
+    nodes.set_storage(1, "non_persistent_memory = '1MiB'\nspill = '256MiB'\n");
+    let session = start(&mut nodes).await;
+    nodes.define(1, "ALTER QLOCAL(A) NPMCLASS(HIGH)").await;
+    for n in 0..SUBSCRIBERS {
+        nodes
+            .define(1, &format!("DEFINE SUB(S{n}) TOPICSTR('t') DEST(A)"))
+            .await;
+    }
+    for byte in 0..5 {
+        let mut put = non_persistent("", vec![byte; BODY]);
+        put.topic_string = "t".into();
+        session.put(put, None).await.expect("published");
+    }
+    let store = nodes.data(1).join("qmgrs/QM1");
+    let spilled = || bytes_in(&store.join("spill"));
+    until("two bodies are spilled", async || {
+        spilled() > 2 * BODY as u64
+    })
+    .await;
+    drop(session);
+    // The last start has no spill files, and keeps the copies in memory.
+    for spill in ["spill = '256MiB'", "spill = '0'"] {
+        tokio::task::block_in_place(|| nodes.terminate(1));
+        let saved = store.join("non-persistent.saved").metadata().unwrap().len();
+        assert!(spilled() < ONCE && saved < ONCE, "{} {saved}", spilled());
+        nodes.reconfigure(1, "spill = '256MiB'", spill);
+        nodes.bring_up(1).await;
+    }
+    let session = nodes.session(1).await;
+    for byte in (0..5).flat_map(|byte| [byte; SUBSCRIBERS]) {
+        let got = session.get(get_from("A"), None).await.unwrap().unwrap();
+        assert!(got.data == vec![byte; BODY], "publication {byte}");
+    }
+}

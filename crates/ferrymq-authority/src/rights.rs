@@ -246,6 +246,9 @@ pub fn opened(
     let Some(named) = queue_manager.filter(|n| **n != objects.attributes.name) else {
         return here();
     };
+    if objects.topic_alias(queue).is_some() && objects.answers_to(named) {
+        return here();
+    }
     let elsewhere = (AuthorityObject::RemoteQueueManager, named.to_string());
     let resolution = objects.resolve_for_output(queue, Some(named)).ok();
     // The members of a uniform cluster have the same records, and their automatic channels check none. So `RQMNAME` opens no route to them.

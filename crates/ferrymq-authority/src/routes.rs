@@ -116,8 +116,10 @@ fn local<'a>(
 /// The topic on which a put to this name publishes, if it is a local topic alias.
 #[must_use]
 pub fn topic_of_alias(objects: &QueueManager, name: Addressed<'_>) -> Option<TopicString> {
+    let (queue, queue_manager) = name;
     let target = objects
-        .topic_alias(local(objects, name)?)?
+        .topic_alias(queue)
+        .filter(|_| queue_manager.is_none_or(|name| objects.answers_to(name)))?
         .target
         .as_ref()?;
     objects.resolve_topic(target.as_str(), "").ok()

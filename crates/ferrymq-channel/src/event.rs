@@ -329,13 +329,13 @@ impl fmt::Display for Event {
             }
             Self::SequenceError { here, there, text } => {
                 write!(f, "message sequence number error: {here} here")?;
-                // A sender that was refused at the bind does not learn the partner's number.
+                // A receiver of release 0.2.0 does not report its number.
                 if here != there {
                     write!(f, ", {there} at the partner")?;
                 }
                 write!(
                     f,
-                    ": {text}; if one end was restored or lost its disk, compare their messages, then RESET CHANNEL and START CHANNEL at the sender"
+                    ": {text}; compare the messages of both ends, then run RESOLVE CHANNEL if a batch is in doubt, RESET CHANNEL and START CHANNEL at the sender"
                 )
             }
             Self::CannotSend { message_id, reason } => write!(

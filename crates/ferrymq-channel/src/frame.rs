@@ -223,7 +223,7 @@ pub struct Close {
     pub text: String,
 }
 
-/// The text of a [`CloseReason::BatchRefused`] after which the sender makes smaller batches. It is part of the protocol.
+/// Release 0.2.0 has no [`crate::RefusalCause`]: it sends and recognises this text for a batch that is too large.
 pub(crate) const BATCH_TOO_LARGE: &str = "the batch is too large for a unit of work here (2024)";
 
 /// Why a conversation ends.

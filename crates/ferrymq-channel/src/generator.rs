@@ -31,6 +31,11 @@ impl Generator {
         z ^ (z >> 31)
     }
 
+    /// Identifies this seed and channel, until the first id is made.
+    pub(crate) const fn fingerprint(&self) -> u64 {
+        self.lanes[0].rotate_left(32) ^ self.lanes[1]
+    }
+
     /// A new id, never all zeros.
     pub(crate) fn next_id(&mut self) -> UnitOfWorkId {
         loop {

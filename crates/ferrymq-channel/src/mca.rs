@@ -6,6 +6,9 @@ use core::time::Duration;
 use ferrymq_engine::{Failure, Reply};
 use ferrymq_objects::MessageCompression;
 
+/// Data is taken to be still moving for this long after the last sign of it.
+pub(crate) const ACTIVITY_GAP_MAX: Duration = Duration::from_secs(1);
+
 /// A request to the queue manager, numbered by the machine that makes it, from 1.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct AskId(pub u64);

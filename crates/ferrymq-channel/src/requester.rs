@@ -1,8 +1,8 @@
 //! The receiving end that calls, so that its partner sends: one machine for one definition, for as long as its queue manager runs.
 //!
 //! It knows no messages. A server binds over the connection that was made; a sender ends the call and connects itself, which is
-//! waited for. Either way the conversation is a [`ReceiverMca`]'s, and this machine is at rest again. A call that fails is not
-//! repeated: an operator starts it, or the other end does.
+//! waited for. Either way the conversation is a [`ReceiverMca`]'s, and this machine is at rest again. Unlike in IBM MQ, a call that fails
+//! is repeated until the channel is stopped, because a server without `CONNAME` has no other way to start.
 //!
 //! Source: IBM MQ, "Channel control function": requester-server and requester-sender channels.
 
@@ -17,6 +17,14 @@ use crate::{
 
 /// How long a sender has to call back.
 const CALL_BACK_MAX: Duration = Duration::from_secs(60);
+
+/// The first wait before a call is repeated. It doubles each time, up to [`RETRY_WAIT_MAX`].
+const RETRY_WAIT_MIN: Duration = Duration::from_secs(1);
+
+const RETRY_WAIT_MAX: Duration = Duration::from_secs(60);
+
+/// A conversation that transfers nothing counts as a failed call, unless it lasts this long without an error.
+const SOUND_CONVERSATION: Duration = Duration::from_secs(10);
 
 /// What happened.
 #[derive(Debug)]
@@ -76,6 +84,8 @@ pub struct RequesterMca {
     calling: Option<usize>,
     errors: Vec<String>,
     last_error: String,
+    /// The wait after the next failure.
+    retry_wait: Duration,
 }
 
 impl RequesterMca {
@@ -88,6 +98,7 @@ impl RequesterMca {
             calling: None,
             errors: Vec::new(),
             last_error: String::new(),
+            retry_wait: RETRY_WAIT_MIN,
         }
     }
 
@@ -107,19 +118,18 @@ impl RequesterMca {
     pub fn handle(&mut self, now: Timestamp, input: RequesterInput, effects: &mut Effects) {
         match input {
             RequesterInput::StartRequested => match self.state {
-                ChannelState::Inactive | ChannelState::Stopped => {
-                    self.errors.clear();
+                ChannelState::Inactive | ChannelState::Stopped | ChannelState::Retrying => {
+                    self.cancel_timer(effects);
                     self.last_error.clear();
-                    self.report(Event::Starting, effects);
-                    self.call(0, effects);
+                    self.retry_wait = RETRY_WAIT_MIN;
+                    self.begin_try(now, effects);
                 }
                 ChannelState::Starting
                 | ChannelState::Binding
                 | ChannelState::Requesting
                 | ChannelState::Running
                 | ChannelState::Paused
-                | ChannelState::Stopping
-                | ChannelState::Retrying => self.report(Event::InUse, effects),
+                | ChannelState::Stopping => self.report(Event::InUse, effects),
             },
             RequesterInput::StopRequested(status) => {
                 let state = match status {
@@ -127,6 +137,7 @@ impl RequesterMca {
                     StopStatus::Inactive if self.state == ChannelState::Stopped => self.state,
                     StopStatus::Inactive => ChannelState::Inactive,
                 };
+                self.retry_wait = RETRY_WAIT_MIN;
                 self.rest(state, effects);
             }
             RequesterInput::DefinitionChanged(config) => self.config = *config,
@@ -135,7 +146,7 @@ impl RequesterMca {
                     let event = Event::NegotiationFailed { text: text.clone() };
                     self.report(event, effects);
                 }
-                self.call_failed(&text, effects);
+                self.call_failed(now, &text, effects);
             }
             RequesterInput::CallClosed(close) => self.call_closed(now, &close, effects),
             RequesterInput::Begun => {
@@ -147,14 +158,45 @@ impl RequesterMca {
                 if self.state == ChannelState::Requesting {
                     let text = "the sender did not call back".into();
                     self.report(Event::RemoteNotAvailable { text }, effects);
-                    self.rest(ChannelState::Inactive, effects);
+                    self.retry_later(now, effects);
+                } else if self.state == ChannelState::Retrying {
+                    self.begin_try(now, effects);
                 }
             }
         }
     }
 
+    /// The last conversation of a started channel has ended with the status `ended`. It is `RETRYING` until its next call.
+    pub fn call_again(&mut self, now: Timestamp, ended: &ChannelStatus, effects: &mut Effects) {
+        if !matches!(self.state, ChannelState::Inactive | ChannelState::Stopped) {
+            return;
+        }
+        let has_lasted = |started| now.since(started) >= SOUND_CONVERSATION;
+        if ended.counters.batches > 0
+            || ended.counters.fast_messages > 0
+            || (ended.last_error.is_empty() && ended.started.is_some_and(has_lasted))
+        {
+            self.retry_wait = RETRY_WAIT_MIN;
+        }
+        self.last_error.clone_from(&ended.last_error);
+        self.retry_later(now, effects);
+    }
+
+    fn begin_try(&mut self, now: Timestamp, effects: &mut Effects) {
+        self.errors.clear();
+        self.report(Event::Starting, effects);
+        self.call(now, 0, effects);
+    }
+
+    fn retry_later(&mut self, now: Timestamp, effects: &mut Effects) {
+        self.set_state(ChannelState::Retrying, effects);
+        let at = now.saturating_add(self.retry_wait);
+        effects.push(RequesterEffect::SetTimer { at });
+        self.retry_wait = self.retry_wait.saturating_mul(2).min(RETRY_WAIT_MAX);
+    }
+
     /// Calls the address with this index; after the last one the try is over.
-    fn call(&mut self, index: usize, effects: &mut Effects) {
+    fn call(&mut self, now: Timestamp, index: usize, effects: &mut Effects) {
         match self.config.addresses.get(index).cloned() {
             Some(address) => {
                 self.calling = Some(index);
@@ -164,12 +206,12 @@ impl RequesterMca {
             None => {
                 let text = self.errors.join("; ");
                 self.report(Event::HostNotAvailable { text }, effects);
-                self.rest(ChannelState::Inactive, effects);
+                self.retry_later(now, effects);
             }
         }
     }
 
-    fn call_failed(&mut self, text: &str, effects: &mut Effects) {
+    fn call_failed(&mut self, now: Timestamp, text: &str, effects: &mut Effects) {
         // None: the end of a call that is over.
         let Some(index) = self.calling.take() else {
             return;
@@ -177,7 +219,7 @@ impl RequesterMca {
         if let Some(address) = self.config.addresses.get(index) {
             self.errors.push(format!("{address}: {text}"));
         }
-        self.call(index.saturating_add(1), effects);
+        self.call(now, index.saturating_add(1), effects);
     }
 
     fn call_closed(&mut self, now: Timestamp, close: &Close, effects: &mut Effects) {
@@ -191,7 +233,7 @@ impl RequesterMca {
             effects.push(RequesterEffect::SetTimer { at });
         } else {
             self.report(Event::closed(close), effects);
-            self.call_failed(&close.explained(), effects);
+            self.call_failed(now, &close.explained(), effects);
         }
     }
 
@@ -200,10 +242,17 @@ impl RequesterMca {
             // Of a call that became the conversation nothing is left to end.
             effects.push(RequesterEffect::HangUp);
         }
-        if self.state == ChannelState::Requesting {
+        self.cancel_timer(effects);
+        self.set_state(state, effects);
+    }
+
+    fn cancel_timer(&self, effects: &mut Effects) {
+        if matches!(
+            self.state,
+            ChannelState::Requesting | ChannelState::Retrying
+        ) {
             effects.push(RequesterEffect::CancelTimer);
         }
-        self.set_state(state, effects);
     }
 
     fn set_state(&mut self, state: ChannelState, effects: &mut Effects) {

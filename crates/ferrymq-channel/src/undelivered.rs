@@ -10,7 +10,7 @@
 //! | Is a put on the dead-letter queue retried (`MRRTY`)? | no | the message was held up once already; the sender is asked next, or comes back |
 //! | What if message and dead-letter header are longer than the queue takes? | the put fails (2030), nothing is cut off | half a message cannot be mended |
 //! | Does `USEDLQ` matter for `MQRO_DISCARD_MSG`? | no | the putter said what is to become of the message |
-//! | An exception report that cannot be put? | dead-lettered whatever `USEDLQ` says; failing that, one about a persistent message holds the batch, others are dropped | who asked for a report must hear of a loss |
+//! | An exception report that cannot be put? | dead-lettered whatever `USEDLQ` says; failing that, a persistent message is left to the sender, others are dropped | who asked for a report must hear of a loss |
 //! | `MQRO_DISCARD_MSG` of a message that cannot be sent? | discarded at the sender too | the two ends of a channel treat a message alike |
 //! | Does `USEDLQ(NO)` at the receiver forbid the sender's dead-letter queue? | no | `USEDLQ` is each end's own |
 //! | Do fast messages pass one that waits for its next try? | no | they would overtake, and the wait is short |
@@ -20,6 +20,8 @@
 
 use ferrymq_objects::UseDlq;
 use ferrymq_types::{Persistence, ReasonCode, ReportOptions, RequestedReport};
+
+pub use crate::reason_class::ReasonClass;
 
 /// What a message is to a channel.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -165,25 +167,8 @@ pub fn is_retried(reason: ReasonCode) -> bool {
 /// or the bind is gone. The conversation ends then, nothing is dead-lettered for it, and the sender comes back later.
 #[must_use]
 pub fn is_queue_managers(reason: ReasonCode, dead_letter_queue: DeadLetterQueue) -> bool {
-    const OF_THE_QUEUE_MANAGER: [ReasonCode; 15] = [
-        ReasonCode::BACKED_OUT,
-        ReasonCode::CONNECTION_BROKEN,
-        ReasonCode::SYNCPOINT_LIMIT_REACHED,
-        ReasonCode::STORAGE_NOT_AVAILABLE,
-        ReasonCode::SYNCPOINT_NOT_AVAILABLE,
-        ReasonCode::RESOURCE_PROBLEM,
-        ReasonCode::Q_MGR_QUIESCING,
-        ReasonCode::Q_MGR_STOPPING,
-        ReasonCode::UOW_NOT_AVAILABLE,
-        ReasonCode::Q_MGR_NOT_AVAILABLE,
-        ReasonCode::IN_DOUBT,
-        ReasonCode::CORRUPT_STORE,
-        ReasonCode::CHANNEL_SEQUENCE_ERROR,
-        ReasonCode::CHANNEL_SUPERSEDED,
-        ReasonCode::STOPPING,
-    ];
     let no_space = ReasonCode::STORAGE_MEDIUM_FULL;
-    OF_THE_QUEUE_MANAGER.contains(&reason)
+    ReasonClass::of(reason) == Some(ReasonClass::QueueManager)
         || (reason == no_space && dead_letter_queue == DeadLetterQueue::Failed(no_space))
 }
 

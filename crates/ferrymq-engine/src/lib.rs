@@ -51,6 +51,7 @@ pub use api::{
 };
 pub use api::{Consequence, RuleHits, Survey};
 pub use api::{ConsumerFilter, MoveCounts, Offer, Presence, Readiness};
+pub use channels::sender_row_at_start;
 pub use engine::{Engine, EngineBuilder, PutAdmission};
 pub use ferrymq_types::MoveExpiry;
 pub use handlers::queue_admin::SETTABLE;

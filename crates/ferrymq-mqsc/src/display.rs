@@ -11,6 +11,7 @@ use crate::cluster_display;
 use crate::display_table::{
     CHANNEL_STATUS, QUEUE_RUNTIME, QUEUE_STATUS, RESET_SEQUENCE, SERVER_CONNECTION_STATUS,
 };
+use crate::holds::Diagnosis;
 use crate::runtime_display::{
     connection_handles, connections, listener_statuses, queue_handles, queue_manager_status,
 };
@@ -54,6 +55,17 @@ pub fn display(
     display: &Display,
     queue_manager: &QueueManager,
     status: &RuntimeStatus,
+) -> Vec<DisplayedObject> {
+    display_diagnosed(display, queue_manager, status, &Diagnosis::default())
+}
+
+/// As [`display`], with the holds and errors of channels.
+#[must_use]
+pub fn display_diagnosed(
+    display: &Display,
+    queue_manager: &QueueManager,
+    status: &RuntimeStatus,
+    diagnosis: &Diagnosis,
 ) -> Vec<DisplayedObject> {
     let found = match display.noun {
         DisplayNoun::Queue { kind } => queues(display, kind, queue_manager, status),
@@ -157,10 +169,10 @@ pub fn display(
             .queues
             .values()
             .filter(|q| display.name.matches(q.base().name.as_str()))
-            .filter_map(|q| queue_status(q, status))
+            .filter_map(|q| queue_status(q, status, diagnosis))
             .collect(),
         DisplayNoun::ChannelStatus { view } => {
-            channel_statuses(display, view, queue_manager, status)
+            channel_statuses(display, view, queue_manager, status, diagnosis)
         }
     };
     selected(display, found)
@@ -320,18 +332,19 @@ pub fn display_authorities(
     found
 }
 
-fn queue_status(queue: &Queue, status: &RuntimeStatus) -> Option<Found> {
+fn queue_status(queue: &Queue, status: &RuntimeStatus, diagnosis: &Diagnosis) -> Option<Found> {
     let Queue::Local(_) = queue else {
         return None;
     };
-    let now = status_of(queue, status);
+    let mut rest = shown(QUEUE_STATUS, &status_of(queue, status));
+    rest.extend(diagnosis.of_queue(&queue.base().name));
     Some(Found {
         heading: "AMQ8450I: Display queue status details.",
         keys: vec![
             ("QUEUE", text(queue.base().name.as_str())),
             ("TYPE", word("QUEUE")),
         ],
-        rest: shown(QUEUE_STATUS, &now),
+        rest,
     })
 }
 
@@ -372,6 +385,7 @@ fn channel_statuses(
     view: StatusView,
     queue_manager: &QueueManager,
     status: &RuntimeStatus,
+    diagnosis: &Diagnosis,
 ) -> Vec<Found> {
     let wanted = |value: &Option<String>, has: &str| {
         value.as_ref().is_none_or(|v| Pattern::new(v).matches(has))
@@ -385,11 +399,21 @@ fn channel_statuses(
     status
         .channels
         .iter()
-        .filter(|s| view == StatusView::Saved || s.state != ChannelState::Inactive)
+        .filter(|s| {
+            view == StatusView::Saved
+                || s.state != ChannelState::Inactive
+                || diagnosis.channels.contains_key(&s.name)
+        })
         .filter(|s| display.name.matches(s.name.as_str()))
         .filter(|s| wanted(&display.connection_name, &s.connection_name))
         .filter(|s| wanted(&display.transmission_queue, &transmission_queue(s)))
-        .map(|s| channel_status(s, view, queue_manager))
+        .map(|s| {
+            let mut found = channel_status(s, view, queue_manager);
+            if view == StatusView::Current {
+                found.rest.extend(diagnosis.of_channel(s));
+            }
+            found
+        })
         .collect()
 }
 

@@ -10,6 +10,7 @@ use ferrymq_objects::{
 use ferrymq_types::{ATTRIBUTE_MAX, Timestamp, UnitOfWorkId};
 
 use crate::cluster_display;
+use crate::holds::{HOLD_STATUS, LAST_ERROR};
 use crate::replica_display::REPLICA_STATUS;
 use crate::runtime_display::{
     CONNECTION_STATUS, HANDLE_STATUS, LISTENER_STATUS, QUEUE_MANAGER_STATUS,
@@ -324,12 +325,15 @@ pub(crate) fn shown(noun: DisplayNoun, word: &str) -> Result<Shown, AttributePro
         DisplayNoun::QueueStatus => match word {
             "QUEUE" => Ok(plain("QUEUE", false)),
             "TYPE" => Ok(plain("TYPE", false)),
-            other => of_status(QUEUE_STATUS, QUEUE_STATUS_NOT_SUPPORTED, other),
+            other => of_status(HOLD_STATUS, &[], other)
+                .or_else(|_| of_status(QUEUE_STATUS, QUEUE_STATUS_NOT_SUPPORTED, other)),
         },
         DisplayNoun::ChannelStatus { .. } => match word {
             "CHANNEL" => Ok(plain("CHANNEL", false)),
             "CHLTYPE" => Ok(plain("CHLTYPE", false)),
-            other => of_status(CHANNEL_STATUS, CHANNEL_STATUS_NOT_SUPPORTED, other),
+            LAST_ERROR => Ok(plain(LAST_ERROR, false)),
+            other => of_status(HOLD_STATUS, &[], other)
+                .or_else(|_| of_status(CHANNEL_STATUS, CHANNEL_STATUS_NOT_SUPPORTED, other)),
         },
         DisplayNoun::QueueManagerStatus => match word {
             "QMNAME" => Ok(plain("QMNAME", false)),
@@ -401,9 +405,13 @@ pub(crate) fn shown_words(noun: DisplayNoun) -> Vec<&'static str> {
             words.extend(all.into_iter().map(|s| s.keyword));
         }
         DisplayNoun::QueueManager => words.extend(queue_manager_attributes().map(|s| s.keyword)),
-        DisplayNoun::QueueStatus => words.extend(QUEUE_STATUS.iter().map(|r| r.keyword)),
+        DisplayNoun::QueueStatus => {
+            words.extend(QUEUE_STATUS.iter().map(|r| r.keyword));
+            words.extend(HOLD_STATUS.iter().map(|r| r.keyword));
+        }
         DisplayNoun::ChannelStatus { .. } => {
-            words.extend(["CURRENT", "SAVED", "SHORT"]);
+            words.extend(["CURRENT", "SAVED", "SHORT", LAST_ERROR]);
+            words.extend(HOLD_STATUS.iter().map(|r| r.keyword));
             words.extend(CHANNEL_STATUS.iter().map(|r| r.keyword));
         }
         DisplayNoun::TopicStatus { view } => {

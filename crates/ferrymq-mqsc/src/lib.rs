@@ -29,6 +29,7 @@ mod error;
 mod export;
 mod findings;
 mod foreign;
+mod holds;
 mod inserts;
 mod judgement;
 mod kept_commands;
@@ -62,11 +63,14 @@ pub use application_display::{
 };
 pub use builder::{Command, InvalidCommand};
 pub use completion::{Candidate, Completion, complete};
-pub use display::{DisplayedObject, display, display_authorities, displayed_rule};
+pub use display::{
+    DisplayedObject, display, display_authorities, display_diagnosed, displayed_rule,
+};
 pub use error::SyntaxError;
 pub use export::{Definition, Subject, definitions, export};
 pub use findings::{Finding, FindingKind, findings};
 pub use foreign::{NotReadable, Product, Translated, translate};
+pub use holds::{Diagnosis, Hold, HoldCause};
 pub use inserts::fill_inserts;
 pub use judgement::{Judgement, Verdict};
 pub use list_text::{list_items, list_text};

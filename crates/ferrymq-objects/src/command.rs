@@ -49,8 +49,11 @@ impl Command {
     /// The newest version that this code writes. It understands every version up to this one.
     pub const VERSION: u32 = 13;
 
-    /// The first version in which messages are stored with fields for their undo state and their refusal.
+    /// The first version in which messages are stored with fields for their undo state, refusal and transmission queue.
     pub const VERSION_OF_UNDO_FIELDS: u32 = 13;
+
+    /// The first version in which the default objects of message channels have `BATCHWND(32)`.
+    pub(crate) const VERSION_OF_WIDE_WINDOWS: u32 = 13;
 
     /// The first version with uniform clusters, and with queue managers that are moved and deleted by commands.
     pub const VERSION_OF_UNIFORM_CLUSTERS: u32 = 12;

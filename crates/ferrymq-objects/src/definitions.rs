@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
-use ferrymq_types::{ObjectId, QueueManagerId, QueueManagerName, Timestamp};
+use ferrymq_types::{ChannelName, ObjectId, QueueManagerId, QueueManagerName, Timestamp};
 
 use crate::attribute::{Attributes, shorten};
 use crate::authority_record::change_authorities;
@@ -119,6 +119,10 @@ impl Definitions {
             let mut all = add_new::<Queue>(queue_manager, &old, &new);
             if version >= Command::VERSION_OF_IBM_DEFAULTS {
                 all.extend(update_model_depths(queue_manager, &new));
+            }
+            // A new cluster creates its queue managers before it enables a version. An upgraded one keeps its default objects.
+            if before == Command::VERSION_AT_FIRST && version >= Command::VERSION_OF_WIDE_WINDOWS {
+                all.extend(widen_default_windows(queue_manager));
             }
             all.extend(add_new::<Channel>(queue_manager, &old, &new));
             all.extend(add_new::<Process>(queue_manager, &old, &new));
@@ -341,6 +345,26 @@ fn update_model_depths(queue_manager: &mut QueueManager, new: &QueueManager) -> 
                 kind: ObjectKind::ModelQueue,
                 name: name.to_string(),
                 id: model.template.base.id,
+            });
+        }
+    }
+    updated
+}
+
+/// Gives default channel objects that nobody has altered the `BATCHWND` that they have in a new queue manager.
+fn widen_default_windows(queue_manager: &mut QueueManager) -> Vec<Applied> {
+    let created = queue_manager.attributes.created;
+    let mut updated = Vec::new();
+    for kind in ObjectKind::ALL {
+        if let Ok(name) = ChannelName::new(kind.default_object())
+            && let Some(channel) = queue_manager.channels.get_mut(&name)
+            && channel.base().altered == created
+            && channel.widen_window()
+        {
+            updated.push(Applied::Altered {
+                kind,
+                name: name.to_string(),
+                id: channel.base().id,
             });
         }
     }

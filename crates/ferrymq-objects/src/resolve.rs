@@ -81,6 +81,15 @@ impl QueueManager {
         *name == self.attributes.name
     }
 
+    /// Whether a name means this queue manager: its own, or a queue manager alias with that or a blank `RQMNAME`.
+    #[must_use]
+    pub fn answers_to(&self, name: &QueueManagerName) -> bool {
+        self.is_me(name)
+            || matches!(self.named_after(name), Some(Queue::Remote(alias))
+                if alias.remote_name.is_none()
+                    && alias.remote_queue_manager.as_ref().is_none_or(|real| self.is_me(real)))
+    }
+
     /// Resolves the names of a put or of an open for output.
     ///
     /// A queue-manager alias without RQMNAME stands for no queue manager: the queue is looked for as if none had been given.

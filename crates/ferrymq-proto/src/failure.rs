@@ -63,6 +63,7 @@ pub(crate) fn failure_to_stored(record: &FailureRecord) -> pb::FailureRecord {
                 replaced: done.replaced.clone(),
                 restored: done.restored,
                 undo: done.undo.as_deref().map(undo_to_stored),
+                transmission_queue: done.transmission_queue.as_ref().map(ToString::to_string),
                 refusal: done.refusal.as_ref().map(|refusal| pb::Refusal {
                     channel: refusal.channel.to_string(),
                     user: refusal.user.clone(),
@@ -107,6 +108,10 @@ pub(crate) fn failure_from_stored(stored: pb::FailureRecord) -> Result<FailureRe
         done.replaced = stored.replaced;
         done.restored = stored.restored;
         done.undo = stored.undo.map(undo_from_stored).transpose()?;
+        let queue = stored.transmission_queue.as_deref().map(QueueName::new);
+        done.transmission_queue = queue
+            .transpose()
+            .map_err(|e| value("transmission_queue", e))?;
         if let Some(refusal) = stored.refusal {
             let channel = ChannelName::new(&refusal.channel).map_err(|e| value("channel", e))?;
             done.refusal = Some(Refusal::new(channel, refusal.user));

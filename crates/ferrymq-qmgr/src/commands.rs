@@ -40,6 +40,7 @@ use crate::error::RunError;
 use crate::ids;
 use crate::queue_managers::LocalQueueManager;
 use crate::replication::placement;
+use crate::security::{MONITOR_USER, is_display};
 use crate::text::shorten;
 pub(crate) use server::{CommandServer, FailedCommand, ScriptReport};
 
@@ -103,6 +104,10 @@ pub(crate) async fn run(
 }
 
 fn note(local: &LocalQueueManager, who: &str, shown: &str, answer: &Answer) {
+    // Every node's console samples a held queue every few seconds.
+    if who == MONITOR_USER && is_display(shown) {
+        return;
+    }
     let result = if answer.is_done() { "done" } else { "refused" };
     // The command's text is somebody else's: the log escapes it.
     info!(id = "FMQ9050I", qmgr = %local.handle.name(), who, result, "MQSC: {shown}");

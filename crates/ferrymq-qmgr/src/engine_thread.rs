@@ -765,7 +765,8 @@ impl EngineThread {
         self.settle(commit)?;
         if let Commit::Local(_) = commit {
             let read = |queue, sequence| self.reader.message(queue, sequence);
-            saved_messages::save(&self.parts.directory, &self.parts.engine, &read);
+            let parts = &self.parts;
+            saved_messages::save(&parts.directory, &parts.engine, &parts.spill, &read);
         } else if let messages @ 1.. = self.parts.engine.kept_over_restart().count() {
             warn!(id = "FMQ9858W", qmgr = %self.parts.name, messages, "non-persistent messages of NPMCLASS(HIGH) queues are discarded: only persistent messages are replicated");
         }

@@ -60,6 +60,8 @@ mod tests;
 mod text;
 pub mod web;
 
+include!(concat!(env!("OUT_DIR"), "/schema.rs"));
+
 pub use backup::{
     BackupError, BackupFile, BackupReport, BackupStore, Freshness, ListedBackup, Manifest,
     list_backups, restore_backup, verify_backup,

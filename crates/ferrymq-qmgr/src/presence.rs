@@ -11,18 +11,16 @@ use ferrymq_metadata::gossip::{Entries, Gossip};
 use ferrymq_types::QueueManagerName;
 use tracing::debug;
 
-use crate::channels::ChannelInitiator;
-use crate::engine_thread::handle::{Connection, unexpected};
+use crate::engine_thread::handle::{Connection, QueueManagerHandle, unexpected};
 
 /// The gossip topic. Its keys are the names of queue managers.
 const TOPIC: &str = "consumers";
 
-/// Runs until the queue manager of `channels` has stopped.
-pub(crate) async fn exchange(gossip: Gossip, channels: Arc<ChannelInitiator>) {
-    let handle = channels.handle().clone();
+/// Runs until the queue manager has stopped.
+pub(crate) async fn exchange(gossip: Gossip, handle: QueueManagerHandle) {
     let mut exchange = Exchange {
         connection: handle.connect(),
-        channels,
+        handle: handle.clone(),
         given: BTreeMap::new(),
     };
     let ended = handle.ended();
@@ -34,14 +32,14 @@ pub(crate) async fn exchange(gossip: Gossip, channels: Arc<ChannelInitiator>) {
 
 struct Exchange {
     connection: Connection,
-    channels: Arc<ChannelInitiator>,
+    handle: QueueManagerHandle,
     /// The entries of other queue managers that the engine has.
     given: BTreeMap<String, Bytes>,
 }
 
 impl Exchange {
     async fn run(&mut self, gossip: &Gossip) -> Result<(), Failure> {
-        let handle = self.channels.handle().clone();
+        let handle = self.handle.clone();
         let mut entries = gossip.watch(TOPIC);
         let mut own: Option<Arc<Presence>> = None;
         loop {
@@ -75,7 +73,7 @@ impl Exchange {
 
     /// Gives the engine the entries that have changed.
     fn follow(&mut self, entries: &Entries) {
-        let me = self.channels.queue_manager().as_str();
+        let me = self.handle.name().as_str();
         let gone = self.given.keys().filter(|key| !entries.contains_key(*key));
         let mut changed: Vec<(String, Option<Bytes>)> = gone.map(|k| (k.clone(), None)).collect();
         for (key, entry) in entries.iter() {
@@ -86,10 +84,6 @@ impl Exchange {
         for (key, value) in changed {
             let presence = value.as_deref().and_then(encoding::decode);
             if let Ok(member) = QueueManagerName::new(&key) {
-                let before = self.given.get(&key).and_then(|v| encoding::started(v));
-                if value.is_some() && before != value.as_deref().and_then(encoding::started) {
-                    self.retry_channels_to(&member);
-                }
                 let request = ClientRequest::SetPresence(member, presence.map(Arc::new));
                 self.connection.tell(Request::Client(request));
             }
@@ -98,17 +92,5 @@ impl Exchange {
                 None => self.given.remove(&key),
             };
         }
-    }
-
-    /// A member has started, or can be heard again.
-    fn retry_channels_to(&self, member: &QueueManagerName) {
-        let objects = self.channels.handle().objects();
-        let ways = || {
-            objects
-                .uniform_peers()
-                .filter(|m| m.queue_manager == *member)
-        };
-        self.channels
-            .retry_now(|channel| ways().any(|way| way.channel_name() == channel));
     }
 }

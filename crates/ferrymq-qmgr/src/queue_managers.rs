@@ -1,5 +1,6 @@
 //! The queue managers that run on this node, with their channels.
 
+pub(crate) mod announcements;
 pub(crate) mod supervisor;
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -6,11 +6,11 @@ use std::time::Duration;
 
 use ferrymq_authority::PeerPattern;
 use ferrymq_metadata::{InitializeError, Joined, Member, Metadata, MetadataConfig, OpenError};
-use ferrymq_proto::{admin_v1, channel_v1};
+use ferrymq_proto::admin_v1;
 use ferrymq_store::{RecordLog as _, StoreError};
 use ferrymq_transport::{
     CONNECTIONS_PER_ADDRESS_MAX, ListenError, Listener, ListenerHandle, ListenerSecurity,
-    ServerLimits, server_builder,
+    ServerLimits, listener_server,
 };
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
@@ -37,8 +37,9 @@ use crate::metadata_store::CopyDefinitions;
 use crate::metrics;
 use crate::network::Network;
 use crate::node::{Node, health};
-use crate::queue_managers::QueueManagers;
+use crate::queue_managers::{QueueManagers, announcements};
 use crate::replication::{Replication, placement};
+use crate::schema::channel::v1 as channel_v1;
 use crate::security::{self, Gateway, Security};
 use crate::services::admin::auth::AuthService;
 use crate::services::admin::{AdminService, Callers};
@@ -238,7 +239,7 @@ pub(crate) async fn run_with(
     let metrics = metrics.map(|listener| {
         let routes = Routes::from(metrics::routes(node.clone(), metrics_readers));
         listener.start(
-            server_builder(&ServerLimits::default())
+            listener_server(&ServerLimits::default())
                 .accept_http1(true)
                 .add_routes(routes),
         )
@@ -519,6 +520,8 @@ async fn serve(
     let amqp = amqp.map(|listener| amqp::start(listener, server.security(), node.replication()));
     info!(id = "FMQ9043I", mq = %mq.local_addr(), "the node is ready");
     host.set_serving(true);
+    host.tasks()
+        .spawn(announcements::run(node.queue_managers().clone()));
     on_ready();
     health::report_until_shutdown(node, &mut reporter).await;
     info!(id = "FMQ9044I", "the node is shutting down");
@@ -551,7 +554,7 @@ async fn stop_listener(listener: Option<ListenerHandle>) {
 
 fn router(host: &Host, limits: &ServerLimits, routes: Routes) -> tonic::transport::server::Router {
     let memory = host.memory().clone();
-    server_builder(limits).add_routes(host.connections().limit_memory(routes, memory))
+    listener_server(limits).add_routes(host.connections().limit_memory(routes, memory))
 }
 
 fn peer_routes(server: &Arc<CommandServer>) -> Routes {

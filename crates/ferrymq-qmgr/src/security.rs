@@ -42,7 +42,7 @@ pub(crate) use call::{Call, guard};
 pub(crate) use client::{Arrival, Client, authorize_client, refuse_credentials};
 pub(crate) use explain::explain;
 pub use gateway::{Gateway, SignedIn};
-pub(crate) use gateway::{Placement, accept_forwarded};
+pub(crate) use gateway::{MONITOR_USER, Placement, accept_forwarded};
 pub(crate) use operations::{AdminRequest, FoundMessage, Operation, is_display};
 pub(crate) use operator::{authorize_forwarded, authorize_operation, has_role, identify};
 pub(crate) use partner::authorize_partner;

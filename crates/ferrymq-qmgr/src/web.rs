@@ -3,7 +3,7 @@
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 
-use ferrymq_transport::{Listener, ListenerHandle, ListenerSecurity, server_builder};
+use ferrymq_transport::{Listener, ListenerHandle, ListenerSecurity, listener_server};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use tonic::service::Routes;
@@ -139,7 +139,7 @@ impl<'a> WebListener<'a> {
             .await?;
         info!(id = "FMQ9700I", %address, tls, "the console and the REST API are listening");
         Ok(listener.start(
-            server_builder(&host.memory().sizes().server_limits())
+            listener_server(&host.memory().sizes().server_limits())
                 .accept_http1(true)
                 .add_routes(gate_http(host.memory().clone(), routes)),
         ))

@@ -187,6 +187,8 @@ pub struct Intervention {
     pub undo: Option<Box<UndoState>>,
     /// The authority check that caused [`FailureRecord::current`].
     pub refusal: Option<Refusal>,
+    /// The transmission queue on which [`FailureRecord::current`] happened. A retry goes over it.
+    pub transmission_queue: Option<QueueName>,
 }
 
 impl Intervention {
@@ -251,11 +253,15 @@ impl FailureRecord {
         has_happened.then_some(done)
     }
 
-    /// Replaces the last intervention. The refusal stays, because it lasts as long as the death.
+    /// Replaces the last intervention. The refusal and the transmission queue stay, because they last as long as the death.
     pub fn set_intervention(&mut self, done: Option<Box<Intervention>>) {
         let previous = core::mem::replace(&mut self.intervention, done);
-        if let Some(refusal) = previous.and_then(|previous| previous.refusal) {
-            self.intervention.get_or_insert_default().refusal = Some(refusal);
+        if let Some(previous) = previous
+            && (previous.refusal.is_some() || previous.transmission_queue.is_some())
+        {
+            let done = self.intervention.get_or_insert_default();
+            done.refusal = previous.refusal;
+            done.transmission_queue = previous.transmission_queue;
         }
     }
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 use ferrymq_tests::cluster::{Nodes, PATIENCE};
 use ferrymq_tests::command_line::assert_has;
 use ferrymq_tests::traffic;
-use ferrymq_tests::wait::{eventually, require, until};
+use ferrymq_tests::wait::until;
 use ferrymq_tests::warnings::REFUSALS;
 
 const CHANNEL: &str = "QM1.TO.QM2";
@@ -39,22 +39,31 @@ async fn two(from: &str, to: &str, connects: &[usize]) -> Nodes {
     nodes
 }
 
-/// Starts the channel at one end, again and again if it must be, until both show it as running.
-async fn run(nodes: &Nodes, starter: usize) {
+async fn wait_status(nodes: &Nodes, number: usize, state: &str) {
     let display = format!("DISPLAY CHSTATUS({CHANNEL}) ALL");
-    let start = format!("START CHANNEL({CHANNEL})");
-    eventually(async || {
-        nodes.define(starter, &start).await;
-        for number in [1, 2] {
-            let state = nodes.attribute(number, &display, "STATUS").await;
-            require(state.as_deref() == Some("RUNNING"), format!("{state:?}"))?;
-        }
-        Ok(())
-    })
-    .await;
+    nodes.wait_for(number, &display, "STATUS", state).await;
 }
 
-/// Messages flow while each end is killed once and the channel is started anew at `starter`.
+async fn wait_running(nodes: &Nodes) {
+    for number in [1, 2] {
+        wait_status(nodes, number, "RUNNING").await;
+    }
+}
+
+/// Starts the channel at one end, and waits until both show it as running.
+async fn run(nodes: &Nodes, starter: usize) {
+    nodes
+        .define(starter, &format!("START CHANNEL({CHANNEL})"))
+        .await;
+    wait_running(nodes).await;
+}
+
+async fn put(nodes: &Nodes, queue: &str) {
+    let client = nodes.client(1).await;
+    client.put(traffic::put_to(queue, "x")).await.expect("put");
+}
+
+/// The channel is started once, at `starter`. Messages flow while each end is killed.
 async fn every_message_arrives_once(nodes: &mut Nodes, starter: usize) {
     const COUNT: usize = 600;
     run(nodes, starter).await;
@@ -66,7 +75,7 @@ async fn every_message_arrives_once(nodes: &mut Nodes, starter: usize) {
         // The moment of the kill is anybody's.
         tokio::time::sleep(Duration::from_millis(150)).await;
         nodes.restart(number).await;
-        run(nodes, starter).await;
+        wait_running(nodes).await;
     }
     producer.await.expect("the producer");
     let got = tokio::time::timeout(PATIENCE, consumer).await;
@@ -112,14 +121,73 @@ async fn sender_receiver_and_sender_requester_the_sender_starts() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_requester_that_ran_calls_again_when_its_queue_manager_starts() {
+async fn regression_a_requester_calls_again_after_either_node_has_shut_down() {
     let mut nodes = two("SVR", "RQSTR", &[2]).await;
     run(&nodes, 2).await;
+    tokio::task::block_in_place(|| nodes.terminate(1));
+    wait_status(&nodes, 2, "RETRYING").await;
+    tokio::task::block_in_place(|| nodes.terminate(2));
+    nodes.bring_up(2).await;
+    wait_status(&nodes, 2, "RETRYING").await;
+    nodes.bring_up(1).await;
+    put(&nodes, "OUT.2").await;
+    nodes.wait_depth(2, "IN", 1).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn regression_a_backlog_starts_a_sender_that_has_become_inactive() {
+    let nodes = Nodes::pair().await;
+    nodes
+        .define(1, "ALTER CHANNEL(QM1.TO.QM2) CHLTYPE(SDR) SHORTTMR(6000)")
+        .await;
+    nodes.define(2, "STOP CHANNEL(QM1.TO.QM2)").await;
+    put(&nodes, "OUT.2").await;
+    wait_status(&nodes, 1, "RETRYING").await;
+    nodes.define(2, "START CHANNEL(QM1.TO.QM2)").await;
+    nodes
+        .define(1, "STOP CHANNEL(QM1.TO.QM2) STATUS(INACTIVE)")
+        .await;
+    nodes.wait_depth(2, "IN", 1).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn regression_start_channel_is_accepted_while_the_sender_stops() {
+    let mut nodes = Nodes::pair().await;
+    run(&nodes, 1).await;
+    // The stop waits for the partner.
+    nodes.pause(2);
+    nodes.define(1, "STOP CHANNEL(QM1.TO.QM2)").await;
+    wait_status(&nodes, 1, "STOPPING").await;
+    nodes.define(1, "START CHANNEL(QM1.TO.QM2)").await;
     nodes.restart(2).await;
-    let display = format!("DISPLAY CHSTATUS({CHANNEL}) ALL");
-    for number in [2, 1] {
-        nodes.wait_for(number, &display, "STATUS", "RUNNING").await;
+    wait_running(&nodes).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn regression_a_cluster_sender_follows_a_new_conname_and_a_restart_without_its_timer() {
+    let mut nodes = Nodes::started(2, true).await;
+    nodes.expect_logged(&["AMQ9524E"]);
+    // Both receivers have the address of QM1.
+    for (number, name) in [(1, "TO.QM1"), (2, CHANNEL)] {
+        let address = nodes.connection_name(1);
+        let define = format!(
+            "DEFINE CHANNEL({name}) CHLTYPE(CLUSRCVR) CLUSTER(C) CONNAME('{address}') SHORTTMR(6000) {TLS}"
+        );
+        nodes.define(number, &define).await;
     }
+    let start = async || nodes.mqsc(1, 1, "START CHANNEL(QM1.TO.QM2)").await.is_ok();
+    until("QM1 has the cluster sender", start).await;
+    wait_status(&nodes, 1, "RETRYING").await;
+    let address = nodes.connection_name(2);
+    nodes
+        .define(
+            2,
+            &format!("ALTER CHANNEL({CHANNEL}) CHLTYPE(CLUSRCVR) CONNAME('{address}')"),
+        )
+        .await;
+    wait_running(&nodes).await;
+    nodes.restart(2).await;
+    wait_running(&nodes).await;
 }
 
 /// Waits until a node has written a line with both texts to its log.
@@ -175,6 +243,9 @@ async fn a_requester_is_checked_as_others_are_and_told_why_there_is_no_channel()
         for (number, texts) in said {
             wait_logged(&nodes, number, texts).await;
         }
+        // It would call again, and run before the next change.
+        nodes.define(2, &format!("STOP CHANNEL({CHANNEL})")).await;
+        wait_status(&nodes, 2, "STOPPED").await;
         nodes.define(on, &undo).await;
     }
     // Only the requester can begin, and both ends know their commands.

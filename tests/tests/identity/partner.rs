@@ -11,7 +11,7 @@ use crate::identity::support::{cli, run};
 const MANUAL: &str = include_str!("../../../docs/security.md");
 
 /// The first block in a language under the heading of the procedure.
-fn block(language: &str) -> &'static str {
+pub(super) fn block(language: &str) -> &'static str {
     let (_, section) = MANUAL
         .split_once("## Add a partner's channel")
         .expect("the section");
@@ -59,7 +59,7 @@ async fn a_partner_exchanges_messages_and_its_ca_issues_nobody_else() {
     let bank_ca = bank_issues(
         &nodes,
         &[
-            ("gateway", "CN=gateway,O=Bank", 2),
+            ("gateway", "CN=BANK,OU=Nodes,O=FerryMQ", 2),
             ("false-admin", "CN=admin,O=FerryMQ", 2),
             ("false-app", "CN=app,OU=Applications,O=FerryMQ", 2),
         ],
@@ -110,7 +110,7 @@ async fn a_partner_exchanges_messages_and_its_ca_issues_nobody_else() {
     nodes.wait_depth(2, "PAYMENTS", 1).await;
     let bank = nodes.client(2).await;
     for reply_to in ["BANK", "QM3"] {
-        let mut put = put_to("BANK.STATEMENTS", "statement");
+        let mut put = put_to("FROM.BANK", "statement");
         put.object_queue_manager = "QM1".into();
         put.message.as_mut().unwrap().descriptor = Some(wire::MessageDescriptor {
             report: 0x700,
@@ -123,7 +123,7 @@ async fn a_partner_exchanges_messages_and_its_ca_issues_nobody_else() {
     // The report to the bank is sent. One to another queue manager of ours would carry the bank's data past its authority.
     nodes.wait_depth(2, "PAYMENTS", 2).await;
     nodes.wait_depth(1, "DLQ", 1).await;
-    nodes.wait_depth(1, "BANK.STATEMENTS", 1).await;
+    nodes.wait_depth(1, "FROM.BANK", 1).await;
 
     nodes
         .wait_logged(1, "CA is not trusted for channel QM3.TO.QM1")

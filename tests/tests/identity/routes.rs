@@ -306,7 +306,9 @@ impl Site {
             DEFINE SUB('wages') TOPICOBJ(WAGES) DEST(PAYROLL);DEFINE QLOCAL(QM9) USAGE(XMITQ);\
             SET AUTHREC PROFILE('SYSTEM.BASE.TOPIC') OBJTYPE(TOPIC) GROUP('Applications') AUTHRMV(PUB)";
         run(&self.nodes, 2, commands).await;
+        run(&self.nodes, 2, "DEFINE QREMOTE(HERE) RQMNAME(QM2)").await;
         self.refused(APP, "put WAGES.ALIAS x");
+        self.refused(APP, "put WAGES.ALIAS@HERE x");
         self.refused(APP, "put SYSTEM.INTER.QMGR.PUBS@QM9 x");
         self.allowed(APP, "put WAGES.ALIAS@QM9 x");
         let (_, explained) = self.cli(

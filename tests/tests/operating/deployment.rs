@@ -43,7 +43,7 @@ fn metrics_in(text: &str) -> impl Iterator<Item = &str> {
 
 #[test]
 fn dashboards_and_alerts_use_metrics_that_a_node_exports() {
-    // Some series exist only after a channel has dead-lettered a message, and some only for replicas.
+    // Some series exist only after a channel has dead-lettered a message or is held, and some only for replicas.
     let script = r#"
         ferrymq init c --nodes 2 --port $port
         elect_after 2s c
@@ -56,6 +56,10 @@ fn dashboards_and_alerts_use_metrics_that_a_node_exports() {
         ferrymq put MISSING@QM2 undeliverable --persistent
         url=$(sed -n 's/metrics are on //p' 2.out)/metrics
         eventually 'curl -f $url -o scrape && grep ^ferrymq_dlq_arrivals scrape && grep ^ferrymq_channel_undelivered scrape && grep ^ferrymq_replica_lag scrape'
+        . c/admin.env
+        ferrymq channel stop QM2.TO.QM1 -m QM2
+        ferrymq put ORDERS@QM1 held -m QM2
+        eventually 'curl -f $url -o scrape && grep "^ferrymq_transmission_held.*QM2.TO.QM1.*STOP" scrape'
         cat scrape
     "#;
     let scrape = shell::run(&Home::new(), script);

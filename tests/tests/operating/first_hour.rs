@@ -153,6 +153,12 @@ fn init_writes_the_given_hosts_and_refuses_bad_input_without_writing() {
         (&["--hosts=a,localhost"], "cannot reach localhost"),
         (&["--port=65000"], "leaves no room"),
         (&["--nodes=8"], "1..=7"),
+        (&["--qmgrs=A,B", "--nodes=3"], "one name for each node"),
+        (&["--qmgrs=A,B,C,D,E,F,G,H"], "the limit is 7"),
+        (&["--qmgrs=A,A"], "given twice"),
+        (&["--qmgrs=bank"], "capital letter"),
+        (&["--qmgrs=A,ORDERS"], "another object"),
+        (&["--qmgrs=AMSTERDAM,ROTTERDAM"], "exceeds 20 characters"),
     ] {
         let error = init(arguments, 2);
         assert!(error.contains(cause), "{error}");

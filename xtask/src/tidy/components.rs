@@ -62,6 +62,7 @@ const ADMIN_ORDER: &[&str] = &[
 
 const RUNTIME_ORDER: &[&str] = &[
     // Configuration and the data directory.
+    "schema",
     "text",
     "ids",
     "clock",

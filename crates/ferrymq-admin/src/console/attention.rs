@@ -9,7 +9,7 @@ use ferrymq_proto::admin_v1 as pb;
 use super::params::{queue_url, url};
 use super::ui::{self, Html, Table, Tone, cells, format};
 use super::{Visit, channels, coverage, dead_letters, jobs, queue, queues};
-use crate::monitor::{Sample, Snapshot, is_system};
+use crate::monitor::{Hold, Sample, Snapshot, is_system};
 
 /// Problems shown, unless the user asks for more.
 const SHOWN: usize = 8;
@@ -21,7 +21,9 @@ enum Problem<'a> {
     /// A node and its free bytes.
     Disk(&'a str, u64),
     Replica(&'a pb::Replica),
-    Channel(&'a pb::ChannelSummary, u64),
+    Channel(&'a pb::ChannelSummary, u64, Option<&'a Hold>),
+    /// A transmission queue without a channel, and its depth.
+    Unsent(&'a Hold, u64),
     Filling(&'a pb::QueueSummary),
     /// With the depth of its queue.
     Alert(&'a pb::Alert, u64),
@@ -37,7 +39,8 @@ impl Problem<'_> {
             Self::Node(_) => (0, 0),
             Self::Down | Self::Disk(..) => (1, 0),
             Self::Replica(_) => (2, u64::MAX),
-            Self::Channel(_, messages)
+            Self::Channel(_, messages, _)
+            | Self::Unsent(_, messages)
             | Self::Alert(_, messages)
             | Self::DeadLetters(_, messages) => (2, messages),
             Self::Filling(queue) => (2, queue.depth),
@@ -53,7 +56,8 @@ impl Problem<'_> {
             Self::Down => format!("down {qmgr}"),
             Self::Disk(node, _) => format!("disk {node}"),
             Self::Replica(replica) => format!("replica {qmgr} {}", replica.node),
-            Self::Channel(channel, _) => format!("channel {qmgr} {}", channel.name),
+            Self::Unsent(hold, _) => format!("unsent {qmgr} {}", hold.queue),
+            Self::Channel(channel, ..) => format!("channel {qmgr} {}", channel.name),
             Self::Filling(queue) => format!("filling {qmgr} {}", queue.name),
             Self::Alert(alert, _) => format!("alert {qmgr} {} {}", alert.queue, alert.alert),
             Self::DeadLetters(group, _) => format!("dead {qmgr} {}", group.queue),
@@ -157,14 +161,22 @@ pub(super) fn card(visit: &Visit, snapshot: &Snapshot) -> Html {
 fn find(sample: &Sample) -> impl Iterator<Item = (Tone, Problem<'_>)> {
     let channels = sample.channels.iter().filter_map(|channel| {
         let waiting = sample.depth_of(&channel.transmission_queue);
+        let hold = sample.hold_of(channel);
         let tone = match (channel.state.as_str(), waiting) {
-            _ if channel.in_doubt => Tone::Bad,
+            _ if channel.in_doubt || hold.is_some() => Tone::Bad,
             ("RETRYING" | "STOPPED", 1..) => Tone::Bad,
             ("RETRYING" | "STOPPED", 0) | ("INACTIVE", 1..) => Tone::Warn,
             _ => return None,
         };
-        Some((tone, Problem::Channel(channel, waiting)))
+        Some((tone, Problem::Channel(channel, waiting, hold)))
     });
+    let unsent = sample.holds.iter().filter(|hold| hold.channel.is_empty());
+    let channels = channels.chain(unsent.map(|hold| {
+        (
+            Tone::Bad,
+            Problem::Unsent(hold, sample.depth_of(&hold.queue)),
+        )
+    }));
     // Event queues that nobody reads fill up by design.
     let queues = sample
         .queues
@@ -227,12 +239,20 @@ fn describe(visit: &Visit, qmgr: &str, problem: &Problem<'_>) -> Description {
             since_ms: 0,
             action: ui::button("/console/cluster", "View replicas"),
         },
-        Problem::Channel(channel, waiting) => Description {
+        Problem::Unsent(hold, waiting) => Description {
+            title: format!("Transmission queue {} has no channel", hold.queue),
+            detail: format!("{} waiting. {}", format::plural(waiting, "message"), hold.text),
+            since_ms: 0,
+            action: ui::button(&url("channels/definitions", &[("qmgr", qmgr)]), "View channels"),
+        },
+        Problem::Channel(channel, waiting, hold) => Description {
             title: format!(
                 "Channel {} is {}",
                 channel.name,
                 if channel.in_doubt {
                     "in doubt".to_owned()
+                } else if channel.state == "RUNNING" {
+                    "blocked".to_owned()
                 } else {
                     channel.state.to_lowercase()
                 }
@@ -240,10 +260,12 @@ fn describe(visit: &Visit, qmgr: &str, problem: &Problem<'_>) -> Description {
             detail: format!(
                 "{} waiting. {}",
                 format::plural(waiting, "message"),
-                channel.last_error
+                hold.map_or(&channel.last_error, |hold| &hold.text)
             ),
             since_ms: 0,
-            action: if channel.state != "RETRYING" && !channel.in_doubt && visit.is_administrator()
+            action: if hold.map_or(channel.state != "RETRYING", Hold::ends_with_a_start)
+                && !channel.in_doubt
+                && visit.is_administrator()
             {
                 channels::form(visit, qmgr, channel)
                     .button("Start channel", "start")

@@ -8,7 +8,7 @@ use super::params::{queue_url, url};
 use super::ui::{self, Field, Form, Html, Table, Tone, cells, labelled};
 use super::{Page, Visit, channel_map, coverage, queue};
 use crate::error::{Error, Result};
-use crate::monitor::{Sample, Snapshot};
+use crate::monitor::{Hold, Sample, Snapshot};
 
 pub(super) fn address(qmgr: &str, channel: &str) -> String {
     url("channels/channel", &[("qmgr", qmgr), ("name", channel)])
@@ -61,6 +61,15 @@ fn last_error(sample: &Sample, channel: &pb::ChannelSummary) -> Html {
     let time = (ui::time(time_ms) + " · ").only_if(time_ms != 0);
     let class = if is_failing(channel) { "error" } else { "" };
     ui::tag("small", class, time + &channel.last_error).only_if(!channel.last_error.is_empty())
+}
+
+/// The cause of a hold, and the command that ends it.
+fn explanation(hold: &Hold) -> Html {
+    let command = ui::code_block(&hold.command).only_if(!hold.command.is_empty());
+    ui::card(
+        "Why it is not sending",
+        ui::tag("p", "", &hold.text) + command,
+    )
 }
 
 /// A form for [`control`].
@@ -178,7 +187,12 @@ pub(super) async fn show(visit: Visit) -> Result<Page> {
     let ends: Html = ends
         .map(|(qmgr, sample, channel)| end_card(&visit, qmgr, sample, channel))
         .collect();
-    let error = ui::notice(Tone::Bad, &channel.last_error).only_if(is_failing(channel));
+    let status = Command::new("DISPLAY", "CHSTATUS", name).flag("ALL");
+    let status = visit.client().display(qmgr, status).await?;
+    let error = match status.iter().find_map(Hold::of) {
+        Some(hold) => explanation(&hold),
+        None => ui::notice(Tone::Bad, &channel.last_error).only_if(is_failing(channel)),
+    };
     let mut body = error + ui::columns(ends);
     if channel.in_doubt {
         let saved = visit
@@ -250,7 +264,7 @@ fn end_card(visit: &Visit, qmgr: &str, sample: &Sample, channel: &pb::ChannelSum
 }
 
 fn resolution(visit: &Visit, channel: &pb::ChannelSummary) -> Html {
-    let advice = "Starting the channel resolves the batch safely. Resolve it by hand only if the partner will not come back. \
+    let advice = "Starting the channel resolves the batch safely. Resolve it by hand only if the partner will not come back, or the sequence numbers disagree. \
         Commit if the partner's LSTLUWID equals CURLUWID above; otherwise back out. A wrong commit loses messages, and a wrong backout duplicates them.";
     let outcomes = [
         ("BACKOUT", "Back out: send the batch again"),

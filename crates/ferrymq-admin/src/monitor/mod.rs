@@ -3,6 +3,7 @@
 
 mod events;
 mod history;
+mod holds;
 mod sample;
 
 use std::collections::BTreeMap;
@@ -18,6 +19,7 @@ use crate::error::{Error, Result};
 use crate::runtime::{Tasks, lock};
 pub(crate) use events::Events;
 pub(crate) use history::{Metric, Point};
+pub(crate) use holds::Hold;
 pub(crate) use sample::{Rates, Sample, is_system};
 
 /// The sampling interval while somebody watches.

@@ -5,6 +5,7 @@ use std::time::Instant;
 
 use ferrymq_proto::admin_v1 as pb;
 
+use super::holds::{self, Hold};
 use crate::client::{Client, call};
 use crate::error::Result;
 use crate::listing::REMOVED_QUEUE;
@@ -25,6 +26,7 @@ pub(crate) struct Sample {
     pub(crate) queues: Vec<(pb::QueueSummary, Rates)>,
     pub(crate) channels: Vec<pb::ChannelSummary>,
     channel_errors: Vec<pb::ChannelError>,
+    pub(crate) holds: Vec<Hold>,
     /// Largest first, without discarded messages.
     pub(crate) groups: Vec<pb::DeadGroup>,
     pub(crate) alerts: Vec<pb::Alert>,
@@ -53,6 +55,7 @@ impl Sample {
             let errors = call(client.monitor().list_channel_errors(request)).await;
             channel_errors = errors.unwrap_or_default().errors;
         }
+        let holds = holds::find(client, qmgr, &status).await?;
         groups.retain(|group| group.queue != REMOVED_QUEUE);
         // One message's cause would misname the others of its group.
         for group in groups.iter_mut().filter(|group| group.count > 1) {
@@ -65,6 +68,7 @@ impl Sample {
             queues: Vec::with_capacity(status.queues.len()),
             channels: status.channels,
             channel_errors,
+            holds,
             dead_letters: groups.iter().map(|group| group.count).sum(),
             groups,
             alerts,
@@ -122,6 +126,11 @@ impl Sample {
         let mut errors = self.channel_errors.iter();
         let error = errors.find(|it| it.channel == channel.name && it.text == channel.last_error);
         error.map_or(0, |error| error.time_ms)
+    }
+
+    /// Why a channel does not send its waiting messages.
+    pub(crate) fn hold_of(&self, channel: &pb::ChannelSummary) -> Option<&Hold> {
+        self.holds.iter().find(|hold| hold.channel == channel.name)
     }
 
     pub(crate) fn depth_of(&self, queue: &str) -> u64 {

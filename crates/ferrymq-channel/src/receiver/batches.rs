@@ -34,6 +34,13 @@ pub(super) struct Together {
     pub(super) batch_is_over: bool,
 }
 
+impl Together {
+    /// Keeps the messages behind the first `done`.
+    pub(super) fn remove_done(&mut self, done: usize) {
+        self.work.drain(..done.min(self.work.len()));
+    }
+}
+
 /// A batch whose commit the queue manager was asked for.
 #[derive(Debug)]
 pub(super) struct Committing {
@@ -170,7 +177,10 @@ impl ReceiverMca {
 
     /// Takes up what waits, if nothing is under way.
     pub(super) fn advance(&mut self, now: Timestamp, effects: &mut Effects) {
-        while self.current.is_none() && !self.gathering && self.phase != Phase::Closed {
+        while self.current.is_none()
+            && !self.gathering
+            && !matches!(self.phase, Phase::Closing | Phase::Closed)
+        {
             let fast_only = self.refused.is_some() || self.ends_here();
             if !fast_only && self.waits_for_more() {
                 return;
@@ -234,6 +244,7 @@ impl ReceiverMca {
             | Phase::Binding(_)
             | Phase::Running
             | Phase::Draining
+            | Phase::Closing
             | Phase::Closed => {}
         }
     }
@@ -277,17 +288,14 @@ impl ReceiverMca {
         let Some(Current::Together(mut together)) = self.current.take() else {
             return;
         };
-        let done = match result {
-            Ok(Reply::PutsDone(done)) => done,
+        let mut failure = None;
+        match result {
+            Ok(Reply::PutsDone(done)) => together.remove_done(done),
             // The unit of work could not begin.
-            Err(_) if together.batch_is_over => 0,
-            Err(failure) => {
-                return self.queue_manager_refused("begin a unit of work", failure, effects);
-            }
+            Err(cause) => failure = Some(cause).filter(|_| !together.batch_is_over),
             Ok(_) => return self.unexpected_answer("put messages", effects),
-        };
-        let done = done.min(together.work.len());
-        let failed = together.work.split_off(done);
+        }
+        let failed = together.work;
         // The first of them is to be delivered by itself, the others behind it.
         self.alone = !failed.is_empty();
         for work in failed.into_iter().rev() {
@@ -295,7 +303,10 @@ impl ReceiverMca {
                 self.pending.push_front(work);
             }
         }
-        self.advance(now, effects);
+        match failure.filter(|_| self.refused.is_none() && !self.batches.is_empty()) {
+            Some(failure) => self.delivery_failed(now, "begin a unit of work", failure, effects),
+            None => self.advance(now, effects),
+        }
     }
 
     /// Fast messages that are being put.
@@ -305,7 +316,8 @@ impl ReceiverMca {
                 let fast = together.work.iter().filter(|w| matches!(w, Work::Fast(_)));
                 fast.count()
             }
-            Some(Current::Deliver(_)) | None => usize::from(self.in_fast()),
+            Some(Current::Deliver(d)) => usize::from(self.in_fast() && !d.is_dead_lettered()),
+            None => 0,
         }
     }
 
@@ -374,6 +386,7 @@ impl ReceiverMca {
                 confirmed,
             )));
         }
+        self.send_refusal(now, effects);
         self.advance(now, effects);
     }
 }

@@ -6,15 +6,20 @@ use ferrymq_types::{ReasonCode, Timestamp};
 
 use super::{Agreed, Effects, Phase, ReceiverEffect, ReceiverMca, ReceiverTimer};
 use crate::mca::agreed_compression;
+use crate::sequence::{mismatch, next_shown};
 use crate::{
     Answer, Bind, BindAccepted, ChannelState, CloseReason, Event, PRODUCT_VERSION,
-    PROTOCOL_VERSION, ReceiverFrame, shown_number, silence_limit,
+    PROTOCOL_VERSION, ReceiverFrame, silence_limit,
 };
 
-/// The number of the message that a sender goes on with, as `SEQWRAP` shows it.
-fn next_shown(bind: &Bind) -> u32 {
-    let next = bind.last_confirmed.saturating_add(1);
-    u32::try_from(shown_number(next, bind.sequence_wrap)).unwrap_or(u32::MAX)
+fn claim(bind: &Bind) -> SenderClaim {
+    SenderClaim {
+        start: bind.start,
+        last_confirmed: bind.last_confirmed,
+        last_sent: bind.last_sent,
+        last_batch: bind.last_batch,
+        next_shown: next_shown(bind.last_confirmed, bind.sequence_wrap),
+    }
 }
 
 impl ReceiverMca {
@@ -31,13 +36,7 @@ impl ReceiverMca {
                 sender: bind.queue_manager_id,
                 sender_name: bind.queue_manager.clone(),
                 generation: bind.generation,
-                claim: SenderClaim {
-                    start: bind.start,
-                    last_confirmed: bind.last_confirmed,
-                    last_sent: bind.last_sent,
-                    last_batch: bind.last_batch,
-                    next_shown: next_shown(&bind),
-                },
+                claim: claim(&bind),
             },
             effects,
         );
@@ -91,22 +90,24 @@ impl ReceiverMca {
     ) {
         let row = match result {
             Ok(Reply::Receiver(state)) => state.row,
+            Ok(Reply::Channels { receivers, .. }) => {
+                let newer = receivers.into_iter().find(|row| {
+                    row.channel == bind.channel
+                        && row.sender == bind.queue_manager_id
+                        && row.generation > bind.generation
+                });
+                let Some(row) = newer else {
+                    return self.unexpected_answer("open the channel", effects);
+                };
+                row
+            }
             Ok(_) => {
                 self.unexpected_answer("open the channel", effects);
                 return;
             }
             Err(failure) if failure.reason == ReasonCode::CHANNEL_SEQUENCE_ERROR => {
-                let event = Event::SequenceError {
-                    here: 0,
-                    there: bind.last_confirmed,
-                    text: format!(
-                        "the partner binds with the outdated generation {}",
-                        bind.generation
-                    ),
-                };
-                self.report(event, effects);
-                let text = "a newer generation of the channel was seen here";
-                self.close(CloseReason::SequenceError, text, effects);
+                // The sender's generation is outdated. The report needs this end's numbers.
+                self.ask(Request::ChannelRows, effects);
                 return;
             }
             Err(failure) => {
@@ -114,40 +115,16 @@ impl ReceiverMca {
                 return;
             }
         };
-        if let Some(expected) = row.reset_to {
-            let text = if bind.last_sent > bind.last_confirmed {
-                "RESET CHANNEL was run here, but the partner is in doubt and must be resolved first"
-            } else {
-                "the partner's sequence number differs from the one set here by RESET CHANNEL"
-            };
-            let event = Event::SequenceError {
-                here: u64::from(expected),
-                there: u64::from(next_shown(bind)),
-                text: text.into(),
-            };
-            self.report(event, effects);
-            self.close(CloseReason::SequenceError, text, effects);
-            return;
-        }
-        // Rule U6, invariant H4: both ends count the same messages, or somebody has lost data.
-        let text = if bind.last_confirmed > row.last_committed {
-            "the receiver has lost messages that it had confirmed"
-        } else if row.last_committed > bind.last_sent {
-            "the sender has lost its record of messages that were confirmed"
-        } else {
-            self.accept(now, bind, row.last_committed, row.last_batch, effects);
-            return;
+        let Some(text) = mismatch(&row, bind.generation, &claim(bind)) else {
+            return self.accept(now, bind, row.last_committed, row.last_batch, effects);
         };
         let event = Event::SequenceError {
             here: row.last_committed,
-            there: if bind.last_confirmed > row.last_committed {
-                bind.last_confirmed
-            } else {
-                bind.last_sent
-            },
-            text: text.into(),
+            there: bind.last_confirmed,
+            text: text.clone(),
         };
         self.report(event, effects);
+        self.details.last_committed = Some(row.last_committed);
         self.close(CloseReason::SequenceError, text, effects);
     }
 

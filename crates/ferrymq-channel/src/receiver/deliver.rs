@@ -10,15 +10,15 @@ use ferrymq_types::{
 };
 
 use super::batches::Together;
+use super::refusal::close_for;
 use super::{Effects, Phase, ReceiverEffect, ReceiverMca, ReceiverTimer, Work};
-use crate::frame::BATCH_TOO_LARGE;
 use crate::undelivered::{
     DeadLetterQueue, MessageKind, ReceiverDecision, ReceiverFailure, ReceiverPlace,
     is_queue_managers, receiving,
 };
 use crate::{
     Answer, ChannelState, CloseReason, DeadLetterLocation, DeadLetterSetting, Event, FastMessage,
-    MessageRefused, ReceiverFrame, UndeliveredAction, report,
+    MessageRefused, ReceiverFrame, RefusalCause, UndeliveredAction, report,
 };
 
 /// What the receiver is at.
@@ -49,6 +49,12 @@ pub(super) struct Delivery {
     discard_after_report: bool,
 }
 
+impl Delivery {
+    pub(super) const fn is_dead_lettered(&self) -> bool {
+        matches!(self.step, Step::Report | Step::ReportDeadLetter) && !self.discard_after_report
+    }
+}
+
 /// The request that is under way, or the wait.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Step {
@@ -65,6 +71,14 @@ impl ReceiverMca {
     /// Whether a fast message is at its turn.
     pub(super) fn in_fast(&self) -> bool {
         matches!(&self.current, Some(Current::Deliver(d)) if d.number.is_none())
+    }
+
+    /// The number of the batch message that is at its turn.
+    pub(super) fn current_number(&self) -> Option<u64> {
+        match &self.current {
+            Some(Current::Deliver(d)) => d.number,
+            Some(Current::Together(_)) | None => None,
+        }
     }
 
     pub(super) fn is_waiting_for_message_retry(&self) -> bool {
@@ -106,7 +120,7 @@ impl ReceiverMca {
             self.protocol_error("a persistent message was sent as a fast message", effects);
         } else if message.message.data_length() > length_max {
             self.protocol_error("a message exceeds the negotiated maximum length", effects);
-        } else {
+        } else if self.tally_fast(now, effects) {
             self.counters.fast_messages = self.counters.fast_messages.saturating_add(1);
             self.count_received(now, &message.message);
             let m = &mut *message;
@@ -156,7 +170,10 @@ impl ReceiverMca {
         };
         self.current = Some(Current::Deliver(Box::new(delivery)));
         match begin {
-            Some(id) => self.ask(Request::Begin { id }, effects),
+            Some(_) => {
+                let puts = Vec::new();
+                self.ask(Request::PutReceived { begin, puts }, effects);
+            }
             None => self.put(now, effects),
         }
     }
@@ -223,14 +240,14 @@ impl ReceiverMca {
             None => return,
         };
         match (step, result) {
-            (Step::Begin, Ok(Reply::Done)) => {
+            (Step::Begin, Ok(Reply::PutsDone(_))) => {
                 if let Some(batch) = self.batches.front_mut() {
                     batch.begun = true;
                 }
                 self.put(now, effects);
             }
             (Step::Begin, Err(failure)) => {
-                self.queue_manager_refused("begin a unit of work", failure, effects);
+                self.delivery_failed(now, "begin a unit of work", failure, effects);
             }
             (Step::Put, Ok(Reply::Put(_))) => self.settled(now, effects),
             (Step::Put, Err(failure)) => self.put_failed(now, failure.reason, effects),
@@ -252,7 +269,7 @@ impl ReceiverMca {
             }
             (Step::Discard, Ok(Reply::Done)) => self.discarded(now, effects),
             (Step::Discard, Err(failure)) => {
-                self.queue_manager_refused("record a message in the message log", failure, effects);
+                self.delivery_failed(now, "record a message in the message log", failure, effects);
             }
             (Step::RetryWait, _) => {}
             (
@@ -277,6 +294,8 @@ impl ReceiverMca {
     /// Ends `PAUSED`.
     fn resume(&mut self, effects: &mut Effects) {
         if self.state == ChannelState::Paused {
+            self.fault
+                .take_if(|fault| matches!(fault.event, Event::MessageRetry { .. }));
             let state = if self.stop.is_some() {
                 ChannelState::Stopping
             } else {
@@ -311,6 +330,7 @@ impl ReceiverMca {
         effects: &mut Effects,
     ) {
         let use_dead_letter_queue = self.config.channel.use_dead_letter_queue;
+        let follows_others = self.follows_others();
         let Some(d) = self.delivery() else { return };
         let reason = match place {
             ReceiverPlace::Destination => d.reason,
@@ -325,13 +345,21 @@ impl ReceiverMca {
             dead_letter_queue,
             report: d.message.descriptor.report,
         };
-        if let Some(reason) = queue_managers_reason(&failure) {
+        if let Some(reason) = queue_managers_reason(&failure, follows_others) {
             let object = Some(d.remote_queue.clone());
             let failure = Failure { reason, object };
-            self.queue_manager_refused("put a message", failure, effects);
+            self.delivery_failed(now, "put a message", failure, effects);
             return;
         }
-        let decision = receiving(&failure);
+        // Only a fast message gets here for lack of memory, and it cannot be sent again.
+        let waits_for_memory = place == ReceiverPlace::Destination
+            && reason == ReasonCode::STORAGE_NOT_AVAILABLE
+            && failure.retries_left > 0;
+        let decision = if waits_for_memory {
+            ReceiverDecision::RetryLater
+        } else {
+            receiving(&failure)
+        };
         match (place, decision) {
             (_, ReceiverDecision::RetryLater) if self.stop.is_some() => {
                 self.give_up_retries(now, effects);
@@ -370,7 +398,8 @@ impl ReceiverMca {
                     .count_undelivered(UndeliveredAction::Stopped, reason);
                 self.report(Event::NotConsumed { message_id, reason }, effects);
                 let text = "an exception report about a message cannot be put";
-                self.close(CloseReason::BatchRefused, text, effects);
+                let reason = self.delivery().map_or(reason, |d| d.reason);
+                self.refuse_batch(now, (RefusalCause::Undeliverable, reason), text, effects);
             }
         }
     }
@@ -568,49 +597,25 @@ impl ReceiverMca {
         failure: Failure,
         effects: &mut Effects,
     ) {
-        const STOPS: [ReasonCode; 4] = [
-            ReasonCode::Q_MGR_QUIESCING,
-            ReasonCode::Q_MGR_STOPPING,
-            ReasonCode::STOPPING,
-            ReasonCode::CONNECTION_BROKEN,
-        ];
         let reason = failure.reason;
         let binding = matches!(self.phase, Phase::Binding(_));
-        let (close, text) = if reason == ReasonCode::CHANNEL_SUPERSEDED {
-            (
-                CloseReason::Superseded,
-                "a newer connection has replaced this one",
-            )
-        } else if reason == ReasonCode::CHANNEL_SEQUENCE_ERROR {
-            (CloseReason::SequenceError, "the batch is out of sequence")
-        } else if binding || STOPS.contains(&reason) {
-            (
-                CloseReason::QueueManagerStopping,
-                "the queue manager is not accepting messages",
-            )
-        } else if reason == ReasonCode::SYNCPOINT_LIMIT_REACHED {
-            (CloseReason::BatchRefused, BATCH_TOO_LARGE)
-        } else {
-            (
-                CloseReason::BatchRefused,
-                "the queue manager cannot accept the batch",
-            )
-        };
+        let close = close_for(reason, binding);
         let event = Event::QueueManagerRefused {
             what,
             reason,
             object: failure.object,
         };
         self.report(event, effects);
-        if close == CloseReason::SequenceError {
+        if close.reason == CloseReason::SequenceError {
+            self.details.last_committed = Some(self.last_committed);
             let event = Event::SequenceError {
                 here: self.last_committed,
                 there: self.received,
-                text: text.into(),
+                text: close.text.clone(),
             };
             self.report(event, effects);
         }
-        self.close(close, text, effects);
+        self.close(close.reason, close.text, effects);
     }
 
     pub(super) fn unexpected_answer(&mut self, what: &'static str, effects: &mut Effects) {
@@ -623,18 +628,23 @@ impl ReceiverMca {
 }
 
 /// The reason why it is not the message's fault, if it is not. A fast message never waits for room: it is lost first.
-fn queue_managers_reason(failure: &ReceiverFailure) -> Option<ReasonCode> {
-    let queue = if failure.kind == MessageKind::NonPersistentFast {
-        DeadLetterQueue::Blank
-    } else {
-        failure.dead_letter_queue
+fn queue_managers_reason(failure: &ReceiverFailure, follows_others: bool) -> Option<ReasonCode> {
+    let ends_batch = |reason, queue| match reason {
+        // No smaller batch can help a message that exceeds a unit of work by itself.
+        ReasonCode::SYNCPOINT_LIMIT_REACHED => follows_others,
+        ReasonCode::STORAGE_NOT_AVAILABLE | ReasonCode::STORAGE_MEDIUM_FULL
+            if failure.kind == MessageKind::NonPersistentFast =>
+        {
+            false
+        }
+        _ => is_queue_managers(reason, queue),
     };
-    if is_queue_managers(failure.reason, queue) {
+    if ends_batch(failure.reason, failure.dead_letter_queue) {
         return Some(failure.reason);
     }
     match failure.dead_letter_queue {
         DeadLetterQueue::Failed(reason) => {
-            is_queue_managers(reason, DeadLetterQueue::Untried).then_some(reason)
+            ends_batch(reason, DeadLetterQueue::Untried).then_some(reason)
         }
         DeadLetterQueue::Untried | DeadLetterQueue::Blank => None,
     }

@@ -9,7 +9,10 @@
 mod batches;
 mod bind;
 mod deliver;
+mod ending;
+mod fast;
 mod io;
+mod refusal;
 
 use std::collections::{BTreeSet, VecDeque};
 
@@ -17,15 +20,18 @@ use ferrymq_engine::Request;
 use ferrymq_objects::MessageCompression;
 use ferrymq_types::{QueueManagerId, QueueManagerName, Timestamp, UnitOfWorkId};
 
+use crate::mca::ACTIVITY_GAP_MAX;
 use crate::{
-    AskId, BatchEnd, BatchMessage, ChannelState, ChannelStatus, Close, CloseReason, Counters,
-    Event, FastMessage, Measures, ReceiverConfig, ReceiverFrame, SenderFrame, StopMode, StopStatus,
-    silence_limit,
+    AskId, BatchEnd, BatchMessage, ChannelFault, ChannelState, ChannelStatus, Close, CloseReason,
+    Counters, DeadLetterSetting, Event, FastMessage, Measures, ReceiverConfig, ReceiverDetails,
+    ReceiverFrame, SenderFrame, StopStatus, silence_limit,
 };
 
 use batches::{Committing, Withheld};
 use deliver::{Current, Step};
+use fast::Tally;
 pub use io::{ReceiverEffect, ReceiverInput, ReceiverTimer};
+use refusal::Refusing;
 
 /// Frames that may wait here before [`ReceiverMca::wants_frames`] says no.
 const PENDING_MAX: usize = 256;
@@ -48,6 +54,8 @@ enum Phase {
     Running,
     /// Closed by this end in good order: fast messages that are under way are still taken, nothing else.
     Draining,
+    /// Over, except for the answer that says whether the last fast messages were put.
+    Closing,
     /// Over.
     Closed,
 }
@@ -192,7 +200,15 @@ pub struct ReceiverMca {
     partner_gone: bool,
     /// The connection is gone: what it brought last waits for no queue.
     disconnected: bool,
+    /// The sender's count of fast messages, if it keeps one.
+    tally: Option<Tally>,
+    /// A refusal that waits for the confirmations of earlier batches.
+    refusing: Option<Refusing>,
+    details: ReceiverDetails,
+    fault: Option<ChannelFault>,
     last_received: Timestamp,
+    /// When bytes last moved on the connection.
+    last_activity: Timestamp,
     started: Option<Timestamp>,
     last_message: Option<Timestamp>,
     last_error: String,
@@ -230,7 +246,12 @@ impl ReceiverMca {
             timers: BTreeSet::new(),
             partner_gone: false,
             disconnected: false,
+            tally: None,
+            refusing: None,
+            details: ReceiverDetails::default(),
+            fault: None,
             last_received: Timestamp::ZERO,
+            last_activity: Timestamp::ZERO,
             started: None,
             last_message: None,
             last_error: String::new(),
@@ -270,10 +291,38 @@ impl ReceiverMca {
         &self.config
     }
 
+    /// Why it is paused, or why the conversation failed.
+    #[must_use]
+    pub const fn fault(&self) -> Option<&ChannelFault> {
+        self.fault.as_ref()
+    }
+
+    /// The data to send with each of its frames.
+    #[must_use]
+    pub fn details(&self) -> ReceiverDetails {
+        ReceiverDetails {
+            fast_received: self.tally.as_ref().map(Tally::received),
+            ..self.details
+        }
+    }
+
+    /// Follows a change of the queue manager's `DEADQ`.
+    pub fn set_dead_letter(&mut self, setting: DeadLetterSetting) {
+        self.config.dead_letter = setting;
+    }
+
+    /// Bytes moved on the connection at this time, perhaps as part of a long message. Timeouts count from it.
+    pub fn note_activity(&mut self, at: Timestamp) {
+        self.last_activity = at;
+    }
+
     /// Takes `input` in; appends what is to be done, in order.
     pub fn handle(&mut self, now: Timestamp, input: ReceiverInput, effects: &mut Effects) {
         if self.phase == Phase::Closed {
             return; // Rule U5: everything is dropped until the sender binds again.
+        }
+        if self.phase == Phase::Closing {
+            return self.handle_while_closing(input, effects);
         }
         match input {
             ReceiverInput::FrameReceived(frame) => {
@@ -319,7 +368,7 @@ impl ReceiverMca {
 
     fn frame_received(&mut self, now: Timestamp, frame: SenderFrame, effects: &mut Effects) {
         match (&self.phase, frame) {
-            (Phase::Closed, _) => {}
+            (Phase::Closing | Phase::Closed, _) => {}
             (_, SenderFrame::Close(close)) => self.partner_closed(now, &close, effects),
             (_, SenderFrame::Heartbeat { answer: true }) => {}
             (_, SenderFrame::Heartbeat { answer: false }) => {
@@ -336,6 +385,7 @@ impl ReceiverMca {
             }
             (Phase::Running, SenderFrame::Withdraw(withdraw)) => {
                 if self.refused == Some(withdraw.number) {
+                    self.fault = None;
                     self.refused = None;
                     self.advance(now, effects);
                 } else {
@@ -387,28 +437,37 @@ impl ReceiverMca {
                 self.report(Event::PartnerClosed { text }, effects);
             }
         }
-        if close.reason == CloseReason::Normal {
-            // The sender finished what it had; so does this end.
-            self.back_out(effects);
-            self.phase = Phase::Draining;
-            self.drain_ends(now, effects);
-        } else {
-            self.finish(effects);
-        }
+        // The fast messages that have arrived are put, whatever the reason.
+        self.back_out(effects);
+        self.phase = Phase::Draining;
+        self.drain_ends(now, effects);
     }
 
     fn timer_fired(&mut self, now: Timestamp, timer: ReceiverTimer, effects: &mut Effects) {
         match timer {
             ReceiverTimer::MessageRetry => self.retry_message(now, effects),
             ReceiverTimer::Heartbeat => {
-                if self.is_busy() {
+                // The sender's own heartbeat may be waiting behind a long message.
+                let is_arriving = self.last_activity > self.last_received
+                    && now.since(self.last_activity) < ACTIVITY_GAP_MAX;
+                if self.take_unreported() || self.is_busy() || is_arriving {
                     let heartbeat = ReceiverFrame::Heartbeat { answer: true };
                     effects.push(ReceiverEffect::Send(heartbeat));
                 }
                 self.arm_heartbeat(now, effects);
             }
             ReceiverTimer::Silence => self.silence(now, effects),
-            ReceiverTimer::Drain => self.finish(effects),
+            ReceiverTimer::Drain => {
+                let since = if self.is_busy() {
+                    now
+                } else {
+                    self.last_heard()
+                };
+                match since.saturating_add(DRAIN_MAX) {
+                    at if at > now => self.set_timer(ReceiverTimer::Drain, at, effects),
+                    _ => self.finish(effects),
+                }
+            }
         }
     }
 
@@ -420,6 +479,10 @@ impl ReceiverMca {
             || (self.refused.is_none() && !self.pending.work.is_empty() && !self.waits_for_more())
     }
 
+    fn last_heard(&self) -> Timestamp {
+        self.last_received.max(self.last_activity)
+    }
+
     fn silence(&mut self, now: Timestamp, effects: &mut Effects) {
         let Some(limit) = self
             .agreed
@@ -428,7 +491,7 @@ impl ReceiverMca {
         else {
             return;
         };
-        let silent = now.since(self.last_received);
+        let silent = now.since(self.last_heard());
         if self.is_busy() {
             self.set_timer(ReceiverTimer::Silence, now.saturating_add(limit), effects);
         } else if silent >= limit {
@@ -436,7 +499,7 @@ impl ReceiverMca {
             self.report(Event::PartnerSilent { seconds }, effects);
             self.finish(effects);
         } else {
-            let at = self.last_received.saturating_add(limit);
+            let at = self.last_heard().saturating_add(limit);
             self.set_timer(ReceiverTimer::Silence, at, effects);
         }
     }
@@ -447,138 +510,6 @@ impl ReceiverMca {
             let at = now.saturating_add(core::time::Duration::from_secs(seconds.into()));
             self.set_timer(ReceiverTimer::Heartbeat, at, effects);
         }
-    }
-
-    fn stop_requested(
-        &mut self,
-        now: Timestamp,
-        mode: StopMode,
-        status: StopStatus,
-        effects: &mut Effects,
-    ) {
-        self.report(Event::UserRequestedClosure, effects);
-        if self.stop.replace(status).is_none() {
-            self.finishing = self.batches.front().map(|b| b.id);
-        }
-        let at_once = match mode {
-            StopMode::Force | StopMode::Terminate => true,
-            // Not bound yet: there is nothing to finish.
-            StopMode::Quiesce => matches!(self.phase, Phase::Unbound | Phase::Binding(_)),
-        };
-        if at_once {
-            self.send_stop_close(effects);
-            self.finish(effects);
-            return;
-        }
-        self.set_state(ChannelState::Stopping, effects);
-        if self.is_waiting_for_message_retry() {
-            self.cancel_timer(ReceiverTimer::MessageRetry, effects);
-            self.give_up_retries(now, effects);
-        }
-        self.advance(now, effects);
-    }
-
-    /// Ends the conversation in good order. What is here of batches that were not begun is dropped; the sender has it.
-    fn drain(&mut self, now: Timestamp, effects: &mut Effects) {
-        self.back_out(effects);
-        self.send_stop_close(effects);
-        self.phase = Phase::Draining;
-        self.set_timer(ReceiverTimer::Drain, now.saturating_add(DRAIN_MAX), effects);
-    }
-
-    fn send_stop_close(&mut self, effects: &mut Effects) {
-        let close = match self.stop {
-            Some(StopStatus::Stopped) => Close::new(
-                CloseReason::ChannelStopped,
-                "the channel is stopped at this end",
-            ),
-            Some(StopStatus::Inactive) | None => Close::new(
-                CloseReason::QueueManagerStopping,
-                "the channel was ended at this end",
-            ),
-        };
-        effects.push(ReceiverEffect::Send(ReceiverFrame::Close(close)));
-    }
-
-    /// The partner is gone: the fast messages that came are finished, then it is over.
-    fn drain_ends(&mut self, now: Timestamp, effects: &mut Effects) {
-        self.partner_gone = true;
-        if self.current.is_some() || self.pending.fast > 0 {
-            self.set_state(ChannelState::Stopping, effects);
-            // What was at its turn may have been a message of the batch that is given up.
-            self.advance(now, effects);
-        } else {
-            self.finish(effects);
-        }
-    }
-
-    /// Backs out the batch that is open and drops what is here of it and of later ones. Fast messages are in none and go on.
-    fn back_out(&mut self, effects: &mut Effects) {
-        self.withheld.release(effects);
-        let in_fast = self.in_fast();
-        match &mut self.current {
-            Some(Current::Together(together)) => together.batch_is_over = true,
-            Some(Current::Deliver(_)) if !in_fast => {
-                self.current = None;
-                self.waiting = None;
-            }
-            Some(Current::Deliver(_)) | None => {}
-        }
-        // Their fate is the queue manager's to tell, at the next bind.
-        self.committing.clear();
-        let open = self.batches.front().copied();
-        self.batches.clear();
-        if let Some(batch) = open
-            && batch.begun
-        {
-            // Nobody waits for the answer: the end of the connection backs it out as well.
-            let ask = self.next_ask();
-            let request = Request::BackOut {
-                id: batch.id,
-                cause: None,
-            };
-            effects.push(ReceiverEffect::Ask { ask, request });
-        }
-        self.refused = None;
-        self.pending.drop_batch();
-    }
-
-    /// The conversation is over, whatever it was doing.
-    fn finish(&mut self, effects: &mut Effects) {
-        // One whose put is under way is perhaps not lost.
-        let lost = self.pending.fast.saturating_add(self.fast_in_hand());
-        self.back_out(effects);
-        self.current = None;
-        self.pending = Pending::default();
-        if lost > 0 {
-            let count = u64::try_from(lost).unwrap_or(u64::MAX);
-            self.counters.fast_lost = self.counters.fast_lost.saturating_add(count);
-            self.report(Event::FastLost { count }, effects);
-        }
-        for timer in core::mem::take(&mut self.timers) {
-            effects.push(ReceiverEffect::CancelTimer { timer });
-        }
-        self.waiting = None;
-        self.phase = Phase::Closed;
-        effects.push(ReceiverEffect::Disconnect);
-        let last = match self.stop {
-            Some(StopStatus::Stopped) => ChannelState::Stopped,
-            Some(StopStatus::Inactive) | None => ChannelState::Inactive,
-        };
-        self.set_state(last, effects);
-    }
-
-    /// Tells the partner why, and ends.
-    fn close(&mut self, reason: CloseReason, text: impl Into<String>, effects: &mut Effects) {
-        effects.push(ReceiverEffect::Send(ReceiverFrame::Close(Close::new(
-            reason, text,
-        ))));
-        self.finish(effects);
-    }
-
-    fn protocol_error(&mut self, text: &str, effects: &mut Effects) {
-        self.report(Event::InvalidData { text: text.into() }, effects);
-        self.close(CloseReason::ProtocolError, text, effects);
     }
 
     fn next_ask(&mut self) -> AskId {
@@ -596,6 +527,12 @@ impl ReceiverMca {
     fn report(&mut self, event: Event, effects: &mut Effects) {
         if event.severity() != crate::Severity::Information {
             self.last_error = format!("{}: {event}", event.id());
+        }
+        // A sender that closes after a refusal adds nothing to its cause.
+        if self.refused.is_none()
+            && let Some(fault) = ChannelFault::of(&event)
+        {
+            self.fault = Some(fault);
         }
         effects.push(ReceiverEffect::Report(event));
     }
@@ -668,7 +605,7 @@ impl ReceiverMca {
     fn substate(&self) -> &'static str {
         match (&self.phase, &self.current) {
             (Phase::Unbound | Phase::Binding(_), _) => "NEGOTIATING",
-            (Phase::Closed, _) => "",
+            (Phase::Closing | Phase::Closed, _) => "",
             (Phase::Running | Phase::Draining, None) if self.committing.is_empty() => "RECEIVE",
             (Phase::Running | Phase::Draining, None) => "END_OF_BATCH",
             (Phase::Running | Phase::Draining, Some(Current::Together(_))) => "MQPUT",

@@ -11,6 +11,7 @@ use ferrymq_types::{
 use super::conversion::converted;
 use super::window::Batch;
 use super::{Effects, EndStep, FastProof, Phase, Purpose, SenderEffect, SenderMca, SenderTimer};
+use crate::mca::ACTIVITY_GAP_MAX;
 use crate::status::microseconds;
 use crate::undelivered::SenderPlace;
 use crate::{
@@ -23,6 +24,12 @@ const GET_BYTES_MAX: u64 = 8 * 1024 * 1024;
 /// How long a batch that is not full stays open while others are on their way: without it a short link would be flooded with
 /// batches of one message, and a long one would hold a message up for a round trip.
 const GATHER_MAX: Duration = Duration::from_millis(1);
+/// From this many unconfirmed batches on, the link or the partner is slow. A batch then gathers for [`GATHER_SLOW_MAX`], so that a
+/// wide window does not fill with small batches.
+const BATCHES_SLOW: usize = 4;
+const GATHER_SLOW_MAX: Duration = Duration::from_millis(10);
+/// Batches that one get asks for at most, so that a wide window makes no long steps of the engine.
+const GET_BATCHES_MAX: u64 = 5;
 /// How long a batch stays open because there were more messages on the transmission queue: somebody else may have got them.
 const MORE_MAX: Duration = Duration::from_secs(1);
 
@@ -137,10 +144,30 @@ impl SenderMca {
         self.ahead.next(may_join)
     }
 
+    /// `BATCHSZ` in use.
+    pub(super) fn batch_size(&self) -> u32 {
+        let agreed = self.agreed.as_ref().map_or(1, |a| a.batch_size);
+        agreed.min(self.batch_limit.get())
+    }
+
+    /// Whether the conversation ends once its batches are settled.
+    const fn is_stopping(&self) -> bool {
+        self.stop.is_some() || self.backout.is_some()
+    }
+
     /// Messages that may join a batch now.
     pub(super) fn room(&self) -> u64 {
-        let agreed = self.agreed.as_ref();
-        agreed.map_or(0, |a| self.window.room(a.batch_size, a.batch_window))
+        self.window.room(self.batch_size(), self.batch_window())
+    }
+
+    /// Batches that may be unconfirmed at once.
+    fn batch_window(&self) -> u32 {
+        let agreed = self.agreed.as_ref().map_or(0, |a| a.batch_window);
+        if self.is_probing {
+            agreed.min(1)
+        } else {
+            agreed
+        }
     }
 
     /// Whether a get is not answered, be it cancelled: fast messages may come with the answer.
@@ -150,7 +177,13 @@ impl SenderMca {
     }
 
     fn next_step(&mut self, now: Timestamp, effects: &mut Effects) {
-        let stopping = self.stop.is_some();
+        if let Some(number) = self.refused_number() {
+            if self.refused.is_none() && self.window.is_settled_before(number) {
+                self.end(effects);
+            }
+            return;
+        }
+        let stopping = self.is_stopping();
         if let Some(started) = self.window.open_since() {
             let ends = self.batch_ends(started, prepares(effects));
             if stopping || ends <= now {
@@ -173,6 +206,8 @@ impl SenderMca {
     fn batch_ends(&self, started: Timestamp, shares_sync: bool) -> Timestamp {
         let least = if !self.drained {
             MORE_MAX
+        } else if self.window.in_doubt() >= BATCHES_SLOW && !shares_sync {
+            GATHER_SLOW_MAX
         } else if self.window.in_doubt() > 0 && !shares_sync {
             GATHER_MAX
         } else {
@@ -205,9 +240,10 @@ impl SenderMca {
     /// the window moves it is recorded with the settlement of the one that was confirmed.
     fn get(&mut self, now: Timestamp, effects: &mut Effects) {
         let Some(agreed) = &self.agreed else { return };
-        let batches = agreed.batch_window.saturating_add(1);
-        let room = self.window.room(agreed.batch_size, batches);
+        let batches = self.batch_window().saturating_add(1);
+        let room = self.window.room(self.batch_size(), batches);
         let room = room.saturating_sub(self.ahead.len());
+        let room = room.min(GET_BATCHES_MAX.saturating_mul(agreed.batch_size.into()));
         let bytes = self.window.bytes_left().min(GET_BYTES_MAX);
         let bytes = bytes.saturating_sub(self.ahead.bytes());
         if room == 0 || bytes == 0 {
@@ -228,7 +264,7 @@ impl SenderMca {
             Ok(Reply::Transmissions { messages, more }) => {
                 self.drained = !more;
                 // While it ends, what was locked is released again by the close; fast ones are gone from the queue already.
-                let ends = self.stop.is_some() || matches!(self.phase, Phase::Ending { .. });
+                let ends = self.is_stopping() || matches!(self.phase, Phase::Ending { .. });
                 for message in messages.into_iter().filter(|m| m.fast || !ends) {
                     self.ahead.push(message);
                 }
@@ -256,7 +292,7 @@ impl SenderMca {
 
     fn nothing_came(&mut self, now: Timestamp, effects: &mut Effects) {
         self.drained = true;
-        let is_idle = self.window.is_empty() && self.unsendable.is_none() && self.stop.is_none();
+        let is_idle = self.window.is_empty() && self.unsendable.is_none() && !self.is_stopping();
         if is_idle && now >= self.disconnect_deadline(now) {
             self.report(Event::DisconnectIntervalExpired, effects);
             // The next message starts it, not the queue manager.
@@ -326,7 +362,7 @@ impl SenderMca {
             message: outgoing.message,
         })));
         self.send_held(now, effects);
-        let size = self.agreed.as_ref().map_or(1, |a| a.batch_size);
+        let size = self.batch_size();
         let bytes = self.batch_bytes_max();
         if self.window.is_full(size, bytes) {
             self.complete(now, effects);
@@ -337,6 +373,7 @@ impl SenderMca {
         self.counters.messages = self.counters.messages.saturating_add(1);
         self.counters.fast_messages = self.counters.fast_messages.saturating_add(1);
         self.fast_proof = FastProof::Sent;
+        self.fast.sent();
         if self.window.is_empty() {
             self.idle_since = now;
         }
@@ -374,6 +411,18 @@ impl SenderMca {
     }
 
     pub(super) fn batch_heartbeat_missed(&mut self, now: Timestamp, effects: &mut Effects) {
+        // The heartbeat is behind the batch, which may still be moving.
+        let mut limit = self.config.channel.batch_heartbeat_interval;
+        if self
+            .heartbeat_sent
+            .is_some_and(|sent| self.last_activity >= sent)
+        {
+            limit = limit.max(ACTIVITY_GAP_MAX);
+        }
+        let at = self.last_heard().saturating_add(limit);
+        if at > now {
+            return self.set_timer(SenderTimer::BatchHeartbeat, at, effects);
+        }
         let seconds = now.since(self.last_received).as_secs();
         self.report(Event::PartnerSilent { seconds }, effects);
         self.fail(now, None, effects);
@@ -423,6 +472,7 @@ impl SenderMca {
         effects: &mut Effects,
     ) {
         let refused = self.refused.as_ref().and_then(|d| d.number());
+        let refused = refused.or(self.refused_number());
         let (Some(record), Some(agreed), true) = (
             &self.record,
             &self.agreed,
@@ -464,6 +514,7 @@ impl SenderMca {
             Err(failure) => {
                 if failure.reason == ReasonCode::CHANNEL_SEQUENCE_ERROR {
                     self.sequence_error(
+                        None,
                         "the confirmed sequence number matches no batch in doubt",
                         effects,
                     );
@@ -480,6 +531,10 @@ impl SenderMca {
         self.counters.messages = self.counters.messages.saturating_add(batch.messages());
         self.counters.batches = self.counters.batches.saturating_add(1);
         self.measures.batch_size.add(batch.messages());
+        if self.backout.is_none() {
+            self.batch_limit.batch_confirmed();
+            self.is_probing = false;
+        }
         if batch.dead_lettered > 0 {
             let event = Event::DeadLettered {
                 location: DeadLetterLocation::Remote,

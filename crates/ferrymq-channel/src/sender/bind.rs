@@ -5,11 +5,11 @@ use ferrymq_objects::{MessageCompression, MessageSpeed};
 use ferrymq_types::{QueueManagerName, ReasonCode, Timestamp};
 
 use super::{
-    Agreed, ESTABLISH_MAX, Effects, FastProof, Phase, Purpose, Route, SenderEffect, SenderMca,
-    SenderTimer,
+    Agreed, BatchLimit, ESTABLISH_MAX, Effects, FastProof, Phase, Purpose, Route, SenderEffect,
+    SenderMca, SenderTimer,
 };
-use crate::frame::BATCH_TOO_LARGE;
 use crate::mca::offered;
+use crate::sequence::OTHER_BATCH;
 use crate::{
     Answer, Bind, BindAccepted, ChannelState, Close, CloseReason, Event, PRODUCT_VERSION,
     PROTOCOL_VERSION, SenderFrame, StopStatus, silence_limit,
@@ -19,6 +19,7 @@ impl SenderMca {
     pub(super) fn start_requested(&mut self, effects: &mut Effects) {
         match self.state {
             ChannelState::Stopped => {
+                self.batch_limit = BatchLimit::NONE;
                 self.mark_stopped(false, effects);
                 self.begin_if_possible(effects);
             }
@@ -31,8 +32,13 @@ impl SenderMca {
             | ChannelState::Binding
             | ChannelState::Requesting
             | ChannelState::Running
-            | ChannelState::Paused
-            | ChannelState::Stopping => self.report(Event::InUse, effects),
+            | ChannelState::Paused => self.report(Event::InUse, effects),
+            ChannelState::Stopping => {
+                if self.stop.replace(StopStatus::Inactive) == Some(StopStatus::Stopped) {
+                    self.mark_stopped(false, effects);
+                }
+                self.starts_after_stop = true;
+            }
         }
     }
 
@@ -50,7 +56,6 @@ impl SenderMca {
     pub(super) fn begin(&mut self, effects: &mut Effects) {
         self.stop = None;
         self.last_error.clear();
-        self.batch_size_max = u32::MAX;
         self.begin_try(effects);
         self.reset_retries();
     }
@@ -153,7 +158,7 @@ impl SenderMca {
             last_sent: record.last_sent,
             start: record.row.start,
             last_batch: record.row.last_batch,
-            batch_size: channel.batch_size.min(self.batch_size_max),
+            batch_size: channel.batch_size,
             batch_window: channel.batch_window,
             message_length_max: self.config.message_length_max(),
             sequence_wrap: channel.sequence_wrap,
@@ -193,11 +198,7 @@ impl SenderMca {
         if !(confirmed..=sent).contains(&accepted.last_committed) {
             // Rule U6, invariant H4: one end has lost data. Nothing is settled and nothing sent until somebody has looked.
             let event = Event::SequenceError {
-                here: if accepted.last_committed < confirmed {
-                    confirmed
-                } else {
-                    sent
-                },
+                here: confirmed,
                 there: accepted.last_committed,
                 text: if accepted.last_committed < confirmed {
                     "the receiver has lost messages that it had confirmed".into()
@@ -234,8 +235,11 @@ impl SenderMca {
             fast: accepted.fast,
             message_compression: accepted.message_compression,
             partner_version: accepted.product_version,
+            partner_committed: accepted.last_committed,
         });
         self.phase = Phase::Settling;
+        let lost = self.fast.reconcile(self.details.fast_received);
+        self.count_lost(lost, effects);
         let request = Request::SettleSender {
             channel: self.config.channel.base.name.clone(),
             generation: record.row.generation,
@@ -292,12 +296,11 @@ impl SenderMca {
             }
             Err(failure) => {
                 if failure.reason == ReasonCode::CHANNEL_SEQUENCE_ERROR {
-                    self.sequence_error(
-                        "the partner's sequence number matches no batch in doubt",
-                        effects,
-                    );
+                    let there = self.agreed.as_ref().map(|a| a.partner_committed);
+                    self.sequence_error(there, OTHER_BATCH, effects);
+                } else {
+                    self.queue_manager_refused("resolve the in-doubt batches", failure, effects);
                 }
-                self.queue_manager_refused("resolve the in-doubt batches", failure, effects);
                 let text = "the sequence numbers do not match";
                 let close = Close::new(CloseReason::SequenceError, text);
                 self.fail(now, Some(close), effects);
@@ -307,6 +310,7 @@ impl SenderMca {
         self.window.begin(state.row.last_confirmed);
         self.record = Some(state);
         self.phase = Phase::Running;
+        self.fault = None;
         self.started = Some(now);
         self.idle_since = now;
         self.fast_proof = FastProof::Nothing;
@@ -324,14 +328,12 @@ impl SenderMca {
         self.proceed(now, effects);
     }
 
-    pub(super) fn sequence_error(&mut self, text: &str, effects: &mut Effects) {
-        let (here, sent) = self
-            .record
-            .as_ref()
-            .map_or((0, 0), |r| (r.row.last_confirmed, r.last_sent));
+    /// `there` is the partner's last committed number, if it is known.
+    pub(super) fn sequence_error(&mut self, there: Option<u64>, text: &str, effects: &mut Effects) {
+        let here = self.record.as_ref().map_or(0, |r| r.row.last_confirmed);
         let event = Event::SequenceError {
             here,
-            there: sent,
+            there: there.unwrap_or(here),
             text: text.into(),
         };
         self.report(event, effects);
@@ -340,30 +342,27 @@ impl SenderMca {
     /// The partner ended the conversation.
     pub(super) fn partner_closed(&mut self, now: Timestamp, close: &Close, effects: &mut Effects) {
         if matches!(self.phase, Phase::Ending { .. }) {
-            self.ended(effects);
+            self.ended(now, effects);
             return;
         }
         let text = close.explained();
         if close.reason == CloseReason::SequenceError {
-            self.sequence_error(&text, effects);
+            self.sequence_error(self.details.last_committed, &text, effects);
+        } else {
+            self.report(Event::closed(close), effects);
         }
-        if let Some(agreed) = self
-            .agreed
-            .as_ref()
-            .filter(|_| close.text == BATCH_TOO_LARGE)
-        {
-            self.batch_size_max = (agreed.batch_size / 4).max(1);
-        }
-        self.report(Event::closed(close), effects);
         match (self.phase, close.reason) {
+            (Phase::Running, CloseReason::BatchRefused) => self.batch_refused(now, close, effects),
             // Rule U6: the receiver compared the numbers at the bind, and one end has lost data.
             (Phase::Binding(_), CloseReason::SequenceError) => {
                 self.stop_for_good(now, None, effects);
             }
             (Phase::Binding(index), _) => {
                 effects.push(SenderEffect::Disconnect);
+                let fault = self.fault.clone();
                 let refusal = self.last_error.clone();
                 self.address_failed(now, index, &text, effects);
+                self.fault = fault;
                 // The host did answer: show its refusal, not the summary that no address worked.
                 if close.reason == CloseReason::NotAuthorized {
                     self.last_error = refusal;
@@ -391,7 +390,7 @@ impl SenderMca {
                 self.report(Event::ConnectionClosed { text }, effects);
                 self.fail(now, None, effects);
             }
-            Phase::Ending { .. } => self.ended(effects),
+            Phase::Ending { .. } => self.ended(now, effects),
         }
     }
 

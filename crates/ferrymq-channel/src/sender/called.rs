@@ -72,9 +72,12 @@ impl SenderMca {
             }
             Phase::Ending { step } => {
                 self.triggered_while_ending = true;
+                if let Some(backout) = &mut self.backout {
+                    backout.restarts_at_once = true;
+                }
                 // Who calls has no conversation any more.
                 if step == EndStep::Told {
-                    self.ended(effects);
+                    self.ended(now, effects);
                 }
             }
             Phase::Opening => {}

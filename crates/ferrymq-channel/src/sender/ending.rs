@@ -19,6 +19,7 @@ impl SenderMca {
         if self.state == ChannelState::Stopped {
             return; // Only a start takes it out of that.
         }
+        self.starts_after_stop = false;
         self.report(Event::UserRequestedClosure, effects);
         self.end_call(CloseReason::ChannelStopped, effects);
         if status == StopStatus::Stopped && self.stop != Some(StopStatus::Stopped) {
@@ -58,6 +59,7 @@ impl SenderMca {
         if let Some(ask) = self.getting.take() {
             effects.push(SenderEffect::Cancel { ask });
         }
+        self.release_refused(effects);
         self.phase = Phase::Ending {
             step: EndStep::Closing,
         };
@@ -72,12 +74,18 @@ impl SenderMca {
         self.phase = Phase::Ending {
             step: EndStep::Told,
         };
-        let close = Close::new(CloseReason::Normal, "");
+        let close = match self.backout {
+            Some(_) => Close::new(CloseReason::BatchRefused, "the sender backs the batch out"),
+            None => Close::new(CloseReason::Normal, ""),
+        };
         self.send(now, SenderFrame::Close(close), effects);
     }
 
     /// It ended in good order.
-    pub(super) fn ended(&mut self, effects: &mut Effects) {
+    pub(super) fn ended(&mut self, now: Timestamp, effects: &mut Effects) {
+        if self.backout.is_some() {
+            return self.fail(now, None, effects);
+        }
         effects.push(SenderEffect::Disconnect);
         self.forget(effects);
         self.report(Event::Ended, effects);
@@ -91,7 +99,11 @@ impl SenderMca {
 
     /// It ended otherwise: another try follows unless a stop was asked for, or only a requester can begin it.
     pub(super) fn fail(&mut self, now: Timestamp, close: Option<Close>, effects: &mut Effects) {
+        let restarts = self.backout.is_some_and(|backout| backout.restarts_at_once);
         self.break_off(now, close, effects);
+        if restarts && self.stop.is_none() && self.can_begin() {
+            return self.begin_try(effects);
+        }
         self.end_call(CloseReason::QueueManagerStopping, effects);
         if self.stop.is_some() || !self.can_begin() {
             self.rest(effects);
@@ -124,6 +136,7 @@ impl SenderMca {
             effects.push(SenderEffect::Cancel { ask });
         }
         if !matches!(self.phase, Phase::Resting | Phase::Ending { .. }) {
+            self.release_refused(effects);
             let request = Request::CloseSender {
                 channel: self.config.channel.base.name.clone(),
             };
@@ -150,6 +163,7 @@ impl SenderMca {
         }
         self.unsendable = None;
         self.refused = None;
+        self.backout = None;
         self.getting = None;
         self.heartbeat_sent = None;
         if let Some(record) = &mut self.record {
@@ -171,6 +185,9 @@ impl SenderMca {
             Some(StopStatus::Inactive) | None => ChannelState::Inactive,
         };
         self.set_state(state, effects);
+        if core::mem::take(&mut self.starts_after_stop) && state == ChannelState::Inactive {
+            self.start_requested(effects);
+        }
     }
 
     /// `RETRYING`: short retries first, then long ones; `STOPPED` when they are used up.

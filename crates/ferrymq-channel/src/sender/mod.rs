@@ -8,11 +8,14 @@
 //! end of a batch waits until that batch is durable.
 
 mod ahead;
+mod backout;
 mod batch;
+mod batch_limit;
 mod bind;
 mod called;
 mod conversion;
 mod ending;
+mod fast;
 mod io;
 mod undeliverable;
 mod window;
@@ -27,12 +30,16 @@ use ferrymq_types::{QueueManagerId, QueueManagerName, ReasonCode, Timestamp, Uni
 use crate::generator::Generator;
 use crate::status::microseconds;
 use crate::{
-    Answer, AskId, ChannelState, ChannelStatus, Close, Counters, Event, Measures, ReceiverFrame,
-    SenderConfig, SenderFrame, Severity, StopStatus, silence_limit,
+    Answer, AskId, ChannelFault, ChannelState, ChannelStatus, Close, Counters, Event, FastCount,
+    Measures, ReceiverDetails, ReceiverFrame, SenderConfig, SenderFrame, Severity, StopStatus,
+    silence_limit,
 };
 
 use ahead::Ahead;
+use backout::Backout;
+use batch_limit::BatchLimit;
 use called::Route;
+use fast::FastLedger;
 pub use io::{Caller, SenderEffect, SenderInput, SenderTimer};
 use undeliverable::{Asked, Disposal, Slot};
 use window::Window;
@@ -102,6 +109,8 @@ struct Agreed {
     fast: bool,
     message_compression: MessageCompression,
     partner_version: u32,
+    /// The last number that the partner had committed at the bind.
+    partner_committed: u64,
 }
 
 /// Whether the partner is known to have read a fast message: then the way works, and retries count anew.
@@ -123,6 +132,8 @@ pub struct SenderMca {
     stop: Option<StopStatus>,
     /// A message came while the transmission queue was being closed: the end is a new beginning.
     triggered_while_ending: bool,
+    /// `START CHANNEL` came while it was `STOPPING`.
+    starts_after_stop: bool,
     /// Counts tries to run, so that late answers are known for what they are.
     conversation: u64,
     next_ask: u64,
@@ -132,8 +143,14 @@ pub struct SenderMca {
     /// What the queue manager remembers of the channel.
     record: Option<SenderState>,
     agreed: Option<Agreed>,
-    /// Lowers `BATCHSZ` until the next start, after the receiver could not hold a batch.
-    batch_size_max: u32,
+    batch_limit: BatchLimit,
+    backout: Option<Backout>,
+    /// The next batch is likely to be refused again, so it travels alone.
+    is_probing: bool,
+    fast: FastLedger,
+    /// Of the frame that is being handled.
+    details: ReceiverDetails,
+    fault: Option<ChannelFault>,
     peer: String,
     /// A requester whose connection waits to be taken.
     caller: Option<Caller>,
@@ -149,6 +166,8 @@ pub struct SenderMca {
     idle_since: Timestamp,
     last_sent: Timestamp,
     last_received: Timestamp,
+    /// When bytes last moved on the connection.
+    last_activity: Timestamp,
     fast_proof: FastProof,
     timers: BTreeSet<SenderTimer>,
     short_retries_left: u32,
@@ -168,20 +187,27 @@ impl SenderMca {
     /// A machine at rest, `INACTIVE`. `seed` is random and another one in each run of the queue manager.
     #[must_use]
     pub fn new(config: SenderConfig, seed: u128) -> Self {
+        let generator = Generator::new(seed, &config.channel.base.name);
         Self {
-            generator: Generator::new(seed, &config.channel.base.name),
+            fast: FastLedger::new(generator.fingerprint()),
+            generator,
             next_config: None,
             phase: Phase::Resting,
             state: ChannelState::Inactive,
             stop: None,
             triggered_while_ending: false,
+            starts_after_stop: false,
             conversation: 0,
             next_ask: 1,
             asks: BTreeMap::new(),
             getting: None,
             record: None,
             agreed: None,
-            batch_size_max: u32::MAX,
+            batch_limit: BatchLimit::NONE,
+            backout: None,
+            is_probing: false,
+            details: ReceiverDetails::default(),
+            fault: None,
             peer: String::new(),
             caller: None,
             routes: Vec::new(),
@@ -194,6 +220,7 @@ impl SenderMca {
             idle_since: Timestamp::ZERO,
             last_sent: Timestamp::ZERO,
             last_received: Timestamp::ZERO,
+            last_activity: Timestamp::ZERO,
             fast_proof: FastProof::Nothing,
             timers: BTreeSet::new(),
             short_retries_left: config.channel.short_retry_count,
@@ -229,6 +256,34 @@ impl SenderMca {
         &self.config
     }
 
+    /// Why its last attempt ended, until it runs again.
+    #[must_use]
+    pub const fn fault(&self) -> Option<&ChannelFault> {
+        self.fault.as_ref()
+    }
+
+    /// The count to send with its bind.
+    #[must_use]
+    pub const fn fast_count(&self) -> FastCount {
+        self.fast.count()
+    }
+
+    /// Fast messages that were sent, and are neither known to have arrived nor counted as lost. The next bind decides.
+    #[must_use]
+    pub const fn unconfirmed_fast(&self) -> u64 {
+        self.fast.unconfirmed()
+    }
+
+    /// Takes the data that came with the frame which is handed in next.
+    pub const fn note_details(&mut self, details: ReceiverDetails) {
+        self.details = details;
+    }
+
+    /// Bytes moved on the connection at this time, perhaps as part of a long message. Timeouts count from it.
+    pub const fn note_activity(&mut self, at: Timestamp) {
+        self.last_activity = at;
+    }
+
     /// Takes `input` in; appends what is to be done, in order.
     pub fn handle(&mut self, now: Timestamp, input: SenderInput, effects: &mut Effects) {
         match input {
@@ -261,11 +316,18 @@ impl SenderMca {
             }
             SenderInput::FrameReceived(frame) => {
                 self.last_received = now;
+                if self.agreed.is_some() {
+                    self.fast.confirm(self.details.fast_received);
+                }
                 self.frame_received(now, frame, effects);
+                self.details = ReceiverDetails::default();
                 self.partner_lives(now, effects);
             }
             SenderInput::Disconnected { text } => self.disconnected(now, text, effects),
-            SenderInput::Unsent { fast } => self.count_lost(fast, effects),
+            SenderInput::Unsent { fast } => {
+                self.fast.unsent(fast);
+                self.count_lost(fast, effects);
+            }
             SenderInput::Answered { ask, result } => self.answered(now, ask, result, effects),
             SenderInput::TimerFired(timer) => {
                 if self.timers.remove(&timer) {
@@ -416,20 +478,24 @@ impl SenderMca {
         self.send(now, SenderFrame::Heartbeat { answer: false }, effects);
     }
 
+    fn last_heard(&self) -> Timestamp {
+        self.last_received.max(self.last_activity)
+    }
+
     fn silence(&mut self, now: Timestamp, effects: &mut Effects) {
         let limit = self
             .agreed
             .as_ref()
             .and_then(|a| silence_limit(a.heartbeat_interval));
         let Some(limit) = limit else { return };
-        let silent = now.since(self.last_received);
+        let silent = now.since(self.last_heard());
         if silent >= limit {
             let seconds = silent.as_secs();
             self.report(Event::PartnerSilent { seconds }, effects);
             match self.phase {
                 Phase::Ending {
                     step: EndStep::Told,
-                } => self.ended(effects),
+                } => self.ended(now, effects),
                 Phase::Resting
                 | Phase::Opening
                 | Phase::Connecting(_)
@@ -439,7 +505,7 @@ impl SenderMca {
                 | Phase::Ending { .. } => self.fail(now, None, effects),
             }
         } else {
-            let at = self.last_received.saturating_add(limit);
+            let at = self.last_heard().saturating_add(limit);
             self.set_timer(SenderTimer::Silence, at, effects);
         }
     }
@@ -494,6 +560,12 @@ impl SenderMca {
     fn report(&mut self, event: Event, effects: &mut Effects) {
         if event.severity() != Severity::Information {
             self.last_error = format!("{}: {event}", event.id());
+        }
+        // A connection that fails during a backout does not hide its cause.
+        if let Some(fault) = ChannelFault::of(&event)
+            && (self.backout.is_none() || fault.reason.is_some())
+        {
+            self.fault = Some(fault);
         }
         effects.push(SenderEffect::Report(event));
     }
@@ -571,7 +643,7 @@ impl SenderMca {
             last_message: self.last_message,
             short_retries_left: self.short_retries_left,
             long_retries_left: self.long_retries_left,
-            batch_size: agreed.map_or(channel.batch_size, |a| a.batch_size),
+            batch_size: agreed.map_or(channel.batch_size, |_| self.batch_size()),
             batch_window: agreed.map_or(channel.batch_window, |a| a.batch_window),
             message_length_max: agreed
                 .map_or(self.config.message_length_max(), |a| a.message_length_max),

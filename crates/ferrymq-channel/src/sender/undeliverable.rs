@@ -79,8 +79,8 @@ impl SenderMca {
         effects: &mut Effects,
     ) {
         let transmission = match self.refused {
-            None => self.window.message(refused.number).cloned(),
-            Some(_) => None,
+            None if self.refused_number().is_none() => self.window.message(refused.number).cloned(),
+            Some(_) | None => None,
         };
         match transmission {
             Some(transmission) => self.dispose(
@@ -181,8 +181,7 @@ impl SenderMca {
                 self.counters
                     .count_undelivered(UndeliveredAction::Stopped, reason);
                 self.report(Event::NotConsumed { message_id, reason }, effects);
-                let close = Close::new(CloseReason::BatchRefused, "the sender backs the batch out");
-                self.fail(now, Some(close), effects);
+                self.leave_on_queue(now, slot, effects);
             }
             (
                 SenderPlace::BeforeSending | SenderPlace::Refused,
@@ -199,6 +198,30 @@ impl SenderMca {
                 }
             }
         }
+    }
+
+    /// The message stays on the transmission queue and blocks the channel.
+    fn leave_on_queue(&mut self, now: Timestamp, slot: Slot, effects: &mut Effects) {
+        let disposal = match slot {
+            Slot::Unsendable => self.unsendable.take(),
+            Slot::Refused => self.refused.take(),
+        };
+        let Some(Disposal {
+            transmission,
+            number,
+            ..
+        }) = disposal
+        else {
+            return;
+        };
+        if let Some(fault) = &mut self.fault {
+            fault.queued = Some((
+                transmission.sequence,
+                transmission.message.descriptor.message_id,
+            ));
+        }
+        self.begin_backout(number, false, effects);
+        self.proceed(now, effects);
     }
 
     /// Moves the message to the dead-letter queue here, with its report; the queue manager still knows a fast one that it handed out
@@ -455,7 +478,12 @@ impl SenderMca {
                 let number = self.refused.take().and_then(|d| d.number);
                 if let Some(number) = number {
                     self.window.withdraw(number);
-                    self.send(now, SenderFrame::Withdraw(Withdraw { number }), effects);
+                    if self.refused_number().is_some() {
+                        // The receiver has backed its batch out.
+                        self.begin_backout(None, true, effects);
+                    } else {
+                        self.send(now, SenderFrame::Withdraw(Withdraw { number }), effects);
+                    }
                     // Its batch, and what waited for it.
                     self.proceed(now, effects);
                 }

@@ -113,6 +113,35 @@ impl Window {
         Some((batch.id, batch.first_number, batch.last_number))
     }
 
+    /// `LUWID` and last number of the newest batch.
+    pub(super) fn newest(&self) -> Option<(UnitOfWorkId, u64)> {
+        self.batches.back().map(|b| (b.id, b.last_number))
+    }
+
+    /// The most numbers that an unconfirmed batch has.
+    pub(super) fn largest_batch(&self) -> u64 {
+        let unconfirmed = self.batches.iter().filter(|b| b.stage != Stage::Settling);
+        unconfirmed.map(Batch::numbers).max().unwrap_or(0)
+    }
+
+    /// Whether all batches before the one with this number are settled.
+    pub(super) fn is_settled_before(&self, number: u64) -> bool {
+        self.batches.front().is_none_or(|b| b.has(number))
+    }
+
+    /// Drops all unconfirmed batches if the oldest of them has this number; whether it has.
+    pub(super) fn drop_refused(&mut self, number: u64) -> bool {
+        let is_oldest = self
+            .oldest()
+            .is_some_and(|(_, first, last)| (first..=last).contains(&number));
+        if is_oldest {
+            self.batches.retain(|b| b.stage == Stage::Settling);
+            self.held.clear();
+            self.bytes = 0;
+        }
+        is_oldest
+    }
+
     fn open(&mut self) -> Option<&mut Batch> {
         self.batches.back_mut().filter(|b| b.stage == Stage::Open)
     }

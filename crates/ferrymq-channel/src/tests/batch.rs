@@ -356,9 +356,6 @@ fn a_batch_that_the_receiver_cannot_hold_is_sent_again_in_smaller_ones() {
     pair.to.failures.insert("Commit", [reason(2024)].into());
     put(&mut pair, &["a", "b", "c"]);
     pair.settle();
-    assert_eq!(pair.sender.state(), ChannelState::Retrying);
-    pair.pass(Duration::from_secs(60));
-    pair.settle();
     let ends = ["1..3", "1..1", "2..2", "3..3"].map(|it| format!("S send BatchEnd {it}"));
     assert_eq!(pair.lines(&["S send BatchEnd"]), ends);
     assert_eq!(pair.to.delivered.len(), 3);

@@ -434,8 +434,8 @@ fn what_is_not_authorised_is_retried_and_says_no_more() {
 #[test]
 fn rule_13_a_reset_of_the_receiver_that_does_not_fit_ends_the_bind_with_a_sequence_error() {
     for (last_sent, text) in [
-        (50, "differs from the one set here"),
-        (60, "must be resolved first"),
+        (50, "expects SEQNUM(7), but the sender continues with 51"),
+        (60, "cannot apply while the sender is in doubt"),
     ] {
         let mut pair = Pair::new();
         pair.to.row.reset_to = Some(7);

@@ -231,7 +231,7 @@ fn state_requesting_is_left_by_the_call_back_by_a_stop_or_when_none_comes() {
         ),
         (
             RequesterInput::TimerFired,
-            &["report AMQ9558", "no timer", "state INACTIVE"],
+            &["report AMQ9558", "state RETRYING", "timer 1"],
         ),
     ] {
         let mut requester = requester();
@@ -243,7 +243,7 @@ fn state_requesting_is_left_by_the_call_back_by_a_stop_or_when_none_comes() {
 }
 
 #[test]
-fn a_requester_that_nobody_takes_is_inactive_and_says_why() {
+fn a_requester_that_nobody_takes_retries_and_says_why() {
     let mut requester = requester();
     hand(&mut requester, RequesterInput::StartRequested);
     let unknown = hand(&mut requester, closed(CloseReason::ChannelUnknown));
@@ -251,7 +251,42 @@ fn a_requester_that_nobody_takes_is_inactive_and_says_why() {
     let stopped = hand(&mut requester, closed(CloseReason::ChannelStopped));
     assert_eq!(
         stopped,
-        ["report AMQ9558", "report AMQ9202", "state INACTIVE"]
+        [
+            "report AMQ9558",
+            "report AMQ9202",
+            "state RETRYING",
+            "timer 1"
+        ]
     );
     assert!(requester.status().last_error.contains("b(1414): so"));
+}
+
+#[test]
+fn regression_a_requester_calls_less_and_less_often_until_a_conversation_works() {
+    let mut requester = requester();
+    hand(&mut requester, RequesterInput::StartRequested);
+    for seconds in [1, 2, 4, 8, 16, 32, 60, 60] {
+        hand(&mut requester, closed(CloseReason::ChannelStopped));
+        let failed = hand(&mut requester, closed(CloseReason::ChannelStopped));
+        assert_eq!(failed.last(), Some(&format!("timer {seconds}")));
+        let again = hand(&mut requester, RequesterInput::TimerFired);
+        assert_eq!(again, ["report AMQ9002", "state BINDING", "call a(1414)"]);
+    }
+    for (batches, error, millis) in [
+        (0, "refused", 60_000),
+        (1, "refused", 1_000),
+        (0, "", 1_000),
+    ] {
+        hand(&mut requester, RequesterInput::Begun);
+        let (mut ended, mut effects) = (requester.status(), Vec::new());
+        ended.counters.batches = batches;
+        ended.last_error = error.into();
+        ended.started = Some(ferrymq_types::Timestamp::ZERO);
+        requester.call_again(START, &ended, &mut effects);
+        let at = super::after(START, millis);
+        let retrying = RequesterEffect::StateChanged(ChannelState::Retrying);
+        assert_eq!(effects, [retrying, RequesterEffect::SetTimer { at }]);
+    }
+    let stop = RequesterInput::StopRequested(StopStatus::Inactive);
+    assert_eq!(hand(&mut requester, stop), ["no timer", "state INACTIVE"]);
 }

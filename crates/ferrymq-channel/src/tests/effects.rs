@@ -28,6 +28,7 @@ pub(super) fn request(request: &Request) -> String {
             text(&p.body)
         ),
         Request::PutReceived { puts, .. } => format!("Puts {}", puts.len()),
+        Request::ChannelRows => "Rows".into(),
         Request::Begin { .. } => "Begin".into(),
         Request::BackOut { .. } => "BackOut".into(),
         Request::OpenSender { .. } => "OpenSender".into(),

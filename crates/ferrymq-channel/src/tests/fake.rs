@@ -341,6 +341,8 @@ pub(super) struct ReceiverQueueManager {
     pub(super) commits: Vec<(u64, u64)>,
     /// What puts on a queue fail with: for ever, or as often as the list is long.
     pub(super) full: BTreeMap<String, ReasonCode>,
+    /// The data that a unit of work holds at most.
+    pub(super) unit_bytes_max: usize,
     pub(super) failures: BTreeMap<&'static str, VecDeque<ReasonCode>>,
 }
 
@@ -349,7 +351,7 @@ impl ReceiverQueueManager {
         Self {
             row: ReceiverRow {
                 channel: channel_name(),
-                sender: Default::default(),
+                sender: super::sender_config().queue_manager_id,
                 sender_name: qmgr("QM1"),
                 generation: 1,
                 last_committed: 0,
@@ -363,6 +365,7 @@ impl ReceiverQueueManager {
             accounts: Vec::new(),
             commits: Vec::new(),
             full: BTreeMap::new(),
+            unit_bytes_max: usize::MAX,
             failures: BTreeMap::new(),
         }
     }
@@ -402,6 +405,12 @@ impl ReceiverQueueManager {
                     row: self.row.clone(),
                 }))
             }
+            Request::ChannelRows => Ok(Reply::Channels {
+                senders: Vec::new(),
+                receivers: vec![self.row.clone()],
+                stopped: Vec::new(),
+                started: Vec::new(),
+            }),
             Request::Begin { id } => {
                 if self.finished.contains(&id) || self.open.insert(id, Vec::new()).is_some() {
                     return failed(reason(2255));
@@ -459,6 +468,10 @@ impl ReceiverQueueManager {
                 None => return failed(reason(2255)),
             },
         };
+        let bytes: usize = to.iter().map(|(_, body)| body.len()).sum();
+        if put.syncpoint.is_some() && bytes + put.body.len() > self.unit_bytes_max {
+            return failed(reason(2024));
+        }
         to.push(entry);
         self.puts.push(put);
         Ok(put_done())

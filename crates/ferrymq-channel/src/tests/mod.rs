@@ -6,6 +6,7 @@
     reason = "tests count small numbers and look at one variant"
 )]
 
+mod backout;
 mod batch;
 mod bind;
 mod calls;
@@ -13,11 +14,15 @@ mod conversion;
 mod effects;
 mod fake;
 mod fast;
+mod fast_losses;
 mod pair;
 mod random;
 mod refused;
 mod report;
 mod retry;
+mod sequence;
+mod slow_link;
+mod starts;
 mod status;
 mod stop;
 mod transitions;

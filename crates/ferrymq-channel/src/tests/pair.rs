@@ -20,6 +20,10 @@ pub(super) struct Pair {
     pub(super) now: Timestamp,
     pub(super) sender: SenderMca,
     pub(super) receiver: Option<ReceiverMca>,
+    /// The receivers of earlier connections.
+    pub(super) past: Vec<ReceiverMca>,
+    /// Only frames travel, as with a partner of release 0.2.0.
+    pub(super) frames_only: bool,
     pub(super) from: SenderQueueManager,
     pub(super) to: ReceiverQueueManager,
     pub(super) receiver_config: ReceiverConfig,
@@ -32,6 +36,8 @@ pub(super) struct Pair {
     /// Frames that are on their way.
     pub(super) up: VecDeque<SenderFrame>,
     pub(super) down: VecDeque<ReceiverFrame>,
+    /// Nothing moves towards the receiver.
+    pub(super) hold_up: bool,
     /// Nothing moves towards the sender.
     pub(super) hold_down: bool,
     /// Answers of the sender's queue manager are held back.
@@ -54,6 +60,8 @@ impl Pair {
             now: START,
             sender: SenderMca::new(sender, SEED),
             receiver: None,
+            past: Vec::new(),
+            frames_only: false,
             from: SenderQueueManager::new(),
             to: ReceiverQueueManager::new(),
             receiver_config,
@@ -62,6 +70,7 @@ impl Pair {
             told: Vec::new(),
             up: VecDeque::new(),
             down: VecDeque::new(),
+            hold_up: false,
             hold_down: false,
             hold_answers: false,
             sender_answers: VecDeque::new(),
@@ -197,6 +206,24 @@ impl Pair {
         self.receiver_answers.push_back((ask, answer));
     }
 
+    fn retire_receiver(&mut self) {
+        self.past.extend(self.receiver.take());
+    }
+
+    /// The fast messages that both ends have counted as lost.
+    pub(super) fn fast_lost(&self) -> usize {
+        let receivers = self
+            .past
+            .iter()
+            .chain(&self.receiver)
+            .map(ReceiverMca::status);
+        let lost: u64 = receivers
+            .chain([self.sender.status()])
+            .map(|status| status.counters.fast_lost)
+            .sum();
+        usize::try_from(lost).unwrap()
+    }
+
     fn receiver_answers_now(&mut self) {
         while let Some((ask, result)) = self.receiver_answers.pop_front() {
             self.receiver_input(ReceiverInput::Answered { ask, result });
@@ -222,7 +249,13 @@ impl Pair {
         if self.connecting {
             self.connecting = false;
             if self.reachable {
-                self.receiver = Some(ReceiverMca::new(self.receiver_config.clone()));
+                self.retire_receiver();
+                self.down.clear();
+                let mut receiver = ReceiverMca::new(self.receiver_config.clone());
+                if !self.frames_only {
+                    receiver.continue_count(self.sender.fast_count(), self.past.last_mut());
+                }
+                self.receiver = Some(receiver);
                 self.receiver_timers.clear();
                 self.linked = true;
                 let peer = "CN=QM2".into();
@@ -239,18 +272,24 @@ impl Pair {
             .receiver
             .as_ref()
             .is_some_and(ReceiverMca::wants_frames);
-        if wants && let Some(frame) = self.up.pop_front() {
+        if wants
+            && !self.hold_up
+            && let Some(frame) = self.up.pop_front()
+        {
             self.receiver_input(ReceiverInput::FrameReceived(frame));
             return true;
         }
         if !self.hold_down {
             if let Some(frame) = self.down.pop_front() {
+                if let Some(receiver) = self.receiver.as_ref().filter(|_| !self.frames_only) {
+                    self.sender.note_details(receiver.details());
+                }
                 self.sender_input(SenderInput::FrameReceived(frame));
                 return true;
             }
             let closed = self.receiver.as_ref().is_some_and(ReceiverMca::is_closed);
             if closed && self.linked {
-                self.receiver = None;
+                self.retire_receiver();
                 self.linked = false;
                 let text = "closed by the partner".into();
                 self.sender_input(SenderInput::Disconnected { text });
@@ -329,7 +368,7 @@ impl Pair {
         let text = || "connection reset".to_owned();
         self.receiver_input(ReceiverInput::Disconnected { text: text() });
         self.receiver_answers_now();
-        self.receiver = None;
+        self.retire_receiver();
         self.linked = false;
         self.sender_input(SenderInput::Disconnected { text: text() });
         self.settle();
@@ -348,7 +387,7 @@ impl Pair {
             text: "connection reset".into(),
         });
         self.receiver_answers_now();
-        self.receiver = None;
+        self.retire_receiver();
         self.linked = false;
         self.from.crash();
         let config = self.sender.config().clone();

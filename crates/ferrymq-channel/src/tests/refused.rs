@@ -149,8 +149,8 @@ fn a_persistent_report_that_fits_nowhere_backs_the_batch_out() {
     assert!(pair.has("R ask BackOut"));
     assert!(pair.has("R send Close BatchRefused"));
     assert!(pair.has("S report AMQ9506"));
-    assert_eq!(pair.sender.state(), ChannelState::Retrying);
-    assert_eq!(pair.from.bodies(), ["b"]);
+    assert_eq!(pair.from.dead, [("b".into(), reason(2085))]);
+    assert_eq!(pair.sender.state(), ChannelState::Running);
 }
 
 #[test]
@@ -507,8 +507,8 @@ fn sending_side_without_a_dead_letter_queue_backs_out_and_retries() {
     pair.from.put(&long, "Q", PERSISTENT);
     pair.settle();
     assert_eq!(pair.sender.state(), ChannelState::Retrying);
-    assert_eq!(pair.from.bodies(), ["a".to_owned(), long]);
-    assert!(pair.to.delivered.is_empty());
+    assert_eq!(pair.from.bodies(), [long]);
+    assert_eq!(pair.to.bodies("Q"), ["a"]);
 }
 
 #[test]

@@ -222,6 +222,7 @@ fn a_receiver_gives_a_silent_sender_up_and_backs_its_batch_out() {
         .collect();
     let expected = [
         "report AMQ9208",
+        "send heartbeat answer",
         "ask BackOut",
         "no timer Heartbeat",
         "disconnect",

@@ -182,7 +182,7 @@ fn end_by_a_message_that_nobody_takes_sender_retries_receiver_is_inactive() {
     pair.to.full.insert("BAD".into(), super::reason(2085));
     pair.from.put("a", "BAD", PERSISTENT);
     pair.settle();
-    assert_eq!(states(&pair, 'S'), ["RETRYING"]);
+    assert_eq!(states(&pair, 'S'), ["STOPPING", "RETRYING"]);
     assert_eq!(states(&pair, 'R'), ["INACTIVE"]);
 }
 

@@ -313,6 +313,9 @@ impl World {
         } else if self.hold_down {
             return false;
         } else if let Some(frame) = self.down.pop_front() {
+            if let Some(receiver) = &self.receiver {
+                self.sender.note_details(receiver.details());
+            }
             self.sender_input(SenderInput::FrameReceived(frame));
         } else if self.receiver.take_if(|r| r.is_closed()).is_some() {
             let text = "closed by the partner".into();
@@ -538,4 +541,80 @@ fn inv_d5_a_message_that_travels_in_a_circle_is_dead_lettered() {
         assert_eq!(status.counters.undelivered.get(&key), Some(&1));
         assert_eq!((world.from.depth("QM2"), world.to.depth("QM2")), (0, 0));
     }
+}
+
+#[test]
+fn regression_a_message_beyond_any_limit_of_a_unit_of_work_is_dead_lettered_and_others_go_on() {
+    let default = ferrymq_engine::Limits::default();
+    for (write_set_bytes_max, unit_of_work_bytes_max) in [(20_000, u64::MAX), (u64::MAX, 20_000)] {
+        let mut world = for_long_messages();
+        world.to.engine.set_limits(ferrymq_engine::Limits {
+            write_set_bytes_max,
+            unit_of_work_bytes_max,
+            ..default
+        });
+        for length in [1, 1, 30_000, 12_000, 12_000, 1] {
+            world.put(&"x".repeat(length), "Q", PERSISTENT);
+        }
+        world.settle();
+        assert_eq!(
+            (
+                world.to.depth("Q"),
+                world.from.depth("DLQ"),
+                world.from.depth("QM2")
+            ),
+            (5, 1, 0)
+        );
+        assert_eq!(world.sender.status().counters.retries, 0);
+    }
+}
+
+#[test]
+fn a_message_is_not_dead_lettered_because_other_units_of_work_hold_the_memory() {
+    let mut world = for_long_messages();
+    world.to.engine.set_limits(ferrymq_engine::Limits {
+        unit_of_work_bytes_max: 20_000,
+        ..Default::default()
+    });
+    let (long, id, connection) = ("x".repeat(12_000), super::batch_id(1), ConnectionId(99));
+    let put = Put {
+        syncpoint: Some(id),
+        ..Put::passing_on(
+            &super::message(&long, PERSISTENT),
+            ObjectName::local(queue("Q")),
+        )
+    };
+    let requests = vec![
+        (RequestId(9001), Request::Begin { id }),
+        (RequestId(9002), Request::Put(Box::new(put))),
+    ];
+    world.to.step(
+        START,
+        Input::Requests {
+            connection,
+            requests,
+        },
+    );
+    world.put(&long, "Q", PERSISTENT);
+    world.settle();
+    let status = world.sender.status();
+    assert_eq!(
+        (status.state, status.in_doubt),
+        (ChannelState::Retrying, false)
+    );
+    assert_eq!(
+        world.sender.fault().unwrap().reason,
+        Some(ReasonCode::STORAGE_NOT_AVAILABLE)
+    );
+
+    world.to.step(START, Input::Disconnected { connection });
+    world.start();
+    assert_eq!((world.to.depth("Q"), world.from.depth("QM2")), (1, 0));
+}
+
+fn for_long_messages() -> World {
+    let (mut sender, mut receiver) = (sender_config(), receiver_config());
+    sender.channel.base.max_message_length = 0;
+    receiver.channel.base.max_message_length = 0;
+    World::new(sender, receiver)
 }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use ferrymq_types::{MessageId, QueueManagerName, QueueName, Sequence, UnitOfWorkId};
+use ferrymq_types::{ChannelName, MessageId, QueueManagerName, QueueName, Sequence, UnitOfWorkId};
 
 use super::back_out_cause::BackOutCause;
 use super::effect::Got;
@@ -172,6 +172,11 @@ pub enum ClientRequest {
     MoveCounts,
     /// Count the messages in open units of work. Reply: [`ClientReply::Uncommitted`].
     Uncommitted,
+    /// Fire the trigger of this sender's transmission queue if messages or batches in doubt wait there and no channel has it open.
+    /// Reply: [`crate::Reply::Done`].
+    CheckChannelTrigger(ChannelName),
+    /// Look for a message on a local queue, locked or not. Reply: [`ClientReply::MessageLength`].
+    MessageLength(QueueName, Sequence),
 }
 
 /// The answer to a [`ClientRequest`].
@@ -192,4 +197,6 @@ pub enum ClientReply {
     MoveCounts(BTreeMap<QueueName, MoveCounts>),
     /// The uncommitted puts and gets of each connection that has a unit of work.
     Uncommitted(BTreeMap<super::ConnectionId, (u64, u64)>),
+    /// In bytes, with its headers; `None` if the message has left the queue.
+    MessageLength(Option<u32>),
 }

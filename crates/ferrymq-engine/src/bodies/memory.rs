@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use ferrymq_types::{Message, Persistence, Sequence, Timestamp};
 
-use crate::ordered::Ordered;
+use super::pool::{Buffer, Pool};
 
 /// What a message in memory costs beside its data, in bytes; roughly.
 const MESSAGE_OVERHEAD: u64 = 512;
@@ -21,144 +21,125 @@ pub(crate) fn bytes_of_length(length: u64) -> u64 {
 /// Messages in memory. No two messages ever have the same place, so that it is enough to find one.
 #[derive(Debug, Default)]
 pub(crate) struct Memory {
-    /// Non-persistent and uncommitted ones: they are nowhere else.
-    only_here: Ordered<Sequence, Arc<Message>>,
+    /// Non-persistent ones that are nowhere else.
+    non_persistent: Pool,
+    /// Persistent ones that the store does not have yet.
+    uncommitted: Pool,
     /// Persistent ones, which the store has too.
-    cache: Ordered<Sequence, Arc<Message>>,
+    cache: Pool,
     /// Ones on the disk that were read ahead: apart, since they are older than what is cached and wanted before it.
-    ahead: Ordered<Sequence, Arc<Message>>,
-    ahead_bytes: u64,
-    non_persistent_bytes: u64,
-    cache_bytes: u64,
-}
-
-fn is_persistent(message: &Message) -> bool {
-    match message.descriptor.persistence {
-        Persistence::Persistent => true,
-        Persistence::NonPersistent => false,
-    }
+    ahead: Pool,
 }
 
 impl Memory {
     pub(crate) fn get(&self, sequence: Sequence) -> Option<&Arc<Message>> {
         self.cache
             .get(sequence)
-            .or_else(|| self.only_here.get(sequence))
+            .or_else(|| self.only_here(sequence))
             .or_else(|| self.ahead.get(sequence))
     }
 
     /// Keeps a message that is nowhere else.
     pub(crate) fn keep(&mut self, sequence: Sequence, message: Arc<Message>) {
-        if !is_persistent(&message) {
-            self.non_persistent_bytes = self
-                .non_persistent_bytes
-                .saturating_add(memory_bytes(&message));
+        match message.descriptor.persistence {
+            Persistence::Persistent => self.uncommitted.insert(sequence, message),
+            Persistence::NonPersistent => self.non_persistent.insert(sequence, message),
         }
-        self.only_here.insert(sequence, message);
+    }
+
+    /// Marks a message that is nowhere else as a copy of a publication.
+    pub(super) fn share(&mut self, sequence: Sequence) {
+        self.non_persistent.share(sequence);
+        self.uncommitted.share(sequence);
+    }
+
+    /// The buffer of a non-persistent copy of a publication.
+    pub(super) fn shared_buffer(&self, sequence: Sequence) -> Option<Buffer> {
+        self.non_persistent.shared_buffer(sequence)
     }
 
     /// A message of which there are no other bytes.
     pub(crate) fn only_here(&self, sequence: Sequence) -> Option<&Arc<Message>> {
-        self.only_here.get(sequence)
+        self.non_persistent
+            .get(sequence)
+            .or_else(|| self.uncommitted.get(sequence))
     }
 
     pub(super) fn is_only_here(&self, sequence: Sequence) -> bool {
-        self.only_here.get(sequence).is_some()
+        self.only_here(sequence).is_some()
     }
 
     /// Lets go of a non-persistent message that is on the disk by now. `false` if it is not here any more.
     pub(crate) fn let_go(&mut self, sequence: Sequence) -> bool {
-        let Some(message) = self.only_here.remove(sequence) else {
-            return false;
-        };
-        self.non_persistent_bytes = self
-            .non_persistent_bytes
-            .saturating_sub(memory_bytes(&message));
-        true
+        self.non_persistent.remove(sequence).is_some()
     }
 
     /// Keeps a persistent message beside the store, as long as there is room for `bytes_max`: the oldest go first.
     pub(super) fn cache(&mut self, sequence: Sequence, message: Arc<Message>, bytes_max: u64) {
-        let bytes = memory_bytes(&message);
-        if self.cache.insert(sequence, message).is_none() {
-            self.cache_bytes = self.cache_bytes.saturating_add(bytes);
-        }
+        self.cache.insert(sequence, message);
         self.trim(bytes_max);
     }
 
     /// Keeps a message that was read ahead; of such ones as many as `bytes_max` has room for, and the oldest go first.
     pub(crate) fn keep_ahead(&mut self, sequence: Sequence, message: Arc<Message>, bytes_max: u64) {
-        let bytes = memory_bytes(&message);
-        if self.ahead.insert(sequence, message).is_none() {
-            self.ahead_bytes = self.ahead_bytes.saturating_add(bytes);
-        }
-        while self.ahead_bytes > bytes_max && self.drop_ahead() {}
+        self.ahead.insert(sequence, message);
+        while self.ahead.bytes() > bytes_max && self.ahead.drop_oldest() {}
     }
 
     /// Lets go of what the store has too, until it takes no more than so many bytes.
     pub(crate) fn trim(&mut self, bytes_max: u64) {
-        while self.cache_bytes() > bytes_max {
-            if let Some((_, oldest)) = self.cache.pop_first() {
-                self.cache_bytes = self.cache_bytes.saturating_sub(memory_bytes(&oldest));
-            } else if !self.drop_ahead() {
-                break;
+        while self.cache_bytes() > bytes_max
+            && (self.cache.drop_oldest() || self.ahead.drop_oldest())
+        {}
+    }
+
+    /// Moves a persistent message whose put was committed to the cache if it `is_wanted`, and otherwise drops it.
+    pub(super) fn commit(
+        &mut self,
+        sequence: Sequence,
+        is_wanted: impl FnOnce(&Message) -> bool,
+        bytes_max: u64,
+    ) {
+        let is_copy = self.uncommitted.shared_buffer(sequence).is_some();
+        if let Some(message) = self.uncommitted.remove(sequence).filter(|m| is_wanted(m)) {
+            self.cache(sequence, message, bytes_max);
+            if is_copy {
+                self.cache.share(sequence);
             }
         }
-    }
-
-    fn drop_ahead(&mut self) -> bool {
-        let Some((_, oldest)) = self.ahead.pop_first() else {
-            return false;
-        };
-        self.ahead_bytes = self.ahead_bytes.saturating_sub(memory_bytes(&oldest));
-        true
-    }
-
-    /// Removes an uncommitted message, if it is persistent.
-    pub(super) fn take_persistent(&mut self, sequence: Sequence) -> Option<Arc<Message>> {
-        self.only_here.get(sequence).filter(|m| is_persistent(m))?;
-        self.only_here.remove(sequence)
     }
 
     /// Changes the expiry time of a message, if it is here.
     pub(crate) fn set_expiry(&mut self, sequence: Sequence, at: Timestamp) {
-        for messages in [&mut self.only_here, &mut self.cache, &mut self.ahead] {
-            if let Some(mut message) = messages.get(sequence).cloned() {
-                Arc::make_mut(&mut message).descriptor.expires_at = Some(at);
-                messages.insert(sequence, message);
-            }
+        for pool in [
+            &mut self.non_persistent,
+            &mut self.uncommitted,
+            &mut self.cache,
+            &mut self.ahead,
+        ] {
+            pool.set_expiry(sequence, at);
         }
     }
 
     pub(crate) fn remove(&mut self, sequence: Sequence) -> Option<Arc<Message>> {
-        if let Some(message) = self.cache.remove(sequence) {
-            self.cache_bytes = self.cache_bytes.saturating_sub(memory_bytes(&message));
-            return Some(message);
-        }
-        if let Some(message) = self.ahead.remove(sequence) {
-            self.ahead_bytes = self.ahead_bytes.saturating_sub(memory_bytes(&message));
-            return Some(message);
-        }
-        let message = self.only_here.remove(sequence)?;
-        if !is_persistent(&message) {
-            self.non_persistent_bytes = self
-                .non_persistent_bytes
-                .saturating_sub(memory_bytes(&message));
-        }
-        Some(message)
+        self.cache
+            .remove(sequence)
+            .or_else(|| self.ahead.remove(sequence))
+            .or_else(|| self.non_persistent.remove(sequence))
+            .or_else(|| self.uncommitted.remove(sequence))
     }
 
     pub(crate) const fn non_persistent_bytes(&self) -> u64 {
-        self.non_persistent_bytes
+        self.non_persistent.bytes()
     }
 
     pub(super) const fn ahead_bytes(&self) -> u64 {
-        self.ahead_bytes
+        self.ahead.bytes()
     }
 
     /// Those that were read ahead are counted too.
     pub(crate) const fn cache_bytes(&self) -> u64 {
-        self.cache_bytes.saturating_add(self.ahead_bytes)
+        self.cache.bytes().saturating_add(self.ahead.bytes())
     }
 
     /// Whether the store has it too.
@@ -167,10 +148,13 @@ impl Memory {
         self.cache.get(sequence).is_some() || self.ahead.get(sequence).is_some()
     }
 
-    /// Places and bytes of the cache, for checks.
+    /// The bytes that non-persistent and cached messages would take without sharing, for checks.
     #[cfg(test)]
-    pub(crate) fn cached(&self) -> impl Iterator<Item = (Sequence, u64)> {
-        let all = self.cache.iter().chain(self.ahead.iter());
-        all.map(|(s, m)| (s, memory_bytes(m)))
+    pub(crate) fn unshared_bytes(&self) -> (u64, u64) {
+        let cached = self
+            .cache
+            .unshared_bytes()
+            .saturating_add(self.ahead.unshared_bytes());
+        (self.non_persistent.unshared_bytes(), cached)
     }
 }

@@ -2,10 +2,11 @@
 //!
 //! Invariants:
 //! - A message is evicted only if the store or a spill file has it.
-//! - The byte counts equal the sizes of the messages in memory.
+//! - The byte counts equal the sizes of the messages in memory. The copies of a publication count their body once.
 //! - A stored body is deleted with the last message that refers to it (rule U8).
 
 mod memory;
+mod pool;
 mod shared;
 mod spill;
 
@@ -130,9 +131,14 @@ impl Bodies {
 
     /// The put of a message was committed, so a persistent one may be evicted.
     pub(crate) fn committed(&mut self, sequence: Sequence, backlog: u64) {
-        if let Some(message) = self.memory.take_persistent(sequence) {
-            self.cache(sequence, message, backlog);
-        }
+        let is_wanted = |message: &Message| Self::caches(message, backlog);
+        self.memory
+            .commit(sequence, is_wanted, self.limits.cache_bytes_max);
+    }
+
+    /// A message that only memory has may be one of several copies of a publication, whose body counts once.
+    pub(crate) fn share_buffer(&mut self, sequence: Sequence) {
+        self.memory.share(sequence);
     }
 
     /// Whether a stored message that follows `backlog` others is cached. Assumes that they are as large as this one.

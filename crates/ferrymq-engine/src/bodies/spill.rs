@@ -98,17 +98,23 @@ impl Bodies {
     /// At the end of a step: says what is to be written and what is to be forgotten.
     pub(crate) fn spill_over(&mut self, step: &mut Step<'_>) {
         let mut messages = Vec::new();
+        let mut buffers = BTreeSet::new();
         for sequence in core::mem::take(&mut self.spill.candidates) {
+            // A shared body leaves memory with its last copy, so the copies go together.
+            let buffer = self.memory.shared_buffer(sequence);
+            let follows_copy = buffer.is_some_and(|buffer| buffers.contains(&buffer));
             let bytes = self.memory.non_persistent_bytes();
             let left = bytes.saturating_sub(self.spill.in_flight_bytes);
-            if left <= self.limits.non_persistent_bytes_max
+            if (left <= self.limits.non_persistent_bytes_max && !follows_copy)
                 || self.spill.in_flight.contains_key(&sequence)
             {
                 continue;
             }
             // It may have been got in the same step.
             if let Some(message) = self.memory.only_here(sequence) {
-                let bytes = memory_bytes(message);
+                let counted = if follows_copy { message.body.len() } else { 0 };
+                let bytes = memory_bytes(message).saturating_sub(counted as u64);
+                buffers.extend(buffer);
                 messages.push((sequence, Arc::clone(message)));
                 self.spill.in_flight.insert(sequence, bytes);
                 self.spill.in_flight_bytes = self.spill.in_flight_bytes.saturating_add(bytes);

@@ -77,7 +77,7 @@ impl Catalog {
     pub(crate) fn drop_newer_fields(&self, record: &mut FailureRecord) {
         if self.command_version < Command::VERSION_OF_UNDO_FIELDS {
             record.intervention.take_if(|done| {
-                done.refusal = None;
+                (done.refusal, done.transmission_queue) = (None, None);
                 **done == Intervention::default()
             });
         }

@@ -113,7 +113,9 @@ impl Channels {
     ) -> Result<Settled, Failure> {
         let settled = self.check_settlement(connection, channel, &s)?;
         let sender = self.own_sender(connection, channel)?;
-        let before = sender.row.clone();
+        let changed = settled > 0
+            || sender.row.partner.as_ref() != Some(&s.partner)
+            || (s.release && !sender.row.in_doubt.is_empty());
         let gone: Vec<Sequence> = sender
             .row
             .in_doubt
@@ -133,7 +135,6 @@ impl Channels {
                 freed.extend(std::mem::take(&mut open.locked));
             }
         }
-        let changed = sender.row != before;
         Ok(Settled {
             queue: sender.row.transmission_queue,
             gone,

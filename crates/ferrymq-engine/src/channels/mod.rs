@@ -6,6 +6,7 @@
 //! - A reset takes effect only when no batch is in doubt (rule U6).
 
 mod batch;
+mod generation;
 mod operator;
 mod receiver;
 mod sender;
@@ -21,6 +22,7 @@ use receiver::Receiver;
 use sender::Sender;
 
 pub(crate) use batch::{PartnerState, Settled};
+pub use generation::sender_row_at_start;
 
 #[derive(Debug, Default)]
 pub(crate) struct Channels {

@@ -1,8 +1,8 @@
 //! What operators do to channels that cannot help themselves: RESET and RESOLVE.
 
 use ferrymq_types::{
-    BatchInDoubt, Change, ChannelName, Position, QueueManagerId, ReasonCode, Sequence,
-    UnitOfWorkId, mqrccf,
+    BatchInDoubt, Change, ChannelName, Position, QueueManagerId, ReasonCode, ReceiverRow, Sequence,
+    mqrccf,
 };
 
 use super::Channels;
@@ -11,6 +11,21 @@ use super::sender::Sender;
 use crate::api::{Answer, Failure, Reply, Resolution, SenderClaim, Step};
 use crate::catalog::Catalog;
 use crate::journal::Journal;
+
+impl SenderClaim {
+    /// Ends the pending `RESET CHANNEL` of a receiver in the same generation, if this sender allows it. Returns whether it did.
+    ///
+    /// The receiver adopts the numbers of a sender that continues as the operator said and is not in doubt. If the numbers of the two ends
+    /// agree anyway, there is nothing to repair and the reset is dropped.
+    pub fn apply_reset(&self, row: &mut ReceiverRow) -> bool {
+        if row.reset_to == Some(self.next_shown) && self.last_confirmed == self.last_sent {
+            (row.last_committed, row.last_batch) = (self.last_confirmed, self.last_batch);
+        }
+        let agree = (self.last_confirmed..=self.last_sent).contains(&row.last_committed)
+            && (row.last_committed > self.last_confirmed || row.last_batch == self.last_batch);
+        agree && row.reset_to.take().is_some()
+    }
+}
 
 impl Channels {
     /// Source: IBM MQ, "RESET CHANNEL".
@@ -40,32 +55,10 @@ impl Channels {
         let position = if sender.open.is_some() {
             self.write_sender(journal, step, &channel, Vec::new())
         } else {
-            self.apply_sender_reset(journal, step, &channel)
+            let now = step.now;
+            self.begin_generation(catalog, journal, step, &channel, Some(now))
         };
         Ok((position, Reply::Done))
-    }
-
-    /// A reset that waits begins its generation, unless a batch of the old one is in doubt still (rule U6).
-    pub(super) fn apply_sender_reset(
-        &mut self,
-        journal: &mut Journal,
-        step: &mut Step<'_>,
-        channel: &ChannelName,
-    ) -> Position {
-        let Some(sender) = self.senders.get_mut(channel) else {
-            return Position::ZERO;
-        };
-        if !sender.row.in_doubt.is_empty() {
-            return sender.position;
-        }
-        let Some(number) = sender.row.reset_to.take() else {
-            return sender.position;
-        };
-        sender.row.generation = sender.row.generation.saturating_add(1);
-        sender.row.start = u64::from(number).saturating_sub(1);
-        sender.row.last_confirmed = sender.row.start;
-        sender.row.last_batch = UnitOfWorkId::NONE;
-        self.write_sender(journal, step, channel, Vec::new())
     }
 
     /// Source: IBM MQ, "RESET CHANNEL": of a receiver, this end alone.
@@ -99,8 +92,7 @@ impl Channels {
         Ok((position, Reply::Done))
     }
 
-    /// A sender binds in a generation that is known here: if an operator said that it goes on with the number that it has, and
-    /// it has nothing in doubt, this end takes over its numbers. Else the reset stays, and the conversation must not go on.
+    /// A sender binds in a generation that is known here. If a reset stays, the conversation must not go on.
     pub(super) fn apply_receiver_reset(
         &mut self,
         journal: &mut Journal,
@@ -111,14 +103,9 @@ impl Channels {
         let Some(receiver) = self.receivers.get_mut(key) else {
             return;
         };
-        let fits = receiver.row.reset_to == Some(claim.next_shown)
-            && claim.last_confirmed == claim.last_sent;
-        if !fits {
+        if !claim.apply_reset(&mut receiver.row) {
             return;
         }
-        receiver.row.reset_to = None;
-        receiver.row.last_committed = claim.last_confirmed;
-        receiver.row.last_batch = claim.last_batch;
         let change = Change::SetReceiver(Box::new(receiver.row.clone()));
         let position = journal.write(step, vec![change]);
         if let Some(receiver) = self.receivers.get_mut(key) {

@@ -4,10 +4,11 @@ use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use ferrymq_types::{
-    Change, ChannelName, Message, ObjectId, Position, ReasonCode, SenderRow, Sequence, UnitOfWorkId,
+    Change, ChannelName, Message, ObjectId, Position, ReasonCode, SenderRow, Sequence, Timestamp,
+    UnitOfWorkId,
 };
 
-use super::Channels;
+use super::{Channels, generation};
 use crate::api::{Answer, ConnectionId, Failure, Reply, RequestId, SenderState, State, Step};
 use crate::catalog::Catalog;
 use crate::journal::Journal;
@@ -76,10 +77,6 @@ impl Sender {
     }
 }
 
-/// Generations of a cluster sender begin here for each definition of its receiver: the id of the definition, which is never used again, and
-/// room for a million resets.
-const GENERATION_SHIFT: u32 = 20;
-
 impl Channels {
     /// The sender, if this connection has it open: 9006 if a newer one has, 2019 if none has.
     pub(super) fn own_sender(
@@ -142,8 +139,7 @@ impl Channels {
             fast: VecDeque::new(),
         });
         routes.set_channel_started(journal, step, channel, true);
-        self.begin_cluster_generation(catalog, journal, step, channel);
-        self.apply_sender_reset(journal, step, channel);
+        self.begin_generation(catalog, journal, step, channel, None);
         self.sender_state(channel)
     }
 
@@ -226,39 +222,22 @@ impl Channels {
         changed
     }
 
-    /// A cluster sender whose receiver was defined anew since it ran last counts from the beginning, as the receiver does. Not while a
-    /// batch is in doubt: whether the old receiver had it must be said by an operator (rule U6).
-    ///
-    /// Source: IBM MQ: cluster channels do not stop for sequence numbers.
-    fn begin_cluster_generation(
+    /// Begins and stores a new generation if one is due.
+    pub(super) fn begin_generation(
         &mut self,
         catalog: &Catalog,
         journal: &mut Journal,
         step: &mut Step<'_>,
         channel: &ChannelName,
+        reset_at: Option<Timestamp>,
     ) -> Position {
-        let Some(definition) = catalog.qmgr().clusters.senders.get(channel) else {
+        let Some(sender) = self.senders.get_mut(channel) else {
             return Position::ZERO;
         };
-        let generation = definition
-            .base
-            .id
-            .get()
-            .saturating_mul(1 << GENERATION_SHIFT);
-        match self.senders.get_mut(channel) {
-            Some(sender)
-                if sender.row.in_doubt.is_empty() && sender.row.generation < generation =>
-            {
-                let row = &mut sender.row;
-                row.generation = generation;
-                row.start = 0;
-                row.last_confirmed = 0;
-                row.last_batch = UnitOfWorkId::NONE;
-                row.partner = None;
-                self.write_sender(journal, step, channel, Vec::new())
-            }
-            Some(_) | None => Position::ZERO,
+        if !generation::begin_if_due(catalog.qmgr(), &mut sender.row, reset_at) {
+            return sender.position;
         }
+        self.write_sender(journal, step, channel, Vec::new())
     }
 
     pub(crate) fn sender(&self, channel: &ChannelName) -> Option<&Sender> {

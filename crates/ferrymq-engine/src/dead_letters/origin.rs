@@ -5,6 +5,7 @@ use ferrymq_types::{
     DeadLetterHeader, Death, MessageDescriptor, MessageRow, QueueName, ReasonCode, Timestamp,
 };
 
+use super::route::route_of;
 use crate::catalog::Catalog;
 
 /// `PutApplName` of the dead-letter headers that operators' moves make.
@@ -16,6 +17,8 @@ pub(crate) struct Origin {
     pub(crate) queue: Option<QueueName>,
     /// Its queue manager, if that is another one.
     pub(crate) elsewhere: Option<String>,
+    /// The transmission queue that a retry must use.
+    pub(crate) route: Option<QueueName>,
     pub(crate) reason: Option<ReasonCode>,
     /// 0 if nothing is known of the cause.
     pub(crate) cause_hash: Option<u64>,
@@ -71,9 +74,16 @@ pub(crate) fn origin_of(catalog: &Catalog, row: &MessageRow) -> Origin {
     let me = catalog.qmgr().attributes.name.as_str();
     let elsewhere = |name: &str| (!name.is_empty() && name != me).then(|| name.to_owned());
     if let Some(death) = death_of(&row.descriptor) {
+        let record = row.descriptor.failure.as_deref();
+        let route = record.and_then(|record| route_of(catalog.qmgr(), record));
         return Origin {
             queue: Some(death.queue.clone()),
-            elsewhere: elsewhere(death.queue_manager.as_str()),
+            elsewhere: match route {
+                // After an import, the partner may have this queue manager's name.
+                Some(_) => Some(death.queue_manager.to_string()),
+                None => elsewhere(death.queue_manager.as_str()),
+            },
+            route,
             reason: Some(death.reason),
             cause_hash: Some(death.cause_hash),
             died: Some(death.time),
@@ -87,6 +97,7 @@ pub(crate) fn origin_of(catalog: &Catalog, row: &MessageRow) -> Origin {
         queue: header
             .as_ref()
             .and_then(|h| QueueName::new(&h.destination_queue).ok()),
+        route: None,
         cause_hash: header.as_ref().map(|_| 0),
         died: header.as_ref().and_then(DeadLetterHeader::time),
         reason: header.map(|h| h.reason),

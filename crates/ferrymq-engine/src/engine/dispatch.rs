@@ -30,7 +30,7 @@ use crate::handlers::sender::sender_handler;
 use crate::handlers::status::status_handler;
 use crate::handlers::subscriptions::subscription_handler;
 use crate::handlers::transmit::transmit_handler;
-use crate::queues::Cause;
+use crate::queues::{Cause, ChannelCause};
 use crate::redistribution::transit;
 use crate::requests::{PendingDeadLetter, SenderGet};
 
@@ -524,6 +524,16 @@ impl Engine {
                 move_handler!(self).reroute_all(step);
                 Ok((Position::ZERO, Reply::Done))
             }
+            ClientRequest::CheckChannelTrigger(channel) => {
+                sender_handler!(self).check_channel_trigger(step, &channel);
+                Ok((Position::ZERO, Reply::Done))
+            }
+            ClientRequest::MessageLength(queue, sequence) => {
+                let queue = self.catalog.local(&queue).ok();
+                let entry = queue.and_then(|queue| self.queues.entry(queue, sequence));
+                let length = ClientReply::MessageLength(entry.map(|entry| entry.length));
+                Ok((Position::ZERO, Reply::Client(length)))
+            }
             ClientRequest::MoveCounts => {
                 let counts = ClientReply::MoveCounts(self.redistribution.counts(&self.queues));
                 Ok((Position::ZERO, Reply::Client(counts)))
@@ -665,7 +675,7 @@ impl Engine {
         sender_handler!(self).end_inhibited_senders(step);
         for queue in could_trigger {
             self.queues
-                .trigger_channel(&self.catalog, &mut self.journal, step, queue, true, None);
+                .trigger_channel(&self.catalog, step, queue, ChannelCause::Check);
             self.queues.check_trigger(queue, Cause::Changed);
         }
         move_handler!(self).retry_poison(step);

@@ -269,6 +269,7 @@ impl Engine {
     pub fn restore_data(&mut self, queue: ObjectId, sequence: Sequence, message: Message) {
         if self.queues.entry(queue, sequence).is_some() {
             self.bodies.keep(sequence, Arc::new(message));
+            self.bodies.share_buffer(sequence);
         }
     }
 

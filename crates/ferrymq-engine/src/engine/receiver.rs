@@ -64,6 +64,7 @@ impl Engine {
         if let Some(id) = begin {
             self.transactions
                 .begin(&self.catalog, &self.journal, connection, id)?;
+            self.transactions.mark_batch(id);
         }
         let (mut done, mut after) = (0_usize, Position::ZERO);
         for put in puts {

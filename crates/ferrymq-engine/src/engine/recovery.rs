@@ -18,6 +18,7 @@ use crate::handlers::provisioning::provisioning_handler;
 use crate::handlers::queue_admin::queue_admin_handler;
 use crate::handlers::subscriptions::subscription_handler;
 use crate::limits::Limits;
+use crate::queues::ChannelCause;
 
 /// Builds an engine from the rows of a store, in any order and without bodies; a new queue manager has none.
 #[derive(Debug)]
@@ -207,14 +208,9 @@ impl EngineBuilder {
         engine.queues.discard_woken();
         let queues: Vec<ObjectId> = engine.queues.iter().map(|q| q.id()).collect();
         for queue in queues {
-            engine.queues.trigger_channel(
-                &engine.catalog,
-                &mut engine.journal,
-                &mut step,
-                queue,
-                true,
-                None,
-            );
+            engine
+                .queues
+                .trigger_channel(&engine.catalog, &mut step, queue, ChannelCause::Check);
         }
         engine
     }

@@ -15,7 +15,7 @@ use crate::handlers::availability::availability_handler;
 use crate::handlers::messages::message_handler;
 use crate::jobs::Jobs;
 use crate::journal::Journal;
-use crate::queues::{Cause, Queues, Watched};
+use crate::queues::{Cause, ChannelCause, Queues, Watched};
 use crate::requests::{Pending, Requests, SenderGet};
 use crate::routes::Routes;
 
@@ -102,6 +102,21 @@ impl SenderHandler<'_> {
         for sequence in open.locked {
             availability_handler!(self).show_again(queue, sequence, Position::ZERO);
         }
+    }
+
+    /// Fires the trigger of a channel's transmission queue if its conditions hold, whether or not it has fired before.
+    pub(crate) fn check_channel_trigger(&mut self, step: &mut Step<'_>, channel: &ChannelName) {
+        let definition = self.catalog.qmgr().sender(channel);
+        let Some(Ok(queue)) = definition.map(|it| self.catalog.local(&it.transmission_queue))
+        else {
+            return;
+        };
+        let cause = match self.channels.sender(channel) {
+            Some(sender) if !sender.row.in_doubt.is_empty() => ChannelCause::InDoubt,
+            Some(_) | None => ChannelCause::Check,
+        };
+        self.queues
+            .trigger_channel(self.catalog, step, queue, cause);
     }
 
     /// Gives back what was chosen and not answered.
@@ -201,7 +216,7 @@ impl SenderHandler<'_> {
         let queue = settled.queue;
         let position = self.leave(step, channel, settled);
         self.queues
-            .trigger_channel(self.catalog, self.journal, step, queue, true, None);
+            .trigger_channel(self.catalog, step, queue, ChannelCause::Check);
         self.queues.check_trigger(queue, Cause::Closed);
         Ok((position, Reply::Done))
     }

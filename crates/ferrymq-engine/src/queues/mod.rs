@@ -56,7 +56,7 @@ pub(crate) use messages::Available;
 pub(crate) use performance::Watched;
 pub(crate) use policy::Place;
 pub(crate) use queue::QueueState;
-pub(crate) use trigger::{Cause, Fired};
+pub(crate) use trigger::{Cause, ChannelCause, Fired};
 
 #[derive(Debug, Default)]
 pub(crate) struct Queues {

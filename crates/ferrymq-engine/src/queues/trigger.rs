@@ -16,10 +16,10 @@
 //! is altered.
 //!
 //! A transmission queue with `INITQ(SYSTEM.CHANNEL.INITQ)` has no trigger messages: its channel is started, see
-//! [`Queues::trigger_channel`]. The channel initiator has that queue open as long as the queue manager runs.
+//! [`Queues::trigger_channel`]. The channel initiator has that queue open as long as the queue manager runs. `DEPTH` stays on
+//! there, since no application would switch it on again.
 
 use std::ops::Bound;
-use std::sync::Arc;
 
 use bytes::Bytes;
 use ferrymq_objects::{Enabled, LocalQueue, Process, Queue, QueueManager, TriggerType, Usage};
@@ -28,8 +28,8 @@ use ferrymq_types::{
     Priority, Timestamp, TriggerMessage,
 };
 
-use super::Queues;
 use super::queue::QueueState;
+use super::{Queues, Woken};
 use crate::api::{Event, State, Step};
 use crate::catalog::{Catalog, starts_channel};
 use crate::journal::Journal;
@@ -45,6 +45,8 @@ pub(crate) struct Trigger {
     last: Option<Timestamp>,
     /// It would have fired, had somebody had the initiation queue open.
     missed: bool,
+    /// It has fired for its channel since the last [`ChannelCause::Check`].
+    has_called_channel: bool,
 }
 
 impl Trigger {
@@ -76,6 +78,17 @@ pub(crate) enum Cause {
     Changed,
     /// A message came; so many counted before it.
     Arrival(u64),
+}
+
+/// Why the trigger of a transmission queue is evaluated.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum ChannelCause {
+    /// A message became available.
+    Arrival(Woken),
+    /// The channel has ended, or a definition has changed: earlier triggers no longer count.
+    Check,
+    /// As `Check`, and the channel has batches in doubt, which only a start can settle.
+    InDoubt,
 }
 
 impl QueueState {
@@ -124,7 +137,7 @@ impl QueueState {
 
     /// Whether `TRIGTYPE(DEPTH)` switched the trigger off that this definition switches on.
     pub(super) fn trigger_is_used(&self, definition: &LocalQueue) -> bool {
-        self.trigger_used == Some(definition.base.altered)
+        self.trigger_used == Some(definition.base.altered) && !starts_channel(definition)
     }
 
     /// Keeps what the trigger needs, as the definition is now. Counts once.
@@ -150,6 +163,7 @@ impl QueueState {
             minimum,
             above,
             last: before.as_ref().and_then(|t| t.last),
+            has_called_channel: before.as_ref().is_some_and(|t| t.has_called_channel),
             missed: before.is_some_and(|t| t.missed),
         }));
     }
@@ -216,55 +230,52 @@ impl Queues {
             .then_some(local)
     }
 
-    /// A transmission queue has a message that its channel can take and that no channel has taken: reports that the channel is
-    /// to be started, if the conditions hold. With `TRIGTYPE(FIRST)` only if this is the `first` message, or the conditions
-    /// came to hold with messages there, or `TRIGINT` has passed. Only messages that are committed count here, since a channel
-    /// that starts for others finds nothing. `priority` is that of the message, if one came.
+    /// Reports that the channel of a transmission queue is to be started, if the conditions hold. Only committed messages count,
+    /// since a channel that starts for others finds nothing. After it has fired, `FIRST` and `DEPTH` ignore further arrivals until the
+    /// next check, until the queue has been empty, or for `TRIGINT`.
     pub(crate) fn trigger_channel(
         &mut self,
         catalog: &Catalog,
-        journal: &mut Journal,
         step: &mut Step<'_>,
         queue: ObjectId,
-        first: bool,
-        priority: Option<Priority>,
+        cause: ChannelCause,
     ) {
-        let qmgr = Arc::clone(catalog.qmgr());
-        let Some(q) = self.by_id.get(&queue) else {
+        let Some(q) = self.by_id.get_mut(&queue).filter(|q| q.trigger.is_some()) else {
             return;
         };
-        let (Some(definition), Some(trigger)) = (&q.definition, &q.trigger) else {
+        let (has_messages, counted) = (q.available_len() > 0, q.counted());
+        let (Some(definition), Some(trigger)) = (&q.definition, &mut q.trigger) else {
             return;
         };
-        let usable = starts_channel(definition)
+        let is_deep_enough = definition.trigger_type != TriggerType::Depth
+            || counted >= u64::from(definition.trigger_depth);
+        if !matches!(cause, ChannelCause::Arrival(woken) if !woken.first) {
+            trigger.has_called_channel = false;
+        }
+        let is_due = match cause {
+            ChannelCause::Arrival(woken) => {
+                let is_armed = !trigger.has_called_channel
+                    || definition.trigger_type == TriggerType::Every
+                    || trigger.interval_is_over(step.now, catalog.qmgr());
+                is_armed && is_deep_enough && trigger.counts(woken.priority)
+            }
+            ChannelCause::Check => has_messages && is_deep_enough,
+            ChannelCause::InDoubt => true,
+        };
+        if is_due
+            && starts_channel(definition)
             && definition.get == Enabled::Yes
             && q.sender.is_none()
-            && usable_initiation_queue(&qmgr, definition).is_some();
-        if !usable || priority.is_some_and(|p| !trigger.counts(p)) {
-            return;
+            && usable_initiation_queue(catalog.qmgr(), definition).is_some()
+        {
+            trigger.last = Some(step.now);
+            trigger.has_called_channel = true;
+            let event = Event::TransmissionQueueTriggered {
+                queue: q.name.clone(),
+                channel: ChannelName::new(&definition.trigger_data).ok(),
+            };
+            step.report(q.last_change, event);
         }
-        // Which of the messages are committed is not counted by priority: one too many starts nothing twice.
-        let first = first || trigger.minimum > Priority::default();
-        let messages = q.available_len();
-        let due = match definition.trigger_type {
-            TriggerType::First => {
-                messages > 0 && (first || trigger.interval_is_over(step.now, &qmgr))
-            }
-            TriggerType::Every => messages > 0,
-            TriggerType::Depth => {
-                messages > 0 && q.counted() >= u64::from(definition.trigger_depth)
-            }
-            TriggerType::None => false,
-        };
-        if !due {
-            return;
-        }
-        let event = Event::TransmissionQueueTriggered {
-            queue: q.name.clone(),
-            channel: ChannelName::new(&definition.trigger_data).ok(),
-        };
-        let after = self.fired(journal, step, queue);
-        step.report(after, event);
     }
 
     /// Fires the trigger of a queue if all conditions hold. The caller puts the message.

@@ -26,6 +26,8 @@ use crate::{
     Source,
 };
 
+const START: Timestamp = Timestamp::from_millis(1_000_000_000);
+
 pub(super) const C1: ConnectionId = ConnectionId(1);
 pub(super) const C2: ConnectionId = ConnectionId(2);
 
@@ -150,7 +152,7 @@ pub(super) fn definitions() -> QueueManager {
             ..QueueManagerAttributes::with_defaults(
                 qmgr_name("QM1"),
                 QueueManagerId::new([1; 16]),
-                Timestamp::ZERO,
+                START,
             )
         },
         queues: queues
@@ -244,7 +246,7 @@ impl World {
 
     pub(super) fn with(qmgr: QueueManager, limits: Limits) -> Self {
         let (qmgr, rows) = (Arc::new(qmgr), Rows::default());
-        let now = Timestamp::from_millis(1_000_000_000);
+        let now = START;
         let epoch = Epoch::new(1);
         let mut effects = Vec::new();
         let engine = rows.recover(Arc::clone(&qmgr), epoch, now, limits, &mut effects);
@@ -749,16 +751,14 @@ impl World {
                 "a row without entry"
             );
         }
-        assert_eq!(e.bodies().memory().non_persistent_bytes(), non_persistent);
         let being_written: usize = self.spills.iter().map(Vec::len).sum();
         assert!(
             (spilled..=spilled + being_written).contains(&self.disk.len()),
             "what is on the disk is on a queue, or not confirmed"
         );
-        assert_eq!(e.bodies().memory().cache_bytes(), cached);
         assert_eq!(
-            e.bodies().memory().cached().map(|(_, b)| b).sum::<u64>(),
-            cached
+            e.bodies().memory().unshared_bytes(),
+            (non_persistent, cached)
         );
         assert_eq!(e.queues().expiring_count(), available);
         assert!(e.queues().facts_are_handled());

@@ -327,7 +327,7 @@ fn u6_numbers_that_do_not_fit_are_refused_and_change_nothing() {
     assert_eq!(w.rows, before, "what is known already is not written again");
 }
 
-fn reset(number: u32) -> Request {
+pub(super) fn reset(number: u32) -> Request {
     Request::ResetSender {
         channel: channel_name("QM1.TO.QM2"),
         number,
@@ -352,7 +352,7 @@ fn settle_with_other(generation: u64, last_committed: u64, last_batch: u8) -> Re
 
 const IN_USE: ReasonCode = ReasonCode::new(4031);
 
-fn close(w: &mut World) {
+pub(super) fn close(w: &mut World) {
     let channel = channel_name("QM1.TO.QM2");
     w.done(MCA, Request::CloseSender { channel });
 }

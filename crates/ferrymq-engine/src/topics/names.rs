@@ -1,6 +1,7 @@
 //! Resolves the names in a request to a topic.
 
 use ferrymq_authority::topic_of_publication;
+use ferrymq_objects::{Enabled, QueueManager};
 use ferrymq_types::{QueueName, ReasonCode, TopicString};
 
 use super::Topics;
@@ -12,10 +13,27 @@ use crate::catalog::Catalog;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct PublishedTo {
     pub(crate) topic: TopicString,
-    /// The alias that led there, whose `PUT` counts too.
-    pub(crate) alias: Option<QueueName>,
+    /// The alias that led there. Its `PUT` counts too, and that of a queue manager alias.
+    pub(crate) alias: Option<ObjectName>,
     /// It was published at another queue manager of a cluster.
     pub(crate) is_from_another: bool,
+}
+
+impl PublishedTo {
+    /// Whether an alias that led to the topic has `PUT(DISABLED)`.
+    pub(crate) fn is_inhibited(&self, objects: &QueueManager) -> bool {
+        let Some(name) = &self.alias else {
+            return false;
+        };
+        let alias = objects.topic_alias(&name.queue);
+        let other_name = name
+            .queue_manager
+            .as_ref()
+            .filter(|name| **name != objects.attributes.name);
+        let by_name = other_name.and_then(|name| objects.queues.get(&name.as_queue_name()));
+        alias.is_some_and(|alias| alias.base.put == Enabled::No)
+            || by_name.is_some_and(|alias| alias.base().put == Enabled::No)
+    }
 }
 
 /// The names of queues that are made for subscriptions; a number comes in the place of the asterisk.
@@ -69,19 +87,19 @@ pub(crate) fn topic_of_alias(
     catalog: &Catalog,
     name: &ObjectName,
 ) -> Result<Option<PublishedTo>, Failure> {
-    let me = &catalog.qmgr().attributes.name;
-    if name.queue_manager.as_ref().is_some_and(|qmgr| qmgr != me) {
-        return Ok(None);
-    }
     let Some(alias) = catalog.qmgr().topic_alias(&name.queue) else {
         return Ok(None);
     };
+    let named = name.queue_manager.as_ref();
+    if named.is_some_and(|name| !catalog.qmgr().answers_to(name)) {
+        return Ok(None);
+    }
     let target = alias.target.as_ref().map_or("", QueueName::as_str);
     let topic = catalog.qmgr().resolve_topic(target, "");
     let topic = topic.map_err(|_| Failure::of(ReasonCode::UNKNOWN_ALIAS_BASE_Q, &name.queue))?;
     Ok(Some(PublishedTo {
         topic,
-        alias: Some(name.queue.clone()),
+        alias: Some(name.clone()),
         is_from_another: false,
     }))
 }

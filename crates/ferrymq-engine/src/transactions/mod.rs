@@ -253,6 +253,13 @@ impl Transactions {
         Ok((Position::ZERO, Reply::Done))
     }
 
+    /// Marks a unit of work as the batch of a receiving channel.
+    pub(crate) fn mark_batch(&mut self, id: UnitOfWorkId) {
+        if let Some(unit) = self.unit(id) {
+            unit.is_batch = true;
+        }
+    }
+
     /// Whether a unit of work is open and this connection's (invariant A6). 2003 if it was backed out since it took too long.
     pub(crate) fn own_unit(
         &self,
@@ -305,12 +312,20 @@ impl Transactions {
             return Err(Failure::of(ReasonCode::UOW_NOT_AVAILABLE, &id));
         };
         let messages = messages.saturating_add(unit.messages() as u64);
-        if messages > u64::from(catalog.qmgr().attributes.max_uncommitted_messages)
-            || self.unit_of_work_bytes.saturating_add(bytes)
-                > catalog.limits().unit_of_work_bytes_max
-            || unit.write_bytes.saturating_add(write_bytes) > catalog.limits().write_set_bytes_max
+        let limits = catalog.limits();
+        let fits_alone = messages <= u64::from(catalog.qmgr().attributes.max_uncommitted_messages)
+            && unit.bytes.saturating_add(bytes) <= limits.unit_of_work_bytes_max
+            && unit.write_bytes.saturating_add(write_bytes) <= limits.write_set_bytes_max;
+        if !fits_alone
+            || self.unit_of_work_bytes.saturating_add(bytes) > limits.unit_of_work_bytes_max
         {
-            return Err(Failure::of(ReasonCode::SYNCPOINT_LIMIT_REACHED, &id));
+            // A channel must not dead-letter a message because other units of work hold the memory.
+            let reason = if fits_alone && unit.is_batch {
+                ReasonCode::STORAGE_NOT_AVAILABLE
+            } else {
+                ReasonCode::SYNCPOINT_LIMIT_REACHED
+            };
+            return Err(Failure::of(reason, &id));
         }
         Ok(())
     }

@@ -15,6 +15,8 @@ use crate::ordered::Ordered;
 #[derive(Debug)]
 pub(crate) struct UnitOfWork {
     pub(crate) connection: ConnectionId,
+    /// Whether it is the batch of a receiving channel.
+    pub(super) is_batch: bool,
     pub(crate) puts: Vec<(ObjectId, Sequence)>,
     /// By sequence, which is unique for the queue manager.
     pub(crate) gets: Ordered<Sequence, LockedMessage>,
@@ -64,6 +66,7 @@ impl UnitOfWork {
     pub(crate) fn new(connection: ConnectionId) -> Self {
         Self {
             connection,
+            is_batch: false,
             puts: Vec::new(),
             gets: Ordered::default(),
             notes: Vec::new(),

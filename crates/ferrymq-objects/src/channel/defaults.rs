@@ -15,8 +15,11 @@ use crate::{
 /// Stands for a blank `XMITQ`: only the default sender has one, and a new sender must name its own.
 pub(crate) const TRANSMISSION_QUEUE_BLANK: &str = "SYSTEM.XMITQ.NOT.SET";
 
-/// Default of `BATCHWND`.
+/// `BATCHWND` without a default object. Old commands are replayed with it, so it cannot change.
 const BATCH_WINDOW_DEFAULT: u32 = 4;
+
+/// `BATCHWND` of the default objects: 1,600 messages for each round trip.
+const BATCH_WINDOW_WIDE: u32 = 32;
 
 pub(crate) fn transmission_queue_blank() -> QueueName {
     QueueName::new(TRANSMISSION_QUEUE_BLANK).expect("a constant that is a name")
@@ -98,6 +101,19 @@ impl ServerConnectionChannel {
 }
 
 impl Channel {
+    /// Gives a default object the `BATCHWND` of [`crate::Command::VERSION_OF_WIDE_WINDOWS`]. Returns whether that changed it.
+    pub(crate) fn widen_window(&mut self) -> bool {
+        let window = match self {
+            Self::Sender(c) | Self::ClusterSender(c) => &mut c.batch_window,
+            Self::Server(c) => &mut c.sender.batch_window,
+            Self::ClusterReceiver(c) => &mut c.sender.batch_window,
+            Self::Receiver(c) => &mut c.batch_window,
+            Self::Requester(c) => &mut c.receiver.batch_window,
+            Self::ServerConnection(_) => return false,
+        };
+        core::mem::replace(window, BATCH_WINDOW_WIDE) != BATCH_WINDOW_WIDE
+    }
+
     /// A channel of `kind` with IBM MQ's defaults; `None` if it is no kind of channel.
     pub(crate) fn with_defaults(kind: ObjectKind, name: ChannelName) -> Option<Self> {
         match kind {

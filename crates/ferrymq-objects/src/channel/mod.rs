@@ -121,7 +121,7 @@ pub struct SenderChannel {
     pub transmission_queue: QueueName,
     /// `BATCHSZ`, messages. Default 50. The lower of the ends.
     pub batch_size: u32,
-    /// `BATCHWND`, batches that are on their way at once. Default 4; 1 is how IBM MQ does it. The lower of the ends.
+    /// `BATCHWND`, batches that are on their way at once. 32 in the default objects; 1 is how IBM MQ does it. The lower of the ends.
     pub batch_window: u32,
     /// `BATCHINT`, milliseconds. Default 0.
     pub batch_interval: Duration,
@@ -168,7 +168,7 @@ pub struct ReceiverChannel {
     pub put_authority: PutAuthority,
     /// `BATCHSZ`, messages. Default 50. The lower of the ends.
     pub batch_size: u32,
-    /// `BATCHWND`, batches that are on their way at once. Default 4; 1 is how IBM MQ does it. The lower of the ends.
+    /// `BATCHWND`, batches that are on their way at once. 32 in the default objects; 1 is how IBM MQ does it. The lower of the ends.
     pub batch_window: u32,
     /// `MRRTY`: attempts after the first. Default 10.
     pub message_retry_count: u32,

@@ -82,6 +82,9 @@ impl QueueManager {
                     if let Some(mut channel) = Channel::with_defaults(kind, name) {
                         channel.base_mut().id = take_id();
                         channel.base_mut().altered = created;
+                        if version >= Command::VERSION_OF_WIDE_WINDOWS {
+                            channel.widen_window();
+                        }
                         channels.insert(channel.base().name.clone(), channel);
                     }
                 }

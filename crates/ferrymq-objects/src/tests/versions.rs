@@ -141,6 +141,37 @@ fn queue_managers_get_what_is_new_when_every_node_knows_it() {
     assert!(ids.iter().all(|id| *id < b.definitions.next_object_id));
 }
 
+#[test]
+fn new_queue_managers_have_wide_channel_windows_and_upgraded_ones_keep_theirs() {
+    let windows = |b: &Bench, name: &str| -> Vec<u32> {
+        let channels =
+            &b.definitions.queue_managers[&QueueManagerName::new(name).unwrap()].channels;
+        let defaults = channels
+            .values()
+            .filter(|c| c.base().name.as_str() == c.kind().default_object());
+        defaults
+            .filter_map(|c| {
+                c.sending()
+                    .map(|c| c.batch_window)
+                    .or_else(|| Some(c.receiving()?.batch_window))
+            })
+            .collect()
+    };
+    for (before, window) in [(Command::VERSION_AT_FIRST, 32), (12, 4)] {
+        let mut b = Bench::new();
+        b.definitions.raise_version(before);
+        b.definitions.raise_version(Command::VERSION);
+        b.at("QM2", create()).unwrap();
+        assert_eq!(windows(&b, "QM1"), [window; 5]);
+        assert_eq!(windows(&b, "QM2"), [32; 5]);
+        for name in ["QM2", "QM1"] {
+            let attributes = attributes(&[("UNICLUS", text("UC"))]);
+            b.at(name, Action::AlterQueueManager { attributes })
+                .unwrap();
+        }
+    }
+}
+
 fn create() -> Action {
     Action::CreateQueueManager {
         id: QueueManagerId::NONE,

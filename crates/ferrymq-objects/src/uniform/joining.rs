@@ -29,12 +29,20 @@ impl Sharing<'_> {
             return Ok(());
         };
         let own = &joiner.attributes;
-        let new = QueueManager::create(
+        let mut new = QueueManager::create(
             crate::QueueManagerAttributes::with_defaults(own.name.clone(), own.id, own.created),
             joiner.node,
             &mut ObjectId::new(1),
             self.definitions.command_version,
         );
+        if self.definitions.command_version >= crate::Command::VERSION_OF_WIDE_WINDOWS {
+            // The default channels of an earlier release are defaults too.
+            for (name, channel) in &joiner.channels {
+                if channel.is_template() && channel.base().altered == own.created {
+                    new.channels.insert(name.clone(), channel.clone());
+                }
+            }
+        }
         let joiner = self.definitions.member(&own.name)?;
         let sides = Sides {
             joiner: &joiner,

@@ -124,6 +124,7 @@ fn undo_state_and_a_refusal_are_stored_in_fields_that_the_frozen_types_skip() {
     let channel = ChannelName::new("TO.QM1").unwrap();
     done.refusal = Some(ferrymq_types::Refusal::new(channel, "partner".into()));
     done.undo = Some(state);
+    done.transmission_queue = Some(QueueName::new("BANK").unwrap());
 
     let stored = row.to_stored();
     assert_eq!(MessageRow::from_stored(&stored), Ok(row));

@@ -1,8 +1,9 @@
 //! The authority of a receiving channel.
 
-use ferrymq_authority::{Refusal, User, needs_of_receiver, opened, records_decide};
-use ferrymq_engine::{Failure, Object, Put, Request};
-use ferrymq_objects::{AuthorityObject, PutAuthority, ReceiverChannel};
+use ferrymq_authority::{PUBLICATIONS, Refusal, User, needs_of_receiver, opened, records_decide};
+use ferrymq_engine::{Failure, Object, ObjectName, Put, Request};
+use ferrymq_objects::{AuthorityObject, PutAuthority, QueueManager, ReceiverChannel};
+use ferrymq_types::{MessageType, QueueManagerName};
 
 use super::{Access, Asker, Attempt, further_queues};
 use crate::audit::Actor;
@@ -17,6 +18,8 @@ pub(crate) struct ReceiverAuthority {
     by_context: bool,
     /// A `[[trust]]` entry names the channel.
     is_partner: bool,
+    /// The sending queue manager, if it belongs to this cluster.
+    sender: Option<QueueManagerName>,
 }
 
 impl ReceiverAuthority {
@@ -29,6 +32,7 @@ impl ReceiverAuthority {
             channel: Asker::new(user, channel.base.name.to_string(), Access::default(), None),
             by_context: channel.put_authority == PutAuthority::Context,
             is_partner: false,
+            sender: None,
         }
     }
 
@@ -42,6 +46,31 @@ impl ReceiverAuthority {
     pub(crate) const fn of_partner(mut self, is_partner: bool) -> Self {
         self.is_partner = is_partner;
         self
+    }
+
+    /// Lets the channel's exception reports return to `sender`.
+    pub(crate) fn reporting_to(mut self, sender: Option<QueueManagerName>) -> Self {
+        self.sender = sender;
+        self
+    }
+
+    /// Whether this is the channel's own report on its way back. Like an arrival report, it is checked by the receiver there.
+    /// A partner could bind under any name, so it needs a record.
+    fn is_returning_report(&self, objects: &QueueManager, name: &ObjectName, put: &Put) -> bool {
+        let is_remote = |sender| {
+            let names = opened(objects, &name.queue, Some(sender));
+            !objects.answers_to(sender)
+                && matches!(
+                    names.first(),
+                    Some((AuthorityObject::RemoteQueueManager, _))
+                )
+        };
+        put.descriptor.message_type == MessageType::REPORT
+            && put.descriptor.hops() == 0
+            && !self.is_partner
+            && name.queue.as_str() != PUBLICATIONS
+            && name.queue_manager == self.sender
+            && self.sender.as_ref().is_some_and(is_remote)
     }
 
     pub(crate) fn user(&self) -> &User {
@@ -85,6 +114,9 @@ impl ReceiverAuthority {
             return Ok(());
         }
         let objects = handle.objects();
+        if self.is_returning_report(&objects, name, put) {
+            return Ok(());
+        }
         let further: Vec<_> = further_queues(&put.descriptor, &put.body).collect();
         let mut further: Vec<_> = further
             .iter()

@@ -3,9 +3,12 @@
 mod compression;
 mod events;
 mod failure_history;
+mod fast_counts;
+mod holds;
 mod initiator;
 mod late_settlements;
 mod locator;
+mod partner_name;
 mod ping;
 mod receiver_task;
 mod requester_task;
@@ -14,22 +17,26 @@ mod sender_task;
 mod totals;
 mod unsent;
 mod wire;
+mod wire_details;
 
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use ferrymq_channel::{
-    ChannelState, ChannelStatus, Event, ReceiverMca, RequesterMca, SenderMca, Severity,
+    ChannelFault, ChannelState, ChannelStatus, Event, ReceiverMca, RequesterMca, SenderMca,
+    Severity,
 };
 use ferrymq_engine::ChannelHealth;
-use ferrymq_transport::PeerInfo;
+use ferrymq_transport::{Activity, PeerInfo};
 use ferrymq_types::{ChannelName, QueueManagerName, Timestamp};
 use tracing::{error, info, warn};
 
 pub(crate) use compression::{CompressionStatus, Packing};
+use holds::History;
+pub(crate) use holds::diagnose;
 pub(crate) use initiator::{ChannelCommandError, ChannelInitiator, Partner};
-pub(crate) use ping::PING_BYTES_MAX;
+pub(crate) use ping::{PING_BYTES_MAX, receiver_numbers};
 pub(crate) use receiver_task::{Bound, converse};
 pub(crate) use sender_epochs::{EPOCH_KEY, SenderEpochs};
 pub(crate) use sender_task::{Call, Dialer, Link};
@@ -49,6 +56,8 @@ pub(crate) struct ConnectionStatus {
     pub(crate) issuer: String,
     /// With whose authority messages are put; empty is the queue manager.
     pub(crate) user: String,
+    /// When its data last moved.
+    pub(crate) activity: Activity,
 }
 
 impl ConnectionStatus {
@@ -62,6 +71,7 @@ impl ConnectionStatus {
             cipher_suite: peer.cipher_suite,
             issuer: issuer.unwrap_or_default(),
             user: user.to_owned(),
+            activity: peer.activity(),
         };
         (subject.unwrap_or_default(), status)
     }
@@ -78,6 +88,8 @@ pub(crate) struct Instance {
     pub(crate) frames_received: u64,
     /// When it last reported an error or a warning.
     pub(crate) failed_at: Option<Timestamp>,
+    fault: Option<ChannelFault>,
+    history: History,
 }
 
 #[derive(Debug)]
@@ -86,6 +98,7 @@ struct Inner<M> {
     state: ChannelState,
     connection: ConnectionStatus,
     failed_at: Option<Timestamp>,
+    history: History,
 }
 
 /// A machine that its task runs and displays look at: what they show is made when they ask.
@@ -107,6 +120,7 @@ impl<M> Shown<M> {
             state,
             connection,
             failed_at: None,
+            history: History::new(state),
         };
         Self {
             inner: Mutex::new(inner),
@@ -133,14 +147,29 @@ impl<M> Shown<M> {
 
     /// All that comes before this state is performed. The machine itself is in it sooner.
     fn show(&self, state: ChannelState) {
-        self.locked().state = state;
+        let mut inner = self.locked();
+        inner.state = state;
+        inner.history.enter(state);
     }
 
-    /// Notes the time of an event that the machine keeps as its last error.
-    fn note(&self, event: &Event) {
+    /// Records an event in the history, and its time if the machine keeps it as its last error.
+    fn note(&self, event: &Event)
+    where
+        M: Machine,
+    {
+        let inner = &mut *self.locked();
+        let batches = inner.machine.status().counters.batches;
+        inner.history.note(event, inner.machine.fault(), batches);
         if event.severity() != Severity::Information {
-            self.locked().failed_at = Some(crate::clock::wall());
+            inner.failed_at = Some(crate::clock::wall());
         }
+    }
+
+    /// When data last moved on its connection, by the clock that shows `now`.
+    fn last_activity(&self, now: Timestamp) -> Timestamp {
+        let idle = self.locked().connection.activity.last_progress().elapsed();
+        let idle = u64::try_from(idle.as_millis()).unwrap_or(u64::MAX);
+        Timestamp::from_millis(now.as_millis().saturating_sub(idle))
     }
 
     /// It has another connection.
@@ -148,21 +177,6 @@ impl<M> Shown<M> {
         self.locked().connection = connection;
         self.frames_sent.store(0, Ordering::Relaxed);
         self.frames_received.store(0, Ordering::Relaxed);
-    }
-
-    fn instance(&self, status: impl FnOnce(&M) -> ChannelStatus) -> Instance {
-        let inner = self.locked();
-        Instance {
-            mca: ChannelStatus {
-                state: inner.state,
-                ..status(&inner.machine)
-            },
-            connection: inner.connection.clone(),
-            failed_at: inner.failed_at,
-            compression: self.packing.status(),
-            frames_sent: self.frames_sent.load(Ordering::Relaxed),
-            frames_received: self.frames_received.load(Ordering::Relaxed),
-        }
     }
 }
 
@@ -175,9 +189,22 @@ pub(crate) trait Status: std::fmt::Debug + Send + Sync {
     fn state(&self) -> ChannelState;
 }
 
-impl Status for Shown<SenderMca> {
+impl<M: Machine> Status for Shown<M> {
     fn get(&self) -> Instance {
-        self.instance(SenderMca::status)
+        let inner = self.locked();
+        Instance {
+            mca: ChannelStatus {
+                state: inner.state,
+                ..inner.machine.status()
+            },
+            connection: inner.connection.clone(),
+            failed_at: inner.failed_at,
+            fault: inner.machine.fault().cloned(),
+            history: inner.history.clone(),
+            compression: self.packing.status(),
+            frames_sent: self.frames_sent.load(Ordering::Relaxed),
+            frames_received: self.frames_received.load(Ordering::Relaxed),
+        }
     }
 
     fn state(&self) -> ChannelState {
@@ -185,23 +212,40 @@ impl Status for Shown<SenderMca> {
     }
 }
 
-impl Status for Shown<ReceiverMca> {
-    fn get(&self) -> Instance {
-        self.instance(ReceiverMca::status)
+/// The state machine of a channel end.
+pub(crate) trait Machine: std::fmt::Debug + Send {
+    fn status(&self) -> ChannelStatus;
+
+    fn fault(&self) -> Option<&ChannelFault>;
+}
+
+impl Machine for SenderMca {
+    fn status(&self) -> ChannelStatus {
+        Self::status(self)
     }
 
-    fn state(&self) -> ChannelState {
-        self.locked().state
+    fn fault(&self) -> Option<&ChannelFault> {
+        Self::fault(self)
     }
 }
 
-impl Status for Shown<RequesterMca> {
-    fn get(&self) -> Instance {
-        self.instance(RequesterMca::status)
+impl Machine for ReceiverMca {
+    fn status(&self) -> ChannelStatus {
+        Self::status(self)
     }
 
-    fn state(&self) -> ChannelState {
-        self.locked().state
+    fn fault(&self) -> Option<&ChannelFault> {
+        Self::fault(self)
+    }
+}
+
+impl Machine for RequesterMca {
+    fn status(&self) -> ChannelStatus {
+        Self::status(self)
+    }
+
+    fn fault(&self) -> Option<&ChannelFault> {
+        None
     }
 }
 

@@ -1,18 +1,20 @@
-//! `PING CHANNEL`: whether the partner would admit the channel, and bytes come back as they went.
+//! `PING CHANNEL`: whether the partner would admit the channel and its sequence numbers, and bytes come back as they went.
 
 use core::fmt;
 
 use bytes::Bytes;
-use ferrymq_channel::{Address, Close, CloseReason, SenderConfig};
+use ferrymq_channel::{Address, Close, CloseReason, SenderConfig, predict_sequence_error};
+use ferrymq_engine::{Reply, Request, sender_row_at_start};
 use ferrymq_objects::{QueueManager, SenderChannel};
-use ferrymq_proto::channel_v1 as pb;
-use ferrymq_proto::channel_v1::channel_client::ChannelClient;
-use ferrymq_types::{ReasonCode, mqrccf};
+use ferrymq_types::{ChannelName, ReasonCode, ReceiverRow, SenderRow, mqrccf};
 
 use crate::channels::Dialer;
 use crate::channels::locator::{Destination, Locator};
 use crate::channels::sender_task::CONNECT_TIMEOUT;
 use crate::channels::wire;
+use crate::engine_thread::handle::{QueueManagerHandle, unexpected};
+use crate::schema::channel::v1 as pb;
+use crate::schema::channel::v1::channel_client::ChannelClient;
 use crate::text::with_causes;
 
 /// Most bytes of test data that are sent back.
@@ -72,7 +74,7 @@ impl fmt::Display for PingFailure {
     }
 }
 
-/// Sends `data` to the first address of `CONNAME` that answers, and compares what comes back.
+/// Sends `data` to the first address of `CONNAME` that admits the channel, and compares what comes back.
 pub(crate) async fn ping(
     dialer: &Dialer,
     definition: SenderChannel,
@@ -85,32 +87,120 @@ pub(crate) async fn ping(
         let text = "it has no CONNAME; its requester opens the connection";
         return Err(PingFailure::error("AMQ8214E", text));
     }
+    let (handle, name) = (&dialer.handle, &config.channel.base.name);
+    let stored = sender_row(handle, name).await?;
+    let row = sender_row_at_start(objects, name, stored.clone());
+    let sent_to = row.only_partner().map(|(name, _)| name.clone());
+    let partner = config.partner.clone().or(sent_to);
     let request = pb::PingRequest {
         version: ferrymq_channel::PROTOCOL_VERSION,
         channel: config.channel.base.name.to_string(),
         queue_manager: config.queue_manager.to_string(),
-        partner: config
-            .partner
+        partner: partner
             .as_ref()
             .map(ToString::to_string)
             .unwrap_or_default(),
         data: data.clone(),
+        queue_manager_id: Bytes::copy_from_slice(config.queue_manager_id.as_bytes()),
     };
     let destination = Destination {
-        channel: config.channel.base,
+        channel: config.channel.base.clone(),
         addresses: config.addresses.clone(),
-        partner: config.partner,
+        partner,
         is_requester: false,
     };
     let locator = Locator::new(dialer.clone(), destination, None);
-    let mut unreachable = Vec::new();
+    let (mut unreachable, mut refused) = (Vec::new(), None);
     for address in &config.addresses {
-        match call(&locator, address, request.clone()).await {
-            Ok(response) => return compare(response, &data),
-            Err(text) => unreachable.push(format!("{address}: {text}")),
+        let mut response = match call(&locator, address, request.clone()).await {
+            Ok(response) => response,
+            Err(text) => {
+                unreachable.push(format!("{address}: {text}"));
+                continue;
+            }
+        };
+        let numbers = response.numbers.take();
+        if let Err(failure) = compare(response, &data) {
+            // The channel would try its next address too.
+            refused.get_or_insert(failure);
+            continue;
         }
+        return match numbers {
+            // If the row has changed, the channel has run meanwhile and compared the numbers itself.
+            Some(numbers) if sender_row(handle, name).await? == stored => {
+                compare_numbers(&config, &row, &numbers)
+            }
+            Some(_) | None => Ok(()),
+        };
     }
-    Err(PingFailure::unreachable(unreachable.join("; ")))
+    Err(refused.unwrap_or_else(|| PingFailure::unreachable(unreachable.join("; "))))
+}
+
+async fn rows(handle: &QueueManagerHandle) -> Result<(Vec<SenderRow>, Vec<ReceiverRow>), String> {
+    let failure = match handle.connect().ask(Request::ChannelRows).await {
+        Ok(Reply::Channels {
+            senders, receivers, ..
+        }) => return Ok((senders, receivers)),
+        Ok(_) => unexpected(),
+        Err(failure) => failure,
+    };
+    Err(format!(
+        "the sequence numbers cannot be read: {}",
+        failure.reason
+    ))
+}
+
+async fn sender_row(
+    handle: &QueueManagerHandle,
+    channel: &ChannelName,
+) -> Result<Option<SenderRow>, PingFailure> {
+    let (senders, _) = rows(handle)
+        .await
+        .map_err(|text| PingFailure::error("AMQ9509E", text))?;
+    Ok(senders.into_iter().find(|row| row.channel == *channel))
+}
+
+/// What this queue manager has stored for the sender that pings it.
+pub(crate) async fn receiver_numbers(
+    handle: &QueueManagerHandle,
+    channel: &ChannelName,
+    sender: &[u8],
+) -> Result<pb::ReceiverNumbers, Close> {
+    let (_, receivers) = rows(handle)
+        .await
+        .map_err(|text| Close::new(CloseReason::QueueManagerStopping, text))?;
+    let row = receivers
+        .into_iter()
+        .find(|row| row.channel == *channel && row.sender.as_bytes() == sender);
+    let numbers = row.map(|row| pb::ReceiverNumbers {
+        generation: row.generation,
+        last_committed: row.last_committed,
+        last_batch: wire::id(row.last_batch),
+        reset_to: row.reset_to,
+    });
+    Ok(numbers.unwrap_or_default())
+}
+
+fn compare_numbers(
+    config: &SenderConfig,
+    row: &SenderRow,
+    numbers: &pb::ReceiverNumbers,
+) -> Result<(), PingFailure> {
+    let last_batch = wire::unit_of_work(&numbers.last_batch)
+        .map_err(|error| PingFailure::error("AMQ9207E", error.to_string()))?;
+    let receiver = (numbers.generation > 0).then(|| ReceiverRow {
+        channel: row.channel.clone(),
+        sender: config.queue_manager_id,
+        sender_name: config.queue_manager.clone(),
+        generation: numbers.generation,
+        last_committed: numbers.last_committed,
+        last_batch,
+        reset_to: numbers.reset_to,
+    });
+    match predict_sequence_error(row, config.channel.sequence_wrap, receiver.as_ref()) {
+        Some(event) => Err(PingFailure::error("AMQ9526E", event.to_string())),
+        None => Ok(()),
+    }
 }
 
 async fn call(
@@ -159,7 +249,15 @@ mod tests {
     #[test]
     fn data_that_comes_back_different_is_a_ping_error() {
         let sent = Bytes::from_static(b"0123456789abcdef");
-        let answer = |result| compare(pb::PingResponse { result }, &sent);
+        let answer = |result| {
+            compare(
+                pb::PingResponse {
+                    result,
+                    numbers: None,
+                },
+                &sent,
+            )
+        };
         let data =
             |bytes: &'static [u8]| Some(pb::ping_response::Result::Data(Bytes::from_static(bytes)));
         assert_eq!(answer(data(b"0123456789abcdef")), Ok(()));

@@ -6,12 +6,11 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use ferrymq_channel::{
-    Answer, AskId, Bind, ChannelState, Close, CloseReason, Event, ReceiverConfig, ReceiverEffect,
-    ReceiverFrame, ReceiverInput, ReceiverMca, ReceiverTimer, SenderFrame,
+    Answer, AskId, Bind, ChannelState, Close, CloseReason, DeadLetterSetting, ReceiverConfig,
+    ReceiverEffect, ReceiverFrame, ReceiverInput, ReceiverMca, ReceiverTimer, SenderFrame,
 };
 use ferrymq_engine::{Failure, Request};
 use ferrymq_objects::ReceiverChannel;
-use ferrymq_proto::channel_v1 as pb;
 use ferrymq_types::Timestamp;
 use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
@@ -22,8 +21,11 @@ use tracing::error;
 
 use crate::authorities::ReceiverAuthority;
 use crate::channels::wire::{self, Assembler};
-use crate::channels::{ChannelInitiator, ConnectionStatus, Shown, Status as _, events, report};
+use crate::channels::{
+    ChannelInitiator, ConnectionStatus, Shown, Status as _, events, report, wire_details,
+};
 use crate::engine_thread::handle::{Asked, Connection, stopping};
+use crate::schema::channel::v1 as pb;
 
 /// Frames that are handed in together at most.
 const GATHER_MAX: usize = 256;
@@ -53,8 +55,6 @@ pub(crate) struct Bound {
     pub(crate) responses: mpsc::Sender<Result<pb::RunResponse, Status>>,
     /// The connection, if it was made here: it lasts as long as the conversation.
     pub(crate) connection: Option<ferrymq_transport::Connection>,
-    /// A replicated server also ends the channel in good order when it hands over, so its requester must not forget its start.
-    pub(crate) stays_started: bool,
 }
 
 /// Runs the conversation of a partner that has bound, to its end.
@@ -66,6 +66,11 @@ pub(crate) async fn converse(initiator: &Arc<ChannelInitiator>, bound: Bound) {
     let machine = Arc::new(Shown::new(machine, ChannelState::Inactive, bound.status));
     let mut assembler = bound.assembler;
     assembler.packing = Arc::clone(machine.packing());
+    if let Some(count) = assembler.fast_count {
+        initiator
+            .fast_counts()
+            .hand_to(&machine, &bound.bind, count);
+    }
     let (inputs, receiver) = mpsc::unbounded_channel();
     let channel = bound.bind.channel.clone();
     let registration = initiator.register(channel.clone(), inputs, machine.clone());
@@ -73,21 +78,21 @@ pub(crate) async fn converse(initiator: &Arc<ChannelInitiator>, bound: Bound) {
     connection.run_as(bound.authority.user()).await;
     let tls = initiator.dialer().connections.tls();
     let is_partner = tls.is_some_and(|tls| tls.current().is_partner_channel(channel.as_str()));
+    let (sender, id) = (&bound.bind.queue_manager, bound.bind.queue_manager_id);
+    let is_member = initiator.dialer().check_partner_name(&channel, sender, id);
+    let sender = is_member.then(|| sender.clone());
     let conversation = Conversation {
         machine,
         connection,
-        authority: bound.authority.of_partner(is_partner),
+        authority: bound.authority.of_partner(is_partner).reporting_to(sender),
         frames: bound.frames,
         assembler,
         responses: bound.responses,
         inputs: receiver,
     };
     let first = SenderFrame::Bind(bound.bind);
-    let (frames, in_order) = run(conversation, ReceiverInput::FrameReceived(first)).await;
+    let frames = Box::pin(run(conversation, ReceiverInput::FrameReceived(first))).await;
     drop(registration);
-    if in_order && !bound.stays_started {
-        initiator.partner_ended(&channel).await;
-    }
     if let Some(connection) = bound.connection {
         wire::read_out(frames).await;
         drop(connection);
@@ -125,16 +130,10 @@ struct Running {
     connected: bool,
     /// How the connection ended, behind the frames that were handed in.
     ended: Option<ReceiverInput>,
-    /// The partner ended the conversation in good order.
-    in_order: bool,
 }
 
-/// Runs a conversation to its end, and gives back the stream of what comes in, and whether the partner ended it in good order.
-/// `first` is the bind.
-async fn run(
-    conversation: Conversation,
-    first: ReceiverInput,
-) -> (Streaming<pb::RunRequest>, bool) {
+/// Runs a conversation to its end, and gives back the stream of what comes in. `first` is the bind.
+async fn run(conversation: Conversation, first: ReceiverInput) -> Streaming<pb::RunRequest> {
     let mut running = Running {
         conversation,
         timers: BTreeMap::new(),
@@ -145,7 +144,6 @@ async fn run(
         is_stopping: false,
         connected: true,
         ended: None,
-        in_order: false,
     };
     let mut input = first;
     loop {
@@ -157,6 +155,12 @@ async fn run(
             .clock()
             .now();
         let machine = &running.conversation.machine;
+        if matches!(input, ReceiverInput::TimerFired(_)) {
+            let at = machine.last_activity(now);
+            machine.with(|m| m.note_activity(at));
+        }
+        let objects = running.conversation.connection.queue_manager().objects();
+        machine.with(move |m| m.set_dead_letter(DeadLetterSetting::of(&objects)));
         machine.with(|m| m.handle(now, input, &mut effects));
         for effect in effects {
             if !matches!(effect, ReceiverEffect::Ask { .. }) {
@@ -167,7 +171,7 @@ async fn run(
         running.send_requests().await;
         if running.conversation.machine.with(|m| m.is_closed()) {
             // Dropping the connection to the queue manager backs out what was not committed.
-            return (running.conversation.frames, running.in_order);
+            return running.conversation.frames;
         }
         input = running.next().await;
     }
@@ -360,7 +364,11 @@ impl Running {
                     let packing = self.conversation.machine.packing();
                     packing.begin(accepted.message_compression, accepted.message_length_max);
                 }
-                let frame = Ok(wire::receiver_to_wire(frame));
+                let details = self.conversation.machine.with(|m| m.details());
+                let frame = Ok(pb::RunResponse {
+                    details: Some(wire_details::to_wire(details)),
+                    ..wire::receiver_to_wire(frame)
+                });
                 let responses = &self.conversation.responses;
                 let sent = tokio::time::timeout(SEND_TIMEOUT, responses.send(frame));
                 // A connection that is gone shows as the end of the frames that come in.
@@ -391,7 +399,6 @@ impl Running {
             ),
             ReceiverEffect::Report(event) => {
                 self.conversation.machine.note(&event);
-                self.in_order |= event == Event::Ended;
                 let status = self.conversation.machine.get().mca;
                 report(
                     self.conversation.connection.queue_manager().name(),

@@ -4,11 +4,10 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use ferrymq_channel::{
-    Address, Close, PROTOCOL_VERSION, RequesterEffect, RequesterInput, RequesterMca, SenderFrame,
+    Address, ChannelStatus, Close, PROTOCOL_VERSION, RequesterEffect, RequesterInput, RequesterMca,
+    SenderFrame,
 };
 use ferrymq_objects::ReceiverChannel;
-use ferrymq_proto::channel_v1 as pb;
-use ferrymq_proto::channel_v1::channel_client::ChannelClient;
 use ferrymq_types::QueueManagerName;
 use futures::future::BoxFuture;
 use futures::{FutureExt as _, StreamExt as _};
@@ -23,6 +22,8 @@ use crate::channels::{
     Assembler, ChannelInitiator, FRAME_BYTES_MAX, Shown, Status as _, report, wire,
 };
 use crate::clock::Clock;
+use crate::schema::channel::v1 as pb;
+use crate::schema::channel::v1::channel_client::ChannelClient;
 use crate::text::with_causes;
 
 /// How long a partner may take to answer a call: it opens its transmission queue first, and may have to end an older conversation.
@@ -33,8 +34,16 @@ pub(crate) struct RequesterTask {
     pub(crate) machine: Arc<Shown<RequesterMca>>,
     /// Weak: the initiator owns this task.
     pub(crate) initiator: Weak<ChannelInitiator>,
-    /// From operators, definitions, and conversations that begin.
-    pub(crate) inputs: mpsc::UnboundedReceiver<RequesterInput>,
+    /// From operators, definitions, and conversations that begin or end.
+    pub(crate) inputs: mpsc::UnboundedReceiver<RequesterJob>,
+}
+
+/// What the initiator has for a requester.
+#[derive(Debug)]
+pub(crate) enum RequesterJob {
+    Input(RequesterInput),
+    /// See [`RequesterMca::call_again`].
+    CallAgain(Box<ChannelStatus>),
 }
 
 /// What became of a call.
@@ -59,7 +68,7 @@ impl RequesterTask {
         let mut timer: Option<tokio::time::Instant> = None;
         let mut calling: Option<BoxFuture<'static, Answered>> = None;
         let mut locator: Option<Locator> = None;
-        // A server cannot restart the channel after a failover, so this end calls again.
+        // After a failover it waits neither for the old connection to fail nor for its timer.
         let mut takeover: Option<BoxFuture<'static, ()>> = None;
         loop {
             let Some(initiator) = self.initiator.upgrade() else {
@@ -74,19 +83,19 @@ impl RequesterTask {
                     None => std::future::pending().await,
                 }
             };
-            let input = tokio::select! {
-                input = self.inputs.recv() => match input {
-                    Some(input) => input,
+            let job = tokio::select! {
+                job = self.inputs.recv() => match job {
+                    Some(job) => job,
                     None => return,
                 },
                 () = maybe(&mut takeover) => {
                     takeover = None;
-                    RequesterInput::StartRequested
+                    RequesterJob::Input(RequesterInput::StartRequested)
                 }
                 answered = maybe(&mut calling) => {
                     calling = None;
                     takeover = locator.clone().map(|locator| locator.takeover(None).boxed());
-                    match answered {
+                    RequesterJob::Input(match answered {
                         Answered::Closed(close) => RequesterInput::CallClosed(close),
                         Answered::Failed(DialError { text, refused }) => {
                             RequesterInput::CallFailed { text, refused }
@@ -99,19 +108,21 @@ impl RequesterTask {
                             }
                             continue;
                         }
-                    }
+                    })
                 }
                 () = wakeup => {
                     timer = None;
-                    RequesterInput::TimerFired
+                    RequesterJob::Input(RequesterInput::TimerFired)
                 }
             };
-            if matches!(input, RequesterInput::StopRequested(_)) {
+            if matches!(job, RequesterJob::Input(RequesterInput::StopRequested(_))) {
                 takeover = None;
             }
             let mut effects = Vec::new();
-            self.machine
-                .with(|m| m.handle(clock.now(), input, &mut effects));
+            self.machine.with(|m| match job {
+                RequesterJob::Input(input) => m.handle(clock.now(), input, &mut effects),
+                RequesterJob::CallAgain(ended) => m.call_again(clock.now(), &ended, &mut effects),
+            });
             for effect in effects {
                 match effect {
                     RequesterEffect::Call { address } => {
@@ -121,7 +132,15 @@ impl RequesterTask {
                     RequesterEffect::HangUp => calling = None,
                     RequesterEffect::SetTimer { at } => timer = Some(clock.instant(at)),
                     RequesterEffect::CancelTimer => timer = None,
-                    RequesterEffect::StateChanged(state) => self.machine.show(state),
+                    RequesterEffect::StateChanged(state) => {
+                        self.machine.show(state);
+                        if let Some(initiator) = self.initiator.upgrade() {
+                            let name = self
+                                .machine
+                                .with(|m| m.config().receiver.channel.base.name.clone());
+                            initiator.state_changed(&name, state);
+                        }
+                    }
                     RequesterEffect::Report(event) => {
                         self.machine.note(&event);
                         let status = self.machine.get().mca;
@@ -183,7 +202,10 @@ impl Calling {
                 .unwrap_or_default(),
         });
         // It is the first frame: there is room.
-        drop(responses.try_send(Ok(pb::RunResponse { frame: Some(call) })));
+        drop(responses.try_send(Ok(pb::RunResponse {
+            frame: Some(call),
+            details: None,
+        })));
         let mut client = ChannelClient::new(connection.channel())
             .max_decoding_message_size(FRAME_BYTES_MAX)
             .max_encoding_message_size(FRAME_BYTES_MAX);
@@ -219,7 +241,6 @@ impl Calling {
                     assembler,
                     responses,
                     connection: Some(connection),
-                    stays_started: self.locator.partner().is_some(),
                 })))
             }
             Some(SenderFrame::Close(close)) => Ok(Answered::Closed(close)),

@@ -1,18 +1,16 @@
 //! Runs one sending channel: performs the effects of its machine, in their order, and adds nothing.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use ferrymq_authority::PeerPattern;
 use ferrymq_channel::{
-    Address, Answer, AskId, Caller, ChannelState, ReceiverFrame, SenderEffect, SenderFrame,
-    SenderInput, SenderMca, SenderTimer,
+    Address, Answer, AskId, Caller, ChannelState, ReceiverDetails, ReceiverFrame, SenderEffect,
+    SenderFrame, SenderInput, SenderMca, SenderTimer,
 };
 use ferrymq_objects::ChannelBase;
-use ferrymq_proto::channel_v1 as pb;
-use ferrymq_proto::channel_v1::channel_client::ChannelClient;
 use ferrymq_tls::ServerRule;
 use ferrymq_transport::{ConnectError, Target};
 use ferrymq_types::Timestamp;
@@ -23,17 +21,21 @@ use tokio::sync::mpsc;
 use tokio::time::Instant;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Streaming;
-use tracing::error;
+use tracing::{error, warn};
 
 use crate::channel_tls;
 use crate::channels::late_settlements::{LateSettlements, Requests};
 use crate::channels::locator::{Destination, Locator};
 use crate::channels::unsent::Unsent;
 use crate::channels::{
-    ConnectionStatus, EPOCH_KEY, Packing, Shown, Status as _, events, health, report, wire,
+    ChannelInitiator, ConnectionStatus, EPOCH_KEY, Packing, Shown, Status as _, events, health,
+    report, wire, wire_details,
 };
 use crate::connections::Connections;
 use crate::engine_thread::handle::{Asked, Connection, QueueManagerHandle, stopping};
+use crate::host::Host;
+use crate::schema::channel::v1 as pb;
+use crate::schema::channel::v1::channel_client::ChannelClient;
 use crate::text::with_causes;
 
 /// How long connecting and the TLS handshake may take.
@@ -45,6 +47,7 @@ pub(super) const FRAMES_MAX: usize = 64;
 /// Opens connections to partners.
 #[derive(Debug, Clone)]
 pub(crate) struct Dialer {
+    pub(crate) host: Arc<Host>,
     pub(crate) connections: Arc<Connections>,
     /// The queue manager whose channels it connects.
     pub(crate) handle: QueueManagerHandle,
@@ -205,6 +208,7 @@ pub(super) fn server_status(
         cipher_suite: server.cipher_suite,
         issuer: issuer.unwrap_or_default(),
         user: String::new(),
+        activity: connection.activity(),
     };
     (subject.unwrap_or_default(), status)
 }
@@ -214,6 +218,8 @@ pub(crate) struct SenderTask {
     pub(crate) machine: Arc<Shown<SenderMca>>,
     pub(crate) connection: Connection,
     pub(crate) dialer: Dialer,
+    /// Weak: the initiator owns this task.
+    pub(crate) initiator: Weak<ChannelInitiator>,
     /// From operators, triggers and definitions.
     pub(crate) inputs: mpsc::UnboundedReceiver<SenderInput>,
     /// From requesters. Without them the task ends when its machine is at rest.
@@ -277,6 +283,10 @@ impl SenderTask {
             let mut effects = Vec::new();
             let now = running.task.connection.queue_manager().clock().now();
             let machine = &running.task.machine;
+            if matches!(input, SenderInput::TimerFired(_)) {
+                let at = machine.last_activity(now);
+                machine.with(|m| m.note_activity(at));
+            }
             machine.with(|m| m.handle(now, input, &mut effects));
             for effect in effects {
                 if !may_precede_settlement(&effect) {
@@ -286,6 +296,7 @@ impl SenderTask {
                 running.perform(effect, now).await;
             }
         }
+        running.warn_of_unconfirmed();
     }
 }
 
@@ -360,13 +371,19 @@ impl Running {
                 frame = receive(incoming) => {
                     let counter = &self.task.machine.frames_received;
                     counter.fetch_add(1, Ordering::Relaxed);
-                    if let Ok(ReceiverFrame::BindAccepted(accepted)) = &frame {
+                    if let Ok((ReceiverFrame::BindAccepted(accepted), _)) = &frame {
                         let length_max = accepted.message_length_max;
                         let packing = self.task.machine.packing();
                         packing.begin(accepted.message_compression, length_max);
+                        let channel = self.task.machine.get().mca.channel;
+                        let (name, id) = (&accepted.queue_manager, accepted.queue_manager_id);
+                        self.task.dialer.check_partner_name(&channel, name, id);
                     }
                     return Some(match frame {
-                        Ok(frame) => SenderInput::FrameReceived(frame),
+                        Ok((frame, details)) => {
+                            self.task.machine.with(|m| m.note_details(details));
+                            SenderInput::FrameReceived(frame)
+                        }
                         Err(text) => {
                             self.hang_up();
                             SenderInput::Disconnected { text }
@@ -380,6 +397,18 @@ impl Running {
                     }
                 }
             }
+        }
+    }
+
+    /// No later bind will compare the counts of fast messages.
+    fn warn_of_unconfirmed(&self) {
+        let (count, channel) = self
+            .task
+            .machine
+            .with(|m| (m.unconfirmed_fast(), m.config().channel.base.name.clone()));
+        if count > 0 {
+            let qmgr = self.task.connection.queue_manager().name();
+            warn!(id = "FMQ9805W", qmgr = %qmgr, channel = %channel, count, "fast non-persistent messages may be lost: the partner never confirmed them");
         }
     }
 
@@ -456,8 +485,13 @@ impl Running {
                 }
                 ferrymq_store::crash_point("channel.before_send");
                 if self.link.is_some() {
-                    let packing = self.task.machine.packing();
-                    self.unsent.push(frame, now, packing).await;
+                    if let SenderFrame::Bind(bind) = frame {
+                        let count = self.task.machine.with(|m| m.fast_count());
+                        self.unsent.push_bind(bind, count);
+                    } else {
+                        let packing = self.task.machine.packing();
+                        self.unsent.push(frame, now, packing).await;
+                    }
                     self.hand_on();
                 }
                 ferrymq_store::crash_point("channel.after_send");
@@ -492,11 +526,14 @@ impl Running {
                     self.task.connection.queue_manager(),
                     state,
                 );
+                let name = self
+                    .task
+                    .machine
+                    .with(|m| m.config().channel.base.name.clone());
+                if let Some(initiator) = self.task.initiator.upgrade() {
+                    initiator.state_changed(&name, state);
+                }
                 if let Some(health) = health(state) {
-                    let name = self
-                        .task
-                        .machine
-                        .with(|m| m.config().channel.base.name.clone());
                     let queue_manager = self.task.connection.queue_manager();
                     queue_manager.channel_changed(name, health);
                 }
@@ -610,15 +647,21 @@ pub(super) async fn maybe<T>(future: &mut Option<BoxFuture<'static, T>>) -> T {
 }
 
 /// The next frame of the partner, or how the connection ended.
-async fn receive(incoming: Option<Incoming<'_>>) -> Result<ReceiverFrame, String> {
+async fn receive(
+    incoming: Option<Incoming<'_>>,
+) -> Result<(ReceiverFrame, ReceiverDetails), String> {
     let Some((frames, connection)) = incoming else {
         return std::future::pending().await;
     };
     match frames.next().await {
-        Some(Ok(frame)) => wire::receiver_from_wire(frame).map_err(|error| {
-            error!(id = "AMQ9207E", "a partner sent a malformed frame: {error}");
-            error.to_string()
-        }),
+        Some(Ok(frame)) => {
+            let details = wire_details::from_wire(frame.details.unwrap_or_default());
+            let frame = wire::receiver_from_wire(frame).map_err(|error| {
+                error!(id = "AMQ9207E", "a partner sent a malformed frame: {error}");
+                error.to_string()
+            })?;
+            Ok((frame, details))
+        }
         Some(Err(status)) => Err(match connection.and_then(|c| c.failure()) {
             Some(error) => with_causes(&error),
             None => wire::explain(&status),

@@ -3,13 +3,13 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use ferrymq_channel::SenderFrame;
-use ferrymq_proto::channel_v1 as pb;
+use ferrymq_channel::{Bind, FastCount, SenderFrame};
 use ferrymq_types::Timestamp;
 use tokio::sync::mpsc;
 
 use crate::channels::compression::apart;
-use crate::channels::{Packing, sender_to_wire};
+use crate::channels::{Packing, sender_to_wire, wire};
+use crate::schema::channel::v1 as pb;
 
 /// Frames that wait for room, in order.
 #[derive(Debug, Default)]
@@ -44,6 +44,11 @@ impl Unsent {
         }
         self.frames.extend(frames.into_iter().map(|f| (f, false)));
         self.frames.extend(last.map(|f| (f, is_fast)));
+    }
+
+    pub(super) fn push_bind(&mut self, bind: Bind, count: FastCount) {
+        self.frames
+            .push_back((wire::bind_to_wire(bind, Some(count)), false));
     }
 
     /// Hands on what there is room for; says how many frames.

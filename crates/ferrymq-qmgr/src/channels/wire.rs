@@ -6,11 +6,10 @@ use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use ferrymq_channel::{
-    BatchConfirmed, BatchEnd, BatchMessage, Bind, BindAccepted, Close, CloseReason, FastMessage,
-    MessageRefused, ReceiverFrame, SenderFrame, Withdraw,
+    BatchConfirmed, BatchEnd, BatchMessage, Bind, BindAccepted, Close, CloseReason, FastCount,
+    FastMessage, MessageRefused, ReceiverFrame, SenderFrame, Withdraw,
 };
 use ferrymq_objects::MessageCompression;
-use ferrymq_proto::channel_v1 as pb;
 use ferrymq_proto::{convert, v1};
 use ferrymq_types::{
     ChannelName, Message, MessageDescriptor, QueueManagerId, QueueManagerName, ReasonCode,
@@ -20,6 +19,7 @@ use futures::StreamExt as _;
 
 use crate::channels::compression::{Packing, UnfoldError, apart};
 use crate::channels::failure_history;
+use crate::schema::channel::v1 as pb;
 use crate::text::with_causes;
 
 /// Data bytes of one frame.
@@ -64,7 +64,7 @@ pub(crate) enum FrameError {
     Unfold(#[from] UnfoldError),
 }
 
-fn unit_of_work(bytes: &[u8]) -> Result<UnitOfWorkId, FrameError> {
+pub(super) fn unit_of_work(bytes: &[u8]) -> Result<UnitOfWorkId, FrameError> {
     convert::id(bytes, UnitOfWorkId::LENGTH, UnitOfWorkId::from_slice)
         .map_err(|_| FrameError::Field("batch"))
         .map(Option::unwrap_or_default)
@@ -81,11 +81,45 @@ fn queue_manager(name: &str) -> Result<QueueManagerName, FrameError> {
     QueueManagerName::new(name).map_err(|_| FrameError::Field("queue_manager"))
 }
 
-fn id(id: UnitOfWorkId) -> Bytes {
+pub(super) fn id(id: UnitOfWorkId) -> Bytes {
     if id.is_none() {
         Bytes::new()
     } else {
         Bytes::copy_from_slice(id.as_bytes())
+    }
+}
+
+pub(super) fn bind_to_wire(b: Bind, count: Option<FastCount>) -> pb::RunRequest {
+    let bind = pb::Bind {
+        version: b.version,
+        channel: b.channel.to_string(),
+        queue_manager: b.queue_manager.to_string(),
+        queue_manager_id: Bytes::copy_from_slice(b.queue_manager_id.as_bytes()),
+        partner: b.partner.map(|p| p.to_string()).unwrap_or_default(),
+        generation: b.generation,
+        last_confirmed: b.last_confirmed,
+        last_sent: b.last_sent,
+        start: b.start,
+        last_batch: id(b.last_batch),
+        batch_size: b.batch_size,
+        batch_window: b.batch_window,
+        message_length_max: b.message_length_max,
+        sequence_wrap: b.sequence_wrap,
+        heartbeat_interval: b.heartbeat_interval,
+        fast: b.fast,
+        message_compression: b
+            .message_compression
+            .into_iter()
+            .map(compression_to_wire)
+            .collect(),
+        product_version: b.product_version,
+        fast_count: count.map(|count| pb::FastCount {
+            id: count.id,
+            received: count.received,
+        }),
+    };
+    pb::RunRequest {
+        frame: Some(pb::run_request::Frame::Bind(bind)),
     }
 }
 
@@ -98,30 +132,7 @@ pub(crate) fn sender_to_wire(
     use pb::run_request::Frame;
     let whole = |frame| vec![pb::RunRequest { frame: Some(frame) }];
     match frame {
-        SenderFrame::Bind(b) => whole(Frame::Bind(pb::Bind {
-            version: b.version,
-            channel: b.channel.to_string(),
-            queue_manager: b.queue_manager.to_string(),
-            queue_manager_id: Bytes::copy_from_slice(b.queue_manager_id.as_bytes()),
-            partner: b.partner.map(|p| p.to_string()).unwrap_or_default(),
-            generation: b.generation,
-            last_confirmed: b.last_confirmed,
-            last_sent: b.last_sent,
-            start: b.start,
-            last_batch: id(b.last_batch),
-            batch_size: b.batch_size,
-            batch_window: b.batch_window,
-            message_length_max: b.message_length_max,
-            sequence_wrap: b.sequence_wrap,
-            heartbeat_interval: b.heartbeat_interval,
-            fast: b.fast,
-            message_compression: b
-                .message_compression
-                .into_iter()
-                .map(compression_to_wire)
-                .collect(),
-            product_version: b.product_version,
-        })),
+        SenderFrame::Bind(b) => vec![bind_to_wire(b, None)],
         SenderFrame::Message(m) => {
             let cut = cut(&m.message, now, packing);
             let mut frames = whole(Frame::Message(pb::BatchMessage {
@@ -236,6 +247,8 @@ pub(crate) struct Assembler {
     pending: Option<Pending>,
     /// What was agreed of compressed data.
     pub(crate) packing: Arc<Packing>,
+    /// What came with the bind.
+    pub(super) fast_count: Option<FastCount>,
 }
 
 #[derive(Debug)]
@@ -281,6 +294,9 @@ impl Assembler {
         }
         if self.pending.is_some() {
             return Err(FrameError::Chunks);
+        }
+        if let Frame::Bind(bind) = &frame {
+            self.fast_count = bind.fast_count.map(|it| FastCount::new(it.id, it.received));
         }
         let (message, following) = match &frame {
             Frame::Message(m) => (&m.message, m.following),
@@ -371,12 +387,16 @@ fn message(
     let message = message.ok_or(FrameError::Field("message"))?;
     let mut descriptor = message.descriptor.unwrap_or_default();
     let failure = failure_history::detach(&mut descriptor, hops);
-    let descriptor =
+    let mut descriptor =
         convert::channel_descriptor(descriptor, now).map_err(FrameError::Descriptor)?;
+    descriptor.channel_hops = hops;
+    if descriptor.hops() == 0 {
+        // The authority check tells a receiver's own reports by this count.
+        descriptor.add_hop();
+    }
     Ok(Message {
         descriptor: MessageDescriptor {
             failure,
-            channel_hops: hops,
             // A name that is none says nothing; the message is as good without it.
             put_queue_manager: QueueManagerName::new(put_queue_manager).ok(),
             ..descriptor
@@ -470,7 +490,10 @@ pub(crate) fn receiver_to_wire(frame: ReceiverFrame) -> pb::RunResponse {
         ReceiverFrame::Heartbeat { answer } => Frame::Heartbeat(pb::Heartbeat { answer }),
         ReceiverFrame::Close(c) => Frame::Close(close_to_wire(c)),
     };
-    pb::RunResponse { frame: Some(frame) }
+    pb::RunResponse {
+        frame: Some(frame),
+        details: None,
+    }
 }
 
 /// A receiver's frame from the wire.
@@ -608,6 +631,19 @@ mod tests {
             }
             assert_eq!(got, Some(frame), "{length}");
         }
+    }
+
+    #[test]
+    fn a_received_message_has_crossed_a_channel_whatever_its_sender_says() {
+        let mut frame = batch_message(1);
+        if let SenderFrame::Message(sent) = &mut frame {
+            sent.message.descriptor.channel_hops = 0;
+        }
+        let sent = sender_to_wire(frame, NOW).remove(0);
+        let Ok(Some(SenderFrame::Message(received))) = Assembler::default().take(sent, NOW) else {
+            panic!("no message");
+        };
+        assert_eq!(received.message.descriptor.hops(), 1);
     }
 
     #[test]

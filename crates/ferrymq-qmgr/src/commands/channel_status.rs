@@ -7,7 +7,9 @@ use std::sync::atomic::Ordering::Relaxed;
 use ferrymq_channel as mca;
 use ferrymq_engine::QueueStatistics;
 use ferrymq_mqsc::{ChannelState, ChannelStatus};
-use ferrymq_objects::{Channel, MessageCompression, MessageSpeed, ObjectKind, QueueManager};
+use ferrymq_objects::{
+    Channel, MessageCompression, MessageSpeed, ObjectKind, QueueManager, SenderChannel,
+};
 use ferrymq_types::{ChannelName, QueueName};
 
 use crate::channels::{ConnectionStatus, Instance};
@@ -110,6 +112,31 @@ pub(super) fn channel_status(
         stop_requested: s.stop_requested,
         mca_running: running,
         ..ChannelStatus::new(s.channel, kind, state)
+    }
+}
+
+/// `LASTERR` of an instance that has one, with its channel and `CONNAME`.
+pub(super) fn last_error(instance: &Instance) -> Option<((ChannelName, String), String)> {
+    let s = &instance.mca;
+    let key = (s.channel.clone(), s.connection_name.clone());
+    (!s.last_error.is_empty()).then(|| (key, s.last_error.clone()))
+}
+
+/// An inactive sender has a current status only while it is held.
+pub(super) fn inactive_sender(
+    sender: &SenderChannel,
+    queues: &BTreeMap<QueueName, QueueStatistics>,
+) -> ChannelStatus {
+    let waiting = queues.get(&sender.transmission_queue);
+    ChannelStatus {
+        connection_name: sender.connection_name.clone(),
+        transmission_queue: Some(sender.transmission_queue.clone()),
+        messages_available: waiting.map(|q| q.depth.saturating_sub(q.uncommitted)),
+        ..ChannelStatus::new(
+            sender.base.name.clone(),
+            ObjectKind::SenderChannel,
+            ChannelState::Inactive,
+        )
     }
 }
 

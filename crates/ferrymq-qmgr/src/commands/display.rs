@@ -5,19 +5,20 @@ use std::sync::Arc;
 
 use ferrymq_engine::{Failure, InputUse, QueueStatistics, Reply, Request};
 use ferrymq_mqsc::{
-    Answer, ChannelState, ChannelStatus, Display, DisplayNoun, OpenObject, Pattern,
+    Answer, ChannelState, ChannelStatus, Diagnosis, Display, DisplayNoun, OpenObject, Pattern,
     QueueManagerStatus, QueueStatus, ReplicaSummary, RuntimeStatus,
 };
 use ferrymq_objects::{AuthorityObject, BASE_TOPIC, ObjectKind, QueueManager};
 use ferrymq_types::{ChannelName, ReasonCode, Timestamp};
 
 use super::channel_status::{
-    application_status, channel_status, saved_receiver, saved_sender, saved_state, sequence_wrap,
-    type_of,
+    application_status, channel_status, inactive_sender, last_error, saved_receiver, saved_sender,
+    saved_state, sequence_wrap, type_of,
 };
 use super::{Executor, rights, topics};
 use crate::authorities::Asker;
 use crate::balancing;
+use crate::channels::diagnose;
 use crate::engine_thread::handle::unexpected;
 
 impl Executor<'_> {
@@ -29,7 +30,7 @@ impl Executor<'_> {
             let found = ferrymq_mqsc::display_applications(display, &status);
             return Ok(Answer::displayed(display, found));
         }
-        let mut status = self.status(display).await?;
+        let (mut status, diagnosis) = self.status(display).await?;
         status.queue_manager = self.queue_manager_status();
         if matches!(
             display.noun,
@@ -56,7 +57,7 @@ impl Executor<'_> {
                 &replicas,
             )
         } else {
-            ferrymq_mqsc::display(display, &objects, &status)
+            ferrymq_mqsc::display_diagnosed(display, &objects, &status, &diagnosis)
         };
         Ok(Answer::displayed(display, found))
     }
@@ -117,7 +118,7 @@ impl Executor<'_> {
     }
 
     /// What DISPLAY needs to know of the running queue manager.
-    async fn status(&self, display: &Display) -> Result<RuntimeStatus, Failure> {
+    async fn status(&self, display: &Display) -> Result<(RuntimeStatus, Diagnosis), Failure> {
         let now = self.server.host().clock().now();
         // Of many queues few may be meant; a channel has the depth of its transmission queue.
         let beginning = match (&display.noun, &display.name) {
@@ -137,7 +138,7 @@ impl Executor<'_> {
                 | DisplayNoun::TopicStatus { .. }
                 | DisplayNoun::Redelivery { .. },
                 _,
-            ) => return Ok(RuntimeStatus::default()),
+            ) => return Ok(Default::default()),
             _ => String::new(),
         };
         let queues = if matches!(display.noun, DisplayNoun::Channel { .. }) {
@@ -159,10 +160,17 @@ impl Executor<'_> {
         else {
             return Err(unexpected());
         };
-        let mut channels: Vec<ChannelStatus> = self
-            .local
-            .channels
-            .statuses()
+        let instances = self.local.channels.statuses();
+        let mut diagnosis = match display.noun {
+            DisplayNoun::QueueStatus | DisplayNoun::ChannelStatus { .. } => {
+                diagnose(&self.local.channels, &queues, now).await?
+            }
+            _ => Diagnosis::default(),
+        };
+        diagnosis
+            .last_errors
+            .extend(instances.iter().filter_map(last_error));
+        let mut channels: Vec<ChannelStatus> = instances
             .into_iter()
             .map(|instance| channel_status(instance, &queues))
             .collect();
@@ -174,6 +182,15 @@ impl Executor<'_> {
         let idle = |channels: &[ChannelStatus], name: &ChannelName| {
             channels.iter().all(|c| c.name != *name)
         };
+        for sender in diagnosis
+            .channels
+            .keys()
+            .filter_map(|name| objects.sender(name))
+        {
+            if idle(&channels, &sender.base.name) {
+                channels.push(inactive_sender(sender, &queues));
+            }
+        }
         for row in &senders {
             let Some(wrap) = sequence_wrap(&objects, &row.channel) else {
                 continue;
@@ -219,12 +236,13 @@ impl Executor<'_> {
             .into_iter()
             .map(|(name, q)| (name, queue_status(&q, now)))
             .collect();
-        Ok(RuntimeStatus {
+        let status = RuntimeStatus {
             queues,
             channels,
             resets: resets.collect(),
             ..RuntimeStatus::default()
-        })
+        };
+        Ok((status, diagnosis))
     }
 }
 

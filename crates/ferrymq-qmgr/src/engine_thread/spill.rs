@@ -3,8 +3,11 @@
 //! Messages are appended to a file until it is full, and a file goes when nothing in it is wanted any more. Nothing is synced:
 //! what is here lives as long as the process. A file that is mostly unwanted is rewritten, so that one message that stays does
 //! not keep the room of many. Memory: about 27 bytes a message, for its place.
+//!
+//! A body that several messages share is a record of its own, and their records have only a row.
 
 use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 use std::fs::{File, OpenOptions};
 use std::io;
 use std::os::unix::fs::FileExt as _;
@@ -47,9 +50,29 @@ struct SpillFile {
     wanted: u64,
 }
 
+#[derive(Debug)]
+struct SharedBody {
+    place: Place,
+    /// Its messages, and its writer until that releases it.
+    references: u32,
+}
+
+/// A record that stays readable when its file is removed.
+struct Record {
+    file: Arc<File>,
+    path: PathBuf,
+    offset: u64,
+    /// The sequence of its message, or the id of its shared body.
+    number: u64,
+}
+
 #[derive(Debug, Default)]
 struct State {
     places: BTreeMap<Sequence, Place>,
+    bodies: BTreeMap<BodyId, SharedBody>,
+    /// The messages that share a body.
+    body_of: BTreeMap<Sequence, BodyId>,
+    last_body: u64,
     files: BTreeMap<u32, SpillFile>,
     /// The number of the file that is being filled.
     current: Option<u32>,
@@ -99,40 +122,36 @@ impl Spill {
         &self,
         sequence: Sequence,
     ) -> Result<Option<(MessageRow, Bytes)>, StoreError> {
-        let (file, path, offset) = {
+        let (record, shared) = {
             let state = self.state();
-            let Some(place) = state.places.get(&sequence).copied() else {
-                return Ok(None);
-            };
-            let Some(file) = state.files.get(&place.file) else {
+            let place = state.places.get(&sequence);
+            let Some(record) = place.and_then(|place| state.record(*place, sequence.get())) else {
                 return Ok(None);
             };
             (
-                file.file.clone(),
-                file.path.clone(),
-                u64::from(place.offset),
+                record,
+                state.body_of.get(&sequence).map(|id| state.body(*id)),
             )
         };
-        let damaged = |what: &str| StoreError::corrupt(path.display(), Some(offset), what);
-        let read_error = |e| StoreError::io("read", path.display(), e);
-        let header = Header::read(&file, offset).map_err(read_error)?;
-        if header.sequence != sequence {
-            return Err(damaged("another message is in its place"));
-        }
-        let length = header.payload().ok_or_else(|| damaged("it is too long"))?;
-        let mut payload = BytesMut::zeroed(length);
-        file.read_exact_at(&mut payload, offset.saturating_add(HEADER_BYTES as u64))
-            .map_err(read_error)?;
-        let mut payload = payload.freeze();
-        if checksum(&[&payload]) != header.checksum {
-            return Err(damaged("the message does not pass its checksum"));
-        }
-        let row = payload.split_to(header.row as usize);
+        let (row, body) = record.read()?;
         let row = MessageRow::from_stored(&row).map_err(|source| StoreError::Format {
-            what: path.display().to_string(),
+            what: record.path.display().to_string(),
             source,
         })?;
-        Ok(Some((row, payload)))
+        match shared {
+            Some(shared) => Ok(Some((row, shared?.read()?.1))),
+            None => Ok(Some((row, body))),
+        }
+    }
+
+    /// The body that a message shares with others.
+    pub(super) fn shared_body(&self, sequence: Sequence) -> Option<BodyId> {
+        self.state().body_of.get(&sequence).copied()
+    }
+
+    pub(super) fn read_body(&self, id: BodyId) -> Result<Bytes, StoreError> {
+        let record = self.state().body(id)?;
+        Ok(record.read()?.1)
     }
 
     /// Writes messages, all of them or none.
@@ -140,14 +159,30 @@ impl Spill {
     /// # Errors
     /// [`StoreError::LogFull`] at the limit; [`StoreError::NoSpace`]; what the disk says.
     fn write(&self, messages: &[(Sequence, Arc<Message>)]) -> Result<(), StoreError> {
-        for (index, (sequence, message)) in messages.iter().enumerate() {
-            if let Err(error) = self.write_one(*sequence, message) {
-                let written = messages.iter().take(index).map(|(sequence, _)| *sequence);
-                self.forget(written);
-                return Err(error);
-            }
+        let mut copies = BTreeMap::<_, usize>::new();
+        for (_, message) in messages {
+            *copies.entry(buffer_of(message)).or_default() += 1;
         }
-        Ok(())
+        let (mut bodies, mut written) = (BTreeMap::new(), 0);
+        let result = messages.iter().try_for_each(|(sequence, message)| {
+            let buffer = buffer_of(message);
+            if message.body.is_empty() || copies.get(&buffer) == Some(&1) {
+                self.write_one(*sequence, message)?;
+            } else {
+                let body = match bodies.entry(buffer) {
+                    Entry::Occupied(body) => *body.get(),
+                    Entry::Vacant(body) => *body.insert(self.write_body(&message.body)?),
+                };
+                self.write_copy(*sequence, &row_of(*sequence, message), body)?;
+            }
+            written += 1;
+            Ok(())
+        });
+        bodies.into_values().for_each(|id| self.release_body(id));
+        if result.is_err() {
+            self.forget(messages.iter().take(written).map(|(sequence, _)| *sequence));
+        }
+        result
     }
 
     pub(crate) fn write_one(
@@ -155,19 +190,52 @@ impl Spill {
         sequence: Sequence,
         message: &Message,
     ) -> Result<(), StoreError> {
-        let row = MessageRow {
-            descriptor: message.descriptor.clone(),
-            header: message.header.clone(),
-            body: BodyId::new(sequence.get()),
-            body_length: u32::try_from(message.body.len()).unwrap_or(u32::MAX),
-        }
-        .to_stored();
-        self.append(sequence, &row, &message.body)
+        let row = row_of(sequence, message).to_stored();
+        let place = self.append(sequence.get(), &row, &message.body)?;
+        self.state().places.insert(sequence, place);
+        Ok(())
     }
 
-    fn append(&self, sequence: Sequence, row: &[u8], body: &[u8]) -> Result<(), StoreError> {
+    /// Writes a body for [`Self::write_copy`]. The caller ends with [`Self::release_body`].
+    pub(super) fn write_body(&self, body: &[u8]) -> Result<BodyId, StoreError> {
+        let id = BodyId::new(self.state().last_body.saturating_add(1));
+        let place = self.append(id.get(), &[], body)?;
+        let mut state = self.state();
+        state.last_body = id.get();
+        state.bodies.insert(
+            id,
+            SharedBody {
+                place,
+                references: 1,
+            },
+        );
+        Ok(id)
+    }
+
+    /// Writes a message whose body is written already.
+    pub(super) fn write_copy(
+        &self,
+        sequence: Sequence,
+        row: &MessageRow,
+        body: BodyId,
+    ) -> Result<(), StoreError> {
+        let place = self.append(sequence.get(), &row.to_stored(), &[])?;
+        let mut state = self.state();
+        state.places.insert(sequence, place);
+        state.body_of.insert(sequence, body);
+        if let Some(body) = state.bodies.get_mut(&body) {
+            body.references = body.references.saturating_add(1);
+        }
+        Ok(())
+    }
+
+    pub(super) fn release_body(&self, id: BodyId) {
+        self.state().release_body(id);
+    }
+
+    fn append(&self, number: u64, row: &[u8], body: &[u8]) -> Result<Place, StoreError> {
         let header = Header {
-            sequence,
+            number,
             row: u32::try_from(row.len()).unwrap_or(u32::MAX),
             body: u32::try_from(body.len()).unwrap_or(u32::MAX),
             checksum: checksum(&[row, body]),
@@ -184,11 +252,7 @@ impl Spill {
                 });
             }
             let number = self.current(&mut state)?;
-            let Some(file) = state.files.get(&number) else {
-                return Err(StoreError::Failed {
-                    cause: "the spill file is missing".to_owned(),
-                });
-            };
+            let file = state.files.get(&number).ok_or_else(missing_file)?;
             (number, file.file.clone(), file.path.clone(), file.length)
         };
         let mut head = header.encode();
@@ -203,13 +267,11 @@ impl Spill {
             file.length = file.length.saturating_add(bytes);
             file.wanted = file.wanted.saturating_add(bytes);
         }
-        let place = Place {
+        Ok(Place {
             file: number,
             // A file begins its last message below 16 MiB.
             offset: u32::try_from(offset).unwrap_or(u32::MAX),
-        };
-        state.places.insert(sequence, place);
-        Ok(())
+        })
     }
 
     /// The file that is being filled; a new one if that is full.
@@ -250,31 +312,19 @@ impl Spill {
     /// Forgets messages; files in which nothing is wanted any more are removed.
     fn forget(&self, sequences: impl IntoIterator<Item = Sequence>) {
         let mut state = self.state();
-        let state = &mut *state;
         for sequence in sequences {
-            let Some(place) = state.places.remove(&sequence) else {
-                continue;
-            };
-            let Some(file) = state.files.get_mut(&place.file) else {
-                continue;
-            };
-            // Its length is in front of it: the file has it, or nothing of it is wanted any more.
-            let length = Header::read(&file.file, u64::from(place.offset))
-                .ok()
-                .and_then(|header| header.payload())
-                .map_or(file.wanted, |n| {
-                    (n as u64).saturating_add(HEADER_BYTES as u64)
-                });
-            file.wanted = file.wanted.saturating_sub(length);
-            if file.wanted == 0 {
-                state.remove(place.file);
+            if let Some(place) = state.places.remove(&sequence) {
+                state.release(place);
+            }
+            if let Some(body) = state.body_of.remove(&sequence) {
+                state.release_body(body);
             }
         }
     }
 
     /// Writes what is wanted of a file that is mostly unwanted to the current one, so that it can go.
     fn rewrite(&self) -> Result<(), StoreError> {
-        let (file, moved) = {
+        let (file, messages, bodies) = {
             let state = self.state();
             let sparse = state.files.iter().find(|(number, file)| {
                 Some(**number) != state.current
@@ -283,18 +333,36 @@ impl Spill {
             let Some((number, _)) = sparse else {
                 return Ok(());
             };
-            let in_it = state
+            let in_it =
+                |place: Place, key| (place.file == *number).then(|| state.record(place, key))?;
+            let messages = state
                 .places
                 .iter()
-                .filter(|(_, place)| place.file == *number);
+                .filter_map(|(sequence, place)| in_it(*place, sequence.get()));
+            let bodies = state
+                .bodies
+                .iter()
+                .filter_map(|(id, body)| in_it(body.place, id.get()));
             (
                 *number,
-                in_it.map(|(sequence, _)| *sequence).collect::<Vec<_>>(),
+                messages.collect::<Vec<_>>(),
+                bodies.collect::<Vec<_>>(),
             )
         };
-        for sequence in moved {
-            if let Some((row, body)) = self.read(sequence)? {
-                self.append(sequence, &row.to_stored(), &body)?;
+        let copy = |record: &Record| {
+            let (row, body) = record.read()?;
+            self.append(record.number, &row, &body)
+        };
+        for record in messages {
+            let place = copy(&record)?;
+            self.state()
+                .places
+                .insert(Sequence::new(record.number), place);
+        }
+        for record in bodies {
+            let place = copy(&record)?;
+            if let Some(body) = self.state().bodies.get_mut(&BodyId::new(record.number)) {
+                body.place = place;
             }
         }
         self.state().remove(file);
@@ -302,7 +370,94 @@ impl Spill {
     }
 }
 
+/// The address and length of a body, which the copies of a publication have in common.
+pub(super) fn buffer_of(message: &Message) -> (usize, usize) {
+    (message.body.as_ptr().addr(), message.body.len())
+}
+
+pub(super) fn row_of(sequence: Sequence, message: &Message) -> MessageRow {
+    MessageRow {
+        descriptor: message.descriptor.clone(),
+        header: message.header.clone(),
+        body: BodyId::new(sequence.get()),
+        body_length: u32::try_from(message.body.len()).unwrap_or(u32::MAX),
+    }
+}
+
+fn missing_file() -> StoreError {
+    StoreError::Failed {
+        cause: "the spill file is missing".to_owned(),
+    }
+}
+
+impl Record {
+    /// Its row and its body.
+    fn read(&self) -> Result<(Bytes, Bytes), StoreError> {
+        let (file, path, offset) = (&self.file, &self.path, self.offset);
+        let damaged = |what: &str| StoreError::corrupt(path.display(), Some(offset), what);
+        let read_error = |e| StoreError::io("read", path.display(), e);
+        let header = Header::read(file, offset).map_err(read_error)?;
+        if header.number != self.number {
+            return Err(damaged("another message is in its place"));
+        }
+        let length = header.payload().ok_or_else(|| damaged("it is too long"))?;
+        let mut payload = BytesMut::zeroed(length);
+        file.read_exact_at(&mut payload, offset.saturating_add(HEADER_BYTES as u64))
+            .map_err(read_error)?;
+        let mut payload = payload.freeze();
+        if checksum(&[&payload]) != header.checksum {
+            return Err(damaged("the message does not pass its checksum"));
+        }
+        Ok((payload.split_to(header.row as usize), payload))
+    }
+}
+
 impl State {
+    fn record(&self, place: Place, number: u64) -> Option<Record> {
+        let file = self.files.get(&place.file)?;
+        Some(Record {
+            file: file.file.clone(),
+            path: file.path.clone(),
+            offset: place.offset.into(),
+            number,
+        })
+    }
+
+    fn body(&self, id: BodyId) -> Result<Record, StoreError> {
+        let body = self.bodies.get(&id);
+        body.and_then(|body| self.record(body.place, id.get()))
+            .ok_or_else(missing_file)
+    }
+
+    fn release_body(&mut self, id: BodyId) {
+        let Some(body) = self.bodies.get_mut(&id) else {
+            return;
+        };
+        body.references = body.references.saturating_sub(1);
+        if body.references == 0 {
+            let place = body.place;
+            self.bodies.remove(&id);
+            self.release(place);
+        }
+    }
+
+    fn release(&mut self, place: Place) {
+        let Some(file) = self.files.get_mut(&place.file) else {
+            return;
+        };
+        // Its length is in front of it: the file has it, or nothing of it is wanted any more.
+        let length = Header::read(&file.file, u64::from(place.offset))
+            .ok()
+            .and_then(|header| header.payload())
+            .map_or(file.wanted, |n| {
+                (n as u64).saturating_add(HEADER_BYTES as u64)
+            });
+        file.wanted = file.wanted.saturating_sub(length);
+        if file.wanted == 0 {
+            self.remove(place.file);
+        }
+    }
+
     fn remove(&mut self, number: u32) {
         if self.current == Some(number) {
             self.current = None;
@@ -325,7 +480,7 @@ fn checksum(parts: &[&[u8]]) -> u64 {
 
 /// What is in front of a message.
 struct Header {
-    sequence: Sequence,
+    number: u64,
     row: u32,
     body: u32,
     checksum: u64,
@@ -334,7 +489,7 @@ struct Header {
 impl Header {
     fn encode(&self) -> Vec<u8> {
         let mut out = Vec::with_capacity(HEADER_BYTES.saturating_add(self.row as usize));
-        out.put_u64_le(self.sequence.get());
+        out.put_u64_le(self.number);
         out.put_u32_le(self.row);
         out.put_u32_le(self.body);
         out.put_u64_le(self.checksum);
@@ -347,7 +502,7 @@ impl Header {
         let mut rest = &bytes[..];
         use bytes::Buf as _;
         Ok(Self {
-            sequence: Sequence::new(rest.get_u64_le()),
+            number: rest.get_u64_le(),
             row: rest.get_u32_le(),
             body: rest.get_u32_le(),
             checksum: rest.get_u64_le(),
@@ -438,104 +593,4 @@ fn reason(error: &StoreError) -> ReasonCode {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use ferrymq_types::MessageDescriptor;
-
-    fn message(n: u64, length: usize) -> (Sequence, Arc<Message>) {
-        let byte = u8::try_from(n % 251).unwrap();
-        let message = Message {
-            descriptor: MessageDescriptor::default(),
-            header: Bytes::from_static(b"head"),
-            body: vec![byte; length].into(),
-        };
-        (Sequence::new(n), Arc::new(message))
-    }
-
-    fn files(directory: &Path) -> usize {
-        std::fs::read_dir(directory).map_or(0, Iterator::count)
-    }
-
-    fn check(spill: &Spill, n: u64, length: usize) {
-        let (row, body) = spill.read(Sequence::new(n)).unwrap().unwrap();
-        assert_eq!(
-            (&row.header[..], row.body_length as usize),
-            (&b"head"[..], length)
-        );
-        assert_eq!(body, message(n, length).1.body);
-    }
-
-    #[test]
-    fn messages_come_back_until_they_are_forgotten_and_files_go_with_them() {
-        let directory = tempfile::tempdir().unwrap();
-        let path = directory.path().join("spill");
-        let spill = Spill::open(&path, u64::MAX).unwrap();
-        const LENGTH: usize = 1024 * 1024;
-        for n in 0..100 {
-            spill.write(&[message(n, LENGTH)]).unwrap();
-        }
-        assert_eq!(files(&path), 7);
-        (0..100).for_each(|n| check(&spill, n, LENGTH));
-        spill.forget((0..90).map(Sequence::new));
-        assert!(files(&path) <= 2);
-        assert!(spill.read(Sequence::new(5)).unwrap().is_none());
-        (90..100).for_each(|n| check(&spill, n, LENGTH));
-        spill.forget((90..100).map(Sequence::new));
-        assert_eq!(files(&path), 0);
-        assert_eq!(spill.state().bytes, 0);
-    }
-
-    #[test]
-    fn a_file_that_is_mostly_unwanted_is_rewritten() {
-        let directory = tempfile::tempdir().unwrap();
-        let path = directory.path().join("spill");
-        let spill = Spill::open(&path, u64::MAX).unwrap();
-        const LENGTH: usize = 1024 * 1024;
-        for n in 0..160 {
-            spill.write(&[message(n, LENGTH)]).unwrap();
-        }
-        // One in sixteen stays.
-        spill.forget((0..160).filter(|n| n % 16 != 0).map(Sequence::new));
-        for _ in 0..20 {
-            spill.rewrite().unwrap();
-        }
-        assert!(files(&path) <= 2, "{}", files(&path));
-        (0..160)
-            .filter(|n| n % 16 == 0)
-            .for_each(|n| check(&spill, n, LENGTH));
-    }
-
-    #[test]
-    fn beyond_the_limit_nothing_is_written_and_u16_a_new_run_begins_empty() {
-        let directory = tempfile::tempdir().unwrap();
-        let path = directory.path().join("spill");
-        let spill = Spill::open(&path, 10_000).unwrap();
-        spill.write(&[message(1, 4_000)]).unwrap();
-        let error = spill
-            .write(&[message(2, 4_000), message(3, 4_000)])
-            .unwrap_err();
-        assert_eq!(reason(&error), ReasonCode::STORAGE_NOT_AVAILABLE);
-        assert!(
-            spill.read(Sequence::new(2)).unwrap().is_none(),
-            "all or none"
-        );
-        check(&spill, 1, 4_000);
-        let again = Spill::open(&path, 10_000).unwrap();
-        assert!(again.read(Sequence::new(1)).unwrap().is_none());
-        assert_eq!(files(&path), 0);
-    }
-
-    #[test]
-    fn u9_damage_is_named() {
-        let directory = tempfile::tempdir().unwrap();
-        let path = directory.path().join("spill");
-        let spill = Spill::open(&path, u64::MAX).unwrap();
-        spill.write(&[message(1, 4_000)]).unwrap();
-        let file = path.join("00000000.spill");
-        let mut bytes = std::fs::read(&file).unwrap();
-        bytes[2_000] ^= 1;
-        std::fs::write(&file, bytes).unwrap();
-        let error = spill.read(Sequence::new(1)).unwrap_err().to_string();
-        assert!(error.contains("00000000.spill"), "{error}");
-    }
-}
+mod tests;

@@ -278,6 +278,8 @@ async fn of_queue_manager(
     let now = host.clock().now();
     let is_wanted = |name: &str| is_wanted(section, wanted, name);
     super::dead_letters::add(&dead, &queues, &is_wanted, &labels, reading);
+    let diagnosis = crate::channels::diagnose(&local.channels, &queues, now).await?;
+    super::holds::add(&diagnosis, &is_wanted, &labels, reading);
     let queues_max = section.max_objects;
     super::redistribution::add(&connection, queues_max, &is_wanted, &labels, reading).await?;
     let queues = queues.iter().filter(|(name, _)| is_wanted(name.as_str()));

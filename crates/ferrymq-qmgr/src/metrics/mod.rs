@@ -3,6 +3,7 @@
 mod connections;
 mod dead_letters;
 mod health;
+mod holds;
 mod measures;
 mod reading;
 mod redistribution;

@@ -21,7 +21,8 @@ const MEMBER_INTERVAL: Duration = Duration::from_secs(1);
 /// How long readiness mentions a clock step.
 const STEP_SHOWN: Duration = Duration::from_secs(60);
 
-/// Channels to a member that is back are retried after 1, 2, 4, ... up to this many rounds: its recovery may take a while.
+/// Channels to a member that is back are retried after 1, 2, 4, ... up to this many rounds: its listener may be reachable
+/// later than its gossip, and older releases do not announce their queue managers.
 const RETRY_ROUNDS_MAX: u64 = 256;
 
 #[derive(Debug, Default)]
@@ -151,7 +152,7 @@ async fn members(host: &Host) -> Vec<(Member, bool)> {
     metadata.nodes().into_iter().map(with_state).collect()
 }
 
-/// Retries the channels to a member at once. Both ends of a channel have the same name.
+/// Retries the channels to a member at once.
 fn retry_channels(queue_managers: &QueueManagers, member: u64) {
     let definitions = queue_managers.host().metadata().definitions();
     let hosted = || {
@@ -161,8 +162,6 @@ fn retry_channels(queue_managers: &QueueManagers, member: u64) {
             .filter(|q| q.node == member)
     };
     for local in queue_managers.all_local() {
-        local
-            .channels
-            .retry_now(|channel| hosted().any(|q| q.has_channel(channel)));
+        hosted().for_each(|partner| local.channels.retry_towards(partner));
     }
 }

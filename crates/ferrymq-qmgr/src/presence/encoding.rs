@@ -10,7 +10,7 @@ use prost::Message;
 
 #[derive(Message)]
 struct WirePresence {
-    /// When the queue manager started, in milliseconds.
+    /// When the queue manager started, in milliseconds. Release 0.2.0 retries its channels when this changes.
     #[prost(uint64, tag = "1")]
     started: u64,
     #[prost(string, tag = "2")]
@@ -19,13 +19,6 @@ struct WirePresence {
     offers: Vec<WireOffer>,
     #[prost(string, repeated, tag = "4")]
     draining: Vec<String>,
-}
-
-/// The first field of [`WirePresence`].
-#[derive(Message)]
-struct WireStart {
-    #[prost(uint64, tag = "1")]
-    started: u64,
 }
 
 #[derive(Message)]
@@ -78,11 +71,6 @@ pub(super) fn encode(presence: &Presence, started: Timestamp) -> Bytes {
         draining: presence.draining.iter().map(ToString::to_string).collect(),
     };
     wire.encode_to_vec().into()
-}
-
-/// When the queue manager of an entry started.
-pub(super) fn started(value: &[u8]) -> Option<u64> {
-    Some(WireStart::decode(value).ok()?.started)
 }
 
 /// Leaves out the consumers that this release does not understand: they attract nothing from here.

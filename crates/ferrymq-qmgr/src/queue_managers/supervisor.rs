@@ -62,6 +62,7 @@ pub(crate) async fn start(
         .tasks()
         .spawn(events::run(name.clone(), received, triggers));
     let dialer = Dialer {
+        host: queue_managers.host().clone(),
         connections: queue_managers.host().connections().clone(),
         handle: handle.clone(),
     };
@@ -84,7 +85,7 @@ pub(crate) async fn start(
     queue_managers
         .host()
         .tasks()
-        .spawn(presence::exchange(gossip, channels.clone()));
+        .spawn(presence::exchange(gossip, handle.clone()));
     let mut local = queue_managers
         .local
         .write()

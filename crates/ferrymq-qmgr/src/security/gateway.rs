@@ -34,6 +34,9 @@ use crate::audit::{Action, Interface, Origin};
 /// The header in which a node names the user of a messaging call that it forwards.
 const FORWARDED_USER: &str = "ferrymq-forwarded-user";
 
+/// The user of the node's own status sampling.
+pub(crate) const MONITOR_USER: &str = "(monitor)";
+
 /// The result of `BLOCKADDR` at one queue manager.
 type AddressCheck = (QueueManagerName, Result<(), Denial>);
 
@@ -384,7 +387,7 @@ impl Gateway {
     pub fn monitor(&self) -> Routes {
         let principal = Principal {
             roles: [Role::Auditor].into(),
-            ..Principal::new("(monitor)", Mechanism::Assigned)
+            ..Principal::new(MONITOR_USER, Mechanism::Assigned)
         };
         let origin = Origin {
             address: ([0; 4], 0).into(),

@@ -9,7 +9,6 @@ use bytes::Bytes;
 use ferrymq_authority::User;
 use ferrymq_channel::{Caller, Close, CloseReason, PROTOCOL_VERSION, ReceiverFrame, SenderFrame};
 use ferrymq_objects::Channel;
-use ferrymq_proto::channel_v1 as pb;
 use ferrymq_transport::PeerInfo;
 use ferrymq_types::{ChannelName, QueueManagerName};
 use futures::{Stream, StreamExt as _};
@@ -25,6 +24,7 @@ use crate::channels::{
     PING_BYTES_MAX, Packing, SenderEpochs, close_to_wire, receiver_to_wire, sender_to_wire,
 };
 use crate::replication::Replication;
+use crate::schema::channel::v1 as pb;
 use crate::security::{self, Security};
 use crate::services::server_trait::{apply, grpc_service};
 
@@ -231,12 +231,13 @@ impl pb::channel_server::Channel for ChannelService {
     ) -> Result<Response<pb::PingResponse>, Status> {
         use pb::ping_response::Result as Answer;
         let inbound = Inbound::of(&request)?;
-        let result = match ping(self, &inbound, request.into_inner()) {
-            Ok(data) => Answer::Data(data),
-            Err(close) => Answer::Close(close_to_wire(close)),
+        let (result, numbers) = match ping(self, &inbound, request.into_inner()).await {
+            Ok((data, numbers)) => (Answer::Data(data), numbers),
+            Err(close) => (Answer::Close(close_to_wire(close)), None),
         };
         Ok(Response::new(pb::PingResponse {
             result: Some(result),
+            numbers,
         }))
     }
 }
@@ -286,7 +287,6 @@ async fn converse(
         frames,
         assembler,
         responses: responses.clone(),
-        stays_started: false,
         connection: None,
     };
     channels::converse(&initiator, bound).await;
@@ -332,19 +332,28 @@ async fn answer_call(
     initiator.call(&names.channel, Call { caller, link })
 }
 
-/// Sends the data of a ping back, or says why a bind would be refused.
-fn ping(
+/// Sends the data of a ping back with this end's sequence numbers, or says why a bind would be refused.
+async fn ping(
     service: &ChannelService,
     inbound: &Inbound,
     request: pb::PingRequest,
-) -> Result<Bytes, Close> {
+) -> Result<(Bytes, Option<pb::ReceiverNumbers>), Close> {
     if request.data.len() > PING_BYTES_MAX {
         return Err(not_valid("the length of the data"));
     }
     let (channel, partner) = (&request.channel, &request.partner);
     let names = Names::read(request.version, channel, &request.queue_manager, partner)?;
-    admit(service, &names.applicant(Wish::Send), inbound)?;
-    Ok(request.data)
+    let (initiator, ..) = admit(service, &names.applicant(Wish::Send), inbound)?;
+    if request.queue_manager_id.is_empty() {
+        return Ok((request.data, None));
+    }
+    let numbers = channels::receiver_numbers(
+        initiator.handle(),
+        &names.channel,
+        &request.queue_manager_id,
+    )
+    .await?;
+    Ok((request.data, Some(numbers)))
 }
 
 /// Finds the queue manager and the channel that somebody asks for, and checks that he may use it.

@@ -152,6 +152,10 @@ pub(crate) enum ChannelRow {
     Reconnect,
     /// Throughput with BATCHSZ(1) BATCHWND(1), relative to sequential puts
     Single,
+    /// Throughput with a 50 ms round trip and default attributes, relative to no delay
+    Wan,
+    /// Time for one message of 1 MB over 128 kbit/s, relative to the link's own time of about a minute
+    Slow,
 }
 
 #[derive(Debug, Clone, Args)]

@@ -11,8 +11,12 @@ use crate::parse;
 pub(crate) enum ClusterCommand {
     /// List the cluster's nodes, as seen by the connected node
     Members,
-    /// Report quorum and cluster problems; exits with status 1 if there are any
-    Health,
+    /// Report problems of nodes, replicas and channels; exits with status 1 if there are any
+    Health {
+        /// Ignore messages that no channel is sending, as when checking whether a node may restart
+        #[arg(long)]
+        skip_channels: bool,
+    },
     /// Create a single-use join token, valid at the issuing node until that node stops
     Token {
         /// Token lifetime, at most 7d

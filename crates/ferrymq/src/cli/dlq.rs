@@ -423,6 +423,9 @@ pub(crate) struct MoveOptions {
     /// Keep the retry cycle count [default: reset it to 0]
     #[arg(long)]
     pub(crate) keep_cycles: bool,
+    /// With --id: wait this long for a message that a channel or a consumer has locked
+    #[arg(long, value_name = "DURATION", value_parser = parse::duration, requires = "id", conflicts_with = "expect")]
+    pub(crate) wait: Option<Duration>,
 }
 
 /// What becomes of an expiry.

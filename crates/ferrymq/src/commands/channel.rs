@@ -8,6 +8,7 @@ use ferrymq_types::{ReasonCode, mqrccf};
 use serde::Serialize;
 
 use crate::cli::ChannelCommand;
+use crate::commands::holds::Hold;
 use crate::commands::sugar::{all, change, display, value};
 use crate::failure::Failure;
 use crate::invocation::{Connected, Invocation, Retry};
@@ -20,6 +21,8 @@ struct ChannelDocument {
     conname: String,
     xmitq: String,
     status: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    hold: Option<Hold>,
 }
 
 const HEADING: &[&str] = &[
@@ -60,7 +63,12 @@ async fn list(invocation: &mut Invocation, connected: &Connected) -> Result<(), 
     }
     let row = |c: ChannelDocument| vec![c.channel, c.chltype, c.conname, c.xmitq, c.status];
     let rows: Vec<Vec<String>> = channels.into_iter().map(row).collect();
-    output.table(HEADING, &rows)
+    output.table(HEADING, &rows)?;
+    output.flush()?;
+    for hold in running.iter().filter_map(Hold::of) {
+        output.remark(&hold.to_string());
+    }
+    Ok(())
 }
 
 /// Definitions and how they run, joined by name; what runs without a definition has only a status.
@@ -71,6 +79,8 @@ fn channels(defined: &[DisplayedObject], running: &[DisplayedObject]) -> Vec<Cha
         let of = status.entry(value(object, "CHANNEL")).or_default();
         of.insert(value(object, "STATUS"));
     }
+    let held = |object| Some((value(object, "CHANNEL"), Hold::of(object)?));
+    let mut holds: BTreeMap<_, _> = running.iter().filter_map(held).collect();
     let joined = |status: BTreeSet<String>| Vec::from_iter(status).join(",");
     let mut channels: Vec<ChannelDocument> = Vec::new();
     for object in defined {
@@ -85,10 +95,12 @@ fn channels(defined: &[DisplayedObject], running: &[DisplayedObject]) -> Vec<Cha
             } else {
                 joined(status)
             },
+            hold: holds.remove(&channel),
             channel,
         });
     }
     channels.extend(status.into_iter().map(|(channel, status)| ChannelDocument {
+        hold: holds.remove(&channel),
         channel,
         chltype: String::new(),
         conname: String::new(),

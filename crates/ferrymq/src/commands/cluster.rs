@@ -89,7 +89,7 @@ pub(crate) async fn run(
 ) -> Result<(), Failure> {
     match command {
         ClusterCommand::Members => members(invocation).await,
-        ClusterCommand::Health => health::run(invocation).await,
+        ClusterCommand::Health { skip_channels } => health::run(invocation, skip_channels).await,
         ClusterCommand::Token {
             valid,
             replace,

@@ -16,6 +16,7 @@ mod dev;
 mod dlq;
 mod dump;
 mod get;
+mod holds;
 mod init;
 mod jms_url;
 mod lines;

@@ -11,11 +11,11 @@ use ferrymq_types::{
     Properties, Property, PropertyValue, ReasonCode, UnitOfWorkId,
 };
 
-use super::definitions::{BATCHES, ORDERS, REPLIES, member_name, queue_name};
+use super::definitions::{BATCHES, ORDERS, REPLIES};
 use super::ledger::number_of;
-use super::member::RUNTIME;
-use super::{Answer, Asker, Event, Run, World};
+use super::{Client, Event, World};
 use crate::invariants::{Check, violated};
+use crate::sim::runtime::{Answer, Asker, RUNTIME, Run, member_name, queue_name};
 
 pub(super) const COLOURS: [&str; 3] = ["red", "green", "blue"];
 /// Each has its own correlation id.
@@ -125,10 +125,18 @@ impl World {
             _ => (self.message(ORDERS, plain), None),
         };
         let due = put.options.deliver_at;
-        let (number, body) = self.ledger.add(put.descriptor.clone(), due, bound_to);
+        let (number, body) = self
+            .scenario
+            .ledger
+            .add(put.descriptor.clone(), due, bound_to);
         let request = Request::Put(Box::new(Put { body, ..put }));
-        self.statistics.puts += 1;
-        self.ask(run, RUNTIME, request, Asker::Producer(vec![number]));
+        self.scenario.statistics.puts += 1;
+        self.ask(
+            run,
+            RUNTIME,
+            request,
+            Asker::Scenario(Client::Producer(vec![number])),
+        );
     }
 
     fn produce_group(&mut self, run: Run) {
@@ -152,17 +160,17 @@ impl World {
                 ..MessageDescriptor::default()
             };
             let mut put = self.message(BATCHES, member);
-            let (number, body) = self.ledger.add(put.descriptor.clone(), None, None);
+            let (number, body) = self.scenario.ledger.add(put.descriptor.clone(), None, None);
             (put.body, put.syncpoint) = (body, Some(id));
             numbers.push(number);
-            self.statistics.puts += 1;
+            self.scenario.statistics.puts += 1;
             self.ask(run, RUNTIME, Request::Put(Box::new(put)), Asker::Nobody);
         }
         self.ask(
             run,
             RUNTIME,
             Request::Commit { id },
-            Asker::Producer(numbers),
+            Asker::Scenario(Client::Producer(numbers)),
         );
     }
 
@@ -170,7 +178,7 @@ impl World {
     pub(super) fn arrive(&mut self, member: usize, wants: Wants, habit: Habit) -> Option<usize> {
         let run = self.run_of(member)?;
         let connection = self.running(run)?.connect();
-        self.consumers.push(Consumer {
+        self.scenario.consumers.push(Consumer {
             run,
             connection,
             wants,
@@ -196,13 +204,18 @@ impl World {
             dynamic_name: None,
             selector: selector.map(|text| Arc::new(text.parse().expect("a valid selector"))),
         };
-        let index = self.consumers.len() - 1;
-        self.ask(run, connection, open, Asker::Consumer(index));
+        let index = self.scenario.consumers.len() - 1;
+        self.ask(
+            run,
+            connection,
+            open,
+            Asker::Scenario(Client::Consumer(index)),
+        );
         Some(index)
     }
 
     pub(super) fn leave(&mut self, index: usize) {
-        let consumer = &mut self.consumers[index];
+        let consumer = &mut self.scenario.consumers[index];
         if !std::mem::replace(&mut consumer.has_left, true) {
             let (run, connection) = (consumer.run, consumer.connection);
             self.step(run, Input::Disconnected { connection });
@@ -212,7 +225,7 @@ impl World {
     /// Makes the next get.
     pub(super) fn consume(&mut self, index: usize) {
         let (fresh, until) = (UnitOfWorkId::new(self.dice.bytes16()), self.later(60_000));
-        let consumer = &mut self.consumers[index];
+        let consumer = &mut self.scenario.consumers[index];
         let Some(handle) = consumer.handle.filter(|_| !consumer.has_left) else {
             return;
         };
@@ -234,12 +247,17 @@ impl World {
         if begins {
             self.ask(run, connection, Request::Begin { id: fresh }, Asker::Nobody);
         }
-        self.ask(run, connection, Request::Get(get), Asker::Consumer(index));
+        self.ask(
+            run,
+            connection,
+            Request::Get(get),
+            Asker::Scenario(Client::Consumer(index)),
+        );
     }
 
     pub(super) fn consumer_answered(&mut self, index: usize, answer: Answer) -> Check {
         let fails = self.dice.percent(30);
-        let consumer = &mut self.consumers[index];
+        let consumer = &mut self.scenario.consumers[index];
         let (run, connection, id) = (consumer.run, consumer.connection, consumer.unit);
         if consumer.has_left {
             return Ok(());
@@ -255,14 +273,14 @@ impl World {
                 return violated("groups_move_whole", what);
             }
             (_, None) if is_empty && hangs => {}
-            (_, None) if is_empty => self.after(300, Event::Consume(index)),
+            (_, None) if is_empty => self.schedule(300, Event::Consume(index)),
             (Ok(Reply::Opened(opened)), None) => {
                 consumer.handle = Some(opened.handle);
                 self.consume(index);
             }
             (Ok(Reply::Got(got)), None) => {
-                let has_moved = self.ledger.delivered(&got, run.member, self.now)?;
-                self.statistics.moved_after_backout += u64::from(has_moved);
+                let has_moved = self.scenario.ledger.delivered(&got, run.member, self.now)?;
+                self.scenario.statistics.moved_after_backout += u64::from(has_moved);
                 consumer.held.push(number_of(&got.message));
                 let descriptor = &got.message.descriptor;
                 if descriptor.is_in_group() && !descriptor.is_last_in_group() {
@@ -272,12 +290,17 @@ impl World {
                 let commits = !(hangs || (fails && consumer.habit == Habit::Polls));
                 consumer.ending = Some(commits);
                 let request = if commits {
-                    self.ledger.committing(&consumer.held);
+                    self.scenario.ledger.committing(&consumer.held);
                     Request::Commit { id }
                 } else {
                     Request::BackOut { id, cause: None }
                 };
-                self.ask(run, connection, request, Asker::Consumer(index));
+                self.ask(
+                    run,
+                    connection,
+                    request,
+                    Asker::Scenario(Client::Consumer(index)),
+                );
             }
             (Ok(_), Some(has_committed)) => {
                 let held = std::mem::take(&mut consumer.held);
@@ -288,13 +311,13 @@ impl World {
                     0
                 };
                 if has_committed {
-                    self.statistics.consumed += held.len() as u64;
-                    self.ledger.committed(&held)?;
+                    self.scenario.statistics.consumed += held.len() as u64;
+                    self.scenario.ledger.committed(&held)?;
                 } else {
-                    self.ledger.backed_out(&held);
+                    self.scenario.ledger.backed_out(&held);
                 }
                 if !hangs {
-                    self.after(pause, Event::Consume(index));
+                    self.schedule(pause, Event::Consume(index));
                 }
             }
             (other, _) => panic!("a consumer on QM{} got {other:?}", run.member),

@@ -1,9 +1,8 @@
 //! What happens at random while the cluster works.
 
-use ferrymq_engine::Input;
-
 use super::applications::{COLOURS, Habit, REQUESTERS, Wants};
-use super::{Event, World};
+use super::{Event, World, definitions};
+use crate::sim::runtime;
 
 impl World {
     pub(super) fn any_member(&mut self) -> usize {
@@ -33,7 +32,7 @@ impl World {
         let habit = self.dice.pick(&[Habit::Waits, Habit::Polls, Habit::Hangs]);
         let (member, stay) = (self.any_member(), self.dice.between(50, 2_000));
         if let Some(consumer) = self.arrive(member, wants, habit) {
-            self.after(stay, Event::Leave(consumer));
+            self.schedule(stay, Event::Leave(consumer));
         }
         member
     }
@@ -47,13 +46,14 @@ impl World {
         };
         let duration = self.dice.between(100, 4_000);
         match self.dice.below(3) {
-            0 if self.loses_power && self.run_of(member).is_some() => {
+            0 if self.scenario.loses_power && self.run_of(member).is_some() => {
                 self.crash(member);
-                self.after(duration, Event::Start(member));
+                self.tell_others(member);
+                self.after(duration, runtime::Event::Start(member));
             }
             1 if !self.members[member].is_cut_off => {
                 self.set_cut_off(member, true);
-                self.after(duration, Event::Reconnect(member));
+                self.schedule(duration, Event::Reconnect(member));
             }
             _ => {
                 for link in self.open_links() {
@@ -76,12 +76,12 @@ impl World {
 
     /// The members learn of it one after another.
     pub(super) fn suspend(&mut self, suspended: usize) {
-        self.metadata.suspend(suspended);
+        definitions::suspend(&mut self.metadata, suspended);
         for member in 0..self.members.len() {
             if let Some(run) = self.run_of(member) {
-                let changed = Box::new(Input::DefinitionsChanged(self.metadata.of(member)));
+                let changed = runtime::Event::Definitions(run, self.metadata.of(member));
                 let delay = self.dice.below(200);
-                self.after(delay, Event::Input(run, changed));
+                self.after(delay, changed);
             }
         }
     }

@@ -5,28 +5,24 @@
 //! consumers on single members get all the rest.
 
 mod applications;
-mod channels;
 mod definitions;
 mod faults;
+mod gossip;
 mod ledger;
-mod member;
 mod phases;
 
-use std::collections::BTreeMap;
-use std::time::Duration;
+use std::sync::Arc;
 
-use ferrymq_channel::{AskId, ReceiverFrame, ReceiverTimer, SenderFrame, SenderInput, SenderTimer};
-use ferrymq_engine::{Failure, Input, Reply};
+use ferrymq_channel::{Event as ChannelEvent, SenderFrame};
+use ferrymq_engine::{Limits, Presence};
 use ferrymq_types::Timestamp;
 
 use super::Violation;
 use super::dice::Dice;
-use crate::invariants::Check;
+use super::runtime::{self, Answer, Run, Scenario, member_name};
+use crate::invariants::{Check, inv_h4_no_disagreement, violated};
 use applications::Consumer;
-use channels::Link;
-use definitions::Metadata;
 use ledger::Ledger;
-use member::Member;
 
 /// How much happened in a run.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -55,146 +51,108 @@ pub struct Statistics {
 /// The first invariant that did not hold.
 pub fn run(seed: u64, members: usize) -> Result<Statistics, Violation> {
     let mut dice = Dice::new(seed);
-    let mut world = World {
-        now: Timestamp::from_millis(1_700_000_000_000),
-        metadata: Metadata::new(members, &mut dice),
-        dice,
-        events: BTreeMap::new(),
-        last_event: 0,
-        members: (0..members).map(|_| Member::default()).collect(),
-        links: BTreeMap::new(),
-        last_link: 0,
+    let metadata = definitions::uniform_cluster(members, &mut dice);
+    let scenario = Uniform {
+        presences: vec![None; members],
         consumers: Vec::new(),
         ledger: Ledger::default(),
         loses_power: seed % 2 == 1,
         statistics: Statistics::default(),
     };
+    let mut world = World::new(scenario, metadata, dice);
     world.run_phases()?;
-    Ok(world.statistics)
+    Ok(Statistics {
+        crashes: world.crashes,
+        cuts: world.cuts,
+        ..world.scenario.statistics
+    })
 }
 
-type Answer = Result<Reply, Failure>;
-
-/// A run of a member. Events of earlier runs are ignored.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct Run {
-    member: usize,
-    number: u64,
-}
+type World = runtime::World<Uniform>;
 
 /// Who made a request.
-#[derive(Debug, Clone)]
-enum Asker {
-    Nobody,
+enum Client {
     /// With the messages that the request commits.
     Producer(Vec<usize>),
     Consumer(usize),
-    /// With the member that the channel leads to.
-    Sender(usize, AskId),
-    /// With its link.
-    Receiver(u64, AskId),
     Gossip,
-    Initiator,
 }
 
-#[derive(Debug)]
 enum Event {
-    Start(usize),
-    Input(Run, Box<Input>),
-    Tick(Run),
-    Sync(Run),
-    Answer(Run, Asker, Box<Answer>),
     /// The first member learns the present state of the second.
     Gossip(usize, usize),
-    Sender(Run, usize, Box<SenderInput>),
-    SenderTimer(Run, usize, SenderTimer),
-    Dialed(Run, usize, u64),
-    /// `None` is the end of the link.
-    Forward(u64, Option<Box<SenderFrame>>),
-    Backward(u64, Option<ReceiverFrame>),
-    ReceiverTimer(u64, ReceiverTimer),
     /// A consumer takes its next step.
     Consume(usize),
     Leave(usize),
     Reconnect(usize),
 }
 
-#[derive(Debug)]
-struct World {
-    now: Timestamp,
-    dice: Dice,
-    events: BTreeMap<(Timestamp, u64), Event>,
-    last_event: u64,
-    metadata: Metadata,
-    members: Vec<Member>,
-    links: BTreeMap<u64, Link>,
-    last_link: u64,
+struct Uniform {
+    /// What each member has published last.
+    presences: Vec<Option<Arc<Presence>>>,
     consumers: Vec<Consumer>,
     ledger: Ledger,
     loses_power: bool,
     statistics: Statistics,
 }
 
-impl World {
-    fn later(&self, millis: u64) -> Timestamp {
-        self.now.saturating_add(Duration::from_millis(millis))
-    }
+impl Scenario for Uniform {
+    type Event = Event;
+    type Asker = Client;
 
-    fn at(&mut self, at: Timestamp, event: Event) {
-        self.last_event += 1;
-        self.events
-            .insert((at.max(self.now), self.last_event), event);
-    }
-
-    fn after(&mut self, millis: u64, event: Event) {
-        self.at(self.later(millis), event);
-    }
-
-    fn advance(&mut self, millis: u64) -> Check {
-        let until = self.later(millis);
-        while let Some(next) = self.events.first_entry().filter(|e| e.key().0 <= until) {
-            let ((at, _), event) = next.remove_entry();
-            self.now = at;
-            self.handle(event)?;
-        }
-        self.now = until;
-        Ok(())
-    }
-
-    fn handle(&mut self, event: Event) -> Check {
+    fn handle(world: &mut World, event: Event) -> Check {
         match event {
-            Event::Start(member) => self.start(member)?,
-            Event::Input(run, input) => self.step(run, *input),
-            Event::Tick(run) => self.tick(run),
-            Event::Sync(run) => self.sync(run),
-            Event::Answer(run, asker, answer) => self.answered(run, asker, *answer)?,
-            Event::Gossip(to, from) => self.gossip(to, from),
-            Event::Sender(run, peer, input) => self.sender_input(run, peer, *input)?,
-            Event::SenderTimer(run, peer, timer) => self.sender_timer(run, peer, timer)?,
-            Event::Dialed(run, peer, link) => self.dialed(run, peer, link)?,
-            Event::Forward(link, frame) => self.forward(link, frame)?,
-            Event::Backward(link, frame) => self.backward(link, frame)?,
-            Event::ReceiverTimer(link, timer) => self.receiver_timer(link, timer)?,
-            Event::Consume(consumer) => self.consume(consumer),
-            Event::Leave(consumer) => self.leave(consumer),
-            Event::Reconnect(member) => self.set_cut_off(member, false),
+            Event::Gossip(to, from) => world.gossip(to, from),
+            Event::Consume(consumer) => world.consume(consumer),
+            Event::Leave(consumer) => world.leave(consumer),
+            Event::Reconnect(member) => world.set_cut_off(member, false),
         }
         Ok(())
     }
 
-    fn answered(&mut self, run: Run, asker: Asker, answer: Answer) -> Check {
-        if self.running(run).is_none() {
-            return Ok(());
-        }
+    fn answered(world: &mut World, run: Run, asker: Client, answer: Answer) -> Check {
         match asker {
-            Asker::Nobody => {}
-            Asker::Producer(messages) => self.ledger.put_answered(&messages, answer.is_ok()),
-            Asker::Consumer(consumer) => self.consumer_answered(consumer, answer)?,
-            Asker::Sender(peer, ask) => self.sender_answered(run, peer, ask, answer)?,
-            Asker::Receiver(link, ask) => self.receiver_answered(link, ask, answer)?,
-            Asker::Gossip => self.publish(run, answer),
-            Asker::Initiator => self.start_channels(run, answer),
+            Client::Producer(messages) => world
+                .scenario
+                .ledger
+                .put_answered(&messages, answer.is_ok()),
+            Client::Consumer(consumer) => world.consumer_answered(consumer, answer)?,
+            Client::Gossip => world.publish(run, answer),
         }
         Ok(())
+    }
+
+    /// Small, so that messages must be read before they move.
+    fn limits(world: &mut World, _member: usize) -> Limits {
+        Limits {
+            cache_bytes_max: world.dice.pick(&[0, 8_000, 1 << 20]),
+            non_persistent_bytes_max: world.dice.pick(&[2_000, 1 << 20]),
+            spill_window_bytes: 1 << 20,
+            ..Limits::default()
+        }
+    }
+
+    fn started(world: &mut World, run: Run) {
+        world.watch_presence(run, None);
+        world.tell_of_others(run.member);
+    }
+
+    /// Channels may fail, but no message is refused and the ends never disagree.
+    fn reported(&mut self, member: usize, event: &ChannelEvent) -> Check {
+        if let ChannelEvent::DeadLettered { .. }
+        | ChannelEvent::NotConsumed { .. }
+        | ChannelEvent::Discarded { .. } = event
+        {
+            return violated("moves_are_accepted", format!("QM{member}: {event:?}"));
+        }
+        inv_h4_no_disagreement::reported(member_name(member).as_str(), event)
+    }
+
+    fn sent(&mut self, now: Timestamp, frame: &SenderFrame) {
+        if let SenderFrame::Message(sent) = frame {
+            self.statistics.moves += 1;
+            let is_delayed = self.ledger.moved(&sent.message, now);
+            self.statistics.moved_while_delayed += u64::from(is_delayed);
+        }
     }
 }

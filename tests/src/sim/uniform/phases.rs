@@ -4,8 +4,9 @@ use ferrymq_engine::{ClientReply, ClientRequest, Reply, Request};
 
 use super::World;
 use super::applications::{COLOURS, Habit, REQUESTERS, Wants};
-use super::definitions::{ORDERS, queue_name};
+use super::definitions::ORDERS;
 use crate::invariants::{Check, violated};
+use crate::sim::runtime::queue_name;
 
 /// Rounds of 10 ms in which applications work and faults happen.
 const ROUNDS: u64 = 800;
@@ -26,7 +27,8 @@ impl World {
         for member in 0..self.members.len() {
             let counts = self.inquire(member, Request::Client(ClientRequest::MoveCounts));
             if let Reply::Client(ClientReply::MoveCounts(counts)) = counts {
-                self.statistics.recalls += counts.values().map(|c| c.recalled).sum::<u64>();
+                self.scenario.statistics.recalls +=
+                    counts.values().map(|c| c.recalled).sum::<u64>();
             }
         }
         Ok(())
@@ -51,16 +53,16 @@ impl World {
         }
         self.dismiss_consumers();
         self.advance(HEALING)?;
-        self.ledger.check_moves("with faults", u32::MAX)
+        self.scenario.ledger.check_moves("with faults", u32::MAX)
     }
 
     fn rest_without_consumers(&mut self) -> Check {
         let held = self.depth(DRAINED, None);
-        if held > self.ledger.bound_to(DRAINED) && !self.others_are_full() {
+        if held > self.scenario.ledger.bound_to(DRAINED) && !self.others_are_full() {
             return violated("drained", format!("QM{DRAINED} still has {held} messages"));
         }
         self.advance(2_000)?;
-        self.ledger.check_moves("without consumers", 0)
+        self.scenario.ledger.check_moves("without consumers", 0)
     }
 
     /// Consumers that take nothing leave the messages free to move again, but nothing gives them a reason to.
@@ -71,7 +73,7 @@ impl World {
             self.arrive(member, wants, Habit::Hangs);
         }
         self.advance(4_000)?;
-        self.ledger.check_moves("to steady consumers", 1)
+        self.scenario.ledger.check_moves("to steady consumers", 1)
     }
 
     fn consume_everything(&mut self) -> Check {
@@ -86,9 +88,11 @@ impl World {
         }
         // The longest delay ends meanwhile. A message may first follow a consumer that has just left.
         self.advance(12_000)?;
-        self.ledger.check_moves("to the last consumers", 2)?;
-        let has_crashed = self.statistics.crashes > 0;
-        self.ledger.check_consumed(false, has_crashed)?;
+        self.scenario
+            .ledger
+            .check_moves("to the last consumers", 2)?;
+        let has_crashed = self.crashes > 0;
+        self.scenario.ledger.check_consumed(false, has_crashed)?;
 
         for member in 0..self.members.len() {
             if self.depth(member, Some(ORDERS)) > 0 {
@@ -96,7 +100,7 @@ impl World {
             }
         }
         self.advance(2_000)?;
-        self.ledger.check_consumed(true, has_crashed)?;
+        self.scenario.ledger.check_consumed(true, has_crashed)?;
         match (0..self.members.len()).find(|member| self.depth(*member, None) > 0) {
             Some(member) => violated("nothing_left", format!("QM{member} still has messages")),
             None => Ok(()),
@@ -104,7 +108,7 @@ impl World {
     }
 
     fn dismiss_consumers(&mut self) {
-        (0..self.consumers.len()).for_each(|consumer| self.leave(consumer));
+        (0..self.scenario.consumers.len()).for_each(|consumer| self.leave(consumer));
     }
 
     fn any_serving_member(&mut self) -> usize {

@@ -14,6 +14,7 @@ use ferrymq_types::{
 
 use super::{Apart, Moved, Plan, PlanningHandler};
 use crate::api::Step;
+use crate::dead_letters::note_route;
 use crate::entry::{ROW_BYTES, length_of, message_of};
 use crate::handlers::provisioning::provisioning_handler;
 use crate::handlers::routing::{Destination, Report, on_way_as_dead, routing_handler};
@@ -141,6 +142,9 @@ impl PlanningHandler<'_> {
             by: who.to_owned(),
         };
         record.die(death, count);
+        if to.is_some() {
+            note_route(self.catalog, &mut record, q.name());
+        }
         descriptor.failure = Some(record);
         Some(descriptor)
     }

@@ -15,12 +15,15 @@ use ferrymq_types::{
 
 use super::{Moved, Plan, PlanningHandler};
 use crate::api::{Edited, Move, MoveTo, REMOVED_QUEUE, State, Step};
-use crate::dead_letters::{Origin, check_retry, dead_letter_header, with_header, without_header};
+use crate::dead_letters::{
+    Origin, check_retry, dead_letter_header, is_route_ambiguous, with_header, without_header,
+};
 use crate::entry::Entry;
 use crate::handlers::routing::{
     Destination, Report, on_its_way, routing_handler, with_transmission_header,
 };
 use crate::journal::{Detail, Note};
+use crate::topics::PUBLICATIONS;
 
 /// A message that is moved.
 pub(crate) struct Moving {
@@ -109,6 +112,17 @@ impl PlanningHandler<'_> {
                 };
                 if moving.origin.queue.as_ref() == Some(queue) {
                     self.check_return(&moving, plan)?;
+                    let named = queue_manager.as_ref().map(QueueManagerName::as_str);
+                    if named == moving.origin.elsewhere.as_deref() {
+                        let destination = self.resolve_origin(&moving, queue, plan)?;
+                        return self.plan_send_to(
+                            step,
+                            moving,
+                            (queue, &destination),
+                            &order,
+                            plan,
+                        );
+                    }
                 }
                 self.plan_send(step, moving, (queue, queue_manager.as_ref()), &order, plan)
             }
@@ -148,12 +162,34 @@ impl PlanningHandler<'_> {
         self.check_return(&moving, plan)?;
         let name = moving.origin.queue.clone();
         let name = name.ok_or(ReasonCode::UNKNOWN_OBJECT_NAME)?;
-        let elsewhere = moving.origin.elsewhere.as_deref();
-        let queue_manager = elsewhere
-            .map(QueueManagerName::new)
-            .transpose()
-            .map_err(|_| ReasonCode::UNKNOWN_REMOTE_Q_MGR)?;
-        self.plan_send(step, moving, (&name, queue_manager.as_ref()), order, plan)
+        let destination = self.resolve_origin(&moving, &name, plan)?;
+        self.plan_send_to(step, moving, (&name, &destination), order, plan)
+    }
+
+    /// The way to `name`, the origin queue of a message. One that failed on a transmission queue goes over that queue.
+    fn resolve_origin(
+        &mut self,
+        moving: &Moving,
+        name: &QueueName,
+        plan: &mut Plan,
+    ) -> Result<Destination, ReasonCode> {
+        let Some(elsewhere) = &moving.origin.elsewhere else {
+            return self.resolve_target(name, None, plan);
+        };
+        let there =
+            QueueManagerName::new(elsewhere).map_err(|_| ReasonCode::UNKNOWN_REMOTE_Q_MGR)?;
+        if let Some(route) = &moving.origin.route {
+            plan.operation.set_target(format!("{name}@{there}"));
+            return routing_handler!(self)
+                .destination_over(route, (name.clone(), there))
+                .inspect_err(|_| plan.operation.set_target(route.to_string()));
+        }
+        let destination = self.resolve_target(name, Some(&there), plan)?;
+        let resolved = &destination.queue.base.name;
+        if is_route_ambiguous(self.catalog.qmgr(), &moving.row, (name, &there), resolved) {
+            return Err(ReasonCode::UNKNOWN_XMIT_Q);
+        }
+        Ok(destination)
     }
 
     /// Whether a dead letter may go to its origin although nobody has named that queue.
@@ -213,7 +249,12 @@ impl PlanningHandler<'_> {
             || name.to_string(),
             |(queue, there)| format!("{queue}@{there}"),
         ));
-        destination
+        let destination = destination?;
+        if destination.queue.base.name.as_str() == PUBLICATIONS {
+            // As for a topic alias: a move does not publish, so no subscriber would get the message.
+            return Err(ReasonCode::ALIAS_BASE_Q_TYPE_ERROR);
+        }
+        Ok(destination)
     }
 
     /// Counts a message that is not put on `target` yet against its `MAXDEPTH`.
@@ -239,6 +280,18 @@ impl PlanningHandler<'_> {
         plan: &mut Plan,
     ) -> Result<(), ReasonCode> {
         let destination = self.resolve_target(name, queue_manager, plan)?;
+        self.plan_send_to(step, moving, (name, &destination), order, plan)
+    }
+
+    /// As [`PlanningHandler::plan_send`], for a name that is resolved.
+    fn plan_send_to(
+        &mut self,
+        step: &Step<'_>,
+        moving: Moving,
+        (name, destination): (&QueueName, &Destination),
+        order: &Order<'_>,
+        plan: &mut Plan,
+    ) -> Result<(), ReasonCode> {
         if let Way::Job { job, .. } = order.way
             && destination.remote.is_some()
             && self.jobs.has_canary(job)
@@ -268,7 +321,7 @@ impl PlanningHandler<'_> {
                 .get_or_insert_default()
                 .set_intervention(Some(Box::new(done)));
         }
-        let message = on_its_way(self.catalog, step, &destination, message);
+        let message = on_its_way(self.catalog, step, destination, message);
         self.plan_order(moving, target, message, order, plan)?;
         plan.schedule_last_arrival(due.filter(|_| !order.dry_run), is_persistent);
         Ok(())
@@ -421,17 +474,10 @@ impl PlanningHandler<'_> {
             Some(&moving.from).filter(|_| !self.queues.is_dead(moving.queue, moving.sequence));
         let name = edited.to.as_ref().or(moving.origin.queue.as_ref()).or(here);
         let name = name.ok_or(ReasonCode::UNKNOWN_OBJECT_NAME)?;
-        let elsewhere = moving
-            .origin
-            .elsewhere
-            .as_deref()
-            .filter(|_| edited.to.is_none());
-        let queue_manager = elsewhere
-            .map(QueueManagerName::new)
-            .transpose()
-            .map_err(|_| ReasonCode::UNKNOWN_REMOTE_Q_MGR)?;
-        let Destination { queue, remote } =
-            self.resolve_target(name, queue_manager.as_ref(), plan)?;
+        let Destination { queue, remote } = match edited.to {
+            Some(_) => self.resolve_target(name, None, plan)?,
+            None => self.resolve_origin(&moving, name, plan)?,
+        };
         if queue.definition_type.is_temporary() && moving.entry.is_persistent() {
             return Err(ReasonCode::PERSISTENT_NOT_ALLOWED);
         }

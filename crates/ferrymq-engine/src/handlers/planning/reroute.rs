@@ -37,7 +37,7 @@ impl PlanningHandler<'_> {
             None => {
                 let entry = self.queues.entry(queue, sequence);
                 if entry.is_some_and(|entry| entry.state == State::Fetching) {
-                    availability_handler!(self).show_again(queue, sequence, Position::ZERO);
+                    availability_handler!(self).show(queue, sequence, Position::ZERO);
                 }
             }
         }

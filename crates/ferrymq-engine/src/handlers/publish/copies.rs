@@ -151,6 +151,39 @@ fn row_bytes(message: &Message) -> u64 {
     ROW_BYTES.saturating_add(beside as u64)
 }
 
+/// The limits that the body of a publication has been charged to: it counts once in each.
+#[derive(Debug, Default)]
+struct Charged {
+    unit: bool,
+    non_persistent: bool,
+    write_set: bool,
+}
+
+impl Charged {
+    /// What one more copy takes.
+    fn add(&mut self, copy: &Message) -> Room {
+        let body = copy.body.len() as u64;
+        let once = |is_charged: &mut bool| {
+            if core::mem::replace(is_charged, true) {
+                0
+            } else {
+                body
+            }
+        };
+        let beside = memory_bytes(copy).saturating_sub(body);
+        let mut room = Room {
+            bytes: beside.saturating_add(once(&mut self.unit)),
+            ..Room::default()
+        };
+        if is_persistent(copy) {
+            room.write_bytes = row_bytes(copy).saturating_add(once(&mut self.write_set));
+        } else {
+            room.non_persistent_bytes = beside.saturating_add(once(&mut self.non_persistent));
+        }
+        room
+    }
+}
+
 impl Copies {
     pub(super) fn due_at(due: Option<Timestamp>) -> Self {
         Self {
@@ -174,24 +207,20 @@ impl Copies {
             write_bytes: ROW_BYTES.saturating_mul(self.notes.len() as u64),
             ..Room::default()
         };
-        let mut body = 0;
+        let mut charged = Charged::default();
         for copy in &self.copies {
-            let bytes = memory_bytes(&copy.message);
-            room.bytes = room.bytes.saturating_add(bytes);
-            if is_persistent(&copy.message) {
-                // They share it.
-                body = copy.message.body.len() as u64;
-                room.write_bytes = room.write_bytes.saturating_add(row_bytes(&copy.message));
-            } else {
-                room.non_persistent_bytes = room.non_persistent_bytes.saturating_add(bytes);
-            }
+            let more = charged.add(&copy.message);
+            room.bytes = room.bytes.saturating_add(more.bytes);
+            room.write_bytes = room.write_bytes.saturating_add(more.write_bytes);
+            room.non_persistent_bytes = room
+                .non_persistent_bytes
+                .saturating_add(more.non_persistent_bytes);
             if let Some(report) = &copy.report {
                 room.messages = room.messages.saturating_add(1);
                 room.bytes = room.bytes.saturating_add(report.write_bytes());
                 room.write_bytes = room.write_bytes.saturating_add(report.write_bytes());
             }
         }
-        room.write_bytes = room.write_bytes.saturating_add(body);
         room
     }
 
@@ -368,7 +397,7 @@ impl PublishHandler<'_> {
         Ok(())
     }
 
-    /// Puts all copies in a unit of work. Persistent ones share one body.
+    /// Puts all copies in a unit of work. They share one body in memory, and persistent ones in the store.
     pub(super) fn put_copies(&mut self, unit: UnitOfWorkId, copies: Copies) {
         let persistent = copies.copies.iter().filter(|c| is_persistent(&c.message));
         let persistent = u32::try_from(persistent.count()).unwrap_or(u32::MAX);
@@ -376,18 +405,15 @@ impl PublishHandler<'_> {
         if let Some(body) = shared {
             self.bodies.share(body, persistent);
         }
+        let (are_several, mut charged) = (copies.copies.len() > 1, Charged::default());
         for copy in copies.copies {
             let sequence = self.journal.next_sequence();
             let mut entry = new_entry(&copy.message, sequence, State::Uncommitted);
-            let bytes = memory_bytes(&copy.message);
-            let mut write_bytes = 0;
-            if entry.is_persistent() {
-                let body = copy.message.body.len() as u64;
-                write_bytes = row_bytes(&copy.message).saturating_add(body);
-                if let Some(shared) = shared {
-                    entry.body = shared;
-                    write_bytes = row_bytes(&copy.message);
-                }
+            let Room {
+                bytes, write_bytes, ..
+            } = charged.add(&copy.message);
+            if let Some(shared) = shared.filter(|_| entry.is_persistent()) {
+                entry.body = shared;
             }
             message_handler!(self).insert(
                 copy.queue,
@@ -395,6 +421,9 @@ impl PublishHandler<'_> {
                 entry,
                 Some(Arc::new(copy.message)),
             );
+            if are_several {
+                self.bodies.share_buffer(sequence);
+            }
             self.transactions
                 .add_put(self.queues, unit, copy.queue, sequence, bytes, write_bytes);
             self.transactions

@@ -78,12 +78,7 @@ impl PublishHandler<'_> {
             .check_quiescing(put.options.fail_if_quiescing)?;
         let topic = &to.topic;
         let attributes = std::sync::Arc::clone(self.topics.attributes(topic.as_str()));
-        let alias = to
-            .alias
-            .as_ref()
-            .and_then(|name| self.catalog.qmgr().topic_alias(name));
-        let inhibited = alias.is_some_and(|alias| alias.base.put == Enabled::No);
-        if inhibited || attributes.publish == Enabled::No {
+        if to.is_inhibited(self.catalog.qmgr()) || attributes.publish == Enabled::No {
             return Err(Failure::of(ReasonCode::PUT_INHIBITED, topic));
         }
         // A group is an order on one queue.

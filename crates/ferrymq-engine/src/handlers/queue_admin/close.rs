@@ -6,7 +6,7 @@ use super::QueueAdminHandler;
 use crate::api::{Answer, CloseOption, ConnectionId, Failure, HandleId, Reply, Step};
 use crate::catalog::ID_BIT;
 use crate::handlers::readers::reader_handler;
-use crate::queues::Cause;
+use crate::queues::{Cause, ChannelCause};
 use crate::topics::is_managed;
 
 impl QueueAdminHandler<'_> {
@@ -58,7 +58,7 @@ impl QueueAdminHandler<'_> {
         {
             // What waits now has nobody who reads it.
             self.queues
-                .trigger_channel(self.catalog, self.journal, step, queue, true, None);
+                .trigger_channel(self.catalog, step, queue, ChannelCause::Check);
             self.queues.check_trigger(queue, Cause::Closed);
         }
         // What it left incomplete stays as it is.

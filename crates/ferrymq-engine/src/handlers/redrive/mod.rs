@@ -381,7 +381,19 @@ impl RedriveHandler<'_> {
             let (Some(entry), Some(mut row)) = (entry, page.rows.remove(&sequence)) else {
                 // Somebody has it in hand, or it cannot be read.
                 self.note_skipped(&page, sequence);
-                answer.skipped = answer.skipped.saturating_add(1);
+                // With an id, only that message counts as locked, so that a caller can wait for it.
+                let id = self
+                    .queues
+                    .entry(page.queue, sequence)
+                    .map(|it| it.message_id);
+                if page
+                    .request
+                    .filter
+                    .message_id
+                    .is_none_or(|wanted| id == Some(wanted))
+                {
+                    answer.skipped = answer.skipped.saturating_add(1);
+                }
                 continue;
             };
             let message = page.messages.remove(&sequence);

@@ -105,6 +105,25 @@ impl RoutingHandler<'_> {
         Ok((way.queue, message))
     }
 
+    /// The way to a queue of another queue manager over a given transmission queue, if messages can be put there.
+    pub(crate) fn destination_over(
+        &mut self,
+        transmission_queue: &QueueName,
+        remote: (QueueName, QueueManagerName),
+    ) -> Result<Destination, ReasonCode> {
+        self.catalog
+            .transmission_queue(transmission_queue)
+            .map_err(|failure| failure.reason)?;
+        if remote.1 == self.catalog.qmgr().attributes.name {
+            // As for a remote definition with this RQMNAME.
+            return Err(ReasonCode::UNKNOWN_REMOTE_Q_MGR);
+        }
+        Ok(Destination {
+            queue: self.destination(transmission_queue, None)?.queue,
+            remote: Some(remote),
+        })
+    }
+
     /// The queue that is named, or the way to it, if messages can be put there. A queue here comes before other places of a cluster.
     pub(crate) fn destination(
         &mut self,

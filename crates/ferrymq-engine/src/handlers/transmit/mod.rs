@@ -21,7 +21,7 @@ use crate::handlers::moves::move_handler;
 use crate::handlers::sender::sender_handler;
 use crate::jobs::Jobs;
 use crate::journal::Journal;
-use crate::queues::{Cause, Queues, Wanted, Watched, Woken};
+use crate::queues::{Cause, ChannelCause, Queues, Wanted, Watched, Woken};
 use crate::redistribution::transit;
 use crate::requests::{Chosen, Pending, Requests, SenderGet};
 use crate::routes::Routes;
@@ -224,7 +224,7 @@ impl TransmitHandler<'_> {
         move_handler!(self).reroute_all(step);
         // Messages that came while the channel was ending, and what it gives back, are a first message for a trigger.
         self.queues
-            .trigger_channel(self.catalog, self.journal, step, queue, true, None);
+            .trigger_channel(self.catalog, step, queue, ChannelCause::Check);
         self.queues.check_trigger(queue, Cause::Closed);
         Ok((Position::ZERO, Reply::Done))
     }
@@ -237,14 +237,9 @@ impl TransmitHandler<'_> {
         match q.sender().cloned() {
             Some(channel) => self.serve_sender(step, &channel),
             None if woken.triggers => {
-                self.queues.trigger_channel(
-                    self.catalog,
-                    self.journal,
-                    step,
-                    woken.queue,
-                    woken.first,
-                    Some(woken.priority),
-                );
+                let cause = ChannelCause::Arrival(woken);
+                self.queues
+                    .trigger_channel(self.catalog, step, woken.queue, cause);
             }
             None => {}
         }

@@ -5,12 +5,13 @@ use std::sync::Arc;
 use bytes::Bytes;
 use ferrymq_types::{
     AccountReason, ChannelName, DeadLetterHeader, Message, MessageDescriptor, MessageRow, ObjectId,
-    Position, QueueManagerName, ReasonCode, Sequence, TransmissionHeader,
+    Position, QueueName, ReasonCode, Sequence, TransmissionHeader,
 };
 
 use super::TransmitHandler;
 use crate::api::{Answer, ConnectionId, Failure, Reply, RequestId, Step};
-use crate::dead_letters::record_channel;
+use crate::catalog::Catalog;
+use crate::dead_letters::{note_route, record_channel};
 use crate::entry::{ROW_BYTES, row_of};
 use crate::handlers::messages::message_handler;
 use crate::handlers::moves::move_handler;
@@ -35,10 +36,11 @@ struct Rewrapped {
 fn rewrap(
     message: &Message,
     reason: ReasonCode,
-    queue_manager: &QueueManagerName,
-    channel: &ChannelName,
+    catalog: &Catalog,
+    (channel, from): (&ChannelName, Option<&QueueName>),
     step: &Step<'_>,
 ) -> Rewrapped {
+    let queue_manager = &catalog.qmgr().attributes.name;
     let whole;
     let (bytes, in_body) = if message.header.is_empty() {
         (&message.body[..], true)
@@ -96,6 +98,9 @@ fn rewrap(
         step.now,
     );
     record_channel(&mut descriptor, &header, queue_manager, channel);
+    if let (Some(record), Some(from)) = (&mut descriptor.failure, from) {
+        note_route(catalog, record, from);
+    }
     Rewrapped {
         descriptor,
         header,
@@ -169,8 +174,8 @@ impl TransmitHandler<'_> {
         message: &Message,
     ) -> Answer {
         let (channel, sequence, reason) = (&p.channel, p.sequence, p.reason);
-        let me = self.catalog.qmgr().attributes.name.clone();
-        let new = rewrap(message, reason, &me, channel, step);
+        let from = self.queues.get(queue).map(|q| q.name());
+        let new = rewrap(message, reason, self.catalog, (channel, from), step);
         let body = new.new_body.as_ref().unwrap_or(&message.body).len() as u64;
         let length = body.saturating_add(new.header.len() as u64);
         let way = routing_handler!(self)
@@ -246,8 +251,13 @@ impl TransmitHandler<'_> {
             .map(|s| s.row.transmission_queue)
             .unwrap_or_default();
         let from = self.queues.get(queue).map(|q| q.name().clone());
-        let me = self.catalog.qmgr().attributes.name.clone();
-        let new = rewrap(&message, reason, &me, channel, step);
+        let new = rewrap(
+            &message,
+            reason,
+            self.catalog,
+            (channel, from.as_ref()),
+            step,
+        );
         let rewrapped = Message {
             descriptor: new.descriptor,
             header: new.header,

@@ -128,7 +128,7 @@ pub(super) fn control(w: &mut World, id: u32, control: JobControl) {
     settle(w);
 }
 
-fn start_job(w: &mut World, from: &str, limit: u64) -> u32 {
+pub(super) fn start_job(w: &mut World, from: &str, limit: u64) -> u32 {
     start_job_to(w, from, None, limit)
 }
 

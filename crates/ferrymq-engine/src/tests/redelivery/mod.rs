@@ -11,6 +11,7 @@ mod living;
 mod moves;
 mod rejecting;
 mod resumption;
+mod routes;
 mod safety;
 mod service;
 mod stored_fields;

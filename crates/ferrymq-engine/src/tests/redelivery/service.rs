@@ -17,7 +17,7 @@ fn world(change: impl FnOnce(&mut DeadLetterRule)) -> World {
     w
 }
 
-fn rule(w: &mut World, name: &str, change: impl FnOnce(&mut DeadLetterRule)) {
+pub(super) fn rule(w: &mut World, name: &str, change: impl FnOnce(&mut DeadLetterRule)) {
     w.alter(|qmgr| {
         let name = ObjectName::new(name).unwrap();
         let new = DeadLetterRule::with_defaults(name.clone());
@@ -37,7 +37,7 @@ fn settle(w: &mut World) {
     panic!("it never rests");
 }
 
-fn wait(w: &mut World, time: Duration) {
+pub(super) fn wait(w: &mut World, time: Duration) {
     w.pass(time);
     settle(w);
 }

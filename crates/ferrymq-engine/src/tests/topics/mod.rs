@@ -5,6 +5,7 @@ mod jms;
 mod matching;
 mod publishing;
 mod retained;
+mod shared_bodies;
 mod subscribing;
 
 use std::sync::Arc;
@@ -35,6 +36,7 @@ fn attributes(pairs: &[(&str, &str)]) -> Attributes {
             ObjectKind::ModelQueue,
             ObjectKind::LocalQueue,
             ObjectKind::AliasQueue,
+            ObjectKind::RemoteQueue,
         ];
         let kinds = [SUB, TOPIC].into_iter().chain(queues);
         let mut specs = kinds.filter_map(|kind| kind.attribute(keyword).ok());

@@ -267,3 +267,31 @@ fn a_subscription_can_name_a_queue_elsewhere() {
     assert_eq!(header.remote_queue_manager, "QM2");
     assert!(header.descriptor.properties.is_empty() || got.sequence > Sequence::ZERO);
 }
+
+#[test]
+fn regression_a_topic_alias_publishes_behind_a_queue_manager_alias() {
+    let mut b = Bench::new();
+    b.define(TOPIC, "T", &[("TOPICSTR", "a")]);
+    b.define(
+        ObjectKind::AliasQueue,
+        "NEWS",
+        &[("TARGET", "T"), ("TARGTYPE", "TOPIC")],
+    );
+    b.define(ObjectKind::RemoteQueue, "HERE", &[("RQMNAME", "QM1")]);
+    b.define(ObjectKind::RemoteQueue, "BLANK", &[]);
+    b.define(ObjectKind::RemoteQueue, "AWAY", &[("RQMNAME", "QM2")]);
+    let queue = b.subscribe(to("a")).destination;
+    let at = |name| Put {
+        object: Object::Named(ObjectName::parse("NEWS", name).unwrap()),
+        ..put("NEWS", name)
+    };
+    b.world.put(at("HERE"));
+    b.world.put(at("BLANK"));
+    assert_eq!(
+        b.world.put_refused(at("AWAY")),
+        ReasonCode::UNKNOWN_REMOTE_Q_MGR
+    );
+    b.alter(ObjectKind::RemoteQueue, "HERE", &[("PUT", "DISABLED")]);
+    assert_eq!(b.world.put_refused(at("HERE")), ReasonCode::PUT_INHIBITED);
+    assert_eq!(b.texts(&queue), ["HERE", "BLANK"]);
+}

@@ -246,8 +246,7 @@ impl PlacementService {
             };
         }
         change(Change::Reopen(token)).await.map_err(not_proposed)?;
-        // Requesters were stopped with the receivers.
-        local.channels.definitions_changed(&local.handle.objects());
+        local.channels.resume_receiving();
         found
     }
 

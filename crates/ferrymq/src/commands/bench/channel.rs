@@ -28,6 +28,8 @@ impl Wanted {
             ChannelRow::Quiet => Self::AtMost(5.0),
             ChannelRow::Reconnect => Self::AtMost(RETRY_SECONDS + 1.0),
             ChannelRow::Single => Self::AtLeast(0.35),
+            ChannelRow::Wan => Self::AtLeast(0.5),
+            ChannelRow::Slow => Self::AtMost(1.2),
         }
     }
 
@@ -48,6 +50,8 @@ const fn what(row: ChannelRow) -> &'static str {
         ChannelRow::Quiet => "100 channels at 1 message/s each, % of a core",
         ChannelRow::Reconnect => "first message after a link recovers, s",
         ChannelRow::Single => "BATCHSZ(1) BATCHWND(1), relative to sequential puts",
+        ChannelRow::Wan => "50 ms round trip with defaults, relative to no delay",
+        ChannelRow::Slow => "1 MB over 128 kbit/s, relative to the link's time",
     }
 }
 

@@ -1,4 +1,4 @@
-//! A link on this machine that is as long as wanted, and can be cut and healed.
+//! A link on this machine that is as long and as slow as wanted, and can be cut and healed.
 
 use std::io;
 use std::sync::Arc;
@@ -19,11 +19,16 @@ const PIECE_BYTES: usize = 64 * 1024;
 /// Pieces that are on their way in one direction: the window of HTTP/2 ends sooner.
 const PIECES_MAX: usize = 16 * 1024;
 
+/// Bytes that a slow link delivers at once.
+const PACKET_BYTES: usize = 1_400;
+
 /// What the connections of a relay go by.
 #[derive(Debug)]
 struct Link {
     /// Of one direction, in microseconds.
     delay_us: AtomicU64,
+    /// Of one direction; 0 is no limit.
+    bytes_per_second: AtomicU64,
     is_cut: watch::Sender<bool>,
     /// Connections that came while it was cut.
     refused: watch::Sender<u64>,
@@ -43,6 +48,7 @@ impl Relay {
         let listener = TcpListener::bind("127.0.0.1:0").await?;
         let link = Arc::new(Link {
             delay_us: AtomicU64::new(0),
+            bytes_per_second: AtomicU64::new(0),
             is_cut: watch::Sender::new(false),
             refused: watch::Sender::new(0),
         });
@@ -60,6 +66,13 @@ impl Relay {
     pub(super) fn set_round_trip(&self, time: Duration) {
         let us = u64::try_from(time.as_micros() / 2).unwrap_or(u64::MAX);
         self.link.delay_us.store(us, Ordering::Relaxed);
+    }
+
+    /// Limits each direction of each connection. The relay buffers the rest, as a proxy does.
+    pub(super) fn set_bytes_per_second(&self, rate: u32) {
+        self.link
+            .bytes_per_second
+            .store(rate.into(), Ordering::Relaxed);
     }
 
     /// Ends all connections and refuses others, until one has been refused: whoever tries again has just failed.
@@ -123,11 +136,22 @@ async fn one_way(mut from: OwnedReadHalf, mut to: OwnedWriteHalf, link: &Link) -
         }
     };
     let write = async move {
+        let mut busy_until = Instant::now();
         while let Some((due, piece)) = pieces.recv().await {
             if due > Instant::now() {
                 sleep_until(due).await;
             }
-            to.write_all(&piece).await?;
+            let rate = link.bytes_per_second.load(Ordering::Relaxed);
+            if rate == 0 {
+                to.write_all(&piece).await?;
+                continue;
+            }
+            for packet in piece.chunks(PACKET_BYTES) {
+                let time = Duration::from_micros(packet.len() as u64 * 1_000_000 / rate);
+                busy_until = busy_until.max(due) + time;
+                sleep_until(busy_until).await;
+                to.write_all(packet).await?;
+            }
         }
         to.shutdown().await
     };

@@ -33,6 +33,13 @@ const DISTANCE_LOADS: u64 = 4;
 /// Room for 16,000 messages on their way: 64,000 a second, if batches take as long at the ends as the link does.
 const DISTANCE_BATCHES: &str = "BATCHSZ(1000) BATCHWND(16)";
 
+/// The link of a channel with default attributes between two regions.
+const WAN_ROUND_TRIP: Duration = Duration::from_millis(50);
+
+/// The slow link, 128 kbit/s, and its message.
+const SLOW_BYTES_PER_SECOND: u32 = 16_000;
+const SLOW_MESSAGE_BYTES: u32 = 1_000_000;
+
 /// Channels that have little to do, and for how many seconds.
 const QUIET_CHANNELS: u32 = 100;
 const QUIET_SECONDS: u64 = 10;
@@ -86,7 +93,12 @@ fn objects(row: ChannelRow) -> String {
 /// Its channels, which find the second node at `address`.
 fn routes(row: ChannelRow, address: &str) -> Vec<Route> {
     let (batches, retry) = match row {
-        ChannelRow::Persistent | ChannelRow::Cpu | ChannelRow::Fast | ChannelRow::Quiet => ("", ""),
+        ChannelRow::Persistent
+        | ChannelRow::Cpu
+        | ChannelRow::Fast
+        | ChannelRow::Quiet
+        | ChannelRow::Wan
+        | ChannelRow::Slow => ("", ""),
         ChannelRow::Distance => (DISTANCE_BATCHES, ""),
         ChannelRow::Reconnect => ("", RETRY),
         ChannelRow::Single => ("BATCHSZ(1) BATCHWND(1)", ""),
@@ -143,7 +155,12 @@ impl<'a> Bench<'a> {
     ) -> Result<Self, Failure> {
         let nodes = Nodes::start(&args.dir)?;
         let mut relays = BTreeMap::new();
-        for row in [ChannelRow::Distance, ChannelRow::Reconnect] {
+        for row in [
+            ChannelRow::Distance,
+            ChannelRow::Reconnect,
+            ChannelRow::Wan,
+            ChannelRow::Slow,
+        ] {
             let relay = Relay::start(nodes.far.server.address.clone()).await;
             let relay = relay.map_err(|e| Failure::System(format!("start a relay: {e}")))?;
             relays.insert(row, relay);
@@ -180,7 +197,9 @@ impl<'a> Bench<'a> {
         match row {
             ChannelRow::Persistent => self.persistent(invocation, &queue).await,
             ChannelRow::Cpu => self.cpu(invocation, &queue).await,
-            ChannelRow::Distance => self.distance(invocation, &queue).await,
+            ChannelRow::Distance => self.distance(invocation, row, ROUND_TRIP).await,
+            ChannelRow::Wan => self.distance(invocation, row, WAN_ROUND_TRIP).await,
+            ChannelRow::Slow => self.slow(invocation, &queue).await,
             ChannelRow::Fast => self.fast(invocation, &queue).await,
             ChannelRow::Quiet => self.quiet(invocation).await,
             ChannelRow::Reconnect => self.reconnect(invocation, &queue).await,
@@ -223,11 +242,16 @@ impl<'a> Bench<'a> {
         Ok(Sample::ratio(&channel, &put))
     }
 
-    async fn distance(&self, invocation: &mut Invocation, queue: &str) -> Result<Sample, Failure> {
-        let relay = self.relay(ChannelRow::Distance)?;
+    async fn distance(
+        &self,
+        invocation: &mut Invocation,
+        row: ChannelRow,
+        round_trip: Duration,
+    ) -> Result<Sample, Failure> {
+        let relay = self.relay(row)?;
         let messages = self.args.messages.saturating_mul(DISTANCE_LOADS);
-        let load = self.load(queue, messages)?;
-        relay.set_round_trip(ROUND_TRIP);
+        let load = self.load(&queue(&objects(row)), messages)?;
+        relay.set_round_trip(round_trip);
         let long = self.run(invocation, load.clone(), Workload::PutGet).await?;
         relay.set_round_trip(Duration::ZERO);
         let short = self.run(invocation, load, Workload::PutGet).await?;
@@ -296,6 +320,27 @@ impl<'a> Bench<'a> {
         Ok(Sample {
             reached: healed.elapsed().as_secs_f64(),
             of: Vec::new(),
+        })
+    }
+
+    async fn slow(&self, invocation: &mut Invocation, queue: &str) -> Result<Sample, Failure> {
+        let near = client(invocation, &self.nodes.near).await?;
+        let far = client(invocation, &self.nodes.far).await?;
+        let (near, far) = (near.session().await?, far.session().await?);
+        let relay = self.relay(ChannelRow::Slow)?;
+        relay.set_bytes_per_second(SLOW_BYTES_PER_SECOND);
+        let body = Bytes::from(vec![b'x'; SLOW_MESSAGE_BYTES as usize]);
+        let began = Instant::now();
+        near.put(put(queue, &body, None), None).await?;
+        if far.get(get(queue, PATIENCE), None).await?.is_none() {
+            let text = "the message did not cross the slow link";
+            return Err(Failure::System(text.to_owned()));
+        }
+        let seconds = began.elapsed().as_secs_f64();
+        let link = f64::from(SLOW_MESSAGE_BYTES) / f64::from(SLOW_BYTES_PER_SECOND);
+        Ok(Sample {
+            reached: seconds / link,
+            of: vec![("seconds", seconds), ("link", link)],
         })
     }
 

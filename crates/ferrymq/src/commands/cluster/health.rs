@@ -1,13 +1,16 @@
-//! `ferrymq cluster health`: the problems of nodes and replicas, and how many nodes may fail.
+//! `ferrymq cluster health`: the problems of nodes, replicas and channels, and how many nodes may fail.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use ferrymq_client::Client;
 use ferrymq_client::admin_wire::{ListMembersResponse, Member, ReplicaSet};
 use ferrymq_proto::slow_disk::SlowDisk;
+use futures::{StreamExt as _, stream};
 use serde::Serialize;
 use tokio::time::{Instant, sleep};
 
+use crate::commands::holds::HeldQueue;
 use crate::commands::replica::copies::Copies;
 use crate::failure::Failure;
 use crate::invocation::{Invocation, Retry};
@@ -16,6 +19,9 @@ use crate::output::plural;
 /// How long a node may take to apply a change of the definitions before it counts as behind.
 const CATCH_UP_WAIT: Duration = Duration::from_secs(3);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// How long a queue manager may take to report its transmission queues, and how many are asked at once.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
+const CALLS_MAX: usize = 64;
 
 #[derive(Debug, Serialize)]
 struct HealthDocument {
@@ -25,6 +31,8 @@ struct HealthDocument {
     /// How many more of them may fail before definitions cannot change.
     may_fail: usize,
     problems: Vec<String>,
+    /// Each is among the problems too.
+    held: Vec<HeldQueue>,
 }
 
 /// The last entry of the definitions that any node has applied.
@@ -63,6 +71,20 @@ async fn settled_members(client: &Client) -> Result<(ListMembersResponse, u64), 
     Ok((answer, needed))
 }
 
+/// The queue managers whose node answers.
+fn reachable_queue_managers(members: &[Member], replicas: &[ReplicaSet]) -> BTreeSet<String> {
+    let up = members.iter().filter(|m| m.role != "unreachable");
+    let mut names: BTreeSet<_> = up.clone().flat_map(|m| m.queue_managers.clone()).collect();
+    for set in replicas {
+        if set.quorum && up.clone().any(|m| m.name == set.active_node) {
+            names.insert(set.queue_manager.clone());
+        } else {
+            names.remove(&set.queue_manager);
+        }
+    }
+    names
+}
+
 impl HealthDocument {
     /// `needed` is the entry of the definitions that every node has had time to apply. `problems` are those of the replicas.
     fn new(
@@ -97,7 +119,25 @@ impl HealthDocument {
             voters,
             may_fail: up.saturating_sub(voters / 2 + 1),
             problems,
+            held: Vec::new(),
         }
+    }
+
+    async fn check_channels(&mut self, client: &Client, queue_managers: BTreeSet<String>) {
+        let client = &client.clone().with_timeout(Some(ANSWER_TIMEOUT));
+        let calls = stream::iter(queue_managers).map(|qmgr| async move {
+            let found = HeldQueue::find(client, &qmgr).await;
+            found.map_err(|why| format!("the channels of {qmgr} could not be checked: {why}"))
+        });
+        for answer in calls.buffered(CALLS_MAX).collect::<Vec<_>>().await {
+            match answer {
+                Ok(held) => self.held.extend(held),
+                Err(problem) => self.problems.push(problem),
+            }
+        }
+        self.problems
+            .extend(self.held.iter().map(ToString::to_string));
+        self.healthy = self.problems.is_empty();
     }
 
     fn summary(&self, reachable: usize) -> String {
@@ -119,12 +159,18 @@ impl HealthDocument {
     }
 }
 
-pub(super) async fn run(invocation: &mut Invocation) -> Result<(), Failure> {
+pub(super) async fn run(invocation: &mut Invocation, skip_channels: bool) -> Result<(), Failure> {
     let connected = invocation.connect(Retry::No).await?;
     let (members, needed) = settled_members(&connected.client).await?;
     let replicas = connected.client.replication().list("").await?;
     let copies = Copies::ask(&connected.client, &replicas).await?;
-    let health = HealthDocument::new(&replicas, &members, needed, copies.problems(&replicas));
+    let mut health = HealthDocument::new(&replicas, &members, needed, copies.problems(&replicas));
+    if !skip_channels {
+        let queue_managers = reachable_queue_managers(&members.members, &replicas);
+        health
+            .check_channels(&connected.client, queue_managers)
+            .await;
+    }
     if invocation.output.is_text() {
         invocation.output.lines(&health.problems)?;
     }
@@ -164,6 +210,7 @@ mod tests {
                 voters: 3,
                 may_fail,
                 problems: Vec::new(),
+                held: Vec::new(),
             };
             assert_eq!(
                 health.summary(reachable),

@@ -1,6 +1,7 @@
 //! Moves of messages: back to where they failed, to another queue, or away for good.
 
 use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use ferrymq_client::admin_wire::{
@@ -23,6 +24,8 @@ use crate::progress::Progress;
 
 /// A retry of more messages than this, without `--rate`, draws a warning.
 const BULK_RETRY_MIN: u64 = 100;
+/// How often `--wait` tries a locked message.
+const LOCK_POLL_INTERVAL: Duration = Duration::from_millis(400);
 
 impl MessageFilter {
     const fn is_empty(&self) -> bool {
@@ -116,6 +119,10 @@ pub(crate) async fn relocate(
     if asks && !input::is_terminal() {
         return Err(not_confirmed());
     }
+    if asks && options.wait.is_some() {
+        let text = "--wait needs --yes, because a locked message cannot be previewed";
+        return Err(Failure::Usage(text.to_owned()));
+    }
     let verb = match &to {
         To::Nowhere(_) => "remove",
         To::Back(_) => "restore",
@@ -164,7 +171,13 @@ pub(crate) async fn relocate(
     }
     let mut last = MoveMessagesResponse::default();
     let mut progress = Progress::new(&invocation.output);
-    let mut answers = connected.client.dlq().move_messages(request).await?;
+    let started = Instant::now();
+    let may_wait = || options.wait.is_some_and(|wait| started.elapsed() < wait);
+    let mut answers = connected
+        .client
+        .dlq()
+        .move_messages(request.clone())
+        .await?;
     let broken = loop {
         match answers.next().await {
             Ok(Some(answer)) => {
@@ -172,6 +185,15 @@ pub(crate) async fn relocate(
                 last = answer;
                 invocation.done = (!options.dry_run)
                     .then(|| format!("{} {verb}d", plural(last.moved, "message")));
+            }
+            Ok(None) if last.done && last.matched == 0 && last.skipped > 0 && may_wait() => {
+                tokio::time::sleep(LOCK_POLL_INTERVAL).await;
+                answers = connected
+                    .client
+                    .dlq()
+                    .move_messages(request.clone())
+                    .await?;
+                last = MoveMessagesResponse::default();
             }
             Ok(None) if last.done => break None,
             Ok(None) => break Some(ClientError::UnexpectedAnswer),
@@ -244,6 +266,12 @@ pub(super) fn explain_refusal(reason: u32, target: &str) -> String {
         (ReasonCode::UNKNOWN_OBJECT_NAME, _) => {
             format!("queue {target} does not exist; define it, or name another target")
         }
+        (ReasonCode::UNKNOWN_XMIT_Q, _) => format!(
+            "{target}: the transmission queue is missing or was not recorded; define it, or name a remote queue with `ferrymq dlq move`"
+        ),
+        (ReasonCode::ALIAS_BASE_Q_TYPE_ERROR, _) => format!(
+            "{target} leads to a topic, an alias or a model, not to a queue; name a queue with `ferrymq dlq move`, or publish the message again"
+        ),
         (ReasonCode::Q_FULL, _) => {
             format!("queue {target} is full; drain it, or raise its MAXDEPTH")
         }

@@ -44,6 +44,17 @@ fn replication(replicas: &[&Node]) -> String {
     )
 }
 
+/// Closes a transmission queue that the profile `QM?` of `objects.mqsc` does not cover.
+fn transmission_queue_records(name: &str) -> String {
+    if matches!(name.as_bytes(), [b'Q', b'M', b'0'..=b'9']) {
+        return String::new();
+    }
+    format!(
+        "SET AUTHREC PROFILE({name}) OBJTYPE(QUEUE) GROUP('Applications') AUTHADD(INQ)\n\
+         SET AUTHREC PROFILE({name}) OBJTYPE(QUEUE) PRINCIPAL('ferrymq-mca') AUTHADD(NONE)\n"
+    )
+}
+
 pub(super) fn definitions(node: &Node, all: &[Node]) -> String {
     let connection_names = |node: &Node| {
         let names: Vec<_> = node
@@ -60,7 +71,7 @@ pub(super) fn definitions(node: &Node, all: &[Node]) -> String {
             other = other.queue_manager(),
             conname = connection_names(other),
             subject = other.peer_pattern(),
-        )
+        ) + &transmission_queue_records(&other.queue_manager())
     };
     let others = all.iter().filter(|other| other.number() != node.number());
     let (links, client_channels, joining) = match node.uniform_cluster() {
@@ -152,7 +163,7 @@ pub(super) fn admin_environment(directory: &Path, nodes: &[Node]) -> String {
          export FERRYMQ_URL='https://{}'\n\
          export FERRYMQ_CHANNEL={ADMIN_CHANNEL}\n{}",
         addresses.join(","),
-        identity(directory, "admin", "QM1")
+        identity(directory, "admin", &nodes[0].queue_manager())
     )
 }
 
@@ -161,7 +172,7 @@ pub(super) fn application_environment(directory: &Path, nodes: &[Node]) -> Strin
         Some(cluster) => ("Choose one member with -m", format!("'*{cluster}'")),
         None => (
             "Set FERRYMQ_QMGR='*ANY' to use any queue manager that is up",
-            "QM1".to_owned(),
+            nodes[0].queue_manager(),
         ),
     };
     format!(

@@ -1,6 +1,7 @@
 //! `ferrymq init`: writes the configuration, certificates and definitions of a new TLS cluster.
 
 mod files;
+mod names;
 pub(super) mod topology;
 
 use std::fs;
@@ -22,7 +23,11 @@ use topology::{Listener, Node};
 pub(super) const ADMIN_CHANNEL: &str = "ADMIN.SVRCONN";
 
 pub(crate) fn run(invocation: &mut Invocation, args: &InitArgs) -> Result<(), Failure> {
-    let nodes = topology::plan(args.nodes, &args.hosts, args.port, args.replicas)?;
+    let named = names::check(&args.qmgrs, args.uniform.is_none())
+        .map_err(|text| Failure::Usage(format!("--qmgrs: {text}")))?;
+    let count = args.nodes.or(named.filter(|_| args.hosts.is_empty()));
+    let nodes = topology::plan(count, &args.hosts, args.port, args.replicas)?;
+    let nodes = topology::with_names(nodes, &args.qmgrs)?;
     let nodes = topology::in_uniform_cluster(nodes, args.uniform.as_ref())?;
     let directory = &args.directory;
     create(directory, &nodes, "")?;

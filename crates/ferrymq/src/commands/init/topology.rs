@@ -3,7 +3,7 @@
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener};
 use std::ops::Range;
 
-use ferrymq_types::ClusterName;
+use ferrymq_types::{ClusterName, QueueManagerName};
 use rustls::pki_types::ServerName;
 
 use crate::cli::NODES_MAX;
@@ -29,6 +29,7 @@ const FREE_PORT_ATTEMPTS: usize = 100;
 #[derive(Debug)]
 pub(crate) struct Node {
     number: usize,
+    queue_manager: String,
     host: String,
     client_port: u16,
     /// How many nodes hold its queue manager.
@@ -47,7 +48,7 @@ impl Node {
     }
 
     pub(crate) fn queue_manager(&self) -> String {
-        format!("QM{}", self.number)
+        self.queue_manager.clone()
     }
 
     pub(crate) const fn uniform_cluster(&self) -> Option<&ClusterName> {
@@ -56,7 +57,7 @@ impl Node {
 
     /// Nodes, administrators and applications each have their own OU, because SSLPEER ignores attributes that it does not name.
     pub(crate) fn subject(&self) -> String {
-        format!("CN=QM{},OU=Nodes,O=FerryMQ", self.number)
+        format!("CN={},OU=Nodes,O=FerryMQ", self.queue_manager)
     }
 
     pub(crate) const fn port(&self, listener: Listener) -> u16 {
@@ -155,6 +156,24 @@ pub(crate) fn plan(
     }
 }
 
+/// Applies `--qmgrs`.
+pub(super) fn with_names(
+    mut nodes: Vec<Node>,
+    names: &[QueueManagerName],
+) -> Result<Vec<Node>, Failure> {
+    if !names.is_empty() && names.len() != nodes.len() {
+        return Err(Failure::Usage(format!(
+            "--qmgrs names {}, but the number of nodes is {}; give one name for each node",
+            names.len(),
+            nodes.len()
+        )));
+    }
+    for (node, name) in nodes.iter_mut().zip(names) {
+        node.queue_manager = name.to_string();
+    }
+    Ok(nodes)
+}
+
 /// Applies `--uniform`.
 pub(crate) fn in_uniform_cluster(
     mut nodes: Vec<Node>,
@@ -214,6 +233,7 @@ fn on_port(hosts: &[&str], port: u16, replicas: u8) -> Vec<Node> {
         let client_port = neighbour.map_or(port, |node| node.client_port + 1);
         nodes.push(Node {
             number,
+            queue_manager: format!("QM{number}"),
             host: host.to_owned(),
             client_port,
             replicas,

@@ -1,50 +1,63 @@
-//! A member: its disk, its engine while it runs, and the runtime's part in redistribution.
+//! A member: its disk, and its engine while it runs.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use ferrymq_channel::Initiator;
 use ferrymq_engine::{
-    ClientReply, ClientRequest, ConnectionId, Effect, Engine, EngineBuilder, Event as EngineEvent,
-    Fetched, Input, Limits, Presence, Reply, Request, RequestId,
+    ConnectionId, Effect, Engine, EngineBuilder, Event as EngineEvent, Fetched, Input, Reply,
+    Request, RequestId,
 };
 use ferrymq_store::memory::{MemoryDisk, MemoryLog, MemoryOptions, MemoryRows};
 use ferrymq_store::{LogSync as _, QueueManagerStore, RecoveredRow, ReplyGate, StoreOptions};
-use ferrymq_types::{BodyId, Message, MessageRow, ObjectId, Sequence, Timestamp};
+use ferrymq_types::{BodyId, ChannelName, Message, MessageRow, ObjectId, Sequence, Timestamp};
 
-use super::channels::Sender;
-use super::definitions::{member_name, member_of};
-use super::{Answer, Asker, Event, Run, World};
+use super::requesters::Requester;
+use super::senders::Sender;
+use super::{Asker, Event, Run, Scenario, World, member_name};
 use crate::invariants::{Check, inv_s1_store_opens};
 
 /// The connection of the runtime itself.
-pub(super) const RUNTIME: ConnectionId = ConnectionId(0);
+pub(in crate::sim) const RUNTIME: ConnectionId = ConnectionId(0);
 
-#[derive(Debug, Default)]
-pub(super) struct Member {
+pub(in crate::sim) struct Member<S: Scenario> {
     disk: MemoryDisk,
     runs: u64,
-    pub(super) running: Option<Running>,
-    pub(super) is_cut_off: bool,
+    pub(in crate::sim) running: Option<Running<S>>,
+    pub(in crate::sim) is_cut_off: bool,
 }
 
-#[derive(Debug)]
-pub(super) struct Running {
-    pub(super) engine: Engine,
+impl<S: Scenario> Member<S> {
+    pub(super) fn new() -> Self {
+        Self {
+            disk: MemoryDisk::default(),
+            runs: 0,
+            running: None,
+            is_cut_off: false,
+        }
+    }
+}
+
+pub(in crate::sim) struct Running<S: Scenario> {
+    pub(in crate::sim) engine: Engine,
     store: QueueManagerStore<MemoryLog, MemoryRows>,
     spilled: BTreeMap<Sequence, Arc<Message>>,
-    gate: ReplyGate<Event>,
+    gate: ReplyGate<Event<S>>,
     is_syncing: bool,
     tick: Option<Timestamp>,
-    pub(super) asked: BTreeMap<RequestId, Asker>,
+    pub(super) asked: BTreeMap<RequestId, Asker<S>>,
     last_id: u64,
-    presence: Option<Arc<Presence>>,
-    /// By the member that they lead to. Each is made when it is first needed.
-    pub(super) senders: BTreeMap<usize, Sender>,
+    pub(super) is_quiescing: bool,
+    pub(super) initiator: Option<Initiator>,
+    pub(super) senders: BTreeMap<ChannelName, Box<Sender>>,
+    pub(super) requesters: BTreeMap<ChannelName, Requester>,
+    /// The latest link that was bound, by channel and sending member.
+    pub(super) last_links: BTreeMap<(ChannelName, usize), u64>,
 }
 
-impl Running {
-    pub(super) fn connect(&mut self) -> ConnectionId {
+impl<S: Scenario> Running<S> {
+    pub(in crate::sim) fn connect(&mut self) -> ConnectionId {
         self.last_id += 1;
         ConnectionId(self.last_id)
     }
@@ -65,7 +78,7 @@ impl Running {
     }
 
     /// Performs an effect. Returns the input that answers a read or a spill.
-    fn perform(&mut self, run: Run, effect: Effect, due: &mut Vec<Event>) -> Option<Input> {
+    fn perform(&mut self, run: Run, effect: Effect, due: &mut Vec<Event<S>>) -> Option<Input> {
         match effect {
             Effect::Write(set) => drop(self.store.append(&[set]).expect("room in the journal")),
             Effect::Reply { id, after, reply } => {
@@ -73,9 +86,8 @@ impl Running {
                 due.extend(self.gate.hold(after, answer));
             }
             Effect::Report { after, event } => {
-                if let EngineEvent::TransmissionQueueTriggered { channel, .. } = event {
-                    let input = Box::new(ferrymq_channel::SenderInput::Triggered);
-                    let trigger = Event::Sender(run, member_of(&channel?), input);
+                if let EngineEvent::TransmissionQueueTriggered { queue, channel } = event {
+                    let trigger = Event::Triggered(run, queue, channel);
                     due.extend(self.gate.hold(after, trigger));
                 }
             }
@@ -140,21 +152,21 @@ fn recover(builder: &mut EngineBuilder, row: RecoveredRow) {
     }
 }
 
-impl World {
+impl<S: Scenario> World<S> {
     /// The present run of a member; `None` while it is down.
-    pub(super) fn run_of(&self, member: usize) -> Option<Run> {
+    pub(in crate::sim) fn run_of(&self, member: usize) -> Option<Run> {
         let state = &self.members[member];
         let number = state.running.as_ref().map(|_| state.runs)?;
         Some(Run { member, number })
     }
 
-    pub(super) fn running(&mut self, run: Run) -> Option<&mut Running> {
+    pub(in crate::sim) fn running(&mut self, run: Run) -> Option<&mut Running<S>> {
         let member = &mut self.members[run.member];
         let is_current = member.runs == run.number;
         member.running.as_mut().filter(|_| is_current)
     }
 
-    pub(super) fn start(&mut self, member: usize) -> Check {
+    pub(in crate::sim) fn start(&mut self, member: usize) -> Check {
         let disk = self.members[member].disk.clone();
         let mut rows = Vec::new();
         let opened = QueueManagerStore::open(
@@ -171,14 +183,8 @@ impl World {
             Err(error) => return inv_s1_store_opens::refused(member_name(member).as_str(), &error),
         };
         let qmgr = self.metadata.of(member);
-        let mut builder = EngineBuilder::new(qmgr, opened.epoch, opened.position, self.now);
-        // Small, so that messages must be read before they move.
-        builder.limits(Limits {
-            cache_bytes_max: self.dice.pick(&[0, 8_000, 1 << 20]),
-            non_persistent_bytes_max: self.dice.pick(&[2_000, 1 << 20]),
-            spill_window_bytes: 1 << 20,
-            ..Limits::default()
-        });
+        let mut builder = EngineBuilder::new(qmgr.clone(), opened.epoch, opened.position, self.now);
+        builder.limits(S::limits(self, member));
         rows.into_iter().for_each(|row| recover(&mut builder, row));
         let mut effects = Vec::new();
         let mut engine = builder.finish(&mut effects);
@@ -194,33 +200,33 @@ impl World {
             tick: None,
             asked: BTreeMap::new(),
             last_id: 0,
-            presence: None,
+            is_quiescing: false,
+            initiator: None,
+            last_links: BTreeMap::new(),
+            requesters: BTreeMap::new(),
             senders: BTreeMap::new(),
         });
         let number = state.runs;
         let run = Run { member, number };
         self.perform(run, effects);
-        self.ask(run, RUNTIME, Request::ChannelRows, Asker::Initiator);
-        let watch = Request::Client(ClientRequest::WatchPresence(None));
-        self.ask(run, RUNTIME, watch, Asker::Gossip);
-        self.tell_of_others(member);
+        self.start_initiator(run, qmgr);
+        S::started(self, run);
         Ok(())
     }
 
-    pub(super) fn crash(&mut self, member: usize) {
+    pub(in crate::sim) fn crash(&mut self, member: usize) {
         self.members[member].running = None;
         self.members[member].disk.crash(self.dice.seed());
-        self.statistics.crashes += 1;
+        self.crashes += 1;
         self.cut_links_of(member);
-        self.tell_others(member);
     }
 
-    pub(super) fn ask(
+    pub(in crate::sim) fn ask(
         &mut self,
         run: Run,
         connection: ConnectionId,
         request: Request,
-        asker: Asker,
+        asker: Asker<S>,
     ) -> Option<RequestId> {
         let running = self.running(run)?;
         running.last_id += 1;
@@ -237,7 +243,7 @@ impl World {
         Some(id)
     }
 
-    pub(super) fn step(&mut self, run: Run, input: Input) {
+    pub(in crate::sim) fn step(&mut self, run: Run, input: Input) {
         let (now, mut effects) = (self.now, Vec::new());
         if let Some(running) = self.running(run) {
             running.engine.step(now, input, &mut effects);
@@ -287,53 +293,12 @@ impl World {
         running.is_syncing = false;
         let durable = running.store.syncer().sync().expect("syncs do not fail");
         running.gate.committed(durable);
-        let due: Vec<Event> = std::iter::from_fn(|| running.gate.release()).collect();
+        let due: Vec<Event<S>> = std::iter::from_fn(|| running.gate.release()).collect();
         due.into_iter().for_each(|event| self.after(0, event));
     }
 
-    /// The presence of a member has changed.
-    pub(super) fn publish(&mut self, run: Run, answer: Answer) {
-        let Ok(Reply::Client(ClientReply::Presence(presence))) = answer else {
-            panic!("a watch ended with {answer:?}");
-        };
-        if let Some(running) = self.running(run) {
-            running.presence.clone_from(&presence);
-        }
-        self.tell_others(run.member);
-        let watch = Request::Client(ClientRequest::WatchPresence(presence));
-        self.ask(run, RUNTIME, watch, Asker::Gossip);
-    }
-
-    pub(super) fn tell_others(&mut self, member: usize) {
-        for other in (0..self.members.len()).filter(|other| *other != member) {
-            self.gossip_later(other, member);
-        }
-    }
-
-    pub(super) fn tell_of_others(&mut self, member: usize) {
-        for other in (0..self.members.len()).filter(|other| *other != member) {
-            self.gossip_later(member, other);
-        }
-    }
-
-    fn gossip_later(&mut self, to: usize, from: usize) {
-        let longest = if self.dice.percent(2) { 900 } else { 150 };
-        let delay = self.dice.between(10, longest);
-        self.after(delay, Event::Gossip(to, from));
-    }
-
-    pub(super) fn gossip(&mut self, to: usize, from: usize) {
-        let is_heard = !self.members[to].is_cut_off && !self.members[from].is_cut_off;
-        let source = self.members[from].running.as_ref().filter(|_| is_heard);
-        let presence = source.and_then(|running| running.presence.clone());
-        if let Some(run) = self.run_of(to) {
-            let request = ClientRequest::SetPresence(member_name(from), presence);
-            self.ask(run, RUNTIME, Request::Client(request), Asker::Nobody);
-        }
-    }
-
     /// Answers a request that needs no sync, outside virtual time.
-    pub(super) fn inquire(&mut self, member: usize, request: Request) -> Reply {
+    pub(in crate::sim) fn inquire(&mut self, member: usize, request: Request) -> Reply {
         let (now, mut effects) = (self.now, Vec::new());
         let run = self.run_of(member).expect("the member runs");
         let running = self.running(run).expect("the member runs");

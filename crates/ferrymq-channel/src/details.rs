@@ -1,0 +1,69 @@
+//! Protocol data that travels beside the frames, whose released types cannot grow. Partners up to release 0.2.0 send none of it.
+
+use ferrymq_types::ReasonCode;
+
+/// A sender's running count of the fast messages that its partner has received. It travels with the bind.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct FastCount {
+    /// Identifies the count. A sender begins a new one when its queue manager starts.
+    pub id: u64,
+    /// The number of messages.
+    pub received: u64,
+}
+
+impl FastCount {
+    /// The count `id` at `received` messages.
+    #[must_use]
+    pub const fn new(id: u64, received: u64) -> Self {
+        Self { id, received }
+    }
+}
+
+/// Travels with every frame of a receiver.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+#[non_exhaustive]
+pub struct ReceiverDetails {
+    /// The receiver's value of the sender's [`FastCount`].
+    pub fast_received: Option<u64>,
+    /// With a sequence error: the number of the last message that the receiver committed.
+    pub last_committed: Option<u64>,
+    /// With a refused batch. It promises that no unconfirmed batch is committed, now or later.
+    pub refusal: Option<BatchRefusal>,
+}
+
+/// Why a receiver backed a batch out.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct BatchRefusal {
+    /// Decides the sender's next step.
+    pub cause: RefusalCause,
+    /// The number of the message at which the batch failed.
+    pub number: u64,
+    /// The reason code of the receiving queue manager.
+    pub reason: ReasonCode,
+}
+
+impl BatchRefusal {
+    /// The refusal of the batch that failed at message `number`.
+    #[must_use]
+    pub const fn new(cause: RefusalCause, number: u64, reason: ReasonCode) -> Self {
+        Self {
+            cause,
+            number,
+            reason,
+        }
+    }
+}
+
+/// The kinds of [`BatchRefusal`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum RefusalCause {
+    /// The queue manager cannot accept messages now. The sender retries later.
+    QueueManager,
+    /// Only the messages before this one fit a unit of work. The sender makes smaller batches.
+    TooLarge,
+    /// The receiver can neither deliver the message nor finish disposing of it. The sender tries its dead-letter queue.
+    Undeliverable,
+}

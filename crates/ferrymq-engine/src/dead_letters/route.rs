@@ -1,0 +1,79 @@
+//! The transmission queue over which a dead letter is retried. The names of its destination alone may lead to another queue manager.
+
+use ferrymq_objects::{Queue, QueueManager};
+use ferrymq_types::{ChannelName, FailureRecord, MessageRow, QueueManagerName, QueueName};
+
+use super::origin::dead_letter_header;
+use crate::catalog::Catalog;
+
+const CLUSTER_PREFIX: &str = "SYSTEM.CLUSTER.TRANSMIT.";
+
+/// Records that the current death happened on the transmission queue `queue`.
+pub(crate) fn note_route(catalog: &Catalog, record: &mut FailureRecord, queue: &QueueName) {
+    record
+        .intervention
+        .get_or_insert_default()
+        .transmission_queue = Some(queue.clone());
+    catalog.drop_newer_fields(record);
+}
+
+fn channel_of(record: &FailureRecord) -> Option<ChannelName> {
+    ChannelName::new(record.current.as_ref()?.by.strip_prefix("channel ")?).ok()
+}
+
+/// A record from before command version 13 names only the sender.
+fn failed_on<'a>(objects: &'a QueueManager, record: &'a FailureRecord) -> Option<&'a QueueName> {
+    let done = record.intervention.as_ref();
+    done.and_then(|done| done.transmission_queue.as_ref())
+        .or_else(|| {
+            let sender = objects.channels.get(&channel_of(record)?)?.sending()?;
+            Some(&sender.transmission_queue)
+        })
+}
+
+/// The transmission queue that a retry must use; `None` if the names of the destination decide.
+pub(super) fn route_of(objects: &QueueManager, record: &FailureRecord) -> Option<QueueName> {
+    let queue = failed_on(objects, record)?;
+    let destination = &record.current.as_ref()?.queue_manager;
+    let is_binding = if queue.as_str().starts_with(CLUSTER_PREFIX) {
+        // Otherwise the message was for any instance of a cluster queue, or the cluster has another route now.
+        let mut ways = objects.clusters.ways.get(destination).into_iter().flatten();
+        ways.any(|member| member.channel.transmission_queue == *queue)
+    } else {
+        // The names lead to this queue too, and they also hold after an import elsewhere.
+        queue.as_str() != destination.as_str()
+    };
+    is_binding.then(|| queue.clone())
+}
+
+/// Whether a dead letter failed on an unknown transmission queue, and a remote definition leads to its destination over another
+/// one than `resolved`.
+pub(crate) fn is_route_ambiguous(
+    objects: &QueueManager,
+    row: &MessageRow,
+    (queue, queue_manager): (&QueueName, &QueueManagerName),
+    resolved: &QueueName,
+) -> bool {
+    let record = row.descriptor.failure.as_deref();
+    let is_unknown = match record.filter(|record| record.current.is_some()) {
+        // A receiver resolved the names as a retry does.
+        Some(record) => {
+            failed_on(objects, record).is_none()
+                && channel_of(record).is_none_or(|name| !objects.channels.contains_key(&name))
+        }
+        None => dead_letter_header(row)
+            .is_some_and(|header| header.put_application_name.starts_with("sender ")),
+    };
+    let is_other_route = |definition: &Queue| match definition {
+        Queue::Remote(remote) => {
+            remote.remote_queue_manager.as_ref() == Some(queue_manager)
+                && remote.remote_name.as_ref().is_none_or(|name| name == queue)
+                && remote
+                    .transmission_queue
+                    .as_ref()
+                    .is_some_and(|name| name != resolved)
+        }
+        Queue::Local(_) | Queue::Alias(_) | Queue::Model(_) => false,
+    };
+    is_unknown && objects.queues.values().any(is_other_route)
+}

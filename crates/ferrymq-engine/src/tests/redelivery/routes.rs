@@ -1,0 +1,233 @@
+//! A message that failed on a transmission queue is retried over that queue, although its names lead to another one.
+
+use ferrymq_deadletter::DeadLetterAction;
+use ferrymq_objects::{Enabled, Queue};
+use ferrymq_types::{Message, Properties, TransmissionHeader};
+
+use super::exact_undo::{PURGE, ask, operate, start_job, undo};
+use super::moves::{page, request};
+use super::service::{rule, wait};
+use super::*;
+use crate::tests::harness::{channel_name, local, named, qmgr_name};
+use crate::tests::sender::{MCA, open, take};
+use crate::{DeadLetterRequest, Edited, MoveTo, Put};
+
+/// `R` leads to a partner's QM2 over `XQ`. The transmission queue `QM2` leads to our own.
+fn two_routes(command_version: u32) -> World {
+    let mut w = World::new();
+    w.command_version = command_version;
+    w.alter(|qmgr| {
+        let mut own = local(60, "QM2");
+        own.usage = Usage::Transmission;
+        qmgr.queues.insert(queue_name("QM2"), Queue::Local(own));
+    });
+    w
+}
+
+fn refuse(w: &mut World, message: Put) {
+    w.put(message);
+    open(w, MCA);
+    let dead_letter = Request::SenderDeadLetter {
+        channel: channel_name("QM1.TO.QM2"),
+        sequence: take(w, 1)[0].sequence,
+        reason: ReasonCode::PUT_INHIBITED,
+        report: false,
+    };
+    w.done(MCA, dead_letter);
+    w.disconnect(MCA);
+}
+
+fn refuse_persistent(w: &mut World) {
+    refuse(w, put("R", "payment"));
+    w.crash();
+}
+
+fn expire(w: &mut World) {
+    policy(w, "THERE", |p| {
+        p.expiry_action = Some(ExpiryAction::DeadLetter);
+        p.dead_letter_mode = Some(DeadLetterMode::Shared);
+    });
+    w.put(Put {
+        object: named("R"),
+        ..expiring(w, "payment", Persistence::Persistent)
+    });
+    w.pass(11 * SECOND);
+}
+
+fn delete_sender(w: &mut World) {
+    w.alter(|qmgr| drop(qmgr.channels.remove(&channel_name("QM1.TO.QM2"))));
+}
+
+fn run(w: &mut World, from: &str, to: MoveTo, operation: u64) {
+    assert_eq!(operate(w, request(from, to), operation, None), 1);
+}
+
+fn retry(w: &mut World) {
+    run(w, "DLQ", MoveTo::Origin, 9);
+}
+
+fn refusal_of_retry(w: &mut World) -> ReasonCode {
+    page(w, request("DLQ", MoveTo::Origin)).refused[0].1
+}
+
+fn export_to(from: &mut World, to: &mut World) {
+    let message = Message::clone(&from.browse("DLQ")[0].message);
+    let import = DeadLetterRequest::ImportScheduled {
+        queue: queue_name("DLQ"),
+        messages: vec![(message, None)],
+        who: "ann".into(),
+    };
+    ask(to, import);
+}
+
+#[track_caller]
+fn assert_on_its_route(w: &mut World, case: &str) {
+    assert_eq!((w.depth("XQ"), w.depth("QM2")), (1, 0), "{case}");
+    let data = w.browse("XQ")[0].message.data();
+    let (header, length) = TransmissionHeader::read(&data, w.now).unwrap();
+    let names = [header.remote_queue, header.remote_queue_manager];
+    assert_eq!(names, ["THERE", "QM2"], "{case}");
+    assert_eq!(&data[length..], b"payment", "{case}");
+}
+
+type Act = fn(&mut World);
+
+const RETRIES: [(&str, Act); 8] = [
+    ("retry", retry),
+    ("move", |w| {
+        run(w, "DLQ", MoveTo::Queue(queue_name("BO")), 1);
+        run(w, "BO", MoveTo::Origin, 2);
+    }),
+    ("undo", |w| {
+        for (operation, to) in [(1, PURGE), (2, MoveTo::Origin)] {
+            run(w, "DLQ", to, operation);
+            assert_eq!(undo(w, operation), 1);
+        }
+        retry(w);
+    }),
+    ("import", |w| {
+        let mut old = std::mem::replace(w, two_routes(13));
+        export_to(&mut old, w);
+        retry(w);
+    }),
+    ("edit", |w| {
+        let edited = Edited {
+            to: None,
+            body: "payment".into(),
+            properties: Properties::default(),
+            undo: SECOND,
+        };
+        run(w, "DLQ", MoveTo::Edited(Box::new(edited)), 1);
+    }),
+    ("forward", |w| {
+        let to = MoveTo::Forward {
+            queue: queue_name("THERE"),
+            queue_manager: Some(qmgr_name("QM2")),
+            header: false,
+        };
+        run(w, "DLQ", to, 1);
+    }),
+    ("job", |w| {
+        start_job(w, "DLQ", 1);
+        wait(w, SECOND);
+    }),
+    ("rule", |w| {
+        rule(w, "AGAIN", |rule| {
+            rule.terms.action = DeadLetterAction::Retry;
+            rule.terms.cycle_delay = SECOND;
+        });
+        wait(w, 2 * SECOND);
+    }),
+];
+
+#[test]
+fn regression_every_retry_uses_the_transmission_queue_on_which_the_message_failed() {
+    let failures: [(&str, u32, Act); 6] = [
+        ("refused", 13, refuse_persistent),
+        ("refused under release 0.2.0", 12, |w| {
+            refuse_persistent(w);
+            assert_eq!(record(w, "DLQ").intervention, None);
+        }),
+        ("sender deleted", 13, |w| {
+            refuse_persistent(w);
+            delete_sender(w);
+        }),
+        ("fast", 13, |w| {
+            refuse(w, put_np("R", "payment"));
+            delete_sender(w);
+        }),
+        ("expired", 13, expire),
+        ("backed out", 13, |w| {
+            w.alter_local("XQ", |q| q.backout_threshold = 1);
+            w.put(put("R", "payment"));
+            fail_once(w, "XQ", 1);
+        }),
+    ];
+    for (failure, version, fail) in failures {
+        for (way, retry) in RETRIES {
+            let w = &mut two_routes(version);
+            fail(w);
+            assert_eq!(w.depth("DLQ"), 1, "{failure}");
+            w.command_version = 13;
+            retry(w);
+            assert_on_its_route(w, &format!("{failure}, {way}"));
+        }
+    }
+}
+
+#[test]
+fn a_retry_takes_no_other_route_when_its_own_is_closed_or_gone() {
+    let w = &mut two_routes(13);
+    refuse_persistent(w);
+    w.alter_local("XQ", |q| q.base.put = Enabled::No);
+    assert_eq!(refusal_of_retry(w), ReasonCode::PUT_INHIBITED);
+
+    let namesake = &mut World::new();
+    namesake.alter(|qmgr| {
+        qmgr.attributes.name = qmgr_name("QM2");
+        qmgr.queues
+            .insert(queue_name("THERE"), Queue::Local(local(60, "THERE")));
+    });
+    export_to(w, namesake);
+    assert_eq!(refusal_of_retry(namesake), ReasonCode::UNKNOWN_REMOTE_Q_MGR);
+
+    w.alter(|qmgr| drop(qmgr.queues.remove(&queue_name("XQ"))));
+    assert_eq!(refusal_of_retry(w), ReasonCode::UNKNOWN_XMIT_Q);
+}
+
+#[test]
+fn an_unrecorded_route_is_not_guessed_among_several() {
+    let failures: [Act; 2] = [expire, |w| {
+        refuse_persistent(w);
+        delete_sender(w);
+    }];
+    for fail in failures {
+        let w = &mut two_routes(12);
+        fail(w);
+        assert_eq!(refusal_of_retry(w), ReasonCode::UNKNOWN_XMIT_Q);
+        run(w, "DLQ", MoveTo::Queue(queue_name("R")), 1);
+        assert_on_its_route(w, "named");
+
+        assert_eq!(undo(w, 1), 1);
+        w.alter(|qmgr| drop(qmgr.queues.remove(&queue_name("R"))));
+        retry(w);
+        assert_eq!(w.depth("QM2"), 1, "the only route");
+    }
+}
+
+#[test]
+fn regression_a_retry_does_not_strand_a_cluster_publication() {
+    let name = crate::topics::PUBLICATIONS;
+    let w = &mut World::new();
+    w.alter(|qmgr| {
+        qmgr.queues
+            .insert(queue_name(name), Queue::Local(local(60, name)));
+    });
+    let mut dead = put("DLQ", "news");
+    let (descriptor, reason) = (&mut dead.descriptor, ReasonCode::SYNCPOINT_LIMIT_REACHED);
+    dead.header =
+        DeadLetterHeader::wrap(descriptor, &dead.header, reason, name, "QM1", "IN", w.now);
+    w.put(dead);
+    assert_eq!(refusal_of_retry(w), ReasonCode::ALIAS_BASE_Q_TYPE_ERROR);
+    assert_eq!(w.depth("DLQ"), 1);
+}

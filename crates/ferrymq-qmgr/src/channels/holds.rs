@@ -1,0 +1,231 @@
+//! Finds the held channels, and the transmission queues whose messages no channel is sending.
+//!
+//! MQSC and the metrics call [`diagnose`]. The command line, REST and the console read its result through MQSC.
+
+mod explanation;
+#[cfg(test)]
+mod tests;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use ferrymq_channel::{ChannelFault, ChannelState, Event};
+use ferrymq_engine::{ClientReply, ClientRequest, Failure, QueueStatistics, Reply, Request};
+use ferrymq_mqsc::{Diagnosis, Hold, HoldCause};
+use ferrymq_objects::{Enabled, Queue, QueueManager, SYSTEM_DEAD_LETTER_QUEUE, Usage};
+use ferrymq_types::{DeadLetterHeader, QueueName, Timestamp};
+use tokio::time::Instant;
+
+use super::{ChannelInitiator, Instance};
+use crate::engine_thread::handle::{Connection, unexpected};
+use explanation::Sender;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum StoppedBy {
+    Operator,
+    Retries,
+}
+
+/// The part of a channel's past that keeps a hold visible during the next attempt.
+#[derive(Debug, Clone)]
+pub(super) struct History {
+    /// The state in which the last attempt ended. A start from `INACTIVE` or `STOPPED` counts as `RUNNING`.
+    outcome: ChannelState,
+    changed: Instant,
+    stopped_by: Option<StoppedBy>,
+    /// The last fault that left a message on the transmission queue.
+    blocker: Option<ChannelFault>,
+    /// The refusal of a batch that led to the present retry, and the number of batches confirmed until then.
+    refusal: Option<(ChannelFault, u64)>,
+}
+
+impl History {
+    pub(super) fn new(state: ChannelState) -> Self {
+        Self {
+            outcome: state,
+            changed: Instant::now(),
+            stopped_by: None,
+            blocker: None,
+            refusal: None,
+        }
+    }
+
+    pub(super) fn enter(&mut self, state: ChannelState) {
+        self.changed = Instant::now();
+        self.outcome = match state {
+            ChannelState::Inactive
+            | ChannelState::Running
+            | ChannelState::Retrying
+            | ChannelState::Stopped => state,
+            _ if self.outcome == ChannelState::Retrying => ChannelState::Retrying,
+            _ => ChannelState::Running,
+        };
+    }
+
+    pub(super) fn note(&mut self, event: &Event, fault: Option<&ChannelFault>, batches: u64) {
+        match event {
+            Event::UserRequestedClosure => self.stopped_by = Some(StoppedBy::Operator),
+            Event::RetriesUsedUp => self.stopped_by = Some(StoppedBy::Retries),
+            Event::NotConsumed { .. } => {
+                self.blocker = fault.filter(|it| it.queued.is_some()).cloned()
+            }
+            Event::Retrying { .. } => {
+                let refusal = fault.filter(|it| matches!(it.event, Event::BatchNotAccepted { .. }));
+                self.refusal = refusal.map(|fault| (fault.clone(), batches));
+            }
+            _ => {}
+        }
+    }
+
+    /// A retry is `RUNNING` while the receiver repeats its put. The refusal stands until a batch is confirmed.
+    fn standing_refusal(&self, batches: u64) -> Option<&ChannelFault> {
+        let (fault, before) = self.refusal.as_ref()?;
+        (self.outcome == ChannelState::Running && batches == *before).then_some(fault)
+    }
+}
+
+/// Explains the transmission queues among `queues`, and their channels.
+pub(crate) async fn diagnose(
+    channels: &ChannelInitiator,
+    queues: &BTreeMap<QueueName, QueueStatistics>,
+    now: Timestamp,
+) -> Result<Diagnosis, Failure> {
+    let mut diagnosis = Diagnosis::default();
+    if queues.values().all(|q| q.usage != Usage::Transmission) {
+        return Ok(diagnosis);
+    }
+    let (connection, objects) = (channels.handle().connect(), channels.handle().objects());
+    // Read the states first: a sender that has stopped changes its row no more.
+    let instances = channels.senders();
+    let Reply::Channels { senders: rows, .. } = connection.ask(Request::ChannelRows).await? else {
+        return Err(unexpected());
+    };
+    let in_doubt = rows.iter().filter(|row| !row.in_doubt.is_empty());
+    let in_doubt: BTreeSet<_> = in_doubt.map(|row| &row.channel).collect();
+    let mut by_queue = BTreeMap::<_, Vec<_>>::new();
+    for definition in objects.senders() {
+        let (name, queue) = (&definition.base.name, &definition.transmission_queue);
+        let (Some(instance), Some(statistics), Some(Queue::Local(local))) = (
+            instances.get(name),
+            queues.get(queue),
+            objects.queues.get(queue),
+        ) else {
+            continue;
+        };
+        let (fault, aside) = current_fault(&connection, &objects, instance, queue).await?;
+        let refusal = instance
+            .history
+            .standing_refusal(instance.mca.counters.batches);
+        let refusal = refusal.filter(|_| in_doubt.contains(name));
+        let fault = refusal.or(fault);
+        let idle = instance.history.changed.elapsed();
+        let sender = Sender {
+            qmgr: channels.queue_manager(),
+            definition,
+            queue: local,
+            state: refusal.map_or(instance.history.outcome, |_| ChannelState::Retrying),
+            stopped_by: instance.history.stopped_by,
+            error: fault.map(|fault| &fault.event),
+            reason: fault.and_then(|fault| fault.reason),
+            blocker: fault.and_then(|fault| fault.queued).map(|(_, id)| id),
+            aside,
+            is_in_doubt: in_doubt.contains(name),
+            unattended_for: is_unattended(statistics).then(|| {
+                statistics
+                    .oldest
+                    .map_or(idle, |put| idle.min(now.since(put)))
+            }),
+        };
+        let hold = sender.hold();
+        diagnosis
+            .channels
+            .extend(hold.clone().map(|hold| (name.clone(), hold)));
+        by_queue.entry(queue).or_default().push(hold);
+    }
+    for (name, statistics) in queues.iter().filter(|(_, q)| has_backlog(q)) {
+        let hold = match by_queue.remove(name) {
+            Some(holds) => most_specific(holds, statistics.input_handles > 0),
+            None => is_unattended(statistics).then(|| explanation::no_channel(name)),
+        };
+        diagnosis
+            .queues
+            .extend(hold.map(|hold| (name.clone(), hold)));
+    }
+    Ok(diagnosis)
+}
+
+/// The hold of a queue, given those of its channels. While the queue is open, a channel without a hold may be sending.
+fn most_specific(holds: Vec<Option<Hold>>, is_open: bool) -> Option<Hold> {
+    let may_send = is_open && holds.contains(&None);
+    let hold = holds.into_iter().flatten().min_by_key(|hold| hold.cause);
+    hold.filter(|hold| !may_send || hold.cause == HoldCause::Message)
+}
+
+fn has_backlog(queue: &QueueStatistics) -> bool {
+    let not_due = queue.uncommitted + queue.delayed + queue.held;
+    queue.usage == Usage::Transmission && queue.depth > not_due
+}
+
+fn is_unattended(queue: &QueueStatistics) -> bool {
+    has_backlog(queue) && queue.input_handles == 0
+}
+
+/// A fault that names a message lasts until that message leaves the queue, even while the channel tries it again.
+/// It comes with a queue that has room for the message.
+async fn current_fault<'a>(
+    connection: &Connection,
+    objects: &'a QueueManager,
+    instance: &'a Instance,
+    queue: &QueueName,
+) -> Result<(Option<&'a ChannelFault>, Option<&'a QueueName>), Failure> {
+    let blocker = instance.history.blocker.as_ref();
+    let fault = instance.fault.as_ref().or(blocker);
+    let Some((sequence, _)) = fault.and_then(|fault| fault.queued) else {
+        return Ok((fault, None));
+    };
+    let find = Request::Client(ClientRequest::MessageLength(queue.clone(), sequence));
+    let Reply::Client(ClientReply::MessageLength(length)) = connection.ask(find).await? else {
+        return Err(unexpected());
+    };
+    Ok(match length {
+        Some(length) => (
+            fault,
+            queue_to_set_aside(connection, objects, length).await?,
+        ),
+        None => (None, None),
+    })
+}
+
+/// `DEADQ`, or else the system's dead-letter queue, if it has room for a message of this length.
+async fn queue_to_set_aside<'a>(
+    connection: &Connection,
+    objects: &'a QueueManager,
+    length: u32,
+) -> Result<Option<&'a QueueName>, Failure> {
+    let system = QueueName::new(SYSTEM_DEAD_LETTER_QUEUE).ok();
+    for name in objects
+        .attributes
+        .dead_letter_queue_name
+        .iter()
+        .chain(&system)
+    {
+        let Some(Queue::Local(queue)) = objects.queues.get(name) else {
+            continue;
+        };
+        let beginning = name.to_string();
+        let Reply::Queues(found) = connection
+            .ask(Request::QueueStatistics { beginning })
+            .await?
+        else {
+            return Err(unexpected());
+        };
+        if queue.base.put == Enabled::Yes
+            && queue.max_message_length as usize >= length as usize + DeadLetterHeader::LENGTH
+            && found
+                .get(name)
+                .is_some_and(|q| q.depth < u64::from(q.max_depth))
+        {
+            return Ok(Some(&queue.base.name));
+        }
+    }
+    Ok(None)
+}

@@ -1,0 +1,226 @@
+//! The routes of messages within a cluster from `ferrymq init`, and between two that the partner guide of docs/security.md joins.
+#![allow(clippy::unwrap_used, reason = "helpers of tests fail as tests do")]
+
+use ferrymq_tests::cluster::Nodes;
+use ferrymq_tests::command_line::{assert_has, json, text};
+use ferrymq_tests::traffic::{described, put_to, subscribe_to};
+
+use super::installation::Installation;
+use super::partner::block;
+use super::support::run;
+
+const DEAD: &str = "DEAD.LETTER.QUEUE";
+
+/// `MQRO_EXCEPTION_WITH_FULL_DATA`.
+const EXCEPTION: u32 = 0x0700_0000;
+
+/// What a channel logs when it may not put a message, or cannot.
+const UNDELIVERED: &[&str] = &["AMQ8077W", "AMQ9527W", "AMQ9544W"];
+
+/// A block of the guide for our side, or with the names exchanged for the bank's.
+fn guide(language: &str, is_bank: bool) -> String {
+    if !is_bank {
+        return block(language).to_owned();
+    }
+    let parts = block(language)
+        .split("BANK")
+        .map(|part| part.replace("QM1", "BANK"));
+    parts.collect::<Vec<_>>().join("QM1")
+}
+
+/// Starts both clusters and follows the guide at their first queue managers.
+fn join(ours: &mut Installation, bank: &mut Installation) {
+    let follow = |side: &mut Installation, other: &Installation, is_bank| {
+        std::fs::copy(other.path("certs/ca.crt"), side.path("node1/bank-ca.crt")).unwrap();
+        side.configure(1, |config| config + &guide("toml", is_bank));
+        side.expect_logged(UNDELIVERED);
+        side.start();
+        let address = other.address(1);
+        let address = format!("{}({})", address.ip(), address.port());
+        let script = guide("mqsc", is_bank).replace("mq.bank.example(1414)", &address);
+        side.mqsc(
+            1,
+            &script.replace("CN=BANK", &format!("CN={}", other.name(1))),
+        );
+    };
+    follow(ours, bank, false);
+    follow(bank, ours, true);
+}
+
+/// Puts a message for a missing queue at `target`, and asks for a report.
+async fn put_undeliverable(
+    from: &Installation,
+    target: &str,
+    (queue, queue_manager): (&str, &str),
+) {
+    let mut put = described(put_to("NOPE", "lost"), |d| {
+        d.report = EXCEPTION;
+        d.reply_to_queue = queue.into();
+        d.reply_to_queue_manager = queue_manager.into();
+    });
+    put.object_queue_manager = target.into();
+    from.client().await.put(put).await.unwrap();
+}
+
+#[track_caller]
+fn get_report(at: &Installation, queue: &str, feedback: u32) {
+    let report = json(&at.app(&format!("get {queue} --wait 60s -ondjson")));
+    assert_eq!(report["type"], "report");
+    assert_eq!(report["feedback"], feedback);
+}
+
+/// Makes the sender of `from` dead-letter a payment for `destination`, and leaves the channel as it was.
+fn dead_letter_payment(from: &Installation, channel: &str, destination: &str) {
+    let alter = |length| {
+        from.mqsc(
+            1,
+            &format!("ALTER CHANNEL({channel}) CHLTYPE(SDR) MAXMSGL({length})"),
+        );
+    };
+    alter(1_000);
+    from.app(&format!("put {destination} {} --persistent", payment()));
+    from.wait_depth(1, DEAD, 1);
+    alter(4_194_304);
+    from.mqsc(
+        1,
+        &format!("STOP CHANNEL({channel})\nSTART CHANNEL({channel})"),
+    );
+}
+
+fn payment() -> String {
+    "payment".repeat(200)
+}
+
+/// `asker` retries its payment and sends its requests while `server` is down, and is down itself when they are answered.
+async fn exchange(asker: &mut Installation, server: &mut Installation) {
+    let there = server.name(1).to_owned();
+    let (requests, replies) = (format!("FROM.{}", asker.name(1)), format!("REPLY.{there}"));
+    server.kill();
+    assert_has(
+        &asker.admin("dlq retry --all"),
+        &format!("to {requests}@{there}"),
+    );
+    put_undeliverable(asker, &there, (&replies, "")).await;
+    asker.app(&format!(
+        "put {requests}@{there} request --reply-to {replies}"
+    ));
+    server.start();
+    server.wait_depth(1, &requests, 2);
+
+    asker.kill();
+    assert_eq!(server.app(&format!("get {requests}")), payment());
+    server.app(&format!("reply {requests} --echo --count 1 --wait 60s"));
+    server.admin(&format!("dlq purge {DEAD} --reason 2035 --expect 1 --yes"));
+    asker.start();
+    get_report(asker, &replies, 2035);
+    assert_eq!(asker.app(&format!("get {replies} --wait 60s")), "request");
+    server.wait_depth(1, &requests, 0);
+    asker.wait_depth(1, &replies, 0);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_partner_guide_joins_two_clusters_as_printed() {
+    let mut ours = Installation::create("ferrymq init ours", 2);
+    let (init, _hosts) = block("sh").split_once(" --hosts").unwrap();
+    let mut bank = Installation::create(init, 2);
+    join(&mut ours, &mut bank);
+    for (side, other) in [(&ours, "BANK"), (&bank, "QM1")] {
+        let name = side.name(1);
+        side.mqsc(1, &format!("PING CHANNEL({name}.TO.{other})"));
+        dead_letter_payment(
+            side,
+            &format!("{name}.TO.{other}"),
+            &format!("FROM.{name}@{other}"),
+        );
+    }
+
+    exchange(&mut ours, &mut bank).await;
+    exchange(&mut bank, &mut ours).await;
+
+    for (side, other) in [(&ours, "BANK"), (&bank, "QM1")] {
+        put_undeliverable(side, side.name(2), ("ORDERS", "")).await;
+        get_report(side, "ORDERS", 2085);
+        side.wait_depth(1, DEAD, 0);
+        side.wait_depth(2, DEAD, 1);
+        for transmission_queue in [other, side.name(2)] {
+            side.wait_depth(1, transmission_queue, 0);
+            let refused = side.run_as("app", &["browse", transmission_queue]);
+            assert_has(&text(&refused.stderr), "2035");
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn regression_a_partner_with_one_of_our_names_gets_its_retries_and_causes_a_warning() {
+    let mut ours = Installation::create("ferrymq init ours", 2);
+    let mut bank = Installation::create("ferrymq init bank --qmgrs QM2", 1);
+    ours.expect_logged(&["FMQ9819W"]);
+    join(&mut ours, &mut bank);
+    ours.mqsc(
+        1,
+        "DEFINE QREMOTE(OUT) RNAME(FROM.QM1) RQMNAME(QM2) XMITQ(BANK)",
+    );
+    dead_letter_payment(&ours, "QM1.TO.BANK", "OUT");
+    std::fs::write(ours.path("dead"), ours.admin(&format!("dlq export {DEAD}"))).unwrap();
+    ours.mqsc(1, &format!("CLEAR QLOCAL({DEAD})"));
+    ours.admin("dlq import dead");
+    ours.admin("dlq retry --all");
+    assert_eq!(bank.app("get FROM.QM1 --wait 60s"), payment());
+
+    // The report would carry the partner's data to our own QM2, so it is dead-lettered too.
+    put_undeliverable(&bank, "QM1", ("ORDERS", "")).await;
+    ours.wait_depth(1, DEAD, 2);
+    let log = ours.logged(1);
+    for channel in ["QM1.TO.BANK", "BANK.TO.QM1"] {
+        assert!(
+            log.lines()
+                .any(|line| line.contains("FMQ9819W") && line.contains(channel)),
+            "{channel}"
+        );
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn regression_an_exception_report_returns_to_the_sender_and_to_nobody_else() {
+    let mut cluster = Installation::create("ferrymq init c", 2);
+    cluster.expect_logged(UNDELIVERED);
+    cluster.start();
+    put_undeliverable(&cluster, "QM2", ("ORDERS", "")).await;
+    get_report(&cluster, "ORDERS", 2085);
+    cluster.mqsc(2, "DEFINE QLOCAL(QM3) USAGE(XMITQ)");
+    put_undeliverable(&cluster, "QM2", ("ORDERS", "QM3")).await;
+    cluster.wait_depth(2, DEAD, 3);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn regression_a_large_publication_reaches_many_subscribers_on_another_member() {
+    let mut cluster = Installation::create("ferrymq init c --uniform", 2);
+    cluster.start();
+    cluster.mqsc(2, "DEFINE QLOCAL(NEWS)");
+    let client = cluster.client().await;
+    let session = client.session().await.unwrap();
+    for n in 0..100 {
+        let mut call = subscribe_to(&format!("S{n}"), "t");
+        call.queue = "NEWS".into();
+        let subscription = session.subscribe(call).await.unwrap();
+        subscription.close().await.unwrap();
+    }
+    std::fs::write(cluster.path("body"), vec![7; 3 << 20]).unwrap();
+    cluster.admin("pub t @body --persistent -m QM2");
+    cluster.admin("put ORDERS@QM1 order -m QM2");
+    cluster.wait_depth(1, "ORDERS", 1);
+    cluster.wait_depth(1, "NEWS", 100);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_report_for_a_sender_outside_the_cluster_needs_a_record() {
+    let nodes = Nodes::pair().await;
+    nodes.expect_logged(UNDELIVERED);
+    let narrow = "ALTER CHANNEL(QM1.TO.QM2) CHLTYPE(RCVR) MCAUSER('outsider');ALTER QMGR AUTHREC(ENABLED);DEFINE QLOCAL(QM1) USAGE(XMITQ)";
+    run(&nodes, 2, narrow).await;
+    let put = described(put_to("OUT.2", "x"), |d| {
+        (d.report, d.reply_to_queue) = (EXCEPTION, "REPORTS".into());
+    });
+    nodes.client(1).await.put(put).await.unwrap();
+    nodes.wait_depth(2, "DLQ", 2).await;
+}
