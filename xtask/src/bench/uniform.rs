@@ -24,17 +24,18 @@ const DEPTH: &str = "REPLACE MAXDEPTH(999999999)";
 const TLS: &str = "SSLCIPH(ANY_TLS12_OR_HIGHER) SSLPEER('O=FerryMQ')";
 
 pub(super) fn measure(binary: &Path, directory: &Path, plan: &Plan) -> Result<Value, String> {
-    let uniform = start(
+    let mut uniform = start(
         binary,
         &directory.join("uniform"),
         "ALTER QMGR UNICLUS(BENCH)\n",
     )?;
     let plain = start(binary, &directory.join("plain"), "")?;
     Ok(json!({
-        "consumer_waits": delay("to a consumer that waits", plan, || to_waiting_consumer(&uniform))?,
-        "message_waits": delay("to a consumer that comes later", plan, || to_new_consumer(&uniform))?,
+        "consumer_waits": delay("to a consumer that waits", 1, plan, || to_waiting_consumer(&uniform))?,
+        "message_waits": delay("to a consumer that comes later", 1, plan, || to_new_consumer(&uniform))?,
         "backlog": backlog(&uniform, &plain, plan)?,
         "cpu": cpu(&uniform, &plain, plan)?,
+        "member_returns": delay("to a member that returns", 2, plan, || to_returning_member(&mut uniform))?,
     }))
 }
 
@@ -57,15 +58,16 @@ fn ends(nodes: &Nodes) -> (&Server, &Server) {
 /// The times include the start of a command and its TLS handshake, and the first also the start of the channel.
 fn delay(
     name: &str,
+    wanted_seconds: u32,
     plan: &Plan,
-    once: impl Fn() -> Result<Duration, String>,
+    mut once: impl FnMut() -> Result<Duration, String>,
 ) -> Result<Value, String> {
     let seconds = (0..plan.runs).map(|_| Ok(once()?.as_secs_f64()));
     let seconds = seconds.collect::<Result<Vec<_>, String>>()?;
     let worst = seconds.iter().copied().fold(0.0, f64::max);
     let median = middle(seconds);
     println!(
-        "a message from another member {name}: median {median:.3} s, worst {worst:.3} s (wanted <=1)"
+        "a message from another member {name}: median {median:.3} s, worst {worst:.3} s (wanted <={wanted_seconds})"
     );
     Ok(json!({ "median_seconds": median, "worst_seconds": worst }))
 }
@@ -91,6 +93,18 @@ fn to_new_consumer(nodes: &Nodes) -> Result<Duration, String> {
     run(&mut from.command(&PUT), "")?;
     let start = Instant::now();
     run(&mut to.command(&GET), "")?;
+    Ok(start.elapsed())
+}
+
+/// From the moment at which the restarted node listens. The cluster sender is retrying by then.
+fn to_returning_member(nodes: &mut Nodes) -> Result<Duration, String> {
+    nodes.server_mut(1).process().kill();
+    let put = ["put", "SINGLE@QM2", "hello", "--persistent"];
+    run(&mut ends(nodes).0.command(&put), "")?;
+    wait_until_unannounced();
+    nodes.restart(1)?;
+    let start = Instant::now();
+    run(&mut ends(nodes).1.command(&GET), "")?;
     Ok(start.elapsed())
 }
 
