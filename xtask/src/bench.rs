@@ -4,14 +4,17 @@
 
 mod authority;
 mod comparison;
+mod conditions;
 mod footprint;
 mod journal;
 mod limits;
+mod link;
 mod nodes;
 mod replicas;
 mod replication;
 mod server;
 mod sizing;
+mod slow_disks;
 mod tls;
 mod uniform;
 
@@ -63,6 +66,11 @@ const PARTS: &[(&str, Part)] = &[
     ("replicated", Compared(Comparison::Replicated)),
     ("failover", Own(replication::failover)),
     ("follower", Own(replication::follower)),
+    ("slow-syncs", Own(conditions::slow_syncs)),
+    ("distance", Own(conditions::distance)),
+    ("slow-rows", Own(conditions::slow_rows)),
+    ("greedy", Own(conditions::greedy)),
+    ("burst", Own(conditions::burst)),
     ("journal", Own(journal::measure)),
     ("uniform", Own(uniform::measure)),
     ("costs", Own(sizing::costs)),
@@ -83,6 +91,16 @@ pub(crate) fn parts(list: &str) -> Result<Vec<String>, String> {
     }
 }
 
+fn selected(only: &[String]) -> impl Iterator<Item = &'static (&'static str, Part)> {
+    let is_selected = move |name| only.is_empty() || only.iter().any(|part| part == name);
+    PARTS.iter().filter(move |(name, _)| is_selected(*name))
+}
+
+/// Whether one of the parts needs the comparison's load generator.
+pub(crate) fn compares(only: &[String]) -> bool {
+    selected(only).any(|(_, part)| matches!(part, Compared(_)))
+}
+
 /// The middle one.
 fn median(samples: &[Sample], of: impl Fn(&Sample) -> f64) -> f64 {
     middle(samples.iter().map(of).collect())
@@ -99,22 +117,19 @@ pub(crate) fn run(
     binary: Option<&Path>,
     plan: &Plan,
 ) -> Result<(), Outcome> {
-    let is_selected =
-        |name: &str| plan.parts.is_empty() || plan.parts.iter().any(|part| part == name);
-    if plan.baseline.is_some() && !WITH_BASELINE.into_iter().any(is_selected) {
+    let takes_baseline = selected(&plan.parts).any(|(name, _)| WITH_BASELINE.contains(name));
+    if plan.baseline.is_some() && !takes_baseline {
         let parts = WITH_BASELINE.join(",");
         return Err(format!("--baseline needs one of these parts in --only: {parts}").into());
     }
-    let parts = PARTS.iter().filter(|(name, _)| is_selected(name));
-    let compares = parts.clone().any(|(_, part)| matches!(part, Compared(_)));
-    let mut packages = Vec::from_iter(compares.then_some(compare::PROGRAM));
+    let mut packages = Vec::from_iter(compares(&plan.parts).then_some(compare::PROGRAM));
     packages.extend(binary.is_none().then_some("ferrymq"));
     let (release, target) = (compare::build(workspace, &packages)?, &workspace.target);
     let binary = binary.map_or_else(|| release.join("ferrymq"), Path::to_owned);
 
     let directory = target.join(format!("bench-{}", std::process::id()));
     let mut document = json!({});
-    for (name, part) in parts {
+    for (name, part) in selected(&plan.parts) {
         fs::create_dir_all(&directory).map_err(|e| format!("{}: {e}", directory.display()))?;
         let result = match part {
             Own(measure) => measure(&binary, &directory, plan),

@@ -1,6 +1,6 @@
 //! A binary and the directory in which it runs.
 
-use std::ffi::OsStr;
+use std::ffi::{OsStr, OsString};
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -12,6 +12,7 @@ use crate::Process;
 pub struct Launcher {
     binary: PathBuf,
     directory: PathBuf,
+    variables: Vec<(OsString, OsString)>,
 }
 
 impl Launcher {
@@ -22,7 +23,15 @@ impl Launcher {
             // A name that is no file here is looked up in `PATH`.
             binary: binary.canonicalize().unwrap_or_else(|_| binary.to_owned()),
             directory: created.map_err(|e| format!("{}: {e}", directory.display()))?,
+            variables: Vec::new(),
         })
+    }
+
+    /// Adds a variable to the environment of its commands.
+    #[must_use]
+    pub fn with_variable(mut self, name: &str, value: impl Into<OsString>) -> Self {
+        self.variables.push((name.into(), value.into()));
+        self
     }
 
     /// The executable.
@@ -54,6 +63,7 @@ impl Launcher {
                 command.env_remove(name);
             }
         }
+        command.envs(self.variables.iter().cloned());
         command
     }
 

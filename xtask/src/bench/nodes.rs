@@ -8,14 +8,28 @@ use std::sync::atomic::{AtomicU16, Ordering};
 
 use ferrymq_launcher::{Launcher, PATIENCE, retry, run, tls_config};
 
+use super::link::Link;
 use super::server::{Server, json, with_certificates};
+use super::slow_disks;
 
 /// The nodes in `cluster.peers`. Later ones join with a token.
 pub(super) const FOUNDERS: usize = 3;
 
+/// How the nodes' machines differ from this one.
+pub(super) enum Machines {
+    Plain,
+    /// Their syncs can be [delayed](slow_disks::Delay).
+    SlowDisks,
+    /// The founders reach each other through this link.
+    Distant(Link),
+    /// They allow this many network threads. Each founder serves metrics at its address.
+    ManyCores(usize, Vec<SocketAddr>),
+}
+
 /// Nodes are numbered from 0.
 pub(super) struct Nodes {
     launcher: Launcher,
+    machines: Machines,
     servers: Vec<Server>,
     /// The queue managers that each node created.
     qmgrs: Vec<Vec<String>>,
@@ -29,7 +43,18 @@ impl Nodes {
         qmgrs: impl Fn(usize) -> Vec<String>,
         more: &str,
     ) -> Result<Self, String> {
+        Self::start_on(Machines::Plain, binary, directory, qmgrs, more)
+    }
+
+    pub(super) fn start_on(
+        machines: Machines,
+        binary: &Path,
+        directory: &Path,
+        qmgrs: impl Fn(usize) -> Vec<String>,
+        more: &str,
+    ) -> Result<Self, String> {
         let mut nodes = Self {
+            machines,
             launcher: with_certificates(binary, directory)?,
             servers: Vec::new(),
             qmgrs: (0..FOUNDERS).map(qmgrs).collect(),
@@ -39,6 +64,12 @@ impl Nodes {
         let mut list = String::new();
         for (node, peer) in peers.iter().enumerate() {
             let (id, name) = (node + 1, name(node));
+            let peer = match &nodes.machines {
+                Machines::Distant(link) => {
+                    link.relay_to(*peer).map_err(|e| format!("relay: {e}"))?
+                }
+                _ => *peer,
+            };
             write!(
                 list,
                 "[[cluster.peers]]\nid = {id}\nname = \"{name}\"\npeer = \"{peer}\"\n"
@@ -84,9 +115,13 @@ impl Nodes {
             "",
         )?;
         let (qmgrs, client, tls) = (&self.qmgrs[node], free_address()?, tls_config(&name));
+        let metrics = match &self.machines {
+            Machines::ManyCores(_, addresses) => format!("metrics = \"{}\"\n", addresses[node]),
+            _ => String::new(),
+        };
         let config = format!(
             "[node]\nname = \"{name}\"\n{id}data_dir = \"{name}\"\nqmgrs = {qmgrs:?}\n\
-             [listen]\nmq = \"{client}\"\npeer = \"{peer}\"\n{tls}\
+             [listen]\nmq = \"{client}\"\npeer = \"{peer}\"\n{metrics}{tls}\
              [cluster]\nname = \"bench\"\n{more}"
         );
         self.launcher.write(&format!("{name}.toml"), &config)
@@ -94,8 +129,18 @@ impl Nodes {
 
     fn start_node(&self, node: usize) -> Result<Server, String> {
         let arguments = format!("serve --config {}.toml", name(node));
-        ferrymq_launcher::Server::start(&self.launcher, &name(node), &arguments, true)
-            .map(Server::from)
+        let launcher = self.launcher.clone();
+        let launcher = match self.machines {
+            Machines::Plain | Machines::Distant(_) => launcher,
+            Machines::SlowDisks => slow_disks::preload(launcher, &self.data_directory(node))?,
+            // Every release knows this variable.
+            Machines::ManyCores(threads, _) => {
+                launcher.with_variable("TOKIO_WORKER_THREADS", threads.to_string())
+            }
+        };
+        let mut server = ferrymq_launcher::Server::start(&launcher, &name(node), &arguments, true)?;
+        server.client = self.launcher.clone();
+        Ok(server.into())
     }
 
     pub(super) fn restart(&mut self, node: usize) -> Result<(), String> {
@@ -143,12 +188,16 @@ impl Nodes {
         self.wait_in_sync()
     }
 
+    pub(super) fn logs(&self) -> String {
+        let logs = (0..self.servers.len()).map(|node| self.launcher.log(&name(node)));
+        logs.flat_map(std::fs::read_to_string).collect()
+    }
+
     /// Prints how often each warning and error is in the nodes' logs, with one example, and returns their number.
     pub(super) fn print_warnings(&self) -> usize {
-        let logs = (0..self.servers.len()).map(|node| self.launcher.log(&name(node)));
-        let logs = Vec::from_iter(logs.flat_map(std::fs::read_to_string));
+        let logs = self.logs();
         let mut by_id = BTreeMap::<&str, (usize, &str)>::new();
-        for line in logs.iter().flat_map(|log| log.lines()) {
+        for line in logs.lines() {
             if line.contains(r#""level":"warn""#) || line.contains(r#""level":"error""#) {
                 let id = line.find("FMQ").and_then(|at| line.get(at..at + 8));
                 by_id.entry(id.unwrap_or_default()).or_insert((0, line)).0 += 1;
@@ -192,7 +241,7 @@ pub(super) fn in_parallel<I: Send, T: Send>(
 }
 
 /// A port below the range of outgoing connections, which could take it before the node listens.
-fn free_address() -> Result<SocketAddr, String> {
+pub(super) fn free_address() -> Result<SocketAddr, String> {
     static NEXT: AtomicU16 = AtomicU16::new(0);
     const FIRST: u16 = 10_000;
     const COUNT: u16 = 10_000;

@@ -6,7 +6,7 @@ use std::process::{ChildStdin, ChildStdout, Command};
 
 use ferrymq_launcher::{PATIENCE, Process, client_options, retry, run};
 
-use super::nodes::{FOUNDERS, Nodes, name};
+use super::nodes::{FOUNDERS, Machines, Nodes, name};
 use super::server::{QMGR, Server, channel, json};
 
 /// Nodes are numbered from 0.
@@ -16,12 +16,27 @@ pub(super) struct Replicas {
 
 impl Replicas {
     pub(super) fn start(binary: &Path, directory: &Path) -> Result<Self, String> {
+        Self::start_on(Machines::Plain, binary, directory, "")
+    }
+
+    /// `more` is added to each configuration.
+    pub(super) fn start_on(
+        machines: Machines,
+        binary: &Path,
+        directory: &Path,
+        more: &str,
+    ) -> Result<Self, String> {
         let names = Vec::from_iter((0..FOUNDERS).map(name));
-        let replication = format!("[replication]\nnodes = {names:?}\n");
-        let nodes = Nodes::start(binary, directory, |_| vec![QMGR.to_owned()], &replication)?;
+        let replication = format!("[replication]\nnodes = {names:?}\n{more}");
+        let qmgrs = |_| vec![QMGR.to_owned()];
+        let nodes = Nodes::start_on(machines, binary, directory, qmgrs, &replication)?;
         let replicas = Self { nodes };
         replicas.node(replicas.wait_in_sync()?).mqsc(&channel())?;
         Ok(replicas)
+    }
+
+    pub(super) fn nodes(&self) -> &Nodes {
+        &self.nodes
     }
 
     pub(super) fn node(&self, node: usize) -> &Server {
@@ -41,7 +56,7 @@ impl Replicas {
     }
 
     /// `arguments` are separated by spaces.
-    fn command(&self, arguments: &str) -> Command {
+    pub(super) fn command(&self, arguments: &str) -> Command {
         let addresses = Vec::from_iter(self.nodes.servers().iter().map(Server::address));
         let options = client_options(&addresses.join(","), true);
         self.nodes

@@ -139,7 +139,7 @@ fn peak_memory(leader: &Server, messages: u64) -> Result<f64, String> {
 }
 
 /// Samples repeatedly while `action` runs, and once after it.
-fn highest_during(
+pub(super) fn highest_during(
     action: impl FnOnce() -> Result<(), String> + Send,
     mut sample: impl FnMut() -> Result<f64, String>,
 ) -> Result<f64, String> {
