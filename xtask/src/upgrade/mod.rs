@@ -7,7 +7,7 @@ mod stored_fields;
 use std::fs;
 use std::path::Path;
 
-use ferrymq_launcher::Launcher;
+use ferrymq_launcher::{Launcher, Process};
 
 use cluster::{NODES, Origin, Release, eventually, stop};
 use load::{Load, bodies, body, routes};
@@ -58,6 +58,9 @@ fn upgrade(workspace: &Workspace, origin: Origin, old: &Path, new: &Path) -> Res
             eventually(|| old.admin(n, "cluster health"))?;
             load.wait_for_traffic()?;
             if origin.is_replicated() {
+                if n == 2 {
+                    check_failover(old, new, load, node)?;
+                }
                 check_switches(old, load, n)?;
             }
             if let (1, Some(fields)) = (n, &mut fields) {
@@ -110,6 +113,27 @@ fn check_switches(client: Release<'_>, load: &Load, n: usize) -> Result<(), Stri
         load.wait_for_traffic()?;
     }
     Ok(())
+}
+
+/// Kills node 2 while it leads QM2 and the definitions. Node 1 is upgraded and node 3 is not, so each vote and commit needs both releases.
+fn check_failover(
+    old: Release<'_>,
+    new: Release<'_>,
+    load: &Load,
+    node: &mut Process,
+) -> Result<(), String> {
+    old.admin(2, "replica status --wait")?;
+    // Refused until the restarted node has caught up.
+    eventually(|| old.admin(2, "cluster leader transfer node2"))?;
+    old.admin(2, "replica switch QM2 --to node2")?;
+    load.wait_for_traffic()?;
+    eprintln!("xtask: killing the leader, node 2, while the versions are mixed");
+    node.kill();
+    load.wait_for_traffic()?;
+    eventually(|| old.mqsc(3, 2, "DEFINE QLOCAL(FAILOVER) REPLACE"))?;
+    *node = new.serve(2)?;
+    eventually(|| old.admin(2, "cluster health"))?;
+    old.mqsc(2, 2, "DELETE QLOCAL(FAILOVER)").map(drop)
 }
 
 /// Changes and queries each queue manager through each other node.
