@@ -19,6 +19,9 @@ pub(crate) fn run(workspace: &Workspace, options: &Options) -> Result<(), Outcom
         .env("FERRYMQ_PYTHON", python.interpreter())
         .env("FERRYMQ_CHAOS_SECONDS", seconds.to_string())
         .env("FERRYMQ_SEED", options.seed.unwrap_or(1).to_string());
+    if let Some(threads) = options.threads {
+        command.env("FERRYMQ_NETWORK_THREADS", threads.to_string());
+    }
     if options.replicated {
         command
             .arg("chaos::inv_c1_c4_f1")

@@ -7,6 +7,7 @@ mod build;
 mod chaos;
 mod compare;
 mod demo;
+mod dependencies;
 mod dist;
 mod fuzz;
 mod lint;
@@ -42,7 +43,7 @@ const COMMANDS: &[(&str, &str)] = &[
     ),
     (
         "ci",
-        "run lint, docs, tidy, cargo-deny if installed, then test --all",
+        "run lint, docs, tidy, cargo-deny without advisories, then test --all",
     ),
     (
         "lint",
@@ -63,7 +64,7 @@ const COMMANDS: &[(&str, &str)] = &[
     ),
     (
         "chaos",
-        "test three nodes under faults: [--minutes N] [--seed S] [--binary PATH, with crash points] \
+        "test three nodes under faults: [--minutes N] [--seed S] [--threads N, network threads] [--binary PATH, with crash points] \
          [--replicated [--replicas 3|5] [--messages N] [--cases TEXT,...]]",
     ),
     (
@@ -85,6 +86,10 @@ const COMMANDS: &[(&str, &str)] = &[
     (
         "dist",
         "write a tarball, a Debian package and the Python wheel to dist/",
+    ),
+    (
+        "release",
+        "check the dependencies for advisories and the exact pins for newer versions, then run dist",
     ),
     (
         "cargo",
@@ -115,6 +120,7 @@ struct Options {
     first: Option<u64>,
     minutes: Option<u64>,
     seed: Option<u64>,
+    threads: Option<u64>,
     replicated: bool,
     replicas: Option<u64>,
     messages: Option<u64>,
@@ -169,6 +175,10 @@ fn parse(command: &str, arguments: &[String]) -> Result<Options, String> {
             ("sim", "--first") => options.first = Some(number()?),
             ("chaos", "--minutes") => options.minutes = Some(number()?.max(1)),
             ("chaos", "--seed") => options.seed = Some(number()?),
+            ("chaos", "--threads") => match number()? {
+                0 => return Err("--threads needs at least 1".to_owned()),
+                count => options.threads = Some(count),
+            },
             ("chaos", "--replicated") => options.replicated = true,
             ("chaos", "--replicas") => match number()? {
                 count @ (3 | 5) => options.replicas = Some(count),
@@ -229,8 +239,12 @@ fn execute(command: &str, options: &Options) -> Result<ExitCode, Outcome> {
     }
     let mut workspace = Workspace::find();
     // These build the load generator even if they are given a binary.
-    if builds || matches!(command, "bench" | "compare") {
+    if builds || command == "compare" || command == "bench" && bench::compares(&options.parts) {
         workspace.prepare_build()?;
+    }
+    // Before the long build.
+    if command == "release" {
+        dependencies::check_for_release(&workspace)?;
     }
     if matches!(command, "ci" | "lint" | "chaos") || options.tier == Tier::All {
         setup::ensure_clients(&mut workspace)?;
@@ -238,7 +252,7 @@ fn execute(command: &str, options: &Options) -> Result<ExitCode, Outcome> {
     if builds && command != "fuzz" {
         let release = options.release
             || options.passed_on.iter().any(|word| word == "--release")
-            || matches!(command, "bench" | "compare" | "dist");
+            || matches!(command, "bench" | "compare" | "dist" | "release");
         workspace.set(rocksdb::environment(&workspace, release)?);
     }
     match command {
@@ -281,7 +295,7 @@ fn execute(command: &str, options: &Options) -> Result<ExitCode, Outcome> {
             bench::run(&workspace, options.binary.as_deref(), &plan)?;
         }
         "compare" => return compare::run(&workspace, &options.passed_on),
-        "dist" => dist::run(&workspace, &build::release(&workspace)?)?,
+        "dist" | "release" => dist::run(&workspace, &build::release(&workspace)?)?,
         "fuzz" => fuzz::run(&workspace, options.minutes.unwrap_or(1))?,
         "upgrade" => {
             let Some(old) = &options.from else {
@@ -343,6 +357,9 @@ mod tests {
         let chaos = parse("chaos", &words("--messages 7 --replicated")).unwrap();
         assert_eq!((chaos.replicated, chaos.messages), (true, Some(7)));
         assert!(parse("chaos", &words("--messages 7")).is_err());
+        let threads = |text| parse("chaos", &words(text)).map(|options| options.threads);
+        assert_eq!(threads("--threads 4"), Ok(Some(4)));
+        assert!(threads("--threads 0").is_err());
     }
 
     #[test]

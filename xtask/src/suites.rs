@@ -7,10 +7,10 @@ use std::process::{Command, Stdio};
 use std::{env, fs, thread};
 
 use crate::python::Python;
-use crate::run::{Outcome, Workspace, on_path, stdout};
+use crate::run::{Outcome, Workspace, stdout};
 use crate::tidy::documents;
 use crate::timing::Timing;
-use crate::{Options, amqp_clients, build, tools};
+use crate::{Options, amqp_clients, build, dependencies, tools};
 
 const NEXTEST_VERSION: &str = "0.9.132";
 
@@ -24,6 +24,8 @@ const TESTS_PER_CORE: usize = 3;
 const ONLY_IN_ALL: &[(&str, &str)] = &[
     ("Helm and promtool", "test(/^operating::helm::/)"),
     ("chaos with replicas", "test(/^chaos::.*replicated/)"),
+    ("the slow transfer", "test(ends_a_slow_transfer)"),
+    ("power cuts in an ingestion", "test(/^power_cuts::/)"),
     ("the flood", "test(survives_a_flood)"),
     (
         "large simulations",
@@ -42,8 +44,8 @@ const ONLY_IN_ALL: &[(&str, &str)] = &[
         "test(/inv_s3_a_flipped_bit|fault_p2_a/)",
     ),
     (
-        "replicas beyond failover",
-        "binary(nodes) & test(/^replication::/) - test(::failover::)",
+        "replicas beyond failover and slow disks",
+        "binary(nodes) & test(/^replication::/) - test(/::(failover|slow_disks)::/)",
     ),
     (
         "older releases and file encodings",
@@ -236,9 +238,11 @@ pub(crate) fn simulate(workspace: &Workspace, options: &Options) -> Result<(), O
             workspace.step(command.env("PROPTEST_RNG_SEED", seed.to_string()))
         });
     }
-    command
-        .args(["--test", "sim"])
-        .args(options.storage.then_some("storage::"));
+    command.args(["--test", "sim"]).arg(if options.storage {
+        "storage::"
+    } else {
+        "--test=simulation"
+    });
     command.env("FERRYMQ_SIM_FIRST", first.to_string());
     command.env("FERRYMQ_SIM_SEEDS", seeds.to_string());
     workspace.step(command.args(["--", "--nocapture"]))
@@ -248,12 +252,7 @@ pub(crate) fn simulate(workspace: &Workspace, options: &Options) -> Result<(), O
 pub(crate) fn static_checks(workspace: &Workspace) -> Result<(), Outcome> {
     crate::lint::run(workspace)?;
     docs(workspace)?;
-    if on_path("cargo-deny").is_some() {
-        workspace.step(&mut workspace.cargo(&["deny", "check"]))?;
-    } else {
-        eprintln!("xtask: cargo-deny is not installed; deny.toml is not checked here");
-    }
-    Ok(())
+    dependencies::check_policy(workspace)
 }
 
 /// Documentation of the workspace; a warning is an error.
