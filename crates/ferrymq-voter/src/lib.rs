@@ -7,6 +7,7 @@
 //! **Invariant:** this crate knows no network and no Raft library. The caller polls the peers and enforces the answers.
 
 mod host;
+mod marker;
 mod record;
 mod recovery;
 #[cfg(test)]

@@ -39,6 +39,15 @@ pub(crate) struct Record {
     /// The voter has stopped with everything synced.
     #[prost(bool, tag = "9")]
     pub(crate) is_closed: bool,
+    /// The identity of the [marker](crate::marker). Release 0.2.0 keeps none.
+    #[prost(fixed64, optional, tag = "10")]
+    pub(crate) marker: Option<u64>,
+    /// The number that the marker gets after this record is written.
+    #[prost(uint64, tag = "11")]
+    pub(crate) number: u64,
+    /// By how many milliseconds the clock of the file system was ahead when the file was created.
+    #[prost(uint64, tag = "12")]
+    pub(crate) clock_ahead: u64,
 }
 
 impl Record {
@@ -56,7 +65,7 @@ impl Record {
         let mut file = [0; FILE_BYTES];
         let (checksum, body) = file[..COPY_BYTES].split_at_mut(8);
         self.encode_length_delimited(&mut &mut *body)
-            .expect("a record has under 100 bytes");
+            .expect("a record has under 128 bytes");
         checksum.copy_from_slice(&xxh3_64(body).to_le_bytes());
         file.copy_within(..COPY_BYTES, COPY_BYTES);
         file

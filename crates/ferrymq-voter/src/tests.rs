@@ -1,3 +1,5 @@
+mod overwrites;
+
 use std::collections::BTreeMap;
 use std::fs;
 use std::io;
@@ -9,12 +11,11 @@ use ferrymq_journal::OsDisk;
 
 use crate::*;
 
-/// A real directory, with a boot id and a clock that the test sets.
+/// A real directory, with a boot id that the test sets. No file is later than its clock.
 #[derive(Debug)]
 struct Machine {
     files: OsHost,
     boot: u32,
-    clock_behind: Duration,
 }
 
 impl Host for Machine {
@@ -23,7 +24,7 @@ impl Host for Machine {
     }
 
     fn now(&self) -> Duration {
-        self.files.now() + Duration::from_secs(3600) - self.clock_behind
+        self.files.now() + Duration::from_secs(3600)
     }
 
     fn stamp(&self, name: &str) -> io::Result<FileStamp> {
@@ -35,18 +36,13 @@ fn at(term: u64, index: u64) -> Option<LogPoint> {
     Some(LogPoint::new(term, index))
 }
 
-fn open_on(directory: &Path, boot: u32, clock_behind: Duration, found: Found) -> Voter<OsDisk> {
+fn open(directory: &Path, boot: u32, found: Found) -> Voter<OsDisk> {
     let host = Arc::new(Machine {
         files: OsHost::new(directory),
         boot,
-        clock_behind,
     });
     let has = |entry| Some(entry) <= found.last;
     Voter::open(&OsDisk::existing(directory), host, found, has).unwrap()
-}
-
-fn open(directory: &Path, boot: u32, found: Found) -> Voter<OsDisk> {
-    open_on(directory, boot, Duration::ZERO, found)
 }
 
 const INTACT: Found = Found::new(3, Some(LogPoint::new(3, 10)), false);
@@ -119,23 +115,6 @@ fn a_copy_is_recognised_however_it_is_put_back() {
         }
         assert_eq!(
             open(directory.path(), 1, INTACT).recovery(),
-            Some(Cause::Copied)
-        );
-    }
-}
-
-#[test]
-fn a_copy_from_the_last_run_is_recognised_by_the_time_of_the_change() {
-    for boot in [1, 2] {
-        let directory = killed();
-        drop(open_on(
-            directory.path(),
-            1,
-            Duration::from_secs(7200),
-            INTACT,
-        ));
-        assert_eq!(
-            open(directory.path(), boot, INTACT).recovery(),
             Some(Cause::Copied)
         );
     }

@@ -10,6 +10,7 @@ use xxhash_rust::xxh3::xxh3_64;
 use ferrymq_journal::{Disk, DiskFile};
 use ferrymq_store::StoreError;
 
+use crate::marker::{self, Marker};
 use crate::record::{FILE_BYTES, FILE_NAME, Record};
 use crate::recovery::Recovery;
 use crate::{Cause, Host, LogPoint, Report, Step};
@@ -20,7 +21,7 @@ const NEW_FILE_NAME: &str = "voter.state.new";
 /// the time of the file, and is not taken for a copy.
 pub const SYNC_INTERVAL: Duration = Duration::from_millis(250);
 
-/// A file that changed this much later than its record says was written by another program.
+/// A file that changed this much later than its record says was changed by another program.
 const WRITE_DELAY_MAX: Duration = Duration::from_millis(500);
 
 /// The same after a reboot. A power cut may keep a later change of the inode than of the data, which Linux writes within 35 seconds.
@@ -56,7 +57,7 @@ pub struct Voter<D: Disk> {
     host: Arc<dyn Host>,
     path: String,
     /// Locked before `state`. `None` once closed.
-    file: Mutex<Option<Writer<D::File>>>,
+    file: Mutex<Option<Writer<D>>>,
     state: Mutex<State>,
 }
 
@@ -64,10 +65,26 @@ pub struct Voter<D: Disk> {
 impl<D: Disk> std::panic::RefUnwindSafe for Voter<D> {}
 
 #[derive(Debug)]
-struct Writer<F> {
-    file: F,
+struct Writer<D: Disk> {
+    file: D::File,
+    marker: Option<Marker<D>>,
     /// The record that is known to be durable.
     synced: Option<Record>,
+}
+
+impl<D: Disk> Writer<D> {
+    fn store(&mut self, host: &dyn Host, mut record: Record, syncs: bool) -> io::Result<()> {
+        if let Some(marker) = &mut self.marker {
+            marker.label(&mut record, host.now(), syncs);
+        }
+        let number = record.number;
+        write(&self.file, host, record)?;
+        if syncs {
+            self.file.sync()?;
+        }
+        let marker = self.marker.as_mut();
+        marker.map_or(Ok(()), |marker| marker.advance(number, syncs))
+    }
 }
 
 #[derive(Debug)]
@@ -129,14 +146,20 @@ impl<D: Disk> Voter<D> {
             .map(|cause| Recovery::new(cause, knows_term.then_some(found.term)));
         record.term = record.term.max(found.term);
         record.set_last(found.last);
-        (record.boot, record.is_closed) = (boot, false);
+        (record.boot, record.is_closed, record.marker) = (boot, false, None);
         let mut state = State { record, recovery };
         let file = replace(disk, &*host, &mut state);
         let file = file.map_err(|e| StoreError::io("create", &path, e))?;
+        // Without one, as on a full disk, every change to the record's file counts as an overwrite.
+        let marker = Marker::create(disk, &*host).ok();
         let voter = Self {
             host,
             path,
-            file: Mutex::new(Some(Writer { file, synced: None })),
+            file: Mutex::new(Some(Writer {
+                file,
+                marker,
+                synced: None,
+            })),
             state: Mutex::new(state),
         };
         voter.sync()?;
@@ -200,9 +223,8 @@ impl<D: Disk> Voter<D> {
             return Ok(());
         }
         writer.synced = None;
-        let written = write(&writer.file, &*self.host, record.clone());
-        written
-            .and_then(|()| if syncs { writer.file.sync() } else { Ok(()) })
+        writer
+            .store(&*self.host, record.clone(), syncs)
             .map_err(|e| StoreError::io("write", &self.path, e))?;
         writer.synced = syncs.then_some(record);
         Ok(())
@@ -298,8 +320,12 @@ fn read(
     } else {
         WRITE_BACK_DELAY_MAX
     };
-    let is_overwritten =
-        !record.is_closed && stamp.changed > Duration::from_millis(record.written) + delay_max;
+    let written = Duration::from_millis(record.written.saturating_add(record.clock_ahead));
+    let is_late = |time| time > written + delay_max;
+    // A power cut may undo the marker's last renames, so the modification time must then agree.
+    let is_unaltered = marker::confirms(disk, host, &record, is_same_boot)?
+        && (is_same_boot || !is_late(stamp.modified));
+    let is_overwritten = !record.is_closed && is_late(stamp.changed) && !is_unaltered;
     let cause = if stamp.identity != record.file || is_overwritten {
         Some(Cause::Copied)
     } else {
@@ -312,7 +338,10 @@ fn read(
 fn replace<D: Disk>(disk: &D, host: &dyn Host, state: &mut State) -> io::Result<D::File> {
     let mut create = || {
         let file = disk.create(NEW_FILE_NAME)?;
-        state.record.file = host.stamp(NEW_FILE_NAME)?.identity;
+        let stamp = host.stamp(NEW_FILE_NAME)?;
+        let ahead = stamp.changed.saturating_sub(host.now());
+        state.record.file = stamp.identity;
+        state.record.clock_ahead = u64::try_from(ahead.as_millis()).unwrap_or_default();
         write(&file, host, state.to_record())?;
         file.sync()?;
         disk.rename(NEW_FILE_NAME, FILE_NAME)?;
