@@ -5,6 +5,7 @@ pub mod cgroup;
 pub mod chaos;
 pub mod cluster;
 pub mod command_line;
+pub mod file_faults;
 mod invariants;
 mod oracle;
 pub mod power;

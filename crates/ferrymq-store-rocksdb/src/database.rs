@@ -13,7 +13,7 @@ use rocksdb::{
 
 use ferrymq_store::{StoreError, Table};
 
-use crate::codec;
+use crate::{codec, file_copy};
 
 /// What a scan calls for each key and value.
 pub type Visit<'a> = dyn FnMut(&[u8], &[u8]) -> Result<(), StoreError> + 'a;
@@ -339,9 +339,11 @@ impl Database {
     /// Makes a copy in a directory that does not exist yet, as of one moment, mostly by links.
     pub(crate) fn copy(&self, directory: &Path) -> Result<(), StoreError> {
         let db = self.db()?;
-        Checkpoint::new(&db)
-            .and_then(|checkpoint| checkpoint.create_checkpoint(directory))
-            .map_err(|e| error("copy to", directory, &e))
+        match Checkpoint::new(&db).and_then(|checkpoint| checkpoint.create_checkpoint(directory)) {
+            // The attempt has flushed the tables.
+            Err(e) if file_copy::is_link_failure(&e) => file_copy::copy(self, directory),
+            linked => linked.map_err(|e| error("copy to", directory, &e)),
+        }
     }
 
     pub(crate) fn error(&self, operation: &'static str, e: &Error) -> StoreError {

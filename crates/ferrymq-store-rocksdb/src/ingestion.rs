@@ -15,6 +15,7 @@ use rocksdb::{IngestExternalFileOptions, SstFileWriter, WriteBatch};
 use ferrymq_store::{BodyRows, RowKey, RowState, RowStore as _, StoreError, Table, crash_point};
 
 use crate::database::table_options;
+use crate::file_copy::is_link_failure;
 use crate::rows::STATE_FAMILY;
 use crate::{RocksOptions, RocksRows, codec};
 
@@ -192,7 +193,7 @@ impl RocksRows {
         };
         let ingested = match ingest(true) {
             // RocksDB falls back to a copy for only some of the errors of file systems without hard links.
-            Err(e) if e.to_string().contains("while link file") => ingest(false),
+            Err(e) if is_link_failure(&e) => ingest(false),
             ingested => ingested,
         };
         ingested.map_err(|e| self.database.error("add a file to", &e))?;

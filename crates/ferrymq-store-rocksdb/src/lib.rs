@@ -9,6 +9,7 @@
 
 mod codec;
 mod database;
+mod file_copy;
 mod ingestion;
 mod kv;
 mod maintenance;

@@ -123,12 +123,21 @@ impl RocksRows {
                 && !link.exists()
             {
                 fs::create_dir_all(&kept)
-                    .and_then(|()| fs::hard_link(directory.join(name), &link))
+                    .and_then(|()| link_or_copy(&directory.join(name), &link))
                     .map_err(|e| StoreError::io("create", link.display(), e))?;
             }
         }
         Ok(())
     }
+}
+
+fn link_or_copy(from: &Path, to: &Path) -> io::Result<()> {
+    fs::hard_link(from, to).or_else(|_| {
+        let partial = to.with_extension("tmp");
+        fs::copy(from, &partial)?;
+        File::open(&partial)?.sync_all()?;
+        fs::rename(partial, to)
+    })
 }
 
 struct RowCopy {

@@ -4,6 +4,7 @@ use std::fs;
 use std::os::unix::fs::FileExt as _;
 use std::path::Path;
 
+use ferrymq_tests::file_faults;
 use ferrymq_tests::traffic::drain;
 use ferrymq_tests::wait::until;
 
@@ -61,6 +62,41 @@ async fn u9_a_flipped_bit_costs_one_message_and_spares_the_backup() {
     assert_eq!(
         drain(&node.client().await, "R").await,
         Vec::from_iter(100..125)
+    );
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn regression_a_store_without_hard_links_is_backed_up_and_rebuilt() {
+    let mut node = Node::new();
+    let library = file_faults::build(&node.path(""));
+    let no_links = format!("export NO_HARD_LINKS=1 LD_PRELOAD='{}'", library.display());
+    assert!(node.start_after(&no_links, node.log_file()));
+    node.mqsc("DEFINE QLOCAL(Q)");
+    put_all(&node.client().await, "Q", 0..50, 100_000).await;
+    until("a checkpoint", async || !node.tables().is_empty()).await;
+    node.run(&["backup", "create", "backup"], 0);
+    node.run(&["backup", "verify", "backup"], 0);
+    node.stop();
+
+    assert!(node.tables().iter().any(|file| flip(file, 3)));
+    assert!(node.start_after(&no_links, node.log_file()));
+    let client = node.client().await;
+    until("the row store is rebuilt", async || {
+        drain(&client, "Q").await;
+        put_all(&client, "Q", 100..125, 100_000).await;
+        node.log().contains("FMQ9502W")
+    })
+    .await;
+    node.kill();
+    let kept = fs::read_dir(node.path("data/qmgrs/QM1/rows.damaged"));
+    assert_ne!(kept.unwrap().count(), 0);
+
+    fs::remove_dir_all(node.path("data")).unwrap();
+    node.run(&["backup", "restore", "backup", "data"], 0);
+    node.start();
+    assert_eq!(
+        drain(&node.client().await, "Q").await,
+        Vec::from_iter(0..50)
     );
 }
 

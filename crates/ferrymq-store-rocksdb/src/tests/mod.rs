@@ -1,3 +1,4 @@
+mod file_copy;
 mod ingestion;
 mod ranges;
 
