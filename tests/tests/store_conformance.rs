@@ -5,6 +5,8 @@
     reason = "helpers of tests: a panic is how they fail"
 )]
 
+#[path = "store_conformance/power_cuts.rs"]
+mod power_cuts;
 #[path = "store_conformance/ranges.rs"]
 mod ranges;
 
