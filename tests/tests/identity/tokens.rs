@@ -250,3 +250,26 @@ async fn regression_weak_keys_and_keys_for_other_uses_are_skipped() {
         assert_eq!(caller.put().await, expected, "{secret:?} {algorithm:?}");
     }
 }
+
+#[tokio::test]
+async fn an_ed25519_key_needs_alg_eddsa_and_a_certificate_binding_is_ignored() {
+    let nodes = Nodes::prepare(1, false).await;
+    let pair = KeyPair::generate_for(&rcgen::PKCS_ED25519).unwrap();
+    nodes.configure(1, "auth", &CONFIG.replace(r#"jwks = "jwks.json", "#, ""));
+    std::fs::write(nodes.path("idp.pem"), pair.public_key_pem()).unwrap();
+    let nodes = start(nodes).await;
+    run(&nodes, 1, "SET AUTHREC OBJTYPE(QMGR) GROUP('Sales') AUTHADD(CONNECT);SET AUTHREC PROFILE(Q) OBJTYPE(QUEUE) GROUP('Sales') AUTHADD(PUT)").await;
+    let caller = Caller::connect(&nodes, 1, None).await;
+    let key = EncodingKey::from_ed_pem(pair.serialize_pem().as_bytes()).unwrap();
+    let bound = json!({ "cnf": { "x5t#S256": URL_SAFE_NO_PAD.encode([7; 32]) } });
+    for (algorithm, expected) in [("EdDSA", 0), ("Ed25519", 2035)] {
+        let parts = [json!({ "alg": algorithm }), claims(&bound)];
+        let text = parts
+            .map(|part| URL_SAFE_NO_PAD.encode(part.to_string()))
+            .join(".");
+        let signature = jsonwebtoken::crypto::sign(text.as_bytes(), &key, Algorithm::EdDSA);
+        let token = format!("Bearer {text}.{}", signature.unwrap());
+        assert_eq!(caller.with_authorization(&token).put().await, expected);
+    }
+    nodes.wait_logged(1, "alg must be EdDSA").await;
+}

@@ -131,7 +131,7 @@ impl TokenVerifier {
     /// The user that a token names, or why the token is invalid.
     pub(super) fn verify(&self, token: &str) -> Result<Principal, String> {
         let header = jsonwebtoken::decode_header(token)
-            .map_err(|_| "the token is not a JWT with a supported signature algorithm")?;
+            .map_err(|_| "the token is not a JWT with a supported signature algorithm; for an Ed25519 key, alg must be EdDSA")?;
         let mut validation = Validation::new(header.alg);
         validation.set_required_spec_claims(&["exp", "iss", "aud"]);
         validation.set_issuer(&[&self.config.issuer]);
