@@ -22,7 +22,9 @@ pub(crate) fn length_of(row: &MessageRow) -> u32 {
         .saturating_add(row.body_length)
 }
 
-pub(crate) fn row_of(message: &Message, body: BodyId) -> MessageRow {
+/// The row of a message whose body is stored under the id `body`.
+#[must_use]
+pub fn row_of(message: &Message, body: BodyId) -> MessageRow {
     MessageRow {
         descriptor: message.descriptor.clone(),
         header: message.header.clone(),

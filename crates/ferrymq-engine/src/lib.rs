@@ -51,8 +51,10 @@ pub use api::{
 };
 pub use api::{Consequence, RuleHits, Survey};
 pub use api::{ConsumerFilter, MoveCounts, Offer, Presence, Readiness};
+pub use bodies::buffer_of;
 pub use channels::sender_row_at_start;
 pub use engine::{Engine, EngineBuilder, PutAdmission};
+pub use entry::row_of;
 pub use ferrymq_types::MoveExpiry;
 pub use handlers::queue_admin::SETTABLE;
 pub use handlers::routing::{REPORT_DATA_LENGTH, report_about};

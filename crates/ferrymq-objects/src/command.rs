@@ -49,8 +49,9 @@ impl Command {
     /// The newest version that this code writes. It understands every version up to this one.
     pub const VERSION: u32 = 13;
 
-    /// The first version in which messages are stored with fields for their undo state, refusal and transmission queue.
-    pub const VERSION_OF_UNDO_FIELDS: u32 = 13;
+    /// The first version that writes revision 1 of a store: the undo state, refusal and transmission queue of a message, and shared
+    /// bodies among saved messages.
+    pub const VERSION_OF_STORE_REVISION_1: u32 = 13;
 
     /// The first version in which the default objects of message channels have `BATCHWND(32)`.
     pub(crate) const VERSION_OF_WIDE_WINDOWS: u32 = 13;

@@ -23,7 +23,7 @@ const UNDO_DEPTH_MAX: usize = 4;
 /// Stores `state` in `sent`, in the form that every node with `command_version` reads.
 pub(crate) fn attach(state: UndoState, sent: &mut Sent, command_version: u32) {
     forget_moves(&mut sent.before, UNDO_DEPTH_MAX.saturating_sub(1));
-    if command_version >= Command::VERSION_OF_UNDO_FIELDS {
+    if command_version >= Command::VERSION_OF_STORE_REVISION_1 {
         sent.before.intervention.get_or_insert_default().undo = Some(Box::new(state));
         return;
     }

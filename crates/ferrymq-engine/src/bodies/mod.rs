@@ -25,6 +25,7 @@ use shared::Shared;
 use spill::Spill;
 
 pub(crate) use memory::{bytes_of_length, memory_bytes};
+pub use pool::buffer_of;
 
 #[derive(Debug, Default)]
 pub(crate) struct Bodies {

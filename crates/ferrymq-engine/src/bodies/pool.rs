@@ -11,7 +11,9 @@ use crate::ordered::Ordered;
 /// The address and length of a body. It is only looked up, so no decision depends on the address itself.
 pub(super) type Buffer = (usize, usize);
 
-fn buffer_of(message: &Message) -> Buffer {
+/// The address and length of a body, which the copies of a publication have in common.
+#[must_use]
+pub fn buffer_of(message: &Message) -> (usize, usize) {
     (message.body.as_ptr().addr(), message.body.len())
 }
 

@@ -75,7 +75,7 @@ impl Catalog {
 
     /// Removes the fields that may not be stored yet from the record of an arriving message.
     pub(crate) fn drop_newer_fields(&self, record: &mut FailureRecord) {
-        if self.command_version < Command::VERSION_OF_UNDO_FIELDS {
+        if self.command_version < Command::VERSION_OF_STORE_REVISION_1 {
             record.intervention.take_if(|done| {
                 (done.refusal, done.transmission_queue) = (None, None);
                 **done == Intervention::default()

@@ -15,7 +15,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, mpsc};
 
 use bytes::{BufMut as _, Bytes, BytesMut};
-use ferrymq_engine::Input;
+use ferrymq_engine::{Input, buffer_of, row_of};
 use ferrymq_proto::storage::StoredRow as _;
 use ferrymq_store::StoreError;
 use ferrymq_types::{BodyId, Message, MessageRow, ReasonCode, Sequence};
@@ -173,7 +173,11 @@ impl Spill {
                     Entry::Occupied(body) => *body.get(),
                     Entry::Vacant(body) => *body.insert(self.write_body(&message.body)?),
                 };
-                self.write_copy(*sequence, &row_of(*sequence, message), body)?;
+                self.write_copy(
+                    *sequence,
+                    &row_of(message, BodyId::new(sequence.get())),
+                    body,
+                )?;
             }
             written += 1;
             Ok(())
@@ -190,7 +194,7 @@ impl Spill {
         sequence: Sequence,
         message: &Message,
     ) -> Result<(), StoreError> {
-        let row = row_of(sequence, message).to_stored();
+        let row = row_of(message, BodyId::new(sequence.get())).to_stored();
         let place = self.append(sequence.get(), &row, &message.body)?;
         self.state().places.insert(sequence, place);
         Ok(())
@@ -367,20 +371,6 @@ impl Spill {
         }
         self.state().remove(file);
         Ok(())
-    }
-}
-
-/// The address and length of a body, which the copies of a publication have in common.
-pub(super) fn buffer_of(message: &Message) -> (usize, usize) {
-    (message.body.as_ptr().addr(), message.body.len())
-}
-
-pub(super) fn row_of(sequence: Sequence, message: &Message) -> MessageRow {
-    MessageRow {
-        descriptor: message.descriptor.clone(),
-        header: message.header.clone(),
-        body: BodyId::new(sequence.get()),
-        body_length: u32::try_from(message.body.len()).unwrap_or(u32::MAX),
     }
 }
 

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use ferrymq_channel::Initiator;
 use ferrymq_engine::{
     ConnectionId, Effect, Engine, EngineBuilder, Event as EngineEvent, Fetched, Input, Reply,
-    Request, RequestId,
+    Request, RequestId, row_of,
 };
 use ferrymq_store::memory::{MemoryDisk, MemoryLog, MemoryOptions, MemoryRows};
 use ferrymq_store::{LogSync as _, QueueManagerStore, RecoveredRow, ReplyGate, StoreOptions};
@@ -68,12 +68,7 @@ impl<S: Scenario> Running<S> {
             let (row, body) = stored.expect("the store has no faults")?;
             return Some((Box::new(row), body));
         };
-        let row = MessageRow {
-            descriptor: message.descriptor.clone(),
-            header: message.header.clone(),
-            body: BodyId::ZERO,
-            body_length: u32::try_from(message.body.len()).expect("a short body"),
-        };
+        let row = row_of(message, BodyId::ZERO);
         Some((Box::new(row), message.body.clone()))
     }
 
