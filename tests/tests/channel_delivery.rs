@@ -1,6 +1,7 @@
 //! Refused messages and batches, and lost fast messages, with real processes.
 
 use ferrymq_tests::cluster::Nodes;
+use ferrymq_tests::command_line::{assert_has, check};
 use ferrymq_tests::traffic::{self, non_persistent, put_to};
 
 const STATUS: &str = "DISPLAY CHSTATUS(QM1.TO.QM2) ALL";
@@ -46,6 +47,53 @@ async fn regression_a_publication_beyond_the_receivers_unit_of_work_holds_up_not
         nodes.attribute(1, STATUS, "BATCHWND").await.as_deref(),
         Some("32")
     );
+
+    let (retried, _) = check(&nodes.run_line(2, "dlq retry --all"), 0);
+    assert_eq!(
+        retried, "Moved 1 of 1 matching message to NEWS (1 examined, 0 locked).\n",
+        "no undo is offered"
+    );
+    assert_eq!(
+        (nodes.depth(2, "IN").await, nodes.depth(2, "DLQ").await),
+        (4, 0)
+    );
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn regression_a_remote_deadq_does_not_retry_a_partners_message_to_its_own_queue() {
+    let nodes = Nodes::pair().await;
+    nodes.link(2, 1).await;
+    for command in [
+        "DEFINE QREMOTE(CENTRAL) RNAME(DLQ) RQMNAME(QM2)",
+        "ALTER QMGR DEADQ(CENTRAL)",
+        "DEFINE QLOCAL(BANK) USAGE(XMITQ) BOTHRESH(1)",
+        "DEFINE QREMOTE(OUT) RNAME(IN) RQMNAME(QM2) XMITQ(BANK)",
+    ] {
+        nodes.define(1, command).await;
+    }
+    let session = nodes.session(1).await;
+    session
+        .put(put_to("OUT", "payment"), None)
+        .await
+        .expect("put");
+    let unit = session.begin(None).await.expect("begin");
+    session
+        .get(traffic::get_from("BANK"), Some(unit))
+        .await
+        .expect("get");
+    session.back(unit).await.expect("back out");
+    nodes.wait_depth(2, "DLQ", 1).await;
+
+    let (refusal, _) = check(&nodes.run_line(2, "dlq retry --all"), 3);
+    for part in ["IN@QM2", "another queue manager", "ferrymq dlq move"] {
+        assert_has(&refusal, part);
+    }
+    nodes
+        .define(2, "DEFINE QREMOTE(VIA.QM1) RNAME(OUT) RQMNAME(QM1)")
+        .await;
+    check(&nodes.run_line(2, "dlq move DLQ VIA.QM1 --all"), 0);
+    nodes.wait_depth(1, "BANK", 1).await;
+    assert_eq!(nodes.depth(2, "IN").await, 0);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -125,6 +173,12 @@ async fn regression_fast_messages_follow_a_new_deadq_and_their_loss_is_reported_
     nodes
         .wait_logged(1, "7 fast non-persistent messages were lost")
         .await;
+    // The next bind compares the counts again.
+    nodes.define(1, "STOP CHANNEL(QM1.TO.QM2)").await;
+    nodes.wait_for(1, STATUS, "STATUS", "STOPPED").await;
+    nodes.define(1, "START CHANNEL(QM1.TO.QM2)").await;
+    client.put(put_to("OUT.2", "later")).await.expect("put");
+    nodes.wait_depth(2, "IN", 2).await;
     assert_eq!(
         (nodes.logged(1) + &nodes.logged(2))
             .matches("FMQ9805W")

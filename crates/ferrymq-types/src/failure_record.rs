@@ -150,7 +150,7 @@ impl UndoState {
     }
 }
 
-/// The authority check (2035) that made a message a dead letter. A retry repeats it.
+/// The receiver that dead-lettered a message. A retry can repeat its authority check.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Refusal {
@@ -185,7 +185,7 @@ pub struct Intervention {
     pub restored: bool,
     /// Only in [`Sent::before`]: the rest of the state to which an undo returns the message.
     pub undo: Option<Box<UndoState>>,
-    /// The authority check that caused [`FailureRecord::current`].
+    /// The receiver that caused [`FailureRecord::current`].
     pub refusal: Option<Refusal>,
     /// The transmission queue on which [`FailureRecord::current`] happened. A retry goes over it.
     pub transmission_queue: Option<QueueName>,

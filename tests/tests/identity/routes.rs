@@ -300,7 +300,7 @@ impl Site {
         code(session.open(open).await)
     }
 
-    /// A topic alias, and the name that takes cluster publications. Two messages are delivered, once the channel may publish.
+    /// A topic alias, and the name that takes cluster publications. Retries and new messages are delivered once the channel may publish.
     async fn publish_by_queue_names(&self) {
         let commands = "DEFINE TOPIC(WAGES) TOPICSTR('wages');DEFINE QALIAS(WAGES.ALIAS) TARGTYPE(TOPIC) TARGET(WAGES);\
             DEFINE SUB('wages') TOPICOBJ(WAGES) DEST(PAYROLL);DEFINE QLOCAL(QM9) USAGE(XMITQ);\
@@ -325,18 +325,25 @@ impl Site {
             put_to("WAGES.ALIAS", "x"),
             with_descriptor("SYSTEM.INTER.QMGR.PUBS", "x".into(), descriptor),
         ];
-        for put in puts.clone() {
+        // This name becomes a topic alias only after its message has arrived.
+        for put in puts.clone().into_iter().chain([put_to("LATE.ALIAS", "x")]) {
             self.send(put).await;
-            self.refused(ONCALL, "dlq retry DLQ --all --yes");
-            self.admin("mqsc -e CLEAR~QLOCAL(DLQ)");
+            self.admin("dlq move DLQ IN.BACKOUT --all");
         }
+        let late = "DEFINE QALIAS(LATE.ALIAS) TARGTYPE(TOPIC) TARGET(WAGES);\
+            SET AUTHREC PROFILE(LATE.ALIAS) OBJTYPE(QUEUE) PRINCIPAL('oncall') AUTHADD(PUT)";
+        run(&self.nodes, 2, late).await;
+        self.refused(ONCALL, "dlq retry IN.BACKOUT --all");
+        self.refused(ONCALL, "dlq move IN.BACKOUT LATE.ALIAS --all");
+        assert_eq!(self.nodes.depth(2, "IN.BACKOUT").await, 3);
         let grant = "SET AUTHREC PROFILE(WAGES) OBJTYPE(TOPIC) PRINCIPAL('mca') AUTHADD(PUB)";
         run(&self.nodes, 2, grant).await;
+        self.allowed(ONCALL, "dlq retry IN.BACKOUT --all");
         for mut put in puts {
             put.object_queue_manager = "QM2".into();
             assert_eq!(code(self.client(1, "app").await.put(put).await), 0);
         }
-        self.nodes.wait_depth(2, "PAYROLL", 3).await;
+        self.nodes.wait_depth(2, "PAYROLL", 6).await;
         self.admin("mqsc -e DELETE~SUB('wages')");
     }
 
@@ -419,7 +426,7 @@ impl Site {
             }
             Route::TopicName => {
                 self.publish_by_queue_names().await;
-                return 3;
+                return 6;
             }
             Route::Subscription => {
                 let resume = async |name, subscription_name| {

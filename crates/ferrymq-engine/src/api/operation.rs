@@ -1,6 +1,6 @@
 //! An operator's retry, move, purge, edit or undo: what its pages have in common.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use ferrymq_types::{Intervention, MessageDescriptor, ObjectId, ReasonCode, Sequence};
 
@@ -30,6 +30,8 @@ pub struct Operation {
     /// For an edit: what it changes.
     pub edit: EditSummary,
     targets: BTreeMap<String, u64>,
+    /// The targets that lead to topics.
+    published: BTreeSet<String>,
     refused_by: BTreeMap<ReasonCode, String>,
     replaced: u64,
     /// The target of the message that is being planned.
@@ -53,6 +55,12 @@ impl Operation {
     #[must_use]
     pub const fn targets(&self) -> &BTreeMap<String, u64> {
         &self.targets
+    }
+
+    /// Whether the messages for this target were published, which no undo takes back.
+    #[must_use]
+    pub fn has_published(&self, target: &str) -> bool {
+        self.published.contains(target)
     }
 
     /// The target of the first message that was refused for `reason`; empty if it had none.
@@ -90,6 +98,10 @@ impl Operation {
                     .or_insert(target.unwrap_or_default());
             }
         }
+    }
+
+    pub(crate) fn note_published(&mut self, target: String) {
+        self.published.insert(target);
     }
 
     pub(crate) fn count_replaced(&mut self) {

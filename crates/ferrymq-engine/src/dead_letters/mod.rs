@@ -28,8 +28,10 @@ use unpreviewed::Unpreviewed;
 
 pub(crate) use arrivals::{death_from_header, embedded_header, record_channel};
 pub(crate) use origin::{Origin, dead_letter_header, origin_of, with_header, without_header};
-pub(crate) use refused::{check_retry, note_refusal};
-pub(crate) use route::{is_route_ambiguous, note_route};
+pub(crate) use refused::{check_publication, check_retry, note_refusal};
+pub(crate) use route::{
+    ON_TRANSMISSION_QUEUE, failed_on_foreign_route, is_route_ambiguous, note_route,
+};
 pub(crate) use service::{Act, Verdict, by_rule};
 pub(crate) use survey::Surveyed;
 pub(crate) use unpreviewed::Absence;

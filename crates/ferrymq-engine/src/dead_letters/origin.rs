@@ -5,7 +5,7 @@ use ferrymq_types::{
     DeadLetterHeader, Death, MessageDescriptor, MessageRow, QueueName, ReasonCode, Timestamp,
 };
 
-use super::route::route_of;
+use super::route::{ON_TRANSMISSION_QUEUE, route_of};
 use crate::catalog::Catalog;
 
 /// `PutApplName` of the dead-letter headers that operators' moves make.
@@ -44,13 +44,22 @@ pub(crate) fn with_header(
     death: &Death,
     now: Timestamp,
 ) -> Bytes {
+    let done = descriptor
+        .failure
+        .as_ref()
+        .and_then(|record| record.intervention.as_ref());
+    let author = if done.is_some_and(|done| done.transmission_queue.is_some()) {
+        ON_TRANSMISSION_QUEUE
+    } else {
+        PUT_APPLICATION
+    };
     DeadLetterHeader::wrap(
         descriptor,
         header,
         death.reason,
         death.queue.as_str(),
         death.queue_manager.as_str(),
-        PUT_APPLICATION,
+        author,
         now,
     )
 }

@@ -1,4 +1,4 @@
-//! Dead letters that authority records refused (2035). A retry repeats the check of the channel that received them.
+//! A retry repeats the authority check of the receiving channel if that refused the message (2035), or if the retry publishes it.
 
 use ferrymq_authority::{User, check, needs_of_receiver, records_decide, topic_objects};
 use ferrymq_objects::{PutAuthority, QueueManager, TopicTree};
@@ -14,15 +14,17 @@ use crate::api::ObjectName;
 /// Precedes the user in `last_consumer` of such a dead letter, which no application has had.
 const USER: &str = "user ";
 
-/// Records whom the authority records refused. A channel authentication record may have chosen this user, so the definitions do not tell.
+/// Records the user of the receiver that dead-letters a message. A channel authentication record may have chosen it, so the definitions
+/// do not tell.
 pub(crate) fn note_refusal(record: &mut FailureRecord, channel: &ChannelName, user: &str) {
-    if let Some(death) = &mut record.current
-        && death.reason == ReasonCode::NOT_AUTHORIZED
-    {
+    let Some(death) = &mut record.current else {
+        return;
+    };
+    if death.reason == ReasonCode::NOT_AUTHORIZED {
         death.last_consumer = format!("{USER}{user}");
-        let refusal = Refusal::new(channel.clone(), user.to_owned());
-        record.intervention.get_or_insert_default().refusal = Some(refusal);
     }
+    let refusal = Refusal::new(channel.clone(), user.to_owned());
+    record.intervention.get_or_insert_default().refusal = Some(refusal);
 }
 
 /// A dead letter from before command version 13 has its refusal only in the texts that operators see.
@@ -51,6 +53,18 @@ pub(crate) fn check_retry(
     }
 }
 
+/// Whether a dead letter may be published. Its name may not have led to this topic when it arrived, so every reason needs the check.
+pub(crate) fn check_publication(
+    objects: &QueueManager,
+    row: &MessageRow,
+    origin: &Origin,
+) -> Result<(), ReasonCode> {
+    match is_allowed_now(objects, row, origin) {
+        Some(true) => Ok(()),
+        Some(false) | None => Err(ReasonCode::NOT_AUTHORIZED),
+    }
+}
+
 /// `None` if the check cannot be repeated, as for a message that another queue manager or an earlier release refused.
 fn is_allowed_now(objects: &QueueManager, row: &MessageRow, origin: &Origin) -> Option<bool> {
     if !records_decide(objects) {
@@ -62,7 +76,9 @@ fn is_allowed_now(objects: &QueueManager, row: &MessageRow, origin: &Origin) -> 
     let by_context = channel.put_authority == PutAuthority::Context;
     let format =
         dead_letter_header(row).map_or_else(|| descriptor.format.clone(), |header| header.format);
-    if format == MessageDescriptor::FORMAT_DEAD_LETTER_HEADER {
+    // After any other reason, the further queues have passed the check already.
+    let checks_further = origin.reason == Some(ReasonCode::NOT_AUTHORIZED);
+    if checks_further && format == MessageDescriptor::FORMAT_DEAD_LETTER_HEADER {
         // Its body names a further queue, and the engine reads no bodies.
         return None;
     }
@@ -84,7 +100,7 @@ fn is_allowed_now(objects: &QueueManager, row: &MessageRow, origin: &Origin) -> 
         &descriptor.reply_to_queue_manager,
     )
     .ok()
-    .filter(|_| descriptor.report.wants_any());
+    .filter(|_| checks_further && descriptor.report.wants_any());
     let further: Vec<_> = reports
         .iter()
         .map(|name| (&name.queue, name.queue_manager.as_ref()))

@@ -8,6 +8,9 @@ use crate::catalog::Catalog;
 
 const CLUSTER_PREFIX: &str = "SYSTEM.CLUSTER.TRANSMIT.";
 
+/// `PutApplName` in the MQDLH of a message that failed on a transmission queue, unless its sender wrote the header.
+pub(crate) const ON_TRANSMISSION_QUEUE: &str = "transmission queue";
+
 /// Records that the current death happened on the transmission queue `queue`.
 pub(crate) fn note_route(catalog: &Catalog, record: &mut FailureRecord, queue: &QueueName) {
     record
@@ -46,6 +49,23 @@ pub(super) fn route_of(objects: &QueueManager, record: &FailureRecord) -> Option
     is_binding.then(|| queue.clone())
 }
 
+/// Whether the MQDLH says that the message failed on a transmission queue.
+fn has_header_of_route(row: &MessageRow) -> bool {
+    dead_letter_header(row).is_some_and(|header| {
+        let author = header.put_application_name;
+        author.starts_with("sender ") || author == ON_TRANSMISSION_QUEUE
+    })
+}
+
+/// Whether a dead letter failed on a transmission queue, and then came here over a channel. Only the queue manager that it left knows
+/// where its names lead: they may mean a partner that has the name of this or another queue manager.
+pub(crate) fn failed_on_foreign_route(row: &MessageRow) -> bool {
+    let record = row.descriptor.failure.as_deref();
+    row.descriptor.hops() > 0
+        && record.is_none_or(|record| record.current.is_none())
+        && has_header_of_route(row)
+}
+
 /// Whether a dead letter failed on an unknown transmission queue, and a remote definition leads to its destination over another
 /// one than `resolved`.
 pub(crate) fn is_route_ambiguous(
@@ -61,8 +81,7 @@ pub(crate) fn is_route_ambiguous(
             failed_on(objects, record).is_none()
                 && channel_of(record).is_none_or(|name| !objects.channels.contains_key(&name))
         }
-        None => dead_letter_header(row)
-            .is_some_and(|header| header.put_application_name.starts_with("sender ")),
+        None => has_header_of_route(row),
     };
     let is_other_route = |definition: &Queue| match definition {
         Queue::Remote(remote) => {

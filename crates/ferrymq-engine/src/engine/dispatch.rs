@@ -212,14 +212,7 @@ impl Engine {
                 cause,
             } => {
                 let cause = AttributedCause::said(cause);
-                backout_handler!(self).settle(
-                    &mut self.topics,
-                    step,
-                    connection,
-                    (of, &messages),
-                    settlement,
-                    &cause,
-                )
+                backout_handler!(self).settle(step, connection, (of, &messages), settlement, &cause)
             }
             Request::GetUnitOfWork { id } => Ok(self.journal.get_unit_of_work(id)),
             Request::QueueStatistics { beginning } => Ok(self.queues.queue_statistics(
@@ -445,7 +438,6 @@ impl Engine {
                 let before =
                     status_handler!(self).before_backout(step, of, Some(&messages), &cause);
                 let (after, _) = backout_handler!(self).settle(
-                    &mut self.topics,
                     step,
                     connection,
                     (of, &messages),

@@ -48,7 +48,7 @@ pub(crate) enum Fate {
     Consumed,
     Died,
     Gone,
-    /// A channel transferred it; its outcome is not known here.
+    /// A channel transferred it, or it was published; its outcome is not known here.
     Forwarded,
 }
 

@@ -22,6 +22,9 @@ struct Accounted {
 /// The detail of the entry of an imported message.
 pub(crate) const IMPORTED: &str = "imported";
 
+/// The detail of the entry of a dead letter that a retry has published.
+pub(crate) const PUBLISHED: &str = "published";
+
 /// A full log drops the oldest entry of its largest category, so a flood of one kind cannot evict the others.
 fn category(entry: &AccountEntry) -> &'static str {
     use AccountReason as R;

@@ -25,7 +25,7 @@ use outcomes::Outcomes;
 use spares::Spares;
 
 pub use message_log::account_name;
-pub(crate) use message_log::{Detail, IMPORTED, Note};
+pub(crate) use message_log::{Detail, IMPORTED, Note, PUBLISHED};
 pub(crate) use outcomes::earlier;
 
 #[derive(Debug, Default)]

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use ferrymq_types::Position;
 
-use super::Journal;
+use super::{Journal, PUBLISHED};
 use crate::api::{ConnectionId, DeadLetterReply, Operation, Step, increment};
 
 impl Journal {
@@ -25,7 +25,7 @@ impl Journal {
             has_moved |= entry
                 .to
                 .as_ref()
-                .is_some_and(|to| to != entry.from.as_str());
+                .is_some_and(|to| to != entry.from.as_str() && entry.detail != PUBLISHED);
             increment(&mut targets, entry.to.clone().unwrap_or_default());
         }
         let (last_entry, logged_at) = self.last_stored_entry();

@@ -40,7 +40,7 @@ impl Bench {
         Self::with_limits(Limits::default())
     }
 
-    fn with_limits(limits: Limits) -> Self {
+    pub(super) fn with_limits(limits: Limits) -> Self {
         let mut definitions = Definitions::new();
         for n in 1..=4 {
             let action = Action::CreateQueueManager {

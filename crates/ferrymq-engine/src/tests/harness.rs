@@ -78,7 +78,7 @@ pub(super) fn alias(id: u64, name: &str, target: &str) -> AliasQueue {
     }
 }
 
-fn remote(id: u64, name: &str) -> RemoteQueue {
+pub(super) fn remote(id: u64, name: &str) -> RemoteQueue {
     RemoteQueue {
         base: base(id, name),
         remote_name: Some(queue_name("THERE")),

@@ -34,6 +34,7 @@ pub(crate) use handles::TopicHandle;
 pub(crate) use jms::{JmsTerms, jms_subscription_name};
 pub(crate) use names::{
     DURABLE_QUEUES, NON_DURABLE_QUEUES, PublishedTo, is_managed, resolve_topic, topic_of_alias,
+    topic_of_arrival,
 };
 pub(crate) use retained::PERSISTENCE_PROPERTY;
 pub(crate) use subscription::{Origin, Subscription};

@@ -2,7 +2,7 @@
 
 use ferrymq_authority::topic_of_publication;
 use ferrymq_objects::{Enabled, QueueManager};
-use ferrymq_types::{QueueName, ReasonCode, TopicString};
+use ferrymq_types::{Properties, QueueName, ReasonCode, TopicString};
 
 use super::Topics;
 use super::handles::TopicHandle;
@@ -55,10 +55,11 @@ impl Topics {
                 alias: None,
                 is_from_another: false,
             })),
-            Object::Named(name) => match heard_from_another(catalog, name, put) {
-                Some(to) => Ok(Some(to)),
-                None => topic_of_alias(catalog, name),
-            },
+            // Only a put with all of its context, as that of a channel, speaks for another queue manager: it is an authority of its own.
+            Object::Named(name) if put.context == Context::SetAll => {
+                topic_of_arrival(catalog, name, &put.descriptor.properties)
+            }
+            Object::Named(name) => topic_of_alias(catalog, name),
             Object::Handle(handle) => match self.handles.get(&(connection, *handle)) {
                 Some(TopicHandle::Publisher(publisher)) => Ok(Some(publisher.to.clone())),
                 Some(TopicHandle::Subscription(_)) => Err(ReasonCode::HOBJ_ERROR.into()),
@@ -104,18 +105,21 @@ pub(crate) fn topic_of_alias(
     }))
 }
 
-/// The topic of a message that another queue manager of a cluster sent as a publication. Only who passes messages on with all of their
-/// context, as channels do, speaks for another queue manager: it is an authority of its own.
-fn heard_from_another(catalog: &Catalog, name: &ObjectName, put: &Put) -> Option<PublishedTo> {
-    if put.context != Context::SetAll {
-        return None;
+/// The topic of a message that a channel delivers to `name`: another member's publication, or one for a topic alias.
+pub(crate) fn topic_of_arrival(
+    catalog: &Catalog,
+    name: &ObjectName,
+    properties: &Properties,
+) -> Result<Option<PublishedTo>, Failure> {
+    let names = (&name.queue, name.queue_manager.as_ref());
+    match topic_of_publication(catalog.qmgr(), names, properties) {
+        Some(topic) => Ok(Some(PublishedTo {
+            topic,
+            alias: None,
+            is_from_another: true,
+        })),
+        None => topic_of_alias(catalog, name),
     }
-    let name = (&name.queue, name.queue_manager.as_ref());
-    Some(PublishedTo {
-        topic: topic_of_publication(catalog.qmgr(), name, &put.descriptor.properties)?,
-        alias: None,
-        is_from_another: true,
-    })
 }
 
 /// Whether a queue was made for a subscription, with which it ends.

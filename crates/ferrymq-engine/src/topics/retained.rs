@@ -70,6 +70,12 @@ impl Topics {
         replaced
     }
 
+    /// The retained publication of a topic.
+    pub(crate) fn retained_entry(&self, queues: &Queues, topic: &TopicString) -> Option<Entry> {
+        let (queue, sequence) = self.retained.0.get(topic.as_str())?;
+        queues.entry(*queue, *sequence)
+    }
+
     /// Topics that have a retained publication, in order.
     pub(super) fn retained_topics(&self, queues: &Queues) -> impl Iterator<Item = &str> {
         let all = self.retained.0.iter();

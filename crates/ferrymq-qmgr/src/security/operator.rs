@@ -230,11 +230,15 @@ fn check_roles(
     match objects.filter(|objects| is_dead_letter_queue(objects, &operation.object)) {
         None => require(on_any_queue, "a queue that is not a dead-letter queue"),
         Some(objects) if may_put(principal, objects, target) => Ok(()),
-        Some(_) => require(on_any_queue, "a target queue without PUT authority"),
+        Some(_) => require(
+            on_any_queue,
+            "a topic, or a target queue without PUT authority",
+        ),
     }
 }
 
-/// A dead-letter operator may send messages to their origin and to dead-letter queues. Other targets need an authority record.
+/// A dead-letter operator may send messages to their origin and to dead-letter queues. Other queues need an authority record, and
+/// topics an administrator.
 fn may_put(principal: &Principal, objects: &QueueManager, target: &Target) -> bool {
     let Target::Queue {
         queue,
@@ -243,11 +247,18 @@ fn may_put(principal: &Principal, objects: &QueueManager, target: &Target) -> bo
     else {
         return true;
     };
-    if queue_manager.is_empty() && is_dead_letter_queue(objects, queue) {
-        return true;
-    }
     ObjectName::parse(queue, queue_manager).is_ok_and(|name| {
-        let names = ferrymq_authority::opened(objects, &name.queue, name.queue_manager.as_ref());
+        let named = name.queue_manager.as_ref();
+        if name.queue.as_str() == ferrymq_authority::PUBLICATIONS
+            || ferrymq_authority::topic_of_alias(objects, (&name.queue, named)).is_some()
+        {
+            // Such a move publishes without the check of a retry.
+            return false;
+        }
+        if queue_manager.is_empty() && is_dead_letter_queue(objects, queue) {
+            return true;
+        }
+        let names = ferrymq_authority::opened(objects, &name.queue, named);
         ferrymq_authority::check(
             objects,
             &principal.to_user(),

@@ -28,6 +28,7 @@ use crate::limits::BACKOUT_THRESHOLD_REACHED;
 use crate::queues::{Cause, Failed, Queues};
 use crate::requests::Requests;
 use crate::routes::Routes;
+use crate::topics::Topics;
 use crate::transactions::{Seen, Transactions, blame, evidence_of};
 
 handler! {
@@ -41,6 +42,7 @@ handler! {
         routes: Routes,
         connections: Connections,
         transactions: Transactions,
+        topics: Topics,
         jobs: Jobs,
         dead_letters: DeadLetters,
         events: Events,

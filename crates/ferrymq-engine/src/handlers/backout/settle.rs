@@ -6,12 +6,10 @@ use ferrymq_types::{Sequence, UnitOfWorkId};
 use super::BackoutHandler;
 use crate::api::{Answer, AttributedCause, ConnectionId, Reply, Settlement, Step};
 use crate::handlers::commit::{CommitRecord, commit_handler};
-use crate::topics::Topics;
 
 impl BackoutHandler<'_> {
     pub(crate) fn settle(
         &mut self,
-        topics: &mut Topics,
         step: &mut Step<'_>,
         connection: ConnectionId,
         (of, messages): (UnitOfWorkId, &[Sequence]),
@@ -36,7 +34,7 @@ impl BackoutHandler<'_> {
         {
             // Asked again: answered as the first time.
             return if commits {
-                commit_handler!(self).commit(topics, step, connection, id)
+                commit_handler!(self).commit(self.topics, step, connection, id)
             } else {
                 self.back_out(step, connection, id, cause)
             };

@@ -30,6 +30,7 @@ use crate::limits::{BACKOUT_THRESHOLD_REACHED, SELECTION_ROWS_MAX};
 use crate::queues::{Failed, Leaving, Queues};
 use crate::requests::{FetchedFor, LeavingRead, Reader, Requests, RowsFor};
 use crate::routes::Routes;
+use crate::topics::Topics;
 
 handler! {
     MoveHandler, move_handler! in moves;
@@ -41,6 +42,7 @@ handler! {
         queues: Queues,
         routes: Routes,
         connections: Connections,
+        topics: Topics,
         jobs: Jobs,
         dead_letters: DeadLetters,
         events: Events,
@@ -342,6 +344,13 @@ impl MoveHandler<'_> {
                 self.queues.delay_arrival(queue, sequence, due, position);
             } else {
                 availability_handler!(self).show(queue, sequence, position);
+            }
+        }
+        for (queue, sequence) in plan.copies {
+            self.queues.count_committed_put(queue, step.now);
+            availability_handler!(self).show(queue, sequence, position);
+            if let Some(due) = plan.due.remove(&sequence) {
+                self.queues.delay(queue, sequence, due);
             }
         }
         for (queue, sequence) in plan.shown {

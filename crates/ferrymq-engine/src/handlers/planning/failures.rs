@@ -14,7 +14,7 @@ use ferrymq_types::{
 
 use super::{Apart, Moved, Plan, PlanningHandler};
 use crate::api::Step;
-use crate::dead_letters::note_route;
+use crate::dead_letters::{ON_TRANSMISSION_QUEUE, note_route};
 use crate::entry::{ROW_BYTES, length_of, message_of};
 use crate::handlers::provisioning::provisioning_handler;
 use crate::handlers::routing::{Destination, Report, on_way_as_dead, routing_handler};
@@ -274,7 +274,7 @@ impl PlanningHandler<'_> {
                     refusal,
                     name,
                     queue_manager.as_str(),
-                    "backout",
+                    to.as_ref().map_or("backout", |_| ON_TRANSMISSION_QUEUE),
                     step.now,
                 );
                 moved.reason = AccountReason::DeadLettered(refusal);

@@ -1,8 +1,10 @@
 //! Plans moves between queues. A plan changes memory and collects one write set (invariant C5), which `moves` appends.
 
+mod edit;
 mod failures;
 mod redistribution;
 mod redrive;
+mod republish;
 mod reroute;
 mod rules;
 mod schedule;
@@ -32,8 +34,10 @@ use crate::limits::{HELD_REPORTED_MAX, POISON_RETRY_INTERVAL};
 use crate::queues::{Failed, Known, Leaving, QueueState, Queues};
 use crate::requests::Requests;
 use crate::routes::Routes;
+use crate::topics::Topics;
 
 pub(crate) use redrive::Moving;
+pub(crate) use republish::topic_of_origin;
 pub(crate) use undo::restored;
 
 handler! {
@@ -45,6 +49,7 @@ handler! {
         bodies: Bodies,
         queues: Queues,
         routes: Routes,
+        topics: Topics,
         jobs: Jobs,
         dead_letters: DeadLetters,
         requests: Requests,
@@ -58,13 +63,18 @@ pub(crate) struct Plan {
     pub(crate) notes: Vec<Note>,
     pub(crate) touched: Vec<ObjectId>,
     pub(crate) arrived: Vec<(ObjectId, Sequence)>,
+    /// The copies of retried publications, which are uncommitted until the plan is written.
+    pub(crate) copies: Vec<(ObjectId, Sequence)>,
+    pub(crate) copy_bytes: u64,
+    /// The last message was refused only because its copies need a write set of their own.
+    pub(crate) is_full: bool,
     /// Messages that stay after all, and that nobody could get meanwhile.
     pub(crate) shown: Vec<(ObjectId, Sequence)>,
     /// Delayed messages that an operator has made due.
     pub(crate) made_due: Vec<(ObjectId, Sequence)>,
     /// Messages that stop the queue that they come to.
     pub(crate) faulted: Vec<(ObjectId, Sequence)>,
-    /// The due times of the messages in `arrived`, `shown` and `reports` that are not delivered yet.
+    /// The due times of the messages in `arrived`, `copies`, `shown` and `reports` that are not delivered yet.
     pub(crate) due: BTreeMap<Sequence, Timestamp>,
     /// Arrivals that an undo returns to the held state, and why they were held.
     pub(crate) held: BTreeMap<Sequence, Failed>,

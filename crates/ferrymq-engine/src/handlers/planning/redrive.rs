@@ -14,15 +14,13 @@ use ferrymq_types::{
 };
 
 use super::{Moved, Plan, PlanningHandler};
-use crate::api::{Edited, Move, MoveTo, REMOVED_QUEUE, State, Step};
+use crate::api::{Move, MoveTo, REMOVED_QUEUE, State, Step};
 use crate::dead_letters::{
-    Origin, check_retry, dead_letter_header, is_route_ambiguous, with_header, without_header,
+    Origin, check_retry, dead_letter_header, failed_on_foreign_route, is_route_ambiguous,
+    with_header, without_header,
 };
 use crate::entry::Entry;
-use crate::handlers::routing::{
-    Destination, Report, on_its_way, routing_handler, with_transmission_header,
-};
-use crate::journal::{Detail, Note};
+use crate::handlers::routing::{Destination, on_its_way, routing_handler};
 use crate::topics::PUBLICATIONS;
 
 /// A message that is moved.
@@ -33,7 +31,7 @@ pub(crate) struct Moving {
     pub(crate) sequence: Sequence,
     pub(crate) row: Box<MessageRow>,
     pub(crate) entry: Entry,
-    /// All of it, if it is not persistent.
+    /// All of it, if it is not persistent or is to be published.
     pub(crate) message: Option<Arc<Message>>,
     pub(crate) origin: Origin,
 }
@@ -100,7 +98,10 @@ impl PlanningHandler<'_> {
                 self.plan_kill(step, moving, *undo, &order, plan)
             }
             MoveTo::Edited(edited) => self.plan_edited(step, moving, edited, &order, plan),
-            MoveTo::Queue(name) => self.plan_send(step, moving, (name, None), &order, plan),
+            MoveTo::Queue(name) => match self.topic_of_retry(&moving, Some(name), plan)? {
+                Some(to) => self.plan_republish(step, &moving, &to, &order, plan),
+                None => self.plan_send(step, moving, (name, None), &order, plan),
+            },
             MoveTo::Forward {
                 queue,
                 queue_manager,
@@ -113,15 +114,10 @@ impl PlanningHandler<'_> {
                 if moving.origin.queue.as_ref() == Some(queue) {
                     self.check_return(&moving, plan)?;
                     let named = queue_manager.as_ref().map(QueueManagerName::as_str);
-                    if named == moving.origin.elsewhere.as_deref() {
-                        let destination = self.resolve_origin(&moving, queue, plan)?;
-                        return self.plan_send_to(
-                            step,
-                            moving,
-                            (queue, &destination),
-                            &order,
-                            plan,
-                        );
+                    let me = self.catalog.qmgr().attributes.name.as_str();
+                    if named.unwrap_or(me) == moving.origin.elsewhere.as_deref().unwrap_or(me) {
+                        let names = (queue, queue_manager.as_ref());
+                        return self.plan_return(step, moving, names, &order, plan);
                     }
                 }
                 self.plan_send(step, moving, (queue, queue_manager.as_ref()), &order, plan)
@@ -143,7 +139,7 @@ impl PlanningHandler<'_> {
     /// Plans that a message goes back to where it failed; one that its queue holds back begins anew there.
     pub(super) fn plan_to_origin(
         &mut self,
-        step: &Step<'_>,
+        step: &mut Step<'_>,
         moving: Moving,
         order: &Order<'_>,
         plan: &mut Plan,
@@ -162,19 +158,42 @@ impl PlanningHandler<'_> {
         self.check_return(&moving, plan)?;
         let name = moving.origin.queue.clone();
         let name = name.ok_or(ReasonCode::UNKNOWN_OBJECT_NAME)?;
-        let destination = self.resolve_origin(&moving, &name, plan)?;
-        self.plan_send_to(step, moving, (&name, &destination), order, plan)
+        self.plan_return(step, moving, (&name, None), order, plan)
+    }
+
+    /// Plans the way to `name`, the origin of a dead letter: a queue, or a topic.
+    fn plan_return(
+        &mut self,
+        step: &mut Step<'_>,
+        moving: Moving,
+        (name, queue_manager): (&QueueName, Option<&QueueManagerName>),
+        order: &Order<'_>,
+        plan: &mut Plan,
+    ) -> Result<(), ReasonCode> {
+        if !order.header
+            && let Some(to) = self.topic_of_retry(&moving, None, plan)?
+        {
+            return self.plan_republish(step, &moving, &to, order, plan);
+        }
+        let destination = self.resolve_origin(&moving, (name, queue_manager), plan)?;
+        self.plan_send_to(step, moving, (name, &destination), order, plan)
     }
 
     /// The way to `name`, the origin queue of a message. One that failed on a transmission queue goes over that queue.
-    fn resolve_origin(
+    pub(super) fn resolve_origin(
         &mut self,
         moving: &Moving,
-        name: &QueueName,
+        (name, queue_manager): (&QueueName, Option<&QueueManagerName>),
         plan: &mut Plan,
     ) -> Result<Destination, ReasonCode> {
+        if failed_on_foreign_route(&moving.row) {
+            let me = self.catalog.qmgr().attributes.name.as_str();
+            let there = moving.origin.elsewhere.as_deref().unwrap_or(me);
+            plan.operation.set_target(format!("{name}@{there}"));
+            return Err(ReasonCode::UNKNOWN_XMIT_Q);
+        }
         let Some(elsewhere) = &moving.origin.elsewhere else {
-            return self.resolve_target(name, None, plan);
+            return self.resolve_target(name, queue_manager, plan);
         };
         let there =
             QueueManagerName::new(elsewhere).map_err(|_| ReasonCode::UNKNOWN_REMOTE_Q_MGR)?;
@@ -231,7 +250,7 @@ impl PlanningHandler<'_> {
     }
 
     /// As `destination`, and notes the target for the operator's report.
-    fn resolve_target(
+    pub(super) fn resolve_target(
         &mut self,
         name: &QueueName,
         queue_manager: Option<&QueueManagerName>,
@@ -251,7 +270,7 @@ impl PlanningHandler<'_> {
         ));
         let destination = destination?;
         if destination.queue.base.name.as_str() == PUBLICATIONS {
-            // As for a topic alias: a move does not publish, so no subscriber would get the message.
+            // As for a topic alias: only a retry publishes, so no subscriber would get the message.
             return Err(ReasonCode::ALIAS_BASE_Q_TYPE_ERROR);
         }
         Ok(destination)
@@ -407,7 +426,7 @@ impl PlanningHandler<'_> {
     }
 
     /// As [`PlanningHandler::plan_kill`]; `replaced` is the difference to the edited message that takes its place.
-    fn plan_removed(
+    pub(super) fn plan_removed(
         &mut self,
         step: &Step<'_>,
         moving: Moving,
@@ -455,85 +474,6 @@ impl PlanningHandler<'_> {
         record.set_intervention(Some(Box::new(done)));
         descriptor.failure = Some(record);
         self.plan_order(moving, &target, (descriptor, header), order, plan)
-    }
-
-    /// Plans that a message goes on its way as an operator changed it, and that the old one is removed.
-    fn plan_edited(
-        &mut self,
-        step: &mut Step<'_>,
-        moving: Moving,
-        edited: &Edited,
-        order: &Order<'_>,
-        plan: &mut Plan,
-    ) -> Result<(), ReasonCode> {
-        if edited.to.is_none() {
-            self.check_return(&moving, plan)?;
-        }
-        // A held or delayed message failed where it is.
-        let here =
-            Some(&moving.from).filter(|_| !self.queues.is_dead(moving.queue, moving.sequence));
-        let name = edited.to.as_ref().or(moving.origin.queue.as_ref()).or(here);
-        let name = name.ok_or(ReasonCode::UNKNOWN_OBJECT_NAME)?;
-        let Destination { queue, remote } = match edited.to {
-            Some(_) => self.resolve_target(name, None, plan)?,
-            None => self.resolve_origin(&moving, name, plan)?,
-        };
-        if queue.definition_type.is_temporary() && moving.entry.is_persistent() {
-            return Err(ReasonCode::PERSISTENT_NOT_ALLOWED);
-        }
-        let (descriptor, header) = self.as_put(&moving, order, step.now);
-        let descriptor = MessageDescriptor {
-            properties: edited.properties.clone(),
-            ..descriptor
-        };
-        let body = edited.body.clone();
-        let message = match &remote {
-            Some((queue, queue_manager)) => {
-                let (me, names) = (
-                    &self.catalog.qmgr().attributes.name,
-                    (queue, Some(queue_manager)),
-                );
-                with_transmission_header(me, descriptor, &header, body, names, step)
-            }
-            None => Message {
-                descriptor,
-                header,
-                body,
-            },
-        };
-        self.queues
-            .check_room(&queue, message.data_length() as u64)?;
-        let note = Note {
-            message_id: moving.entry.message_id,
-            from: moving.from.clone(),
-            to: Some(remote.map_or_else(
-                || queue.base.name.to_string(),
-                |(queue, there)| format!("{queue}@{there}"),
-            )),
-            reason: AccountReason::Moved,
-            who: order.who.to_owned(),
-            cause_hash: moving.origin.cause_hash.unwrap_or(0),
-            durable: true,
-            detail: Detail {
-                operation: plan.operation.id,
-                ..Detail::text(&format!("edited: {}", plan.operation.edit.hashes))
-            },
-        };
-        let removal = Order {
-            reason: AccountReason::Removed,
-            ..*order
-        };
-        let due = moving.schedule(step.now, true);
-        let difference = Some(plan.operation.edit.difference.clone());
-        self.plan_removed(step, moving, edited.undo, difference, &removal, plan)?;
-        if !order.dry_run {
-            plan.notes.push(note);
-            let queue = queue.base.id;
-            let message = Box::new(message);
-            self.plan_report(Some(Report::To { queue, message }), plan);
-            plan.schedule_last_report(due);
-        }
-        Ok(())
     }
 
     /// Whether a message is dead where it is moved to. Queues that keep what failed keep it so; but on a backout queue on which it
@@ -616,7 +556,7 @@ impl PlanningHandler<'_> {
     }
 
     /// A message as it was put, at the beginning of a new cycle.
-    fn as_put(
+    pub(super) fn as_put(
         &self,
         moving: &Moving,
         order: &Order<'_>,

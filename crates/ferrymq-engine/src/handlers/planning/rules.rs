@@ -9,12 +9,15 @@ use ferrymq_types::{
 };
 
 use super::redrive::{Moving, Order, Way};
-use super::{Plan, PlanningHandler};
+use super::{Apart, Plan, PlanningHandler, topic_of_origin};
 use crate::api::{REMOVED_QUEUE, State, Step};
-use crate::dead_letters::{Act, Origin, Verdict, by_rule, origin_of, without_header};
+use crate::dead_letters::{
+    Act, Origin, Verdict, by_rule, failed_on_foreign_route, origin_of, without_header,
+};
 use crate::journal::{Detail, Note};
 use crate::limits::{SERVICE_ATTEMPTS_MAX, SERVICE_RETRY_INTERVAL};
-use crate::queues::Attention;
+use crate::queues::{Attention, Leaving};
+use crate::requests::FetchedFor;
 
 /// How long dead letters can be restored after `DLQEXPIRY` or a changed rule has removed them.
 const UNDO_WINDOW: Duration = Duration::from_secs(86_400);
@@ -44,7 +47,7 @@ impl PlanningHandler<'_> {
             origin: origin_of(self.catalog, &row),
             row,
             entry,
-            message: None,
+            message: plan.message.clone(),
         };
         let order = |reason| Order {
             who: &who,
@@ -171,7 +174,7 @@ impl PlanningHandler<'_> {
         self.check_return(&moving, plan)?;
         let name = moving.origin.queue.clone();
         let name = name
-            .filter(|_| moving.origin.elsewhere.is_none())
+            .filter(|_| moving.origin.elsewhere.is_none() && !failed_on_foreign_route(&moving.row))
             .ok_or(ReasonCode::UNKNOWN_OBJECT_NAME)?;
         let target = match self.catalog.qmgr().queues.get(&name) {
             Some(Queue::Local(local)) => local.clone(),
@@ -253,6 +256,12 @@ impl PlanningHandler<'_> {
         if let Some((due, act)) = verdict.act
             && due <= step.now
         {
+            if act == Act::Cycle
+                && topic_of_origin(self.catalog, &row, &origin).is_some()
+                && !self.prepare_publication(step, (queue, sequence), plan)
+            {
+                return;
+            }
             let rule = verdict.rule.as_ref();
             let Err(why) = self.plan_act(step, (queue, sequence), row, act, rule, plan) else {
                 if let Some(rule) = rule.filter(|_| act != Act::Lapse) {
@@ -269,6 +278,32 @@ impl PlanningHandler<'_> {
         if entry.state == State::Fetching {
             plan.shown.push((queue, sequence));
         }
+    }
+
+    /// A publication needs its body and a write set of its own. Returns whether `plan` has both; otherwise the rule acts once it has.
+    fn prepare_publication(
+        &mut self,
+        step: &mut Step<'_>,
+        (queue, sequence): (ObjectId, Sequence),
+        plan: &mut Plan,
+    ) -> bool {
+        let why = Leaving::Attended;
+        let message = plan.message.as_ref().or(self.bodies.get(sequence)).cloned();
+        if message.is_none() {
+            self.queues.hide(queue, sequence, State::Fetching);
+            self.requests
+                .fetch_for(step, FetchedFor::Leaving(why), queue, sequence);
+        } else if plan.is_alone {
+            plan.message = message;
+        } else {
+            plan.apart.push(Apart {
+                queue,
+                sequence,
+                row: None,
+                why,
+            });
+        }
+        plan.message.is_some()
     }
 
     /// What could not be done with a message is tried again later, a few times.

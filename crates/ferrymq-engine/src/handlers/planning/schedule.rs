@@ -32,7 +32,7 @@ impl Plan {
         }
     }
 
-    fn schedule(
+    pub(super) fn schedule(
         &mut self,
         (queue, sequence): (ObjectId, Sequence),
         due: Timestamp,

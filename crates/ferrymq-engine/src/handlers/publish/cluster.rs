@@ -8,18 +8,23 @@
 
 use ferrymq_objects::PublicationDelivery;
 use ferrymq_types::{
-    AccountReason, Message, MessageId, Persistence, Properties, Property, PropertyValue, QueueName,
-    ReasonCode,
+    AccountReason, Message, MessageDescriptor, MessageId, Persistence, Properties, Property,
+    PropertyValue, QueueName, ReasonCode,
 };
 
-use super::PublishHandler;
+use super::CopyHandler;
 use super::copies::{Copies, Publication};
 use crate::api::{Failure, ObjectName, Step};
 use crate::journal::{Detail, Note};
-use crate::topics::{PUBLICATIONS, TOPIC_PROPERTY};
+use crate::topics::{PUBLICATIONS, PublishedTo, TOPIC_PROPERTY};
 
 /// It is to be retained there too.
-pub(super) const HEARD_RETAINED_PROPERTY: &str = "mqps.Retain";
+const HEARD_RETAINED_PROPERTY: &str = "mqps.Retain";
+
+/// Whether this is another member's publication, which that member has retained.
+pub(crate) fn is_retained_there(to: &PublishedTo, descriptor: &MessageDescriptor) -> bool {
+    to.is_from_another && descriptor.properties.get(HEARD_RETAINED_PROPERTY).is_some()
+}
 
 impl Publication {
     /// What another queue manager gets.
@@ -39,7 +44,7 @@ impl Publication {
     }
 }
 
-impl PublishHandler<'_> {
+impl CopyHandler<'_> {
     /// Addresses a publication to each other queue manager that is to hear of it, and says to how many. A queue manager counts as a durable
     /// subscription does.
     pub(super) fn tell_others(

@@ -13,15 +13,15 @@ use ferrymq_types::{
     Timestamp, TopicString, UnitOfWorkId,
 };
 
-use super::PublishHandler;
+use super::{CopyHandler, PublishHandler};
 use crate::api::{Failure, ObjectName, Put, State, Step};
-use crate::bodies::memory_bytes;
+use crate::bodies::{Bodies, memory_bytes};
 use crate::entry::{ROW_BYTES, new_entry};
 use crate::handlers::commit::commit_handler;
 use crate::handlers::messages::message_handler;
 use crate::handlers::provisioning::provisioning_handler;
 use crate::handlers::routing::{Checked, Report, routing_handler};
-use crate::journal::Note;
+use crate::journal::{Journal, Note};
 use crate::queues::Queues;
 use crate::routes::Wish;
 use crate::topics::{PERSISTENCE_PROPERTY, Subscription, TOPIC_PROPERTY};
@@ -109,24 +109,28 @@ impl Publication {
 
 /// A copy that its queue can take.
 #[derive(Debug)]
-struct Addressed {
-    queue: ObjectId,
-    message: Message,
-    report: Option<Report>,
+pub(crate) struct Addressed {
+    pub(crate) queue: ObjectId,
+    pub(crate) message: Message,
+    pub(crate) report: Option<Report>,
     /// The topic whose retained publication it is.
-    retains: Option<TopicString>,
+    pub(crate) retains: Option<TopicString>,
 }
 
 /// The copies of one publication.
 #[derive(Debug, Default)]
 pub(crate) struct Copies {
-    copies: Vec<Addressed>,
+    pub(crate) addressed: Vec<Addressed>,
+    /// How many of them go to the dead-letter queue.
+    dead: usize,
+    /// The subscriptions that get a copy.
+    pub(crate) reached: Vec<u64>,
     /// Messages that are to come to each queue.
-    planned: BTreeMap<ObjectId, u64>,
+    pub(crate) planned: BTreeMap<ObjectId, u64>,
     /// Copies that no queue takes, and that nobody has to have.
-    notes: Vec<Note>,
+    pub(crate) notes: Vec<Note>,
     /// When they are due, if the publication has a delivery delay.
-    due: Option<Timestamp>,
+    pub(crate) due: Option<Timestamp>,
 }
 
 /// What copies take in memory and in a write set.
@@ -136,6 +140,15 @@ pub(crate) struct Room {
     pub(crate) bytes: u64,
     pub(crate) non_persistent_bytes: u64,
     pub(crate) write_bytes: u64,
+}
+
+impl Room {
+    pub(crate) fn check_memory(&self, bodies: &Bodies) -> Result<(), ReasonCode> {
+        match self.non_persistent_bytes {
+            0 => Ok(()),
+            bytes => bodies.check_memory(Persistence::NonPersistent, bytes),
+        }
+    }
 }
 
 const fn is_persistent(message: &Message) -> bool {
@@ -185,7 +198,7 @@ impl Charged {
 }
 
 impl Copies {
-    pub(super) fn due_at(due: Option<Timestamp>) -> Self {
+    pub(crate) fn due_at(due: Option<Timestamp>) -> Self {
         Self {
             due,
             ..Self::default()
@@ -193,7 +206,12 @@ impl Copies {
     }
 
     pub(crate) const fn is_empty(&self) -> bool {
-        self.copies.is_empty() && self.notes.is_empty()
+        self.addressed.is_empty() && self.notes.is_empty()
+    }
+
+    /// Whether any copy goes where it was meant to.
+    pub(crate) const fn delivers_any(&self) -> bool {
+        self.addressed.len() > self.dead
     }
 
     /// A copy that nobody has to have is given up, and accounted for.
@@ -201,14 +219,23 @@ impl Copies {
         self.notes.push(note);
     }
 
-    pub(super) fn room(&self) -> Room {
+    /// Gives the persistent copies one stored body, if there are several.
+    pub(crate) fn share_body(&self, journal: &mut Journal, bodies: &mut Bodies) -> Option<BodyId> {
+        let persistent = self.addressed.iter().filter(|c| is_persistent(&c.message));
+        let persistent = u32::try_from(persistent.count()).unwrap_or(u32::MAX);
+        let body = (persistent > 1).then(|| BodyId::new(journal.next_sequence().get()))?;
+        bodies.share(body, persistent);
+        Some(body)
+    }
+
+    pub(crate) fn room(&self) -> Room {
         let mut room = Room {
-            messages: (self.copies.len() as u64).saturating_add(self.notes.len() as u64),
+            messages: (self.addressed.len() as u64).saturating_add(self.notes.len() as u64),
             write_bytes: ROW_BYTES.saturating_mul(self.notes.len() as u64),
             ..Room::default()
         };
         let mut charged = Charged::default();
-        for copy in &self.copies {
+        for copy in &self.addressed {
             let more = charged.add(&copy.message);
             room.bytes = room.bytes.saturating_add(more.bytes);
             room.write_bytes = room.write_bytes.saturating_add(more.write_bytes);
@@ -239,7 +266,7 @@ impl Copies {
     }
 }
 
-impl PublishHandler<'_> {
+impl CopyHandler<'_> {
     /// Addresses the copy of a subscription: to its queue, else, if the topic allows that, to the dead-letter queue.
     pub(crate) fn address_copy(
         &mut self,
@@ -279,7 +306,7 @@ impl PublishHandler<'_> {
             Ok(checked) => match copies.plan(self.queues, checked.queue) {
                 Ok(()) => {
                     let report = self.report_of_copy(step, &checked);
-                    copies.copies.push(Addressed {
+                    copies.addressed.push(Addressed {
                         queue: checked.queue,
                         message: checked.message,
                         report,
@@ -297,7 +324,8 @@ impl PublishHandler<'_> {
         let dead = self.dead_copy(step, message, name, refusal);
         let (queue, message) = dead.map_err(|_| refusal)?;
         copies.plan(self.queues, queue).map_err(|_| refusal)?;
-        copies.copies.push(Addressed {
+        copies.dead = copies.dead.saturating_add(1);
+        copies.addressed.push(Addressed {
             queue,
             message,
             report: None,
@@ -388,56 +416,13 @@ impl PublishHandler<'_> {
         let checked = self.check_copy(step, message, &name, false);
         let checked = checked.map_err(|failure| failure.reason)?;
         copies.plan(self.queues, checked.queue)?;
-        copies.copies.push(Addressed {
+        copies.addressed.push(Addressed {
             queue: checked.queue,
             message: checked.message,
             report: None,
             retains: Some(topic.clone()),
         });
         Ok(())
-    }
-
-    /// Puts all copies in a unit of work. They share one body in memory, and persistent ones in the store.
-    pub(super) fn put_copies(&mut self, unit: UnitOfWorkId, copies: Copies) {
-        let persistent = copies.copies.iter().filter(|c| is_persistent(&c.message));
-        let persistent = u32::try_from(persistent.count()).unwrap_or(u32::MAX);
-        let shared = (persistent > 1).then(|| BodyId::new(self.journal.next_sequence().get()));
-        if let Some(body) = shared {
-            self.bodies.share(body, persistent);
-        }
-        let (are_several, mut charged) = (copies.copies.len() > 1, Charged::default());
-        for copy in copies.copies {
-            let sequence = self.journal.next_sequence();
-            let mut entry = new_entry(&copy.message, sequence, State::Uncommitted);
-            let Room {
-                bytes, write_bytes, ..
-            } = charged.add(&copy.message);
-            if let Some(shared) = shared.filter(|_| entry.is_persistent()) {
-                entry.body = shared;
-            }
-            message_handler!(self).insert(
-                copy.queue,
-                sequence,
-                entry,
-                Some(Arc::new(copy.message)),
-            );
-            if are_several {
-                self.bodies.share_buffer(sequence);
-            }
-            self.transactions
-                .add_put(self.queues, unit, copy.queue, sequence, bytes, write_bytes);
-            self.transactions
-                .delay_last_put(self.queues, unit, copies.due);
-            if let Some(report) = copy.report {
-                commit_handler!(self).report_in_unit(unit, report);
-            }
-            if let Some(topic) = copy.retains {
-                self.transactions.retain(unit, topic, copy.queue, sequence);
-            }
-        }
-        for note in copies.notes {
-            self.transactions.note(unit, note);
-        }
     }
 
     /// The queue of retained publications.
@@ -484,5 +469,45 @@ impl PublishHandler<'_> {
         // It arrives nowhere yet, and whoever gets it will be another message.
         d.report = ReportOptions::NONE;
         self.add_retained_copy(step, &queue, &message, &publication.topic, copies)
+    }
+}
+
+impl PublishHandler<'_> {
+    /// Puts all copies in a unit of work. They share one body in memory, and persistent ones in the store.
+    pub(super) fn put_copies(&mut self, unit: UnitOfWorkId, copies: Copies) {
+        let shared = copies.share_body(self.journal, self.bodies);
+        let (are_several, mut charged) = (copies.addressed.len() > 1, Charged::default());
+        for copy in copies.addressed {
+            let sequence = self.journal.next_sequence();
+            let mut entry = new_entry(&copy.message, sequence, State::Uncommitted);
+            let Room {
+                bytes, write_bytes, ..
+            } = charged.add(&copy.message);
+            if let Some(shared) = shared.filter(|_| entry.is_persistent()) {
+                entry.body = shared;
+            }
+            message_handler!(self).insert(
+                copy.queue,
+                sequence,
+                entry,
+                Some(Arc::new(copy.message)),
+            );
+            if are_several {
+                self.bodies.share_buffer(sequence);
+            }
+            self.transactions
+                .add_put(self.queues, unit, copy.queue, sequence, bytes, write_bytes);
+            self.transactions
+                .delay_last_put(self.queues, unit, copies.due);
+            if let Some(report) = copy.report {
+                commit_handler!(self).report_in_unit(unit, report);
+            }
+            if let Some(topic) = copy.retains {
+                self.transactions.retain(unit, topic, copy.queue, sequence);
+            }
+        }
+        for note in copies.notes {
+            self.transactions.note(unit, note);
+        }
     }
 }

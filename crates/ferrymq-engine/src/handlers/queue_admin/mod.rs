@@ -24,6 +24,7 @@ use crate::limits::CHANGES_PER_WRITE_SET;
 use crate::queues::Queues;
 use crate::requests::Requests;
 use crate::routes::Routes;
+use crate::topics::Topics;
 
 pub use set::SETTABLE;
 
@@ -37,6 +38,7 @@ handler! {
         queues: Queues,
         routes: Routes,
         connections: Connections,
+        topics: Topics,
         jobs: Jobs,
         dead_letters: DeadLetters,
         events: Events,

@@ -31,6 +31,7 @@ use crate::queues::Queues;
 use crate::redistribution::{Choice, Redistribution, Scan, Target, Wish, transit};
 use crate::requests::Requests;
 use crate::routes::Routes;
+use crate::topics::Topics;
 use crate::transactions::Transactions;
 
 handler! {
@@ -46,6 +47,7 @@ handler! {
         routes: Routes,
         connections: Connections,
         transactions: Transactions,
+        topics: Topics,
         jobs: Jobs,
         dead_letters: DeadLetters,
         events: Events,

@@ -29,13 +29,14 @@ use crate::dead_letters::{Absence, DeadLetters, Origin, Surveyed, embedded_heade
 use crate::entry::Entry;
 use crate::events::Events;
 use crate::handlers::moves::move_handler;
-use crate::handlers::planning::{Moving, Plan, planning_handler};
+use crate::handlers::planning::{Moving, Plan, planning_handler, topic_of_origin};
 use crate::jobs::Jobs;
 use crate::journal::Journal;
 use crate::limits::{MOVE_BYTES_MAX, SELECTION_ROWS_MAX};
 use crate::queues::{HEADERLESS, QueueState, Queues, dump_item};
 use crate::requests::{Pending, PendingMove, Requests, RowsFor};
 use crate::routes::Routes;
+use crate::topics::Topics;
 
 handler! {
     RedriveHandler, redrive_handler! in redrive;
@@ -47,6 +48,7 @@ handler! {
         queues: Queues,
         routes: Routes,
         connections: Connections,
+        topics: Topics,
         jobs: Jobs,
         dead_letters: DeadLetters,
         events: Events,
@@ -90,6 +92,22 @@ impl Move {
             MoveTo::Nowhere { undo } => !self.dry_run && !undo.is_zero(),
             MoveTo::Here => false,
         }
+    }
+
+    /// Whether a message must be read whole: no store keeps its body, or it may be published.
+    fn needs_body(
+        &self,
+        catalog: &Catalog,
+        row: &MessageRow,
+        entry: &Entry,
+        origin: &Origin,
+    ) -> bool {
+        let may_publish = matches!(
+            self.to,
+            MoveTo::Origin | MoveTo::Queue(_) | MoveTo::Forward { .. }
+        );
+        self.takes_bytes() && !entry.is_persistent()
+            || may_publish && topic_of_origin(catalog, row, origin).is_some()
     }
 }
 
@@ -271,13 +289,12 @@ impl RedriveHandler<'_> {
         {
             return !page.messages.contains_key(&sequence);
         }
-        page.request.takes_bytes()
-            && !entry.is_persistent()
-            && !page.messages.contains_key(&sequence)
-            && {
-                let (origin, _) = self.origin_and_cause(page.queue, sequence, row);
-                page.request.filter.fits(sequence, row, entry, &origin, now)
-            }
+        if page.request.to == MoveTo::Here || page.messages.contains_key(&sequence) {
+            return false;
+        }
+        let (origin, _) = self.origin_and_cause(page.queue, sequence, row);
+        page.request.needs_body(self.catalog, row, entry, &origin)
+            && page.request.filter.fits(sequence, row, entry, &origin, now)
     }
 
     /// A message of a page was read whole, or could not be read: then it stays where it is, and was reported.
@@ -408,7 +425,7 @@ impl RedriveHandler<'_> {
             if !is_selected || self.is_unpreviewed(&page, &plan.operation, sequence, &mut answer) {
                 continue;
             }
-            if page.request.takes_bytes() && !entry.is_persistent() && message.is_none() {
+            if message.is_none() && page.request.needs_body(self.catalog, &row, &entry, &origin) {
                 // It was not meant when the page was read, and is now: its time or its count is another.
                 answer.skipped = answer.skipped.saturating_add(1);
                 continue;
@@ -454,17 +471,19 @@ impl RedriveHandler<'_> {
             };
             let result =
                 planning_handler!(self).plan_operator_move(step, &page.request, moving, &mut plan);
+            answer.waits_for = result
+                .err()
+                .filter(|reason| *reason == ReasonCode::Q_FULL && page.request.job.is_some());
+            if plan.is_full || answer.waits_for.is_some() {
+                // The next page begins with it.
+                answer.examined = answer.examined.saturating_sub(1);
+                answer.matched = answer.matched.saturating_sub(1);
+                answer.next = before;
+                break;
+            }
             plan.operation.count(result);
             match result {
                 Ok(()) => answer.moved = answer.moved.saturating_add(1),
-                Err(ReasonCode::Q_FULL) if page.request.job.is_some() => {
-                    // It comes again when there is room.
-                    answer.waits_for = Some(ReasonCode::Q_FULL);
-                    answer.examined = answer.examined.saturating_sub(1);
-                    answer.matched = answer.matched.saturating_sub(1);
-                    answer.next = before;
-                    break;
-                }
                 Err(reason) => answer.refused.push((message_id, reason)),
             }
         }

@@ -11,7 +11,9 @@ use ferrymq_types::{
 use super::SubscriptionHandler;
 use crate::api::{Answer, ConnectionId, Failure, HandleId, Reply, RequestId, Step, Subscribed};
 use crate::handlers::messages::message_handler;
-use crate::handlers::publish::{Copies, Publication, publish_handler, without_publication};
+use crate::handlers::publish::{
+    Copies, Publication, copy_handler, publish_handler, without_publication,
+};
 use crate::requests::{Pending, PendingRetained};
 use crate::topics::{PERSISTENCE_PROPERTY, TOPIC_PROPERTY, TopicHandle};
 
@@ -159,7 +161,7 @@ impl SubscriptionHandler<'_> {
             let object = format!("{} ({reason})", publication.topic);
             Failure::of(ReasonCode::RETAINED_NOT_DELIVERED, &object)
         };
-        publish_handler!(self)
+        copy_handler!(self)
             .address_copy(
                 step,
                 p.subscription,

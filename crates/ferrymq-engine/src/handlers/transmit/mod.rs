@@ -25,6 +25,7 @@ use crate::queues::{Cause, ChannelCause, Queues, Wanted, Watched, Woken};
 use crate::redistribution::transit;
 use crate::requests::{Chosen, Pending, Requests, SenderGet};
 use crate::routes::Routes;
+use crate::topics::Topics;
 
 handler! {
     TransmitHandler, transmit_handler! in transmit;
@@ -37,6 +38,7 @@ handler! {
         routes: Routes,
         connections: Connections,
         channels: Channels,
+        topics: Topics,
         jobs: Jobs,
         dead_letters: DeadLetters,
         events: Events,

@@ -9,6 +9,7 @@ mod keeping;
 mod leaving;
 mod living;
 mod moves;
+mod publications;
 mod rejecting;
 mod resumption;
 mod routes;

@@ -8,7 +8,7 @@ use super::exact_undo::{PURGE, ask, operate, start_job, undo};
 use super::moves::{page, request};
 use super::service::{rule, wait};
 use super::*;
-use crate::tests::harness::{channel_name, local, named, qmgr_name};
+use crate::tests::harness::{channel_name, local, named, qmgr_name, remote};
 use crate::tests::sender::{MCA, open, take};
 use crate::{DeadLetterRequest, Edited, MoveTo, Put};
 
@@ -216,7 +216,7 @@ fn an_unrecorded_route_is_not_guessed_among_several() {
 }
 
 #[test]
-fn regression_a_retry_does_not_strand_a_cluster_publication() {
+fn a_retry_does_not_strand_a_cluster_publication_without_a_topic() {
     let name = crate::topics::PUBLICATIONS;
     let w = &mut World::new();
     w.alter(|qmgr| {
@@ -230,4 +230,74 @@ fn regression_a_retry_does_not_strand_a_cluster_publication() {
     w.put(dead);
     assert_eq!(refusal_of_retry(w), ReasonCode::ALIAS_BASE_Q_TYPE_ERROR);
     assert_eq!(w.depth("DLQ"), 1);
+}
+
+/// Takes the dead letter that waits on the transmission queue `QM2` to a queue manager of this name, as a channel does.
+fn carry_to(name: &str, from: &mut World) -> World {
+    let mut to = two_routes(13);
+    to.alter(|qmgr| {
+        qmgr.attributes.name = qmgr_name(name);
+        qmgr.queues.remove(&queue_name("R"));
+        qmgr.queues
+            .insert(queue_name("THERE"), Queue::Local(local(61, "THERE")));
+    });
+    let data = from.browse("QM2")[0].message.data();
+    let (mut header, length) = TransmissionHeader::read(&data, from.now).unwrap();
+    header.descriptor.add_hop();
+    to.put(Put {
+        descriptor: header.descriptor,
+        body: data.slice(length..),
+        ..put("DLQ", "")
+    });
+    to
+}
+
+#[test]
+fn regression_a_remote_dead_letter_queue_does_not_guess_the_route() {
+    let failures: [Act; 2] = [refuse_persistent, |w| {
+        w.alter_local("XQ", |q| q.backout_threshold = 1);
+        w.put(put("R", "payment"));
+        fail_once(w, "XQ", 1);
+    }];
+    for (fail, is_forwarded) in failures
+        .into_iter()
+        .flat_map(|fail| [(fail, false), (fail, true)])
+    {
+        let w = &mut two_routes(13);
+        if is_forwarded {
+            fail(w);
+            // There it has no header, so the forward writes a new one.
+            run(w, "DLQ", MoveTo::Queue(queue_name("BO")), 1);
+            run(
+                w,
+                "BO",
+                MoveTo::Forward {
+                    queue: queue_name("DLQ"),
+                    queue_manager: Some(qmgr_name("QM2")),
+                    header: true,
+                },
+                2,
+            );
+        } else {
+            w.alter(|qmgr| {
+                let mut central = remote(61, "CENTRAL");
+                central.transmission_queue = None;
+                qmgr.attributes.dead_letter_queue_name = Some(queue_name("CENTRAL"));
+                qmgr.queues
+                    .insert(queue_name("CENTRAL"), Queue::Remote(central));
+            });
+            fail(w);
+        }
+        // Our own QM2 would keep the partner's payment, and QM3 would send it there.
+        for name in ["QM2", "QM3"] {
+            let central = &mut carry_to(name, w);
+            assert_eq!(refusal_of_retry(central), ReasonCode::UNKNOWN_XMIT_Q);
+            run(central, "DLQ", PURGE, 1);
+            assert_eq!(undo(central, 1), 1);
+            central.crash();
+            assert_eq!(refusal_of_retry(central), ReasonCode::UNKNOWN_XMIT_Q);
+            run(central, "DLQ", MoveTo::Queue(queue_name("THERE")), 2);
+            assert_eq!(central.get_text("THERE"), "payment");
+        }
+    }
 }

@@ -23,9 +23,8 @@ fn guarded(command_version: u32) -> World {
     w
 }
 
-/// `IN` runs as `user`, and has dead-lettered a message for `A` with 2035.
-fn refused(command_version: u32, user: &str) -> World {
-    let mut w = guarded(command_version);
+/// Makes `C2` the receiver `IN`, running as `user`.
+pub(super) fn bind_as(w: &mut World, user: &str) {
     let run_as = ClientRequest::RunAs {
         user: user.to_owned(),
         administrator: false,
@@ -39,6 +38,12 @@ fn refused(command_version: u32, user: &str) -> World {
         claim: SenderClaim::default(),
     };
     w.answer(C2, bind).1.unwrap();
+}
+
+/// `IN` runs as `user`, and has dead-lettered a message for `A` with 2035.
+fn refused(command_version: u32, user: &str) -> World {
+    let mut w = guarded(command_version);
+    bind_as(&mut w, user);
     let mut message = put("DLQ", "x");
     let (descriptor, reason) = (&mut message.descriptor, ReasonCode::NOT_AUTHORIZED);
     message.header =

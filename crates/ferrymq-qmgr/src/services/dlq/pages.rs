@@ -327,7 +327,7 @@ impl Moving {
             _ => operation
                 .targets()
                 .keys()
-                .any(|target| target != order.from.as_str()),
+                .any(|target| target != order.from.as_str() && !operation.has_published(target)),
         };
         sum.operation = operation_text(
             operation

@@ -267,10 +267,19 @@ pub(super) fn explain_refusal(reason: u32, target: &str) -> String {
             format!("queue {target} does not exist; define it, or name another target")
         }
         (ReasonCode::UNKNOWN_XMIT_Q, _) => format!(
-            "{target}: the transmission queue is missing or was not recorded; define it, or name a remote queue with `ferrymq dlq move`"
+            "{target}: the transmission queue on which it failed is missing, was not recorded, or belongs to another queue manager; define it, or name a queue that leads to the destination: `ferrymq dlq move QUEUE TARGET --id ID`"
         ),
         (ReasonCode::ALIAS_BASE_Q_TYPE_ERROR, _) => format!(
-            "{target} leads to a topic, an alias or a model, not to a queue; name a queue with `ferrymq dlq move`, or publish the message again"
+            "{target} leads to a topic, an alias or a model, not to a queue; name a queue with `ferrymq dlq move`"
+        ),
+        (ReasonCode::NO_SUBS_MATCHED, _) => format!(
+            "no subscription matches the publication for {target}; retry when one does, or purge it"
+        ),
+        (ReasonCode::PUBLICATION_FAILURE, _) => format!(
+            "a subscriber's queue refuses the publication for {target}; check the depth, PUT and MAXMSGL of the queues in `DISPLAY SUB(*) DEST`"
+        ),
+        (ReasonCode::NOT_AUTHORIZED, _) => format!(
+            "{target}: the receiving channel's user lacks the authority, or is not known; grant it, or have an administrator run `ferrymq dlq move QUEUE TARGET --id ID`"
         ),
         (ReasonCode::Q_FULL, _) => {
             format!("queue {target} is full; drain it, or raise its MAXDEPTH")

@@ -1,0 +1,153 @@
+//! Checks a publication against its topic, and decides who gets a copy.
+
+use std::sync::Arc;
+
+use ferrymq_objects::{Enabled, PublicationDelivery, UseDlq};
+use ferrymq_types::{AccountReason, Message, Persistence, ReasonCode, Timestamp};
+
+use super::{Copies, CopyHandler, Publication, without_publication};
+use crate::api::{ConnectionId, Failure, Step};
+use crate::handlers::routing::check_descriptor;
+use crate::journal::{Detail, Note};
+use crate::topics::{PUBLICATION_REACH_MAX, PublishedTo, Topics};
+
+/// The connection that publishes, and its JMS client id.
+type Publisher<'a> = (ConnectionId, Option<&'a str>);
+
+impl Publication {
+    pub(crate) fn new(
+        topics: &Topics,
+        to: &PublishedTo,
+        mut message: Message,
+        now: Timestamp,
+    ) -> Result<Self, Failure> {
+        let d = &mut message.descriptor;
+        d.leave_group();
+        check_descriptor(d)?;
+        if let Some(cap) = topics.attributes(to.topic.as_str()).cap_expiry {
+            let latest = now.saturating_add(cap);
+            d.expires_at = Some(d.expires_at.unwrap_or(latest).min(latest));
+        }
+        d.properties = without_publication(&d.properties)?;
+        Ok(Self {
+            topic: to.topic.clone(),
+            message,
+            is_retained: false,
+            is_from_another: to.is_from_another,
+        })
+    }
+}
+
+impl CopyHandler<'_> {
+    /// 2051 if the topic or its alias takes no publications, 2046 for a message of a group.
+    pub(crate) fn check_topic(&self, to: &PublishedTo, is_in_group: bool) -> Result<(), Failure> {
+        let attributes = self.topics.attributes(to.topic.as_str());
+        if to.is_inhibited(self.catalog.qmgr()) || attributes.publish == Enabled::No {
+            return Err(Failure::of(ReasonCode::PUT_INHIBITED, &to.topic));
+        }
+        // A group is an order on one queue.
+        if is_in_group {
+            return Err(Failure::of(ReasonCode::OPTIONS_ERROR, &to.topic));
+        }
+        Ok(())
+    }
+
+    /// Addresses the copies for subscriptions and other cluster members, and the retained one. Returns the number of those members.
+    pub(crate) fn address_all(
+        &mut self,
+        step: &mut Step<'_>,
+        publisher: Option<Publisher<'_>>,
+        publication: &Publication,
+        retain: bool,
+        copies: &mut Copies,
+    ) -> Result<usize, Failure> {
+        let length = publication.message.stored_length() as u64;
+        if length > u64::from(self.catalog.qmgr().attributes.max_message_length) {
+            return Err(ReasonCode::MSG_TOO_BIG_FOR_Q_MGR.into());
+        }
+        let attributes = Arc::clone(self.topics.attributes(publication.topic.as_str()));
+        let delivery = match publication.message.descriptor.persistence {
+            Persistence::Persistent => attributes.persistent_delivery,
+            Persistence::NonPersistent => attributes.non_persistent_delivery,
+        };
+        let may_dead_letter = attributes.use_dead_letter_queue == UseDlq::Yes;
+        self.address_copies(
+            step,
+            publisher,
+            publication,
+            delivery,
+            may_dead_letter,
+            copies,
+        )?;
+        let others = if attributes.publishes_elsewhere && !publication.is_from_another {
+            self.tell_others(step, publication, retain, delivery, may_dead_letter, copies)?
+        } else {
+            0
+        };
+        if retain {
+            self.plan_retained(step, publication, copies)
+                .map_err(|_| Failure::of(ReasonCode::PUT_NOT_RETAINED, &publication.topic))?;
+        }
+        Ok(others)
+    }
+
+    /// Addresses a copy for each subscription that wants the publication. 2502 if one that must have it cannot.
+    fn address_copies(
+        &mut self,
+        step: &mut Step<'_>,
+        publisher: Option<Publisher<'_>>,
+        publication: &Publication,
+        delivery: PublicationDelivery,
+        may_dead_letter: bool,
+        copies: &mut Copies,
+    ) -> Result<(), Failure> {
+        let topic = publication.topic.as_str();
+        let hears_others = self.topics.attributes(topic).subscribes_elsewhere;
+        for number in self.topics.matching(publication.topic.as_str()) {
+            let subscription = self.topics.subscription(number);
+            let Some(subscription) = subscription.filter(|s| !s.terms.request_only) else {
+                continue;
+            };
+            if publication.is_from_another && !(subscription.terms.hears_others && hears_others) {
+                continue;
+            }
+            if publisher
+                .is_some_and(|(connection, client_id)| subscription.excludes(connection, client_id))
+                || !subscription.wants(&publication.message.descriptor, step.now)
+            {
+                continue;
+            }
+            if copies.reached.len() >= PUBLICATION_REACH_MAX {
+                return Err(Failure::of(ReasonCode::LIMIT_EXCEEDED, &publication.topic));
+            }
+            let must = match delivery {
+                PublicationDelivery::All => true,
+                PublicationDelivery::AllDurable => subscription.is_durable(),
+                PublicationDelivery::AllAvailable => false,
+            };
+            let (name, queue) = (
+                subscription.name().to_owned(),
+                subscription.destination().queue,
+            );
+            let addressed = self.address_copy(step, number, publication, may_dead_letter, copies);
+            match addressed {
+                Ok(()) => copies.reached.push(number),
+                Err(reason) if must => {
+                    let object = format!("{} (subscription {name}: {reason})", publication.topic);
+                    return Err(Failure::of(ReasonCode::PUBLICATION_FAILURE, &object));
+                }
+                Err(reason) => copies.give_up(Note {
+                    message_id: publication.message.descriptor.message_id,
+                    from: queue,
+                    to: None,
+                    reason: AccountReason::Discarded(reason),
+                    who: format!("publication for subscription {name}"),
+                    cause_hash: 0,
+                    durable: publication.message.descriptor.persistence == Persistence::Persistent,
+                    detail: Detail::default(),
+                }),
+            }
+        }
+        Ok(())
+    }
+}
