@@ -59,6 +59,7 @@ def test_a_blocked_channel_names_its_message_and_the_command(page: Page, cluster
         source.put("blocking")
         page.goto("/console/?more=yes")
         follow(row(page, "Channel QM2.TO.QM1 is blocked by message"), "Diagnose")
+        shows(page, "Why it is not sending")
         shows(page, "MQRC_PUT_INHIBITED")
         shows(page, "ferrymq move QM1 ")
         check_accessibility(page)

@@ -308,3 +308,26 @@ fn rule_13_reset_of_the_receiver_counts_for_this_end_at_the_next_bind() {
     w.crash();
     assert_eq!(open(&mut w, NEW, 1).row.last_committed, 51);
 }
+
+#[test]
+fn regression_a_reset_of_the_receiver_is_dropped_if_the_numbers_agree() {
+    // With 0, the sender is in doubt about the batch.
+    for last_confirmed in [0, 1] {
+        let mut w = World::new();
+        open(&mut w, OLD, 1);
+        batch(&mut w, OLD, 1, "one");
+        w.done(OLD, commit(1, 1, 1));
+        w.done(OLD, reset(51));
+        let claim = SenderClaim {
+            start: 0,
+            last_confirmed,
+            last_sent: 1,
+            last_batch: unit(last_confirmed.try_into().unwrap()),
+            next_shown: 2,
+        };
+        let Ok(Reply::Receiver(state)) = w.answer(NEW, bind_claiming(1, claim)).1 else {
+            panic!("no bind");
+        };
+        assert_eq!((state.row.last_committed, state.row.reset_to), (1, None));
+    }
+}

@@ -2,6 +2,7 @@
 
 use ferrymq_channel::{ChannelState, SenderMca, StopStatus};
 use ferrymq_objects::AttributeValue;
+use ferrymq_types::QueueName;
 
 use super::setup::{DEAD_LETTERS, Types, XMITQ, channel, word};
 use super::{RECEIVING, SENDING, World};
@@ -68,8 +69,11 @@ impl World {
     }
 
     fn backlog(&self) -> u64 {
-        let running = self.members[SENDING].running.as_ref();
-        let queue = &self.machine().config().channel.transmission_queue;
+        self.depth(SENDING, &self.machine().config().channel.transmission_queue)
+    }
+
+    pub(super) fn depth(&self, member: usize, queue: &QueueName) -> u64 {
+        let running = self.members[member].running.as_ref();
         running
             .and_then(|it| it.engine.depth(queue))
             .expect("the queue exists")

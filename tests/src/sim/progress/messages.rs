@@ -2,7 +2,9 @@
 
 use bytes::Bytes;
 use ferrymq_engine::{Get, ObjectName, Put, Reply, Request, Source};
-use ferrymq_types::{Message, MessageDescriptor, MessageId, Persistence};
+use ferrymq_types::{
+    DeadLetterHeader, Message, MessageDescriptor, MessageId, Persistence, ReasonCode,
+};
 
 use super::setup::{
     COPIES, DEAD_LETTERS, LIMIT_BYTES, Limit, MISSING, NEWS, ORDERS, SHALLOW, SUBSCRIPTIONS, Setup,
@@ -22,6 +24,8 @@ pub(super) struct Record {
     is_persistent: bool,
     pub(super) is_acknowledged: bool,
     pub(super) may_have_met_inhibit: bool,
+    /// The number of restarts before its put.
+    earlier_restarts: u64,
     /// The members and queues that have it at the end.
     places: Vec<(usize, &'static str)>,
 }
@@ -39,6 +43,21 @@ impl Record {
                 NEWS => setup.limit == Limit::UncommittedMessages,
                 _ => true,
             }
+    }
+
+    fn may_fail_with(&self, reason: ReasonCode, setup: &Setup) -> bool {
+        match (reason, self.destination) {
+            (ReasonCode::UNKNOWN_OBJECT_NAME, MISSING) | (ReasonCode::Q_FULL, SHALLOW) => true,
+            (ReasonCode::PUT_INHIBITED, ORDERS) => self.may_have_met_inhibit,
+            (ReasonCode::SYNCPOINT_LIMIT_REACHED, NEWS) => self.may_be_undeliverable(setup),
+            (
+                ReasonCode::SYNCPOINT_LIMIT_REACHED
+                | ReasonCode::MSG_TOO_BIG_FOR_Q_MGR
+                | ReasonCode::MSG_TOO_BIG_FOR_CHANNEL,
+                _,
+            ) => self.exceeds_limit(setup),
+            _ => false,
+        }
     }
 
     fn is_fast(&self, setup: &Setup) -> bool {
@@ -102,6 +121,7 @@ impl World {
             is_persistent,
             is_acknowledged: false,
             may_have_met_inhibit: false,
+            earlier_restarts: self.crashes,
             places: Vec::new(),
         });
         let descriptor = MessageDescriptor {
@@ -127,12 +147,25 @@ impl World {
     fn collect(&mut self, member: usize, queue: &'static str) -> Check {
         let mut last_in_batch = 0;
         let get = || Request::Get(Get::of(Source::Queue(queue_name(queue))));
-        while let Ok(Reply::Got(got)) = self.ask_and_wait(member, get())? {
+        // By the depth, because a get does not see a message that has stayed locked.
+        for _ in 0..self.depth(member, &queue_name(queue)) {
+            let Ok(Reply::Got(got)) = self.ask_and_wait(member, get())? else {
+                return violated("progress", format!("a message on {queue} cannot be got"));
+            };
             let number = usize::from(*got.message.body.last().expect("no body is empty"));
             let record = &mut self.scenario.records[number];
             record.places.push((member, queue));
             if got.message.body != body_of(number, record.length) {
                 return violated("unchanged", format!("{record:?} has another body"));
+            }
+            if queue == DEAD_LETTERS {
+                let reason = DeadLetterHeader::read(&got.message.header)
+                    .map(|header| header.reason)
+                    .ok();
+                if !reason.is_some_and(|reason| record.may_fail_with(reason, &self.scenario.setup))
+                {
+                    return violated("dead_for_a_reason", format!("{record:?} has {reason:?}"));
+                }
             }
             let is_ordered = queue != DEAD_LETTERS && !record.is_fast(&self.scenario.setup);
             if is_ordered && std::mem::replace(&mut last_in_batch, number) > number {
@@ -148,27 +181,32 @@ impl World {
             self.collect(RECEIVING, queue)?;
         }
         let (setup, statistics) = (&self.scenario.setup, &mut self.scenario.statistics);
-        let has_restarted = self.crashes > 0;
+        let mut lost = 0;
         for record in &self.scenario.records {
-            let may_be_dead = record.may_be_undeliverable(setup) || record.may_have_met_inhibit;
+            let has_met_restart = record.earlier_restarts < self.crashes;
             match record.places[..] {
                 _ if record.is_delivered() => statistics.delivered += 1,
-                [(member, DEAD_LETTERS)] if may_be_dead && setup.dead_letters_at(member) => {
+                [(member, DEAD_LETTERS)] if setup.dead_letters_at(member) => {
                     statistics.dead_lettered += 1
                 }
-                [] if !record.is_acknowledged => {}
-                [] if record.is_fast(setup) || (!record.is_persistent && has_restarted) => {
-                    statistics.lost += 1
-                }
+                [] if has_met_restart && !(record.is_acknowledged && record.is_persistent) => {}
+                [] if record.is_fast(setup) => lost += 1,
                 _ => return violated("exactly_once", format!("{record:?}")),
             }
         }
+        statistics.lost = lost;
         // A restart loses non-persistent messages, and the counts of those under way.
-        let (lost, counted) = (statistics.lost, self.scenario.counted_losses);
-        if lost != counted && !has_restarted {
+        let fast = self.scenario.records.iter().filter(|it| it.is_fast(setup));
+        let uncertain = fast
+            .filter(|it| it.earlier_restarts < self.crashes && it.places.is_empty())
+            .count() as u64;
+        let counted = self.scenario.counted_losses;
+        if !(lost..=lost + uncertain).contains(&counted) {
             return violated(
                 "losses_are_counted",
-                format!("{lost} messages are gone, and {counted} were reported"),
+                format!(
+                    "{lost} messages are gone, {uncertain} more met a restart, and {counted} were reported"
+                ),
             );
         }
         Ok(())

@@ -45,7 +45,7 @@ pub struct Statistics {
     pub delivered: u64,
     /// Messages on a dead-letter queue.
     pub dead_lettered: u64,
-    /// Non-persistent messages that were lost or discarded.
+    /// Fast messages that were lost or discarded, and not by a restart.
     pub lost: u64,
     /// The holds that an operator released after the faults had ended.
     pub holds: Vec<Hold>,

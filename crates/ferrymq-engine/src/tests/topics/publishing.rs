@@ -1,6 +1,6 @@
 //! Publishing: what subscribers get, and when.
 
-use ferrymq_types::{Change, CorrelationId, Persistence, PropertyValue, Sequence};
+use ferrymq_types::{Change, CorrelationId, Persistence, PropertyValue};
 
 use super::*;
 use crate::{ObjectName, OpenOptions, PutOptions};
@@ -265,7 +265,7 @@ fn a_subscription_can_name_a_queue_elsewhere() {
         ferrymq_types::TransmissionHeader::read(&got.message.header, b.world.now).unwrap();
     assert_eq!(header.remote_queue, "THERE");
     assert_eq!(header.remote_queue_manager, "QM2");
-    assert!(header.descriptor.properties.is_empty() || got.sequence > Sequence::ZERO);
+    assert!(got.message.descriptor.properties.get("mqps.Top").is_some());
 }
 
 #[test]
