@@ -29,12 +29,22 @@ pub(crate) enum Leaving {
     Rerouted,
 }
 
+/// Why a held message is still on its queue.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum HoldCause {
+    /// Its move has not been tried since a start or an undo.
+    MovePending,
+    /// No queue accepted it. This has been reported.
+    Refused,
+    /// It stopped its queue, and waits for an operator.
+    Faulted,
+}
+
 /// Why a message is to leave that no queue takes.
 #[derive(Debug)]
 pub(crate) struct Held {
     failed: Failed,
-    /// Whether operators were told since the queue manager started.
-    pub(crate) is_reported: bool,
+    cause: HoldCause,
     /// Whether the account has it.
     pub(crate) is_accounted: bool,
 }
@@ -42,6 +52,11 @@ pub(crate) struct Held {
 impl Held {
     pub(crate) const fn failed(&self) -> &Failed {
         &self.failed
+    }
+
+    /// Whether operators were told since the queue manager started.
+    pub(crate) fn is_reported(&self) -> bool {
+        self.cause == HoldCause::Refused
     }
 }
 
@@ -114,6 +129,15 @@ impl Failed {
 }
 
 impl QueueState {
+    /// Whether a held message needs an operator. A queue that is still faulted has its own alert.
+    pub(super) fn needs_held_alert(&self) -> bool {
+        self.poison.values().any(|held| match held.cause {
+            HoldCause::MovePending => false,
+            HoldCause::Refused => true,
+            HoldCause::Faulted => !self.is_faulted(),
+        })
+    }
+
     /// Records why a message is held; the caller reports and journals it. Returns the message and its earlier record.
     pub(crate) fn hold(
         &mut self,
@@ -125,7 +149,7 @@ impl QueueState {
         })?;
         let held = Held {
             failed,
-            is_reported: true,
+            cause: HoldCause::Refused,
             is_accounted: true,
         };
         Some((entry, self.poison.insert(sequence, held)))
@@ -200,9 +224,14 @@ impl Queues {
         is_accounted: bool,
     ) {
         if let Some(q) = self.get_mut(queue) {
+            let cause = if failed.reason == ReasonCode::QUEUE_FAULTED {
+                HoldCause::Faulted
+            } else {
+                HoldCause::MovePending
+            };
             let held = Held {
                 failed,
-                is_reported: false,
+                cause,
                 is_accounted,
             };
             q.poison.insert(sequence, held);

@@ -17,7 +17,7 @@ impl QueueState {
         Sample {
             dead: dead.map_or(0, |dead| dead.len() as u64),
             unattended: dead.map_or(0, |dead| dead.unattended() as u64),
-            held: self.held_back(),
+            held: self.needs_held_alert().into(),
             faulted: self.is_faulted(),
             came: self.deaths.came,
             left: self.deaths.left,

@@ -405,7 +405,7 @@ impl PlanningHandler<'_> {
         let Some((entry, before)) = q.hold(sequence, failed) else {
             return;
         };
-        let is_known = before.as_ref().is_some_and(|before| before.is_reported);
+        let is_known = before.as_ref().is_some_and(|before| before.is_reported());
         if !is_known && q.poison().len() <= HELD_REPORTED_MAX {
             plan.stuck.push((queue, sequence, why));
         }

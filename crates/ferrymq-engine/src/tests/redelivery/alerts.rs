@@ -8,7 +8,7 @@ use super::moves::{GONE, page, request};
 use super::*;
 use crate::limits::ALERT_INTERVAL;
 
-fn raised(w: &mut World) -> Vec<(String, Alert)> {
+pub(super) fn raised(w: &mut World) -> Vec<(String, Alert)> {
     match w.answer(C1, Request::Alerts).1 {
         Ok(Reply::Alerts(alerts)) => {
             let alerts = alerts.into_iter();
@@ -119,6 +119,27 @@ fn circles_and_queues_that_take_nothing_are_told() {
     w.pass(ALERT_INTERVAL);
     let told = [Alert::Held, Alert::Looping];
     assert_eq!(raised(&mut w), told.map(|alert| ("A".to_owned(), alert)));
+}
+
+#[test]
+fn regression_a_message_that_waits_for_its_move_raises_no_held_alert() {
+    for has_room in [true, false] {
+        let mut w = World::new();
+        w.alter_local("A", |q| q.backout_threshold = 1);
+        w.alter_local("DLQ", |q| q.max_depth = 0);
+        w.put(put("A", "x"));
+        fail_once(&mut w, "A", 1);
+        // The alerts are evaluated while the store reads the message.
+        w.reads = false;
+        w.crash();
+        w.alter_local("DLQ", |q| q.max_depth = has_room.into());
+        assert_eq!(raised(&mut w), []);
+        w.reads = true;
+        w.pass(Duration::ZERO);
+        w.pass(ALERT_INTERVAL);
+        assert_eq!(w.browse_texts("DLQ").len(), usize::from(has_room));
+        assert_eq!(said(&w, Alert::Held, true), usize::from(!has_room));
+    }
 }
 
 #[test]

@@ -209,8 +209,11 @@ fn row_25_poison_stops_its_queue_until_an_operator_saw_to_it() {
     }
     w.alter_local("A", |q| q.base.altered = Timestamp::from_millis(5));
     assert_eq!(w.get_refused(get("A")).1, ReasonCode::GET_INHIBITED);
+    let raised = |w: &mut World| Vec::from_iter(alerts::raised(w).iter().map(|(_, a)| a.word()));
+    assert_eq!(raised(&mut w), ["faulted"]);
     let release = crate::DeadLetterRequest::ReleaseFault(queue_name("A"));
     w.ask(C1, Request::DeadLetters(Box::new(release)));
+    assert_eq!(raised(&mut w), ["held"]);
     assert_eq!(w.get_text("A"), "good");
     assert!(w.is_empty("A"));
     // Row 28.
