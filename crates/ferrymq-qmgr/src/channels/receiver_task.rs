@@ -1,8 +1,8 @@
 //! Runs one incoming conversation: performs the effects of its machine, in their order, and adds nothing.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use ferrymq_channel::{
@@ -10,7 +10,7 @@ use ferrymq_channel::{
     ReceiverEffect, ReceiverFrame, ReceiverInput, ReceiverMca, ReceiverTimer, SenderFrame,
 };
 use ferrymq_engine::{Failure, Request};
-use ferrymq_objects::ReceiverChannel;
+use ferrymq_objects::{QueueManager, ReceiverChannel};
 use ferrymq_types::Timestamp;
 use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
@@ -145,7 +145,7 @@ async fn run(conversation: Conversation, first: ReceiverInput) -> Streaming<pb::
         connected: true,
         ended: None,
     };
-    let mut input = first;
+    let (mut input, mut applied) = (first, Weak::<QueueManager>::new());
     loop {
         let mut effects = Vec::new();
         let now = running
@@ -160,7 +160,11 @@ async fn run(conversation: Conversation, first: ReceiverInput) -> Streaming<pb::
             machine.with(|m| m.note_activity(at));
         }
         let objects = running.conversation.connection.queue_manager().objects();
-        machine.with(move |m| m.set_dead_letter(DeadLetterSetting::of(&objects)));
+        if !std::ptr::eq(applied.as_ptr(), Arc::as_ptr(&objects)) {
+            machine.with(|m| m.set_dead_letter(DeadLetterSetting::of(&objects)));
+            applied = Arc::downgrade(&objects);
+        }
+        drop(objects);
         machine.with(|m| m.handle(now, input, &mut effects));
         for effect in effects {
             if !matches!(effect, ReceiverEffect::Ask { .. }) {
