@@ -10,6 +10,8 @@ use std::time::Duration;
 use tonic::Extensions;
 use tonic::transport::Channel;
 
+use crate::consensus::Timing;
+
 /// Longest encoded command, in bytes.
 pub const COMMAND_BYTES_MAX: usize = 64 * 1024;
 /// Longest gRPC message between nodes, in bytes: more than [`REPLICATED_ENTRIES_MAX`] commands of the largest size.
@@ -116,6 +118,10 @@ impl MetadataConfig {
         matches!(self.members.as_slice(), [only] if only.id == self.node)
     }
 
+    pub(crate) const fn timing(&self) -> Timing {
+        Timing::new(self.heartbeat, self.election_timeout)
+    }
+
     pub(crate) fn validate(&self) -> Result<(), ConfigError> {
         let refuse = |what: String| Err(ConfigError(what));
         if !is_header_text(&self.cluster) {
@@ -184,6 +190,11 @@ pub trait PeerNetwork: fmt::Debug + Send + Sync + 'static {
     /// Opens a connection to the peer listener of `member`, within a time of its own. The peer's certificate must be one that may speak
     /// for `member`. When the connection is lost, its calls fail, and another one is asked for.
     fn connect(&self, member: &Member) -> Connecting;
+
+    /// The address that this node's configuration gives `member`, which may be newer than the stored one.
+    fn configured_address(&self, _member: &Member) -> Option<String> {
+        None
+    }
 
     /// Whether who sent a request may speak for `member`. `extensions` are the request's: the acceptor put there what it knows about the
     /// connection.

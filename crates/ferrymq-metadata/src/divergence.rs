@@ -103,7 +103,6 @@ impl Inner {
             at.index, self.config.node
         );
         self.divergence.record(&problem);
-        self.raft.runtime_config().elect(false);
         Err(problem)
     }
 }

@@ -19,9 +19,11 @@ use ferrymq_objects::{Command, Definitions};
 use ferrymq_proto::raft_v1 as wire;
 use ferrymq_store::RecordLog;
 
+use crate::addresses;
 use crate::config::{
     Member, MetadataConfig, PeerNetwork, RAFT_QUEUE_MAX, REPLICATED_ENTRIES_MAX, check_members,
 };
+use crate::consensus::{self, Participant as _};
 use crate::divergence::Divergence;
 use crate::error::{
     InitializeError, MembershipError, OpenError, ProposeError, ReadError, io_error,
@@ -40,7 +42,7 @@ use crate::shortage::Shortage;
 use crate::state::{AppliedDefinitions, SnapshotDirectory, StateMachine};
 use crate::status::{self, ClusterStatus};
 use crate::store::StateStore;
-use crate::types::{PeerNode, StoredMembership, TypeConfig};
+use crate::types::{PeerNode, StoredMembership, TypeConfig, log_id_from_proto};
 use crate::users::Users;
 use crate::voter_recovery::{Voter, VoterRecovery};
 
@@ -72,6 +74,7 @@ pub(crate) struct Inner {
     pub(crate) config: MetadataConfig,
     pub(crate) raft: Raft<TypeConfig, StateMachine>,
     pub(crate) peers: Arc<Peers>,
+    pub(crate) network: Network,
     pub(crate) snapshots: Arc<SnapshotDirectory>,
     pub(crate) snapshots_received: Semaphore,
     pub(crate) stopping: CancellationToken,
@@ -164,17 +167,10 @@ impl Inner {
     }
 }
 
-pub(crate) fn raft_config(config: &MetadataConfig) -> Result<Config, OpenError> {
+fn raft_config(config: &MetadataConfig) -> Result<Config, OpenError> {
     let millis = |d: Duration| u64::try_from(d.as_millis()).unwrap_or(u64::MAX);
-    let election = millis(config.election_timeout);
     Config {
         cluster_name: config.cluster.clone(),
-        // A follower waits out the leader's lease, which is the maximum, and then a time between these two.
-        election_timeout_min: election - election / 3,
-        election_timeout_max: election,
-        // A leader without a majority pauses its heartbeats, so that the followers that it reaches can vote for another.
-        quorum_loss_probe_interval: Some(election.saturating_mul(2)),
-        heartbeat_interval: millis(config.heartbeat),
         install_snapshot_timeout: millis(SNAPSHOT_TIMEOUT),
         max_payload_entries: REPLICATED_ENTRIES_MAX,
         snapshot_policy: SnapshotPolicy::LogsSinceLast(config.snapshot_every),
@@ -186,13 +182,9 @@ pub(crate) fn raft_config(config: &MetadataConfig) -> Result<Config, OpenError> 
         api_channel_size: Some(RAFT_QUEUE_MAX),
         notification_channel_size: Some(RAFT_QUEUE_MAX),
         state_machine_channel_size: Some(RAFT_QUEUE_MAX),
-        // A node that was cut off does not depose a good leader when it comes back.
-        enable_pre_vote: Some(true),
-        // A restarted leader leads only after an election (invariant R5).
-        enable_leader_restore: Some(false),
         // Raft learns of a lost entry only when the follower is in recovery: see `Connection::appended`.
         allow_log_reversion: Some(true),
-        ..Config::default()
+        ..config.timing().raft_config()
     }
     .validate()
     .map_err(|e| OpenError::Raft(e.to_string()))
@@ -214,13 +206,12 @@ impl Metadata {
         network: Arc<dyn PeerNetwork>,
     ) -> Result<Self, OpenError> {
         config.validate()?;
-        let mut raft_config = raft_config(&config)?;
+        let raft_config = raft_config(&config)?;
         let opening = config.clone();
         let opened = tokio::task::spawn_blocking(move || Opened::open(&opening, log, state)).await;
         let opened = opened.map_err(|e| OpenError::Raft(e.to_string()))??;
         let peers = Arc::new(Peers::new(opened.identity, network));
-        raft_config.enable_elect =
-            opened.voter.recovery().is_none() && opened.divergence.problem().is_none();
+        let network = Network::new(Arc::clone(&peers), &config);
         let mut storage = opened.storage;
         let log_view = storage.log.view();
         let closed = storage.machine.closed();
@@ -232,7 +223,7 @@ impl Metadata {
         let raft = Raft::new(
             config.node,
             Arc::new(raft_config),
-            Network::new(Arc::clone(&peers), config.election_timeout),
+            network.clone(),
             storage.log,
             storage.machine,
         )
@@ -250,6 +241,7 @@ impl Metadata {
                 config,
                 raft,
                 peers,
+                network,
                 snapshots: storage.snapshots,
                 snapshots_received: Semaphore::new(SNAPSHOTS_RECEIVED_MAX),
                 stopping: CancellationToken::new(),
@@ -269,6 +261,7 @@ impl Metadata {
                 tasks: Mutex::default(),
             }),
         };
+        metadata.inner.peers.follow_membership_of(&metadata.inner);
         metadata.start_tasks(crowding).await;
         if alone && let Err(error) = metadata.make_cluster(&metadata.inner.config.members).await {
             metadata.shutdown().await;
@@ -285,6 +278,8 @@ impl Metadata {
     async fn start_tasks(&self, crowding: watch::Receiver<u64>) {
         let inner = &self.inner;
         let mut tasks = inner.tasks.lock().await;
+        let member = Arc::clone(inner);
+        tasks.spawn(async move { consensus::run(&*member).await });
         tasks.spawn(relieve_when_crowded(inner.raft.clone(), crowding));
         tasks.spawn(idle::close_unused_connections(Arc::clone(inner)));
         tasks.spawn(idle::follow_learners(Arc::clone(inner)));
@@ -292,6 +287,7 @@ impl Metadata {
         tasks.spawn(yield_when_stalled(Arc::clone(inner)));
         tasks.spawn(Arc::clone(inner).recover_voter());
         tasks.spawn(Arc::clone(inner).promote());
+        tasks.spawn(addresses::announce(Arc::clone(inner)));
         tasks.spawn(Arc::clone(inner).raise_version());
         tasks.spawn(Arc::clone(inner).rest_when_removed());
     }
@@ -457,7 +453,7 @@ impl Metadata {
         status::asked(&self.inner).await
     }
 
-    /// Waits until the status is as wanted. It is looked at whenever Raft's changes.
+    /// Waits until the status is as wanted. It is looked at whenever Raft's changes, and at each heartbeat interval.
     ///
     /// # Errors
     /// The status after `time`, or when Raft has ended.
@@ -473,7 +469,9 @@ impl Metadata {
             if is_wanted(&status) {
                 return Ok(status);
             }
-            if !matches!(timeout_at(deadline, metrics.changed()).await, Ok(Ok(()))) {
+            let now = Instant::now();
+            let next = deadline.min(now + self.inner.config.heartbeat);
+            if now >= deadline || matches!(timeout_at(next, metrics.changed()).await, Ok(Err(_))) {
                 return Err(Box::new(status));
             }
         }
@@ -547,7 +545,7 @@ impl Metadata {
 async fn yield_during_shortage(inner: Arc<Inner>) {
     let mut waiting = inner.shortage.watch();
     while waiting.wait_for(|causes| !causes.is_empty()).await.is_ok() {
-        if !hand_over(&inner).await {
+        if !hand_over(&inner, successors(&inner).first()).await {
             return;
         }
         tokio::time::sleep(inner.config.election_timeout.saturating_mul(3)).await;
@@ -556,37 +554,45 @@ async fn yield_during_shortage(inner: Arc<Inner>) {
 
 /// Lets another node lead while this one's disk hangs: the others commit changes, but the leader cannot apply and answer them.
 async fn yield_when_stalled(inner: Arc<Inner>) {
-    let (mut applied, mut progress_at) = (None, Instant::now());
+    let (mut applied, mut progress_at) = (None, Duration::ZERO);
     loop {
         tokio::time::sleep(STALL_MAX / 10).await;
-        let metrics = inner.metrics();
+        let (metrics, now) = (inner.metrics(), inner.elections().running_time());
         let leads = metrics.current_leader == Some(inner.config.node);
         if !leads || metrics.last_applied != applied || applied >= metrics.local_committed {
-            (applied, progress_at) = (metrics.last_applied, Instant::now());
-        } else if progress_at.elapsed() >= STALL_MAX {
+            (applied, progress_at) = (metrics.last_applied, now);
+        } else if now - progress_at >= STALL_MAX {
             tracing::warn!(
                 id = "FMQ9515W",
                 "this node has stored no change of the definitions for {STALL_MAX:?}, and lets another lead if there is one; check its disk"
             );
-            progress_at = Instant::now();
-            if !hand_over(&inner).await {
+            progress_at = now;
+            // If the other disks hang too, a handover gains nothing.
+            let answers = inner.probe_all(successors(&inner)).await;
+            let next = answers.iter().find_map(|(member, answer)| {
+                let theirs = log_id_from_proto(&answer.as_ref().ok()?.applied?);
+                (Some(theirs) >= metrics.local_committed).then_some(member)
+            });
+            if inner.metrics().last_applied == applied && !hand_over(&inner, next).await {
                 return;
             }
         }
     }
 }
 
-/// If this node leads, asks the most current other voter to take over. Returns false once Raft has stopped.
-async fn hand_over(inner: &Inner) -> bool {
-    let status = status::known(inner, &inner.metrics());
-    let others = status
-        .members
-        .iter()
-        .filter(|m| m.voter && m.reachable && !m.leader);
-    match others.max_by_key(|m| m.matched_index) {
-        Some(next) if status.leader == Some(status.node) => {
-            let trigger = inner.raft.trigger();
-            trigger.transfer_leader(next.member.id).await.is_ok()
+/// The other voters that answer, the most current first.
+fn successors(inner: &Inner) -> Vec<Member> {
+    let mut others = status::known(inner, &inner.metrics()).members;
+    others.retain(|m| m.voter && m.reachable && !m.leader);
+    others.sort_by_key(|m| m.matched_index);
+    others.into_iter().rev().map(|m| m.member).collect()
+}
+
+/// If this node leads, asks `next` to take over. Returns false once Raft has stopped.
+async fn hand_over(inner: &Inner, next: Option<&Member>) -> bool {
+    match next {
+        Some(next) if inner.metrics().current_leader == Some(inner.config.node) => {
+            inner.raft.trigger().transfer_leader(next.id).await.is_ok()
         }
         _ => true,
     }

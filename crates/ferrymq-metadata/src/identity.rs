@@ -159,6 +159,10 @@ impl Identity {
         directory.join(FILE).exists()
     }
 
+    pub(crate) fn has_joined(&self) -> bool {
+        !self.joined.is_empty()
+    }
+
     fn as_joined(&self) -> Joined {
         Joined {
             cluster: self.cluster.clone(),

@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use openraft::ServerState;
 use openraft::async_runtime::watch::WatchReceiver as _;
 
 use crate::handle::Inner;
@@ -22,16 +21,13 @@ pub(crate) async fn close_unused_connections(inner: Arc<Inner>) {
     }
 }
 
-/// Tells the network which nodes are learners, and stops Raft's timer while this node is one: it neither leads nor stands for election.
+/// Tells the network which nodes are learners.
 pub(crate) async fn follow_learners(inner: Arc<Inner>) {
     let mut server = inner.raft.server_metrics();
     loop {
         let current = server.borrow_watched().clone();
         let members = current.membership_config.membership();
         let learners: BTreeSet<u64> = members.learner_ids().collect();
-        let is_learner =
-            current.state == ServerState::Learner && learners.contains(&inner.config.node);
-        inner.raft.runtime_config().tick(!is_learner);
         inner.peers.set_learners(learners);
         if server.changed().await.is_err() {
             return;

@@ -267,14 +267,16 @@ impl Metadata {
         let inner = &self.inner;
         let own = inner.config.node;
         let configured = inner.config.members.iter().find(|m| m.id == own);
-        let address = configured.map(|m| m.address.clone()).unwrap_or_default();
+        let stored = inner.member(own).filter(|m| !m.address.is_empty());
+        let known = stored.as_ref().or(configured);
+        let address = known.map(|m| m.address.clone()).unwrap_or_default();
         if address.is_empty() {
             return Err(MembershipError::Refused(
                 "other nodes cannot reach this node; add it to cluster.peers with its peer address, then restart it"
                     .to_owned(),
             ));
         }
-        if inner.member(own).is_some_and(|m| m.address != address) {
+        if inner.member(own).is_some_and(|m| m.address.is_empty()) {
             // It was alone until now.
             let address = address.clone();
             inner.change(&Change::Move { node: own, address }).await?;

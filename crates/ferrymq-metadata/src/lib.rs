@@ -5,9 +5,13 @@
 //!
 //! **Invariant:** only this crate and `ferrymq-replica` know openraft, and none of its types is in a supported API.
 
+mod addresses;
+mod append_stream;
 mod codec;
 mod config;
 pub mod conformance;
+#[doc(hidden)]
+pub mod consensus;
 mod divergence;
 mod error;
 mod files;
@@ -20,6 +24,7 @@ mod join;
 mod log;
 mod membership;
 mod network;
+mod participant;
 mod peer_access;
 mod peers;
 mod placements;

@@ -17,6 +17,7 @@ use ferrymq_proto::raft_v1 as wire;
 use ferrymq_proto::storage::FormatError;
 
 use crate::config::{MEMBERS_MAX, Member, check_members};
+use crate::consensus::has_committed_in_term;
 use crate::error::MembershipError;
 use crate::handle::{Inner, Metadata};
 use crate::network::{was_not_sent, was_refused};
@@ -65,7 +66,7 @@ pub(crate) enum Changed {
 
 type Raft = RaftMetrics<TypeConfig>;
 
-fn no(leader: Option<u64>, why: impl Into<String>) -> Changed {
+pub(crate) fn no(leader: Option<u64>, why: impl Into<String>) -> Changed {
     let why = why.into();
     Changed::No { leader, why }
 }
@@ -111,6 +112,12 @@ impl Inner {
         self.node(id).map(|node| node.member(id))
     }
 
+    /// As [`Self::member`], but `None` until this node is part of a cluster.
+    pub(crate) fn stored_member(&self, id: u64) -> Option<Member> {
+        let members = Arc::clone(&self.raft.metrics().borrow_watched().membership_config);
+        members.get_node(&id).and_then(|_| self.member(id))
+    }
+
     /// Whether a node was part of the cluster and surely is no more: every number up to the highest was some node's.
     pub(crate) fn was_removed(&self, id: u64) -> bool {
         let metrics = self.raft.metrics();
@@ -126,16 +133,24 @@ impl Inner {
         if asked.is_some_and(|at| at.elapsed() < ASK_PAUSE) {
             return;
         }
+        self.probe_others().await;
+        *asked = Some(Instant::now());
+    }
+
+    /// The status of each other node that answers. Takes note of a newer membership.
+    pub(crate) async fn probe_others(&self) -> Vec<wire::GetStatusResponse> {
         let others = self.nodes().into_iter();
         let others = others.filter(|(id, _)| *id != self.config.node);
         let others = others.map(|(id, node)| node.member(id)).collect();
-        for (_, answer) in self.probe_all(others).await {
-            let members = answer.ok().and_then(|a| a.membership);
+        let answers = self.probe_all(others).await.into_iter();
+        let mut answers: Vec<_> = answers.filter_map(|(_, answer)| answer.ok()).collect();
+        for answer in &mut answers {
+            let members = answer.membership.take();
             if let Some(Ok(members)) = members.map(stored_membership_from_proto) {
                 self.tell_members(members);
             }
         }
-        *asked = Some(Instant::now());
+        answers
     }
 
     fn tell_members(&self, members: StoredMembership) {
@@ -158,9 +173,24 @@ impl Inner {
     /// Makes a change if this node leads.
     pub(crate) async fn change_here(&self, change: &Change, time: Duration) -> Changed {
         match self.read_index_here(time).await {
-            Ok(_) => {}
+            Ok(index) => {
+                // openraft would let a new leader change the members before that.
+                if self
+                    .wait_applied(index, Instant::now() + time)
+                    .await
+                    .is_err()
+                {
+                    return no(None, "the leader has not committed its first entry yet");
+                }
+            }
             Err(NotLeading::Other { leader, why }) => return no(leader, why),
             Err(NotLeading::Stopped(why)) => return no(None, why),
+        }
+        // Before the lock: an address that does not answer must not hold up other changes.
+        if let Change::Move { node, address } = change
+            && let Err(why) = self.check_move(*node, address, time / 2).await
+        {
+            return Changed::Refused(why);
         }
         let one_at_a_time = timeout(time, self.changes.lock()).await;
         let Ok(_one_at_a_time) = one_at_a_time else {
@@ -360,7 +390,12 @@ impl Inner {
     }
 
     /// Has the node that leads make a change, by what this node knows.
-    async fn change_there(&self, leader: u64, change: &Change, time: Duration) -> Changed {
+    pub(crate) async fn change_there(
+        &self,
+        leader: u64,
+        change: &Change,
+        time: Duration,
+    ) -> Changed {
         let Some(member) = self.member(leader) else {
             return no(None, format!("node {leader} is not known"));
         };
@@ -425,12 +460,17 @@ impl Inner {
         }
     }
 
+    /// Whether this node leads and has committed an entry of its term.
+    fn may_change(&self, metrics: &Raft) -> bool {
+        metrics.current_leader == Some(self.config.node) && has_committed_in_term(metrics)
+    }
+
     /// The learner that is to vote next, if this node leads.
     fn next_voter(&self, metrics: &Raft) -> Option<u64> {
         let matched = metrics.replication.as_ref()?;
         let members = &metrics.membership_config;
         let voters: BTreeSet<u64> = members.voter_ids().collect();
-        if metrics.current_leader != Some(self.config.node) || voters.len() >= VOTERS_MAX {
+        if !self.may_change(metrics) || voters.len() >= VOTERS_MAX {
             return None;
         }
         let last = metrics.last_log_index?;
@@ -450,7 +490,7 @@ impl Inner {
     /// wrote the first may have failed before the second.
     fn has_unfinished_change(&self, metrics: &Raft) -> bool {
         let sets = metrics.membership_config.membership().get_joint_config();
-        sets.len() > 1 && metrics.current_leader == Some(self.config.node)
+        sets.len() > 1 && self.may_change(metrics)
     }
 
     async fn finish_change(&self) {
@@ -502,10 +542,9 @@ impl Inner {
         }
     }
 
-    /// Once this node is no longer part of the cluster it stands for no election any more.
+    /// Reports when this node is no longer part of the cluster.
     pub(crate) async fn rest_when_removed(self: Arc<Self>) {
         self.peers.removed().cancelled().await;
-        self.raft.runtime_config().elect(false);
         tracing::error!(
             id = "FMQ9072E",
             node = self.config.node,

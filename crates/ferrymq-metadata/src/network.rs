@@ -1,6 +1,5 @@
 //! The calling half of what nodes say to each other.
 
-use std::collections::VecDeque;
 use std::future::Future;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
@@ -23,13 +22,15 @@ use openraft::type_config::alias::SnapshotOf;
 use openraft::{OptionalSend, RPCTypes};
 use tokio::io::AsyncReadExt as _;
 use tonic::metadata::MetadataMap;
-use tonic::{Code, Response, Status};
+use tonic::{Code, Request, Response, Status};
 
 use ferrymq_proto::raft_v1 as wire;
 use ferrymq_proto::storage_v1 as pb;
 
-use crate::config::{Member, SNAPSHOT_CHUNK_BYTES};
-use crate::peers::{PeerClient, Peers, lock};
+use crate::append_stream::{AppendStream, Failure};
+use crate::config::{Member, MetadataConfig, SNAPSHOT_CHUNK_BYTES};
+use crate::consensus::{Elections, VOTE_TIMEOUT, commit_of_term};
+use crate::peers::{HEARTBEAT, Lane, PeerClient, Peers, lock};
 use crate::raft;
 use crate::state::SnapshotFile;
 use crate::types::{
@@ -39,7 +40,7 @@ use crate::types::{
 
 type RpcError = RPCError<TypeConfig>;
 
-/// How long a snapshot waits for a connection.
+/// How long a snapshot, a vote request or a handover waits for a connection.
 const CONNECT_PATIENCE: Duration = Duration::from_secs(10);
 
 /// How long an append may take, beyond its [`transfer_time`]. openraft suggests the heartbeat interval, which it
@@ -51,7 +52,7 @@ pub(crate) const APPEND_RETRY_DELAY: Duration = Duration::from_millis(50);
 
 /// How long `bytes` may take on a slow link, at 32 kbit/s. The connection is shared, so its activity says nothing about one call.
 /// Keepalive ends a dead connection sooner.
-const fn transfer_time(bytes: u64) -> Duration {
+pub(crate) const fn transfer_time(bytes: u64) -> Duration {
     Duration::from_secs(bytes / 4_000)
 }
 
@@ -59,17 +60,23 @@ const fn transfer_time(bytes: u64) -> Duration {
 #[derive(Debug, Clone)]
 pub(crate) struct Network {
     peers: Arc<Peers>,
+    elections: Arc<Elections<TypeConfig>>,
     /// The least time between two heartbeats to a learner.
     learner_interval: Duration,
 }
 
 impl Network {
-    pub(crate) fn new(peers: Arc<Peers>, election_timeout: Duration) -> Self {
+    pub(crate) fn new(peers: Arc<Peers>, config: &MetadataConfig) -> Self {
         Self {
             peers,
+            elections: Arc::new(Elections::new(config.timing(), config.node)),
             // A learner has no election timer. It and its leader only judge each other by two election timeouts of silence.
-            learner_interval: election_timeout * 2 / 3,
+            learner_interval: config.election_timeout * 2 / 3,
         }
+    }
+
+    pub(crate) fn elections(&self) -> &Elections<TypeConfig> {
+        &self.elections
     }
 }
 
@@ -79,6 +86,7 @@ impl RaftNetworkFactory<TypeConfig> for Network {
     async fn new_client(&mut self, target: u64, node: &PeerNode) -> Connection {
         Connection {
             peers: Arc::clone(&self.peers),
+            elections: Arc::clone(&self.elections),
             member: node.member(target),
             exclusion: node.exclusion(),
             heartbeats: None,
@@ -101,6 +109,7 @@ impl RaftNetworkFactory<TypeConfig> for Network {
 #[derive(Debug)]
 pub(crate) struct Connection {
     peers: Arc<Peers>,
+    elections: Arc<Elections<TypeConfig>>,
     member: Member,
     /// Why the node must not be contacted.
     exclusion: Option<String>,
@@ -157,9 +166,13 @@ impl Connection {
 
     /// A client, if there is a connection in time.
     async fn client(&self, time: Duration) -> Result<PeerClient, RpcError> {
+        let lane = match self.heartbeats {
+            Some(_) if !self.peers.is_learner(self.member.id) => Lane::Heartbeats,
+            _ => Lane::Shared,
+        };
         let client = match &self.exclusion {
             Some(problem) => Err(problem.clone()),
-            None => tokio::time::timeout(time, self.peers.client(&self.member))
+            None => tokio::time::timeout(time, self.peers.client_on(&self.member, lane))
                 .await
                 .unwrap_or_else(|_| Err("the connection attempt timed out".to_owned())),
         };
@@ -227,6 +240,27 @@ impl Connection {
         raft::vote_response_from_proto(response).ok_or_else(|| self.missing("vote"))
     }
 
+    pub(crate) async fn ask_pre_vote(
+        &self,
+        request: &VoteRequest<TypeConfig>,
+    ) -> Result<VoteResponse<TypeConfig>, RpcError> {
+        let mut client = self.client(CONNECT_PATIENCE).await?;
+        let call = client.pre_vote(wire::PreVoteRequest {
+            request: Some(raft::vote_request_to_proto(request)),
+        });
+        let response = self.answer(RPCTypes::Vote, VOTE_TIMEOUT, call).await?;
+        self.vote_response(response.response.ok_or_else(|| self.missing("response"))?)
+    }
+
+    /// Refuses the success of a call that began before the node was found to have lost entries. openraft would count those entries
+    /// towards a majority again. `losses` is the count at the start of the call.
+    fn check_no_loss(&self, losses: u64) -> Result<(), RpcError> {
+        if self.peers.losses(self.member.id) == losses {
+            return Ok(());
+        }
+        Err(broken("the node has lost entries since the call began"))
+    }
+
     /// Tells the node that it has lost an entry. If this succeeds it is in recovery, and may be repaired.
     async fn report_lost_entry(&self, acknowledged: LogId) -> Result<(), Status> {
         let mut client = self
@@ -244,13 +278,17 @@ impl Connection {
 
     /// Reads an answer to entries. An answer that takes back what was confirmed is passed on only once the node is in recovery
     /// (invariant R4).
-    async fn appended(
+    pub(crate) async fn appended(
         &self,
+        losses: u64,
         response: wire::StreamAppendResponse,
     ) -> Result<StreamAppendResult<TypeConfig>, RpcError> {
         let result = raft::appended_from_proto(response).ok_or_else(|| self.missing("result"))?;
         match result {
-            Ok(matched) => self.peers.note_matched(self.member.id, matched),
+            Ok(matched) => {
+                self.check_no_loss(losses)?;
+                self.peers.note_matched(self.member.id, matched);
+            }
             Err(StreamAppendError::Conflict(at)) => {
                 if let Some(acknowledged) = self.peers.lost_entry(self.member.id, &at) {
                     let reported = self.report_lost_entry(acknowledged);
@@ -313,6 +351,7 @@ impl Connection {
             (filled > 0).then_some((wire::InstallSnapshotRequest { part: Some(part) }, file))
         });
         let parts = stream::iter([first]).chain(chunks);
+        let losses = self.peers.losses(self.member.id);
         let response = self
             .client(CONNECT_PATIENCE)
             .await?
@@ -320,6 +359,7 @@ impl Connection {
             .await
             .map_err(|status| self.failed(&status))?;
         self.check(response.metadata())?;
+        self.check_no_loss(losses)?;
         let vote = response
             .into_inner()
             .vote
@@ -335,7 +375,9 @@ pub(crate) fn append_to_proto(
         vote: Some(vote_to_proto(&request.vote)),
         previous: request.prev_log_id.as_ref().map(log_id_to_proto),
         entries: request.entries.iter().map(entry_to_proto).collect(),
-        leader_commit: request.leader_commit.as_ref().map(log_id_to_proto),
+        leader_commit: commit_of_term(&request.vote, request.leader_commit)
+            .as_ref()
+            .map(log_id_to_proto),
     }
 }
 
@@ -343,7 +385,7 @@ impl NetStreamAppend<TypeConfig> for Connection {
     fn stream_append<'s, S>(
         &'s mut self,
         input: S,
-        option: RPCOption,
+        _: RPCOption,
     ) -> BoxFuture<
         's,
         Result<BoxStream<'s, Result<StreamAppendResult<TypeConfig>, RpcError>>, RpcError>,
@@ -353,61 +395,44 @@ impl NetStreamAppend<TypeConfig> for Connection {
     {
         let this = &*self;
         async move {
-            if this.is_spare_heartbeat() {
+            let is_heartbeat = this.heartbeats.is_some();
+            if this.is_spare_heartbeat() || (is_heartbeat && this.elections.pauses_heartbeats()) {
                 return Ok(stream::empty().boxed());
             }
-            let patience = APPEND_PATIENCE.max(option.soft_ttl());
-            // The lengths of the requests that await an answer.
-            let sent = Arc::new(Mutex::new(VecDeque::new()));
-            let counted = Arc::clone(&sent);
-            let requests = input.map(move |request| {
-                let request = append_to_proto(&request);
-                lock(&counted).push_back(prost::Message::encoded_len(&request) as u64);
-                request
-            });
+            let losses = this.peers.losses(this.member.id);
+            let (mut appends, body) = AppendStream::new(input.boxed(), APPEND_PATIENCE);
+            let mut request = Request::new(body);
+            if is_heartbeat {
+                request.metadata_mut().insert(HEARTBEAT, 1_u32.into());
+                appends.send_all().await;
+            }
             let opened = async {
-                let mut client = this.client(patience).await?;
-                let call = client.stream_append(requests);
-                this.answer(RPCTypes::AppendEntries, patience, call).await
+                let mut client = this.client(APPEND_PATIENCE).await?;
+                let call = client.stream_append(request);
+                this.answer(RPCTypes::AppendEntries, APPEND_PATIENCE, call)
+                    .await
             };
             let opened = opened.await;
             if opened.is_err() {
                 tokio::time::sleep(APPEND_RETRY_DELAY).await;
             }
-            let answers = opened?;
-            let answers = stream::unfold(Some(answers), move |state| {
-                let sent = Arc::clone(&sent);
-                async move {
-                    let mut answers = state?;
-                    loop {
-                        let oldest = lock(&sent).front().copied();
-                        let patience = patience + transfer_time(oldest.unwrap_or(0));
-                        match tokio::time::timeout(patience, answers.next()).await {
-                            Ok(Some(Ok(answer))) => {
-                                let result = this.appended(answer).await;
-                                let goes_on = matches!(result, Ok(Ok(_)));
-                                if result.is_ok() {
-                                    this.peers.note(this.member.id, None);
-                                    if let Some(heartbeats) = &this.heartbeats {
-                                        lock(heartbeats).answered_at = Some(Instant::now());
-                                    }
-                                }
-                                lock(&sent).pop_front();
-                                return Some((result, goes_on.then_some(answers)));
-                            }
-                            Ok(Some(Err(status))) => {
-                                return Some((Err(this.failed(&status)), None));
-                            }
-                            Ok(None) => return None,
-                            // Something was under way all the time, and no answer came.
-                            Err(_) if oldest.is_some() => {
-                                let error = this.timed_out(RPCTypes::AppendEntries, patience);
-                                return Some((Err(error), None));
-                            }
-                            Err(_) => {}
-                        }
+            let answers = stream::unfold(Some((appends, opened?)), move |state| async move {
+                let (mut appends, mut answers) = state?;
+                let result = match appends.next(&mut answers).await? {
+                    Ok(answer) => this.appended(losses, answer).await,
+                    Err(Failure::Call(status)) => Err(this.failed(&status)),
+                    Err(Failure::TimedOut(limit)) => {
+                        Err(this.timed_out(RPCTypes::AppendEntries, limit))
+                    }
+                };
+                if result.is_ok() {
+                    this.peers.note(this.member.id, None);
+                    if let Some(heartbeats) = &this.heartbeats {
+                        lock(heartbeats).answered_at = Some(Instant::now());
                     }
                 }
+                let goes_on = matches!(result, Ok(Ok(_)));
+                Some((result, goes_on.then_some((appends, answers))))
             });
             Ok(answers.boxed() as BoxStream<'s, _>)
         }
@@ -419,25 +444,12 @@ impl NetVote<TypeConfig> for Connection {
     async fn vote(
         &mut self,
         rpc: VoteRequest<TypeConfig>,
-        option: RPCOption,
+        _: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RpcError> {
-        let mut client = self.client(option.soft_ttl()).await?;
+        let mut client = self.client(CONNECT_PATIENCE).await?;
         let call = client.vote(raft::vote_request_to_proto(&rpc));
-        let response = self.answer(RPCTypes::Vote, option.hard_ttl(), call).await?;
+        let response = self.answer(RPCTypes::Vote, VOTE_TIMEOUT, call).await?;
         self.vote_response(response)
-    }
-
-    async fn pre_vote(
-        &mut self,
-        rpc: VoteRequest<TypeConfig>,
-        option: RPCOption,
-    ) -> Result<VoteResponse<TypeConfig>, RpcError> {
-        let mut client = self.client(option.soft_ttl()).await?;
-        let call = client.pre_vote(wire::PreVoteRequest {
-            request: Some(raft::vote_request_to_proto(&rpc)),
-        });
-        let response = self.answer(RPCTypes::Vote, option.hard_ttl(), call).await?;
-        self.vote_response(response.response.ok_or_else(|| self.missing("response"))?)
     }
 }
 
@@ -475,18 +487,19 @@ impl NetTransferLeader<TypeConfig> for Connection {
     async fn transfer_leader(
         &mut self,
         request: TransferLeaderRequest<TypeConfig>,
-        option: RPCOption,
+        _: RPCOption,
     ) -> Result<TransferLeaderResponse<TypeConfig>, RpcError> {
         use wire::transfer_leader_response::Refused;
 
-        let mut client = self.client(option.soft_ttl()).await?;
+        self.elections.note_handover(*request.from_leader());
+        let mut client = self.client(CONNECT_PATIENCE).await?;
         let call = client.transfer_leader(wire::TransferLeaderRequest {
             from: Some(vote_to_proto(request.from_leader())),
             to: *request.to_node_id(),
             last: request.last_log_id().map(log_id_to_proto),
         });
         let response = self
-            .answer(RPCTypes::TransferLeader, option.soft_ttl(), call)
+            .answer(RPCTypes::TransferLeader, VOTE_TIMEOUT, call)
             .await?;
         let vote = |vote: Option<pb::RaftVote>| {
             vote.as_ref()

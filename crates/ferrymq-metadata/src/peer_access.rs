@@ -23,7 +23,7 @@ impl Metadata {
         match self.inner.node(node) {
             Some(peer) => match peer.exclusion() {
                 Some(problem) => Box::pin(ready(Err(problem.into()))),
-                None => self.inner.peers.network().connect(&peer.member(node)),
+                None => self.inner.peers.connect(&peer.member(node)),
             },
             None => {
                 let problem = format!("node {node} is not a member of the cluster");

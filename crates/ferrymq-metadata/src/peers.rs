@@ -1,7 +1,7 @@
 //! The other nodes: gRPC channels to them, who they are, and when they were last heard of.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
 use std::time::{Duration, Instant};
 
 use tokio::sync::watch;
@@ -14,7 +14,9 @@ use tonic::{Request, Status};
 
 use ferrymq_proto::raft_v1::raft_service_client::RaftServiceClient;
 
-use crate::config::{Member, PEER_MESSAGE_BYTES_MAX, PeerNetwork};
+use crate::addresses;
+use crate::config::{Connecting, Member, PEER_MESSAGE_BYTES_MAX, PeerNetwork};
+use crate::handle::Inner;
 use crate::identity::{Identity, Instance};
 use crate::types::{LogId, with_cause};
 
@@ -24,6 +26,8 @@ pub(crate) const INSTANCE: &str = "ferrymq-instance";
 pub(crate) const TARGET: &str = "ferrymq-target";
 pub(crate) const TARGET_INSTANCE: &str = "ferrymq-target-instance";
 pub(crate) const REMOVED: &str = "ferrymq-removed";
+/// Marks a call whose answers acknowledge no entries, and so need not wait for the disk. Older releases ignore it.
+pub(crate) const HEARTBEAT: &str = "ferrymq-heartbeat";
 
 pub(crate) type PeerClient = RaftServiceClient<InterceptedService<Channel, Introduce>>;
 
@@ -85,6 +89,15 @@ pub(crate) struct Contact {
     matched: Option<LogId>,
     /// It lacks what it had confirmed; the problem says so until it has it again.
     lost: bool,
+    losses: u64,
+}
+
+/// Which of the connections to a node a call uses.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Lane {
+    Shared,
+    /// For the heartbeats to a voter, which would start an election if they queued behind entries or a snapshot.
+    Heartbeats,
 }
 
 /// A connection to a node: open, or being opened by a task of its own, so that callers with little time do not start it again and again.
@@ -100,12 +113,12 @@ struct Connection {
 pub(crate) struct Peers {
     pub(crate) identity: Identity,
     network: Arc<dyn PeerNetwork>,
-    connections: Mutex<BTreeMap<u64, Connection>>,
+    /// Has the current membership, once Raft runs.
+    node: OnceLock<Weak<Inner>>,
+    connections: Mutex<BTreeMap<(u64, Lane), Connection>>,
     contacts: Mutex<BTreeMap<u64, Contact>>,
     /// The members without a vote.
     learners: Mutex<BTreeSet<u64>>,
-    /// When a leader last sent something.
-    heard_leader: Mutex<Option<Instant>>,
     /// Cancelled once another node has said that this one is no longer part of the cluster.
     removed: CancellationToken,
 }
@@ -119,10 +132,10 @@ impl Peers {
         Self {
             identity,
             network,
+            node: OnceLock::new(),
             connections: Mutex::new(BTreeMap::new()),
             contacts: Mutex::new(BTreeMap::new()),
             learners: Mutex::default(),
-            heard_leader: Mutex::new(None),
             removed: CancellationToken::new(),
         }
     }
@@ -143,15 +156,24 @@ impl Peers {
         self.network.as_ref()
     }
 
+    pub(crate) fn follow_membership_of(&self, node: &Arc<Inner>) {
+        self.node.get_or_init(|| Arc::downgrade(node));
+    }
+
+    /// Opens a connection that no other caller shares.
+    pub(crate) fn connect(&self, member: &Member) -> Connecting {
+        addresses::connect(&self.network, member)
+    }
+
     fn header(text: String) -> Result<AsciiMetadataValue, String> {
         text.parse()
             .map_err(|_| "the node identity is not a valid header value".to_owned())
     }
 
     /// Uses the connection to `member`, or starts to open one. Opening ends by itself.
-    fn connection(&self, member: &Member) -> Connection {
+    fn connection(&self, member: &Member, lane: Lane) -> Connection {
         let mut connections = lock(&self.connections);
-        if let Some(found) = connections.get_mut(&member.id) {
+        if let Some(found) = connections.get_mut(&(member.id, lane)) {
             let failed = matches!(*found.opened.borrow(), Some(Err(_)));
             let given_up = found.opened.has_changed().is_err() && found.opened.borrow().is_none();
             if found.member == *member && !failed && !given_up {
@@ -160,7 +182,7 @@ impl Peers {
             }
         }
         let (open, opened) = watch::channel(None);
-        let connecting = self.network.connect(member);
+        let connecting = self.connect(member);
         tokio::spawn(async move {
             let result = connecting.await.map_err(|e| with_cause(e.as_ref()));
             // Nobody may be waiting any more.
@@ -171,7 +193,7 @@ impl Peers {
             used_at: Instant::now(),
             opened,
         };
-        connections.insert(member.id, connection.clone());
+        connections.insert((member.id, lane), connection.clone());
         connection
     }
 
@@ -192,14 +214,25 @@ impl Peers {
     /// node's own words have no cause.
     pub(crate) fn failed(&self, node: u64, status: &Status) -> String {
         if std::error::Error::source(status).is_some() {
-            lock(&self.connections).remove(&node);
+            lock(&self.connections).retain(|(to, _), _| *to != node);
         }
         with_cause(status)
     }
 
-    /// A client of a node. All clients of one node share a connection.
+    /// A client on the shared connection to a node.
     pub(crate) async fn client(&self, member: &Member) -> Result<PeerClient, String> {
-        let mut connection = self.connection(member);
+        self.client_on(member, Lane::Shared).await
+    }
+
+    pub(crate) async fn client_on(
+        &self,
+        member: &Member,
+        lane: Lane,
+    ) -> Result<PeerClient, String> {
+        // openraft keeps the address that a node had when its replication began.
+        let node = self.node.get().and_then(Weak::upgrade);
+        let current = node.and_then(|node| node.stored_member(member.id));
+        let mut connection = self.connection(current.as_ref().unwrap_or(member), lane);
         let opened = connection.opened.wait_for(Option::is_some).await;
         let channel = match opened.as_deref() {
             Ok(Some(Ok(channel))) => channel.clone(),
@@ -281,6 +314,7 @@ impl Peers {
         let contact = contacts.get_mut(&node)?;
         let lost = contact.matched.filter(|matched| matched >= missing);
         contact.lost |= lost.is_some();
+        contact.losses += u64::from(lost.is_some());
         lost
     }
 
@@ -295,12 +329,8 @@ impl Peers {
         lock(&self.contacts).get(&node).cloned().unwrap_or_default()
     }
 
-    pub(crate) fn heard_leader(&self) {
-        *lock(&self.heard_leader) = Some(Instant::now());
-    }
-
-    /// Whether a leader sent something within this time.
-    pub(crate) fn heard_leader_within(&self, time: Duration) -> bool {
-        lock(&self.heard_leader).is_some_and(|at| at.elapsed() <= time)
+    /// How often a node was found to lack an entry that it had confirmed.
+    pub(crate) fn losses(&self, node: u64) -> u64 {
+        lock(&self.contacts).get(&node).map_or(0, |it| it.losses)
     }
 }

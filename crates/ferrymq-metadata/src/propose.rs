@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures::StreamExt as _;
-use openraft::ReadPolicy;
 use openraft::errors::{ClientWriteError, LinearizableReadError, RaftError};
 use openraft::raft::WriteResult;
+use openraft::{LinearizerOption, ReadPolicy};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use ferrymq_objects::{Applied, Command};
@@ -76,10 +76,12 @@ impl Inner {
     /// A leader that was paused, or that lost its majority, fails here: so it takes no command that it may not be able to commit
     /// (invariants R3, R5).
     pub(crate) async fn read_index_here(&self, time: Duration) -> Result<u64, NotLeading> {
-        let proof = self.raft.get_read_log_id(ReadPolicy::ReadIndex);
+        let option = LinearizerOption::from(ReadPolicy::ReadIndex)
+            .with_wait_timeout(self.config.election_timeout);
+        let proof = self.raft.get_read_linearizer(option);
         let other = |leader, why: String| Err(NotLeading::Other { leader, why });
         match timeout(time, proof).await {
-            Ok(Ok((read, _))) => Ok(read.index()),
+            Ok(Ok(proof)) => Ok(proof.read_log_id().index()),
             Ok(Err(RaftError::APIError(LinearizableReadError::ForwardToLeader(to)))) => {
                 // Between its election and its first proof the leader names nobody, or itself.
                 let leader = to.leader_id.filter(|id| *id != self.config.node);

@@ -5,7 +5,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 
 use futures::{Stream, StreamExt as _};
-use openraft::raft::AppendEntriesRequest;
+use openraft::raft::{AppendEntriesRequest, StreamAppendResult};
 use openraft::storage::{Snapshot, SnapshotMeta};
 use openraft::vote::RaftLeaderId as _;
 use tonic::metadata::{AsciiMetadataValue, MetadataMap};
@@ -17,16 +17,20 @@ use ferrymq_proto::raft_v1::raft_service_server::{RaftService, RaftServiceServer
 use ferrymq_proto::storage::FormatError;
 use ferrymq_proto::storage_v1 as pb;
 
+use crate::addresses;
 use crate::codec;
 use crate::config::{
     COMMAND_BYTES_MAX, PEER_MESSAGE_BYTES_MAX, PROPOSED_TOGETHER_MAX, SNAPSHOT_BYTES_MAX,
 };
+use crate::consensus;
 use crate::error::MembershipError;
 use crate::handle::Inner;
 use crate::identity::IdentityProblem;
 use crate::join::NotJoined;
 use crate::membership::Change;
-use crate::peers::{CLUSTER, INSTANCE, Introduced, NODE, REMOVED, TARGET, TARGET_INSTANCE};
+use crate::peers::{
+    CLUSTER, HEARTBEAT, INSTANCE, Introduced, NODE, REMOVED, TARGET, TARGET_INSTANCE,
+};
 use crate::propose::{NotLeading, Taken};
 use crate::raft;
 use crate::types::{
@@ -87,7 +91,7 @@ pub(crate) fn append_from_proto(
         vote,
         prev_log_id: previous,
         entries,
-        leader_commit: log_id(request.leader_commit),
+        leader_commit: consensus::commit_of_term(&vote, log_id(request.leader_commit)),
     })
 }
 
@@ -272,7 +276,7 @@ fn readable(
             inner
                 .check_leader(request.vote, request.prev_log_id, &request.entries)
                 .ok()?;
-            inner.peers.heard_leader();
+            consensus::hear_leader(inner, request.vote);
             Some(request)
         }
         Err(error) => {
@@ -281,6 +285,18 @@ fn readable(
             None
         }
     }
+}
+
+async fn heartbeat(
+    inner: Arc<Inner>,
+    request: AppendEntriesRequest<TypeConfig>,
+) -> Result<StreamAppendResult<TypeConfig>, Status> {
+    if !request.entries.is_empty() {
+        return Err(Status::invalid_argument("a heartbeat must have no entries"));
+    }
+    consensus::heartbeat(&*inner, request)
+        .await
+        .map_err(stopped)
 }
 
 type ReceivedSnapshot =
@@ -316,17 +332,23 @@ impl RaftService for PeerService {
         self.admit(request.metadata(), request.extensions()).await?;
         self.inner.check_may_follow().map_err(Status::unavailable)?;
         let inner = Arc::clone(&self.inner);
+        let is_heartbeat = request.metadata().contains_key(HEARTBEAT);
         // What cannot be read ends the stream: the leader sends it again, or tells its operator.
         let requests = request
             .into_inner()
             .scan(inner, |inner, request| ready(readable(inner, request)));
         // Both directions must end at a stop: a half-open stream keeps the listener waiting for its whole grace period.
         let requests = requests.take_until(Box::pin(self.inner.stopping.clone().cancelled_owned()));
-        let results = self
-            .inner
-            .raft
-            .stream_append(requests)
-            .map(|result| result.map(raft::appended_to_proto).map_err(stopped))
+        let results = if is_heartbeat {
+            let inner = Arc::clone(&self.inner);
+            let answer = move |request| heartbeat(Arc::clone(&inner), request);
+            requests.then(answer).boxed()
+        } else {
+            let results = self.inner.raft.stream_append(requests);
+            results.map(|result| result.map_err(stopped)).boxed()
+        };
+        let results = results
+            .map(|result| result.map(raft::appended_to_proto))
             .take_until(self.inner.stopping.clone().cancelled_owned());
         self.introduced(Box::pin(results))
     }
@@ -339,7 +361,9 @@ impl RaftService for PeerService {
         let request = vote_request(request.into_inner())?;
         let response = match self.inner.vote_refusal(&request) {
             Some(refusal) => refusal,
-            None => self.inner.raft.vote(request).await.map_err(stopped)?,
+            None => consensus::vote(&*self.inner, request)
+                .await
+                .map_err(stopped)?,
         };
         self.introduced(raft::vote_response_to_proto(&response))
     }
@@ -356,7 +380,7 @@ impl RaftService for PeerService {
         let request = vote_request(request)?;
         let response = match self.inner.vote_refusal(&request) {
             Some(refusal) => refusal,
-            None => self.inner.raft.pre_vote(request).await.map_err(stopped)?,
+            None => consensus::pre_vote(&*self.inner, &request),
         };
         self.introduced(wire::PreVoteResponse {
             response: Some(raft::vote_response_to_proto(&response)),
@@ -382,10 +406,7 @@ impl RaftService for PeerService {
             request.to,
             log_id(request.last),
         );
-        let answer = self
-            .inner
-            .raft
-            .handle_transfer_leader(request)
+        let answer = consensus::transfer_leader(&*self.inner, request)
             .await
             .map_err(stopped)?;
         self.introduced(wire::TransferLeaderResponse {
@@ -445,20 +466,16 @@ impl RaftService for PeerService {
             tracing::error!(?last, ?committed, %vote, "a leader sent a snapshot that contradicts the log");
             return Err(Status::invalid_argument("the snapshot contradicts the log"));
         }
-        let response = self
-            .inner
-            .raft
-            .install_full_snapshot(vote, snapshot)
-            .await
-            .map_err(stopped)?;
-        if response.vote == vote {
+        let installed = consensus::install_snapshot(&self.inner.raft, vote, snapshot).await;
+        let own_vote = installed.map_err(stopped)?;
+        if own_vote == vote {
             self.inner
                 .note_snapshot(last)
                 .await
                 .map_err(Status::unavailable)?;
         }
         self.introduced(wire::InstallSnapshotResponse {
-            vote: Some(vote_to_proto(&response.vote)),
+            vote: Some(vote_to_proto(&own_vote)),
         })
     }
 
@@ -551,6 +568,7 @@ impl RaftService for PeerService {
             known_instance: known.map(|i| i.to_vec().into()).unwrap_or_default(),
             command_version: Command::VERSION,
         })
+        .map(addresses::with_run)
     }
 
     async fn get_voter_report(

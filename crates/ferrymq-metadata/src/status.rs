@@ -1,9 +1,10 @@
 //! How a cluster and its nodes are.
 
 use futures::future::join_all;
-use openraft::{Instant as _, RaftMetrics, ServerState};
+use openraft::{RaftMetrics, ServerState};
 
 use crate::config::Member;
+use crate::consensus::Participant as _;
 use crate::handle::Inner;
 use crate::types::TypeConfig;
 
@@ -88,11 +89,9 @@ pub(crate) fn known(inner: &Inner, metrics: &RaftMetrics<TypeConfig>) -> Cluster
     }
     let patience = inner.config.election_timeout.saturating_mul(2);
     let has_quorum = if metrics.current_leader == Some(own) {
-        let acknowledged = metrics.last_quorum_acked.as_ref();
-        // The only voter gets no acknowledgement while no learner answers.
-        voters == [own] || acknowledged.is_some_and(|at| at.elapsed() <= patience)
+        inner.elections().has_majority(metrics)
     } else {
-        metrics.current_leader.is_some() && inner.peers.heard_leader_within(patience)
+        metrics.current_leader.is_some() && inner.elections().leader_within(patience).is_some()
     };
     ClusterStatus {
         cluster: inner.config.cluster.clone(),

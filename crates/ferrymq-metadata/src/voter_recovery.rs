@@ -20,6 +20,7 @@ use ferrymq_store::StoreError;
 use ferrymq_voter::{Cause, LogPoint, Report, Step};
 
 use crate::config::Member;
+use crate::consensus::raise_term;
 use crate::handle::{Inner, PROBE_TIMEOUT};
 use crate::peers::{PeerClient, Peers};
 use crate::raft::log_point;
@@ -207,7 +208,6 @@ impl Inner {
         }
         // Any stronger cause explains the loss. Otherwise the voter's record has gone back with the log, and so may its vote have.
         if self.recovery.voter.recovery() <= Some(Cause::PowerCut) {
-            self.raft.runtime_config().elect(false);
             let doubted = self.recovery.write(Voter::distrust).await;
             self.recovery.begun.notify_one();
             doubted?;
@@ -219,11 +219,7 @@ impl Inner {
     pub(crate) async fn recover_voter(self: Arc<Self>) {
         loop {
             if self.recovery.voter.recovery().is_some() {
-                self.raft.runtime_config().elect(false);
                 self.finish_recovery().await;
-            }
-            if self.voter_problem().is_none() && !self.peers.removed().is_cancelled() {
-                self.raft.runtime_config().elect(true);
             }
             self.recovery.begun.notified().await;
         }
@@ -253,7 +249,7 @@ impl Inner {
                     break;
                 }
                 Step::RaiseTerm(term) => {
-                    self.raise_term(term).await;
+                    raise_term(self, term).await;
                     None
                 }
                 Step::Waiting(absent) => Some(format!(
@@ -303,16 +299,5 @@ impl Inner {
                 .map_or_else(|| format!("node {id}"), |m| m.name)
         };
         ids.iter().map(name).collect::<Vec<_>>().join(", ")
-    }
-
-    /// Stores a vote for nobody. The next review shows whether that worked.
-    async fn raise_term(&self, term: u64) {
-        let request = VoteRequest {
-            vote: Vote::new(term, NOBODY),
-            last_log_id: self.log_view.position().1,
-            // Overrides the lease of an earlier leader.
-            leadership_transfer: true,
-        };
-        drop(self.raft.vote(request).await);
     }
 }

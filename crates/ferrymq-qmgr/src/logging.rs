@@ -19,6 +19,11 @@ use crate::config::{LogConfig, LogFormat};
 
 pub(crate) use buffer::{FlushOnDrop, dropped_lines, problem};
 
+/// These parts of openraft log an unreachable peer, an interrupted change or a call during a stop as an error. Their callers handle
+/// those. A storage error and the failure of a group come from other parts, and are logged.
+const EXPECTED_RAFT_ERRORS: &str = "openraft::raft=off,openraft::core::heartbeat=off,\
+    openraft::core::sm::handle=off,openraft::replication::snapshot_transmitter=off";
+
 /// Starts logging to standard error. A second call changes nothing and says so with `false`.
 pub fn init(config: &LogConfig, node: &str) -> bool {
     let format = config.format.unwrap_or(if std::io::stderr().is_terminal() {
@@ -28,8 +33,7 @@ pub fn init(config: &LogConfig, node: &str) -> bool {
     });
     let level = config.level.as_deref().unwrap_or("info");
     // Libraries speak only when something is wrong with them.
-    // openraft reports a membership change that an election interrupts as an error, but its callers handle that.
-    let default = format!("warn,ferrymq={level},openraft::raft::api::management=off");
+    let default = format!("warn,ferrymq={level},{EXPECTED_RAFT_ERRORS}");
     let filter = EnvFilter::try_from_default_env()
         .unwrap_or_else(|_| EnvFilter::new(default))
         .add_directive(tracing_subscriber::filter::LevelFilter::ERROR.into());
@@ -182,6 +186,19 @@ fn escape(line: &mut String, text: &str) {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_the_expected_errors_of_openraft_are_hidden() {
+        let filter = EnvFilter::new(format!("error,{EXPECTED_RAFT_ERRORS}"));
+        let subscriber = tracing_subscriber::fmt().with_env_filter(filter).finish();
+        tracing::subscriber::with_default(subscriber, || {
+            use tracing::enabled;
+            assert!(!enabled!(target: "openraft::raft::raft_inner", Level::ERROR));
+            assert!(!enabled!(target: "openraft::replication::snapshot_transmitter", Level::ERROR));
+            assert!(enabled!(target: "openraft::core::raft_core", Level::ERROR));
+            assert!(enabled!(target: "openraft::core::sm::worker", Level::ERROR));
+        });
+    }
 
     #[test]
     fn sec_j2_one_event_is_one_line() {

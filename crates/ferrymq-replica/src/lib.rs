@@ -8,6 +8,7 @@
 mod command;
 mod fence;
 mod group;
+mod platform;
 mod storage;
 mod types;
 

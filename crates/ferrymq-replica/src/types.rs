@@ -26,6 +26,7 @@ openraft::declare_raft_types!(
         Node = ReplicaNode,
         Term = u64,
         LeaderId = raft::LeaderId,
+        AsyncRuntime = crate::platform::RaftRuntime,
 );
 
 impl raft::Group for TypeConfig {}

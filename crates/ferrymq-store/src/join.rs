@@ -96,6 +96,18 @@ impl Pressure {
         self.fraction() >= PUTS_REFUSED_ABOVE
     }
 
+    /// The bytes that puts may still take before it [is full](Self::is_full).
+    #[must_use]
+    pub fn room(&self) -> u64 {
+        #[allow(
+            clippy::cast_possible_truncation,
+            clippy::cast_sign_loss,
+            reason = "a part of the limit"
+        )]
+        let for_puts = (self.limit as f64 * PUTS_REFUSED_ABOVE) as u64;
+        for_puts.saturating_sub(self.used.saturating_add(self.reserved))
+    }
+
     /// Whether open units of work fill it before a checkpoint is due, which by default is at one half.
     #[must_use]
     pub fn awaits_commits(&self) -> bool {

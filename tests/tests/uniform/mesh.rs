@@ -12,8 +12,8 @@ use ferrymq_tests::warnings::NODE_STOPS;
 use nix::sys::signal::Signal;
 
 const COUNT: usize = 11;
-/// Four gossip neighbours call a node, and the leader of the definitions.
-const CALLERS_MAX: usize = 5;
+/// Four gossip neighbours call a node, and the leader of the definitions: once for entries and once for heartbeats.
+const CALLERS_MAX: usize = 6;
 const PASSWORD: &str = "a password for the console";
 
 fn curl(nodes: &Nodes, url: &str, arguments: &[&str]) -> String {

@@ -26,6 +26,7 @@ use ferrymq_store::{RecordLog, StoreError};
 use ferrymq_voter::{Found, LogPoint, OsHost};
 
 use crate::config::{LOG_QUEUE_MAX, PEER_MESSAGE_BYTES_MAX, REPLICATED_ENTRIES_MAX};
+use crate::consensus::is_new_vote;
 use crate::peers::lock;
 use crate::raft::log_point;
 use crate::shortage::Shortage;
@@ -219,9 +220,12 @@ impl RaftLogStorage<TypeConfig> for LogStorage {
     }
 
     async fn save_vote(&mut self, vote: &Vote) -> Result<(), io::Error> {
-        let (done, saved) = oneshot::channel();
-        self.ask(Job::Vote { vote: *vote, done }).await?;
-        saved.await.map_err(|_| stopped())??;
+        let stored = lock(&self.contents).vote;
+        if is_new_vote(stored, vote) {
+            let (done, saved) = oneshot::channel();
+            self.ask(Job::Vote { vote: *vote, done }).await?;
+            saved.await.map_err(|_| stopped())??;
+        }
         lock(&self.contents).vote = Some(*vote);
         Ok(())
     }

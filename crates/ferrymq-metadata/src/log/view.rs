@@ -22,6 +22,15 @@ impl LogView {
         (contents.vote, contents.last())
     }
 
+    /// Whether the log has the entry, or has purged its index.
+    pub(crate) fn has(&self, id: LogId) -> bool {
+        let contents = lock(&self.0);
+        contents
+            .purged
+            .is_some_and(|purged| id.index <= purged.index)
+            || (contents.entries.get(&id.index)).is_some_and(|entry| entry.log_id == id)
+    }
+
     /// The first of a leader's entries that differs from a committed entry of this log. `previous` precedes `entries`, and `applied`
     /// is the state machine's last entry. A deposed leader contradicts nothing, because it may lack committed entries.
     pub(crate) fn contradiction(

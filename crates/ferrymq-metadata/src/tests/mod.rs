@@ -1,6 +1,8 @@
 //! Storage in memory that can crash, and commands to fill it with.
 
 mod codec;
+mod follower;
+mod full_log;
 mod identity;
 mod log;
 mod node;

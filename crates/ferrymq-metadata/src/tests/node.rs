@@ -258,13 +258,3 @@ async fn the_status_shows_an_unfinished_change_of_members() {
     metadata.wait_status(LONG, is_shown).await.unwrap();
     metadata.shutdown().await;
 }
-
-#[test]
-fn an_election_begins_between_one_and_two_election_timeouts() {
-    let raft = crate::handle::raft_config(&config(Path::new(""))).unwrap();
-    let lease = raft.election_timeout_max;
-    for wait in [raft.election_timeout_min, raft.election_timeout_max] {
-        assert!((1000..=2000).contains(&(lease + wait)));
-    }
-    assert!(raft.quorum_loss_probe_interval.is_some());
-}

@@ -1,6 +1,5 @@
 //! The leader's pipelined stream of entries to one follower.
 
-use std::collections::VecDeque;
 use std::pin::Pin;
 use std::time::Duration;
 
@@ -11,17 +10,12 @@ use tokio::sync::watch;
 use tokio::time::{Instant, Sleep, sleep_until};
 use tonic::Streaming;
 
+use ferrymq_metadata::consensus::Window;
 use ferrymq_proto::replica_v1 as pb;
 
 use super::link::call;
 use super::network::Peer;
 use super::wire::{Append, Appended, append_to_proto, appended_from_proto};
-use crate::types::LogId;
-
-/// No more is read from the log while this much is unacknowledged. It bounds the memory that a slow follower costs.
-const WINDOW_BYTES: usize = 8 << 20;
-/// A follower that is this many requests behind gets fewer and larger ones.
-const WINDOW_REQUESTS: usize = 32;
 
 /// How long a new commit index waits for entries to travel with.
 const COMMIT_NOTICE_DELAY: Duration = Duration::from_millis(5);
@@ -50,40 +44,6 @@ fn paced(
         },
     );
     requests.boxed()
-}
-
-/// The unacknowledged requests, as their last log id and size.
-#[derive(Debug, Default)]
-struct Window {
-    requests: VecDeque<(Option<LogId>, usize)>,
-    bytes: usize,
-}
-
-impl Window {
-    fn is_empty(&self) -> bool {
-        self.requests.is_empty()
-    }
-
-    fn has_room(&self) -> bool {
-        self.bytes < WINDOW_BYTES && self.requests.len() < WINDOW_REQUESTS
-    }
-
-    fn push(&mut self, last: Option<LogId>, bytes: usize) {
-        self.requests.push_back((last, bytes));
-        self.bytes += bytes;
-    }
-
-    /// Removes the oldest request, and returns whether openraft may be told of its success.
-    ///
-    /// openraft matches responses by log id, and would take this one as the response to later requests without entries too. A
-    /// response that waited in a socket while the leader was paused would then prove leadership after the pause.
-    fn acknowledge(&mut self) -> bool {
-        let Some((last, bytes)) = self.requests.pop_front() else {
-            return false;
-        };
-        self.bytes -= bytes;
-        self.requests.front().is_none_or(|(next, _)| *next != last)
-    }
 }
 
 /// Gives a *spare* follower fewer and larger requests, which saves it and the leader most of their syncs and system calls.
@@ -223,16 +183,6 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_response_is_withheld_while_a_later_request_ends_at_the_same_entry() {
-        let mut window = Window::default();
-        for index in [1, 2, 2, 2, 3] {
-            window.push(Some(LogId::new_term_index(1, index)), 0);
-        }
-        let passed = [(); 5].map(|()| window.acknowledge());
-        assert_eq!(passed, [true, false, false, true, true]);
-    }
-
-    #[test]
     fn a_follower_rests_only_while_it_is_caught_up_and_commits_do_not_need_it() {
         let (mut rest, now) = (Rest::default(), Instant::now());
         rest.sent(Some(7), Some(7), now);
@@ -248,18 +198,5 @@ mod tests {
         assert!(rest.until(now).is_some());
         rest.acknowledged(9, 9);
         assert_eq!(rest.until(now), None, "the commit waited for it");
-    }
-
-    #[test]
-    fn the_window_limits_both_bytes_and_requests() {
-        for (bytes, expected) in [(1 << 20, 8), (1, 32)] {
-            let mut window = Window::default();
-            while window.has_room() {
-                window.push(None, bytes);
-            }
-            assert_eq!(window.requests.len(), expected);
-            window.acknowledge();
-            assert!(window.has_room());
-        }
     }
 }

@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, sleep, timeout};
-use tonic::transport::Channel;
 use tonic::{Code, Request, Response, Status, Streaming};
 
 use ferrymq_proto::replica_v1 as pb;
@@ -14,6 +13,7 @@ use ferrymq_proto::replica_v1::batch_service_client::BatchServiceClient;
 use super::heartbeat::LastTime;
 use super::link::Link;
 use super::wire::{Address, MESSAGE_BYTES_MAX};
+use crate::platform::Channel;
 
 /// The calls of one request.
 pub(super) const BATCH_CALLS_MAX: usize = 512;

@@ -5,6 +5,8 @@ use std::time::Duration;
 
 use openraft::SnapshotPolicy;
 
+use ferrymq_metadata::consensus::Timing;
+
 use super::error::ReplicaError;
 
 /// The default of [`ReplicaConfig::election_timeout`].
@@ -52,14 +54,13 @@ impl ReplicaConfig {
         self.election_timeout / 4
     }
 
-    /// How long after a majority's last acknowledgement openraft accepts proposals.
-    pub(super) fn lease(&self) -> Duration {
-        self.election_timeout * 3 / 2
+    pub(super) fn timing(&self) -> Timing {
+        Timing::new(self.heartbeat_interval(), self.election_timeout * 3 / 2)
     }
 
     /// How long a replica may be silent before it counts as disconnected. By then its followers have started an election.
     pub(super) fn silence_max(&self) -> Duration {
-        self.lease() * 2
+        self.timing().silence_max()
     }
 
     /// How long a disk write or an append may make no progress.
@@ -71,24 +72,14 @@ impl ReplicaConfig {
         if !ELECTION_TIMEOUT_RANGE.contains(&self.election_timeout) {
             return Err(ReplicaError::ElectionTimeout(self.election_timeout));
         }
-        let millis = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
         openraft::Config {
             cluster_name: self.qmgr.clone(),
-            election_timeout_min: millis(self.election_timeout),
-            election_timeout_max: millis(self.lease()),
-            // `heartbeat::run` sets the pace. This is how long an answer may take, including the rest of its beat's work.
-            heartbeat_interval: millis(self.heartbeat_interval() * 2),
-            quorum_loss_probe_interval: Some(millis(self.silence_max())),
-            enable_pre_vote: Some(true),
-            enable_leader_restore: Some(false),
-            // The monitor enables elections once it has looked for a group that supersedes this one.
-            enable_elect: false,
             // The store decides when to checkpoint and purge.
             snapshot_policy: SnapshotPolicy::Never,
             max_in_snapshot_log_to_keep: u64::MAX,
             broadcast_submitted_on_append: Some(true),
             backoff: "20ms 20ms 20ms".to_owned(),
-            ..openraft::Config::default()
+            ..self.timing().raft_config()
         }
         .validate()
         .map_err(ReplicaError::start)

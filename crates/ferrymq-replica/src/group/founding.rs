@@ -6,11 +6,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::SystemTime;
 
 use openraft::storage::{RaftLogReader as _, RaftLogStorage as _, RaftLogStorageExt as _};
 use openraft::{EntryPayload, LogIdOptionExt as _};
 
+use crate::platform::unix_seconds;
 use crate::types::{Entry, LogId, Members, ReplicaNode, Vote};
 use crate::{Command, ReplicaStore};
 
@@ -72,11 +72,7 @@ pub(super) async fn prepare(
         Start::Force => true,
     };
     if founds {
-        let now = SystemTime::UNIX_EPOCH
-            .elapsed()
-            .unwrap_or_default()
-            .as_secs();
-        let group = now.max(superseded.max(term >> TERM_BITS) + 1);
+        let group = unix_seconds().max(superseded.max(term >> TERM_BITS) + 1);
         term = group
             .checked_mul(1 << TERM_BITS)
             .ok_or_else(|| io::Error::other("the system clock is past the year 2106"))?;

@@ -10,19 +10,18 @@ use futures::FutureExt as _;
 use futures::future::{BoxFuture, Shared};
 use tokio::time::Instant;
 use tonic::metadata::MetadataMap;
-use tonic::transport::Channel;
 use tonic::{Code, Extensions, Request, Response, Status};
 
 use ferrymq_metadata::{Connecting, Metadata, with_cause};
 use ferrymq_proto::replica_v1 as pb;
 use ferrymq_proto::replica_v1::replica_service_client::ReplicaServiceClient;
-use ferrymq_transport::Activity;
 
 use super::answer::Answer;
 use super::batch::Control;
 use super::heartbeat::LastTime;
 use super::lock;
 use super::wire::{Address, MESSAGE_BYTES_MAX};
+use crate::platform::{Activity, Channel, connect};
 
 /// How long a node has to describe its replica, connecting included.
 pub(super) const DESCRIBE_TIMEOUT: Duration = Duration::from_secs(2);
@@ -87,7 +86,7 @@ impl Link {
         let mut connection = lock(&self.connection);
         let opening = connection.get_or_insert_with(|| {
             let activity = self.activity.clone().unwrap_or_default();
-            let task = tokio::spawn(activity.watch(self.transport.connect(self.node)));
+            let task = tokio::spawn(activity.watch(connect(&*self.transport, self.node)));
             let opened = task.map(|joined| match joined {
                 Ok(connected) => connected.map_err(|error| with_cause(error.as_ref())),
                 Err(error) => Err(error.to_string()),

@@ -14,6 +14,7 @@ mod beat;
 mod comparison;
 mod config;
 mod contacts;
+mod elections;
 mod error;
 mod founding;
 mod heartbeat;
@@ -27,9 +28,10 @@ mod registry;
 mod replica;
 mod service;
 mod snapshot;
+mod standby_disks;
 mod status;
 #[cfg(test)]
-mod tests;
+crate::platform::unless_simulated! { mod tests; }
 mod view;
 mod wire;
 

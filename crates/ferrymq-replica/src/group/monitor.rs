@@ -21,7 +21,7 @@ use super::recovery::{Recovery, raise_term};
 use super::replica::Replica;
 use super::status::{GroupStatus, MemberStatus};
 use super::view::{Polled, View};
-use super::{Metrics, comparison};
+use super::{Metrics, comparison, standby_disks};
 use crate::types::{LogId, ReplicaNode};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
@@ -57,6 +57,7 @@ pub(super) async fn run(replica: &Replica) -> Ended {
         ended = monitor.run() => ended,
         Err(error) = follow_purges(replica) => Ended::Failed(error.to_string()),
         never = Box::pin(comparison::run(replica)) => match never {},
+        never = Box::pin(standby_disks::run(replica)) => match never {},
     };
     let store = &replica.local().store;
     if store.divergence().is_some() {
@@ -218,9 +219,7 @@ impl Monitor<'_> {
         local.agreement.retain(|id| members.get_node(&id).is_some());
         // Replicas that return after a forced recovery must learn of it before they elect a leader among themselves.
         self.has_polled_all |= self.polled.len() == others.len();
-        replica.raft().runtime_config().elect(
-            self.has_polled_all && replica.is_electable() && !replica.is_barred() && !defers,
-        );
+        replica.clear_for_election(self.has_polled_all && !defers);
         for node in others {
             if poll && self.polling.insert(node) {
                 self.polls

@@ -15,6 +15,7 @@ use openraft::raft::{
 };
 use openraft::type_config::alias::SnapshotOf;
 
+use ferrymq_metadata::consensus::VOTE_TIMEOUT;
 use ferrymq_metadata::raft;
 use ferrymq_proto::replica_v1 as pb;
 
@@ -120,7 +121,7 @@ impl Peer {
         self.check(request.vote.leader_id.term, result)
     }
 
-    async fn request_vote(
+    pub(super) async fn request_vote(
         &self,
         request: VoteRequest<TypeConfig>,
         pre_vote: bool,
@@ -129,8 +130,7 @@ impl Peer {
             request: Some(raft::vote_request_to_proto(&request)),
             pre_vote,
         };
-        let timeout = self.local.config.stall_max();
-        let call = call!(self.control.link, vote(message), timeout);
+        let call = call!(self.control.link, vote(message), VOTE_TIMEOUT);
         let response = call.await.map_err(unreachable)?.response;
         let response = response.and_then(raft::vote_response_from_proto);
         response.ok_or_else(|| unreachable(invalid("vote")))
@@ -184,6 +184,9 @@ impl NetStreamAppend<TypeConfig> for Peer {
         let peer = &*self;
         async move {
             if peer.sends_heartbeats {
+                if peer.local.elections.pauses_heartbeats() {
+                    return Ok(stream::empty().boxed());
+                }
                 let results = input.then(move |request| peer.heartbeat(request));
                 return Ok(results.map(|result| result.map_err(unreachable)).boxed());
             }
@@ -211,14 +214,6 @@ impl NetVote<TypeConfig> for Peer {
         _: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RpcError> {
         self.request_vote(request, false).await
-    }
-
-    async fn pre_vote(
-        &mut self,
-        request: VoteRequest<TypeConfig>,
-        _: RPCOption,
-    ) -> Result<VoteResponse<TypeConfig>, RpcError> {
-        self.request_vote(request, true).await
     }
 }
 
@@ -262,8 +257,8 @@ impl NetTransferLeader<TypeConfig> for Peer {
             to: *request.to_node_id(),
             last: request.last_log_id().map(log_id_to_proto),
         };
-        let timeout = self.local.config.stall_max();
-        let call = call!(self.control.link, transfer_leader(message), timeout);
+        self.local.elections.note_handover(*request.from_leader());
+        let call = call!(self.control.link, transfer_leader(message), VOTE_TIMEOUT);
         call.await.map(|_| Ok(())).map_err(unreachable)
     }
 }

@@ -11,7 +11,7 @@ use openraft::impls::ProgressResponder;
 use openraft::raft::ClientWriteResult;
 use openraft::type_config::alias::OneshotReceiverOf;
 use openraft::vote::RaftLeaderId as _;
-use openraft::{LinearizerOption, ReadPolicy, ServerState};
+use openraft::{ReadPolicy, ServerState};
 use tokio::sync::{mpsc, watch};
 use tokio::time::{Instant, sleep, sleep_until};
 use tokio_util::sync::{CancellationToken, DropGuard};
@@ -22,7 +22,7 @@ use ferrymq_types::{Epoch, Position, WriteSet};
 use super::Metrics;
 use super::beat::next_beat;
 use super::replica::Replica;
-use super::view::quorum_age;
+use super::status::{GroupStatus, Role};
 use crate::types::{Reply, TypeConfig, Vote};
 use crate::{AppliedState, Command};
 
@@ -94,19 +94,18 @@ impl Leader {
         }
     }
 
-    fn quorum_age(&self, metrics: &Metrics) -> Result<Duration, Deposed> {
+    fn has_majority(&self, metrics: &Metrics) -> Result<bool, Deposed> {
         if metrics.state != ServerState::Leader || metrics.vote != self.vote {
             return Err(Deposed::NotLeader);
         }
-        Ok(quorum_age(metrics))
+        Ok(self.replica.local().elections.has_majority(metrics))
     }
 
-    /// Waits while the lease is about to expire: openraft would refuse the entry, and a short stall would depose the leader.
+    /// Waits for a majority: openraft refuses the entries of a leader that none has answered yet.
     async fn propose(&self, command: Command) -> Result<Outcome, Deposed> {
         let raft = self.replica.raft();
-        let age_max = self.replica.local().config.election_timeout;
         let mut metrics = raft.metrics();
-        while self.quorum_age(&metrics.borrow_watched())? > age_max {
+        while !self.has_majority(&metrics.borrow_watched())? {
             metrics.changed().await.map_err(|_| Deposed::Stopped)?;
         }
         let (responder, outcome) = ProgressResponder::complete_only();
@@ -163,9 +162,11 @@ impl Leader {
             tickets.changed().await.map_err(|_| Deposed::Stopped)?;
             let ticket = *tickets.borrow_and_update();
             self.replica.local().last_proof.set(Instant::now());
-            let option = LinearizerOption::from(ReadPolicy::ReadIndex)
-                .with_wait_timeout(self.replica.local().config.stall_max());
-            let proof = self.replica.raft().get_read_linearizer(option).await;
+            let proof = self
+                .replica
+                .raft()
+                .get_read_linearizer(ReadPolicy::ReadIndex)
+                .await;
             let proof = proof.map_err(|_| Deposed::NotLeader)?;
             if proof.read_log_id().committed_leader_id().term != self.vote.leader_id.term {
                 return Err(Deposed::NotLeader);
@@ -178,16 +179,18 @@ impl Leader {
     async fn supervise(&self) -> Result<Infallible, Deposed> {
         let config = &self.replica.local().config;
         let mut server = self.replica.raft().server_metrics();
-        let (mut last_applied, mut progress_at) = (None, Instant::now());
+        let (mut last_applied, mut progress_at) = (None, Duration::ZERO);
         loop {
             let metrics = self.replica.metrics();
-            if self.quorum_age(&metrics)? >= config.silence_max() {
+            let now = self.replica.local().elections.running_time();
+            if !self.has_majority(&metrics)? {
                 return Err(Deposed::NoQuorum);
             }
             if metrics.last_applied != last_applied || last_applied >= metrics.local_committed {
-                (last_applied, progress_at) = (metrics.last_applied, Instant::now());
-            } else if progress_at.elapsed() > config.stall_max()
-                && self.replica.transfer(None).await.is_ok()
+                (last_applied, progress_at) = (metrics.last_applied, now);
+            } else if now - progress_at > config.stall_max()
+                && let Some(node) = unstalled_successor(&self.replica.status())
+                && self.replica.transfer(Some(node)).await.is_ok()
             {
                 return Err(Deposed::Stalled);
             }
@@ -197,6 +200,19 @@ impl Leader {
             }
         }
     }
+}
+
+/// The node to which a leader that cannot apply its entries hands over. There is none unless its own disk holds work up: most
+/// of the other voters that answer must be healthy and have applied more.
+fn unstalled_successor(status: &GroupStatus) -> Option<u64> {
+    let own = status.member(status.node)?.copy?.position;
+    let members = status.members.iter();
+    let others = members.filter(|member| member.role == Role::Replica && member.connected);
+    let mut ahead = others.clone().filter(|member| {
+        member.sick.is_none() && member.copy.is_none_or(|copy| copy.position > own)
+    });
+    let is_most = ahead.clone().count() > others.count() / 2;
+    Some(ahead.find(|member| is_most && member.electable)?.node)
 }
 
 struct Batch<T> {
@@ -374,5 +390,42 @@ impl Proposer {
     #[must_use]
     pub fn is_congested(&self) -> bool {
         self.uncommitted.bytes.load(Ordering::Relaxed) >= UNCOMMITTED_BYTES_MAX
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::status::{CopyStatus, MemberStatus};
+    use super::*;
+
+    /// One letter for each node: the leader, and others that are ahead, equally far, ahead but sick, or down.
+    fn successor(nodes: &str) -> Option<u64> {
+        let members = (1..).zip(nodes.chars()).map(|(node, state)| MemberStatus {
+            node,
+            role: if state == 'L' {
+                Role::Active
+            } else {
+                Role::Replica
+            },
+            connected: state != 'd',
+            electable: true,
+            sick: (state == 's').then(String::new),
+            copy: Some(CopyStatus {
+                position: u64::from("as".contains(state)),
+                ..CopyStatus::default()
+            }),
+            ..MemberStatus::default()
+        });
+        unstalled_successor(&GroupStatus {
+            node: 1,
+            members: members.collect(),
+            ..GroupStatus::default()
+        })
+    }
+
+    #[test]
+    fn a_stalled_leader_hands_over_only_if_the_others_are_not_stalled() {
+        assert_eq!(["Laa", "Lda", "Lsaaa"].map(successor), [2, 3, 3].map(Some));
+        assert_eq!(["L", "Lee", "Lae", "Las", "Ldd"].map(successor), [None; 5]);
     }
 }

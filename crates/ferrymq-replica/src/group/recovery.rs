@@ -4,14 +4,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use openraft::async_runtime::WatchReceiver as _;
-use openraft::raft::VoteRequest;
 use tonic::Status;
 use tracing::{info, warn};
 
+use ferrymq_metadata::consensus;
 use ferrymq_voter::{Cause, LogPoint, Report, Step};
 
 use super::Metrics;
 use super::answer::Answer;
+use super::elections::Member;
 use super::replica::Replica;
 use super::view::Polled;
 use super::wire::UNUSABLE;
@@ -195,12 +196,5 @@ impl Recovery {
 
 /// Stores a vote for nobody, so that Raft refuses every leader and candidate of an earlier term.
 pub(super) async fn raise_term(replica: &Replica, term: u64) {
-    let request = VoteRequest {
-        vote: Vote::new(term, NOBODY),
-        last_log_id: replica.local().store.last_entry(),
-        // The stored vote may name a leader, whose lease would make Raft refuse.
-        leadership_transfer: true,
-    };
-    // Only a Raft that has stopped fails, and the monitor notices that.
-    drop(replica.raft().vote(request).await);
+    consensus::raise_term(&Member(replica), term).await;
 }

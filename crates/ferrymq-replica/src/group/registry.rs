@@ -7,6 +7,7 @@ use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 
 use ferrymq_metadata::Metadata;
+use ferrymq_metadata::consensus::Elections;
 use ferrymq_proto::replica_v1::batch_service_server::BatchServiceServer;
 
 use super::agreement::Agreement;
@@ -15,12 +16,13 @@ use super::config::ReplicaConfig;
 use super::contacts::Contacts;
 use super::error::ReplicaError;
 use super::founding::{self, Start};
-use super::heartbeat::{self, LastTime};
+use super::heartbeat::LastTime;
 use super::link::{Links, Transport};
 use super::replica::{Local, Replica};
 use super::service::{self, PeerService, ReplicaServer};
+use super::standby_disks::StandbyDisks;
 use super::status::GroupStatus;
-use super::{lock, monitor};
+use super::{elections, lock, monitor};
 use crate::ReplicaStore;
 
 /// Whether other nodes have a group for a queue manager.
@@ -113,6 +115,7 @@ impl Replicas {
         }
         let group = founding::prepare(&store, node, start, superseded).await;
         let local = Local {
+            elections: Elections::new(config.timing(), store.replica_id()),
             config,
             node,
             group: group.map_err(ReplicaError::start)?,
@@ -121,13 +124,13 @@ impl Replicas {
             names: self.names.clone(),
             contacts: Contacts::default(),
             agreement: Agreement::default(),
-            last_heartbeat: LastTime::default(),
+            standby_disks: StandbyDisks::default(),
             last_proof: LastTime::default(),
         };
         let replica = Box::pin(Replica::new(local, raft_config)).await?;
         lock(&self.unusable).remove(&qmgr);
         lock(&self.running).insert(qmgr.clone(), replica.clone());
-        tokio::spawn(heartbeat::run(replica.clone()));
+        tokio::spawn(elections::run(replica.clone()));
         let (running, monitored) = (Arc::clone(&self.running), replica.clone());
         tokio::spawn(async move {
             let ended = Box::pin(monitor::run(&monitored)).await;

@@ -11,9 +11,10 @@ use futures::stream::FuturesUnordered;
 use openraft::async_runtime::WatchReceiver as _;
 use openraft::{LogIdOptionExt as _, ServerState};
 use tokio::sync::{Notify, watch};
-use tokio::time::{Instant, timeout};
+use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
+use ferrymq_metadata::consensus::Elections;
 use ferrymq_types::BodyId;
 
 use super::agreement::Agreement;
@@ -28,10 +29,11 @@ use super::network::{Network, Peer};
 use super::proposer::Leadership;
 use super::registry::NodeNames;
 use super::snapshot::Incoming;
+use super::standby_disks::StandbyDisks;
 use super::status::{GroupStatus, SpaceProblem};
 use super::{Metrics, Raft, lock};
 use crate::ReplicaStore;
-use crate::types::Vote;
+use crate::types::TypeConfig;
 
 /// The parts of a replica that exist before Raft does, shared with its network.
 pub(super) struct Local {
@@ -43,8 +45,8 @@ pub(super) struct Local {
     pub(super) names: NodeNames,
     pub(super) contacts: Contacts,
     pub(super) agreement: Agreement,
-    /// When the last heartbeat arrived that Raft accepted.
-    pub(super) last_heartbeat: LastTime,
+    pub(super) standby_disks: StandbyDisks,
+    pub(super) elections: Elections<TypeConfig>,
     /// When a reply last asked for proof of leadership.
     pub(super) last_proof: LastTime,
 }
@@ -77,8 +79,8 @@ struct Inner {
     obstacle: Mutex<Option<String>>,
     /// The names of the nodes that its recovery waits for.
     awaited: Mutex<String>,
-    /// The highest term in which a leader has called, and when it last did.
-    leader_contact: Mutex<Option<(u64, Instant)>>,
+    /// Whether the other replicas give no reason against standing for election.
+    is_cleared: AtomicBool,
     /// Ends the current [`Leadership`].
     leadership: Mutex<CancellationToken>,
     status: watch::Sender<GroupStatus>,
@@ -115,7 +117,7 @@ impl Replica {
             electable: AtomicBool::new(true),
             obstacle: Mutex::default(),
             awaited: Mutex::default(),
-            leader_contact: Mutex::default(),
+            is_cleared: AtomicBool::new(false),
             leadership: Mutex::default(),
             status: watch::Sender::new(GroupStatus {
                 node: local.node,
@@ -205,7 +207,11 @@ impl Replica {
         if to_node == Some(self.local().node) {
             return Ok(self.local().node);
         }
-        let time = self.local().config.silence_max();
+        // The other disks may be slow too, and the successor's election needs several syncs.
+        let time = match self.local().store.health().slow {
+            Some(_) => self.local().config.stall_max(),
+            None => self.local().config.silence_max(),
+        };
         let successor = timeout(time, self.find_successor(to_node)).await;
         let (replica, node) = successor.ok().flatten().ok_or(ReplicaError::NoSuccessor)?;
         let triggered = self.raft().trigger().transfer_leader(replica).await;
@@ -345,14 +351,14 @@ impl Replica {
         }
     }
 
-    pub(super) fn note_leader_contact(&self, vote: &Vote) {
-        let mut contact = lock(&self.0.leader_contact);
-        *contact = (*contact).max(Some((vote.leader_id.term, Instant::now())));
+    pub(super) fn clear_for_election(&self, is_cleared: bool) {
+        if !self.0.is_cleared.swap(is_cleared, Ordering::Relaxed) && is_cleared {
+            self.local().elections.wake();
+        }
     }
 
-    pub(super) fn hears_leader(&self) -> bool {
-        let contact = *lock(&self.0.leader_contact);
-        contact.is_some_and(|(_, at)| at.elapsed() < self.local().config.silence_max())
+    pub(super) fn may_stand(&self) -> bool {
+        self.0.is_cleared.load(Ordering::Relaxed) && self.is_electable() && !self.is_barred()
     }
 
     pub(super) async fn changed(&self) {

@@ -1,25 +1,25 @@
 //! The server side of the replica protocol.
 
 use std::io;
-use std::time::Duration;
 
 use bytes::Bytes;
 use futures::stream::{BoxStream, FuturesUnordered};
 use futures::{StreamExt as _, stream};
 use tonic::{Request, Response, Status, Streaming};
 
-use ferrymq_metadata::{raft, with_cause};
+use ferrymq_metadata::{consensus, raft, with_cause};
 use ferrymq_proto::replica_v1 as pb;
 use ferrymq_proto::replica_v1::batch_service_server::{BatchService, BatchServiceServer};
 use ferrymq_proto::replica_v1::replica_service_server::{ReplicaService, ReplicaServiceServer};
-use ferrymq_store::Pressure;
 use ferrymq_types::BodyId;
 
 use super::batch::BATCH_CALLS_MAX;
 use super::comparison;
+use super::elections::Member;
 use super::registry::Replicas;
 use super::replica::Replica;
 use super::snapshot::blocking;
+use super::standby_disks::DiskReport;
 use super::wire::{
     Address, Append, CHUNK_BYTES, MESSAGE_BYTES_MAX, UNUSABLE, append_from_proto, invalid, log_ids,
     required_vote, stopped,
@@ -146,16 +146,6 @@ impl BatchService for PeerService {
     }
 }
 
-/// Bytes per second that a follower accepts just before its journal is full.
-const SLOWEST_RATE: f64 = 4.0 * 1024.0 * 1024.0;
-
-/// Slows entries to the pace of a follower's checkpoints. If the majority depends on it, the leader would otherwise go from full speed
-/// to refusing puts.
-fn append_delay(pressure: Pressure, bytes: usize) -> Option<Duration> {
-    let seconds = pressure.slowdown().clamp(0.0, 1.0) * bytes as f64 / SLOWEST_RATE;
-    (seconds >= 0.001).then(|| Duration::from_secs_f64(seconds.min(1.0)))
-}
-
 /// The next request of a stream, once the store has room for it: any storage error would stop Raft.
 async fn next_append(
     replica: &Replica,
@@ -163,22 +153,18 @@ async fn next_append(
 ) -> Option<Append> {
     let local = replica.local();
     let message = requests.message().await.ok()??;
-    let bytes = message.entries.iter().map(Bytes::len).sum();
-    if let Some(delay) = append_delay(local.store.pressure(0), bytes) {
-        tokio::time::sleep(delay).await;
-    }
     match append_from_proto(message) {
         Ok(request) => {
             replica
                 .check_leader(&request.vote, log_ids(&request))
                 .ok()?;
+            consensus::hear_leader(&Member(replica), request.vote);
             if !request.entries.is_empty() {
                 // The leader gives the stream up after this time and opens another.
                 let room =
                     tokio::time::timeout(local.config.stall_max(), local.store.wait_for_room());
                 room.await.ok()?;
             }
-            replica.note_leader_contact(&request.vote);
             Some(request)
         }
         Err(status) => {
@@ -201,8 +187,8 @@ async fn install(replica: Replica, transfer: u64, vote: Vote) -> Result<Vote, St
         Ok(snapshot) => {
             let checked = replica.check_leader(&vote, snapshot.meta.last_log_id);
             checked.map_err(|refusal| refusal.message().to_owned())?;
-            let installed = replica.raft().install_full_snapshot(vote, snapshot).await;
-            Ok(installed.map_err(|e| e.to_string())?.vote)
+            let installed = consensus::install_snapshot(replica.raft(), vote, snapshot).await;
+            installed.map_err(|e| e.to_string())
         }
         Err(error) => {
             // The next attempt must not resume a damaged file.
@@ -258,9 +244,9 @@ impl ReplicaService for PeerService {
         let request = raft::vote_request_from_proto(request).ok_or_else(|| invalid("vote"))?;
         replica.check_candidate(&request.vote, request.last_log_id)?;
         let response = if message.pre_vote {
-            replica.raft().pre_vote(request).await
+            Ok(consensus::pre_vote(&Member(&replica), &request))
         } else {
-            replica.raft().vote(request).await
+            consensus::vote(&Member(&replica), request).await
         };
         let response = response.map_err(stopped)?;
         Ok(Response::new(pb::VoteResponse {
@@ -281,7 +267,7 @@ impl ReplicaService for PeerService {
             message.to,
             message.last.as_ref().map(log_id_from_proto),
         );
-        let handled = replica.raft().handle_transfer_leader(request).await;
+        let handled = consensus::transfer_leader(&Member(&replica), request).await;
         handled
             .map_err(stopped)?
             .map_err(|refusal| Status::aborted(refusal.to_string()))?;
@@ -332,9 +318,9 @@ impl ReplicaService for PeerService {
         request: Request<pb::DescribeRequest>,
     ) -> Result<Response<pb::DescribeResponse>, Status> {
         let (replica, _) = self.find(request).await?;
-        Ok(Response::new(
-            replica.answer(None).description.unwrap_or_default(),
-        ))
+        let mut response = Response::new(replica.answer(None).description.unwrap_or_default());
+        DiskReport::of(&replica.local().store).add_to(response.metadata_mut());
+        Ok(response)
     }
 
     async fn inspect(
@@ -373,26 +359,5 @@ impl ReplicaService for PeerService {
                 .map(|data| Ok(pb::FetchBodyResponse { data }))
                 .boxed(),
         ))
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_filling_journal_slows_large_appends() {
-        let millis = |used, bytes| {
-            let pressure = Pressure {
-                used,
-                reserved: 0,
-                limit: 100,
-            };
-            append_delay(pressure, bytes).map(|delay| delay.as_millis())
-        };
-        assert_eq!(millis(75, 1 << 20), None);
-        assert_eq!(millis(80, 1 << 20), Some(83));
-        assert_eq!(millis(100, 1 << 20), Some(250));
-        assert_eq!(millis(100, 1 << 10), None);
     }
 }

@@ -1,10 +1,10 @@
 //! Derives a group's state from Raft's metrics and the other nodes' descriptions.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
 
-use openraft::{Instant as _, LogIdOptionExt as _, LogIndexOptionExt as _, ServerState};
+use openraft::{Instant as _, LogIdOptionExt as _, LogIndexOptionExt as _};
 
+use ferrymq_metadata::consensus::has_committed_in_term;
 use ferrymq_proto::replica_v1 as pb;
 
 use super::Metrics;
@@ -19,18 +19,6 @@ use crate::types::{LogId, Members};
 
 /// The result of the last poll of each other node.
 pub(super) type Polled = BTreeMap<u64, Result<Answer, String>>;
-
-/// The time since a leader sent the last request that a majority has acknowledged.
-pub(super) fn quorum_age(metrics: &Metrics) -> Duration {
-    let voters = metrics.membership_config.membership().get_joint_config();
-    if voters.iter().flatten().all(|id| *id == metrics.id) {
-        return Duration::ZERO;
-    }
-    metrics
-        .last_quorum_acked
-        .as_ref()
-        .map_or(Duration::MAX, |at| at.elapsed())
-}
 
 /// What a replica knows at one moment.
 pub(super) struct View<'a> {
@@ -82,8 +70,7 @@ impl<'a> View<'a> {
     }
 
     fn leads(&self) -> bool {
-        self.metrics.state == ServerState::Leader
-            && quorum_age(self.metrics) < self.replica.local().config.silence_max()
+        self.replica.local().elections.has_majority(self.metrics)
     }
 
     fn matched(&self, replica: u64) -> Option<LogId> {
@@ -149,7 +136,7 @@ impl<'a> View<'a> {
     }
 
     pub(super) fn is_catching_up(&self, replica: u64) -> bool {
-        // Not by heartbeats: a replica does not acknowledge them while it installs a snapshot.
+        // Not by heartbeats: an older release does not acknowledge them while it installs a snapshot.
         self.answer_of(replica).is_some()
             && self.members().get_node(&replica).is_some()
             && self.leads()
@@ -183,7 +170,8 @@ impl<'a> View<'a> {
     }
 
     pub(super) fn next_change(&self) -> Option<Change> {
-        if !self.leads() || !self.is_membership_committed() {
+        if !self.leads() || !self.is_membership_committed() || !has_committed_in_term(self.metrics)
+        {
             return None;
         }
         membership::next_change(self.members(), &self.targets(), |id| self.is_in_sync(id))
@@ -248,8 +236,13 @@ impl<'a> View<'a> {
         if self.leads() {
             return Some(self.replica.local().node);
         }
-        let leader = self.metrics.current_leader;
-        let leader = leader.filter(|id| *id != self.metrics.id && self.replica.hears_leader())?;
+        // Raft's metrics name a new leader only once its vote is stored.
+        let local = self.replica.local();
+        let heard = local
+            .elections
+            .leader_within(local.config.silence_max())?
+            .leader_id;
+        let leader = (heard.term >= self.metrics.current_term).then_some(heard.voted_for)?;
         // An empty replica has no membership yet.
         let is_on = |node: &u64| {
             self.description(*node)

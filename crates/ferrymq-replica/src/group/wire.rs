@@ -4,6 +4,7 @@ use openraft::raft::{AppendEntriesRequest, StreamAppendResult};
 use tonic::Status;
 use tonic::metadata::MetadataMap;
 
+use ferrymq_metadata::consensus::commit_of_term;
 use ferrymq_metadata::{raft, with_cause};
 use ferrymq_proto::{raft_v1, replica_v1 as pb, storage_v1};
 
@@ -92,7 +93,9 @@ pub(super) fn append_to_proto(request: &Append) -> pb::AppendRequest {
         vote: Some(vote_to_proto(&request.vote)),
         previous: request.prev_log_id.as_ref().map(log_id_to_proto),
         entries: request.entries.iter().map(encode_entry).collect(),
-        leader_commit: request.leader_commit.as_ref().map(log_id_to_proto),
+        leader_commit: commit_of_term(&request.vote, request.leader_commit)
+            .as_ref()
+            .map(log_id_to_proto),
     }
 }
 
@@ -113,7 +116,7 @@ pub(super) fn append_from_proto(request: pb::AppendRequest) -> Result<Append, St
         vote,
         prev_log_id,
         entries,
-        leader_commit: request.leader_commit.as_ref().map(log_id_from_proto),
+        leader_commit: commit_of_term(&vote, request.leader_commit.as_ref().map(log_id_from_proto)),
     })
 }
 

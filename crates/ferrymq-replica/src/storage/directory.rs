@@ -11,6 +11,7 @@ use ferrymq_store::{
 
 use super::ReplicaOptions;
 use super::state_file::{self, Checkpoint, DurableState, StateFile};
+use crate::platform::random_id;
 
 pub(super) const JOURNAL: &str = "journal";
 pub(super) const ROWS: &str = "rows";
@@ -98,7 +99,7 @@ fn mark_as_replica<D: Disk>(
     journal: &Journal<D>,
     checkpoint: Checkpoint,
 ) -> Result<(), StoreError> {
-    let random = getrandom::u64().map_err(|e| {
+    let random = random_id().map_err(|e| {
         StoreError::io(
             "generate a replica id for",
             disk.path(""),

@@ -198,6 +198,11 @@ impl LogIndex {
         self.segments_from(self.released_end) * segment_bytes + self.end.1 + self.unwritten_bytes()
     }
 
+    /// The end of the journal in a running count of its bytes, with those that are yet to be written.
+    pub(super) fn journal_end(&self, segment_bytes: u64) -> u64 {
+        self.end.0 * segment_bytes + self.end.1 + self.unwritten_bytes()
+    }
+
     pub(super) fn unwritten_bytes(&self) -> u64 {
         self.bytes_from(self.written_end)
     }

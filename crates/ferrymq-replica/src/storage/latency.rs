@@ -1,8 +1,10 @@
 //! Tells a slow or hung disk from the durations of the log's writes.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use ferrymq_proto::slow_disk::SlowDisk;
+
+use crate::platform::Instant;
 
 /// A write that takes this long, with its sync, is slow.
 const SLOW: Duration = Duration::from_millis(500);
@@ -16,6 +18,8 @@ const RECOVERY: Duration = Duration::from_secs(10);
 #[derive(Debug, Default)]
 pub(super) struct Latency {
     writing_since: Option<Instant>,
+    /// The durations of the last writes, newest first.
+    recent: [Duration; 8],
     slow_writes: u32,
     /// While the disk counts as slow: from when on a fast write ends that.
     slow_until: Option<Instant>,
@@ -28,6 +32,8 @@ impl Latency {
 
     pub(super) fn end(&mut self, now: Instant) {
         let took = self.writing_since.take().map(|since| now - since);
+        self.recent.rotate_right(1);
+        self.recent[0] = took.unwrap_or_default();
         let Some(took) = took.filter(|took| *took >= SLOW) else {
             self.slow_writes = 0;
             self.slow_until.take_if(|until| now >= *until);
@@ -39,6 +45,13 @@ impl Latency {
         } else if took >= HUNG {
             self.slow_until = Some(now);
         }
+    }
+
+    /// The longest of the last writes, including the one under way.
+    pub(super) fn longest(&self, now: Instant) -> Duration {
+        let current = self.writing_since.map(|since| now - since);
+        let all = self.recent.into_iter().chain(current);
+        all.max().unwrap_or_default()
     }
 
     /// For the operator.

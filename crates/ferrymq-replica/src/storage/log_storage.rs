@@ -10,6 +10,8 @@ use openraft::OptionalSend;
 use openraft::storage::{IOFlushed, LogState, RaftLogReader, RaftLogStorage};
 use tokio::sync::oneshot;
 
+use ferrymq_metadata::consensus::is_new_vote;
+
 use super::index::Source;
 use super::lock;
 use super::shared::Shared;
@@ -65,7 +67,12 @@ impl RaftLogStorage<TypeConfig> for LogStorage {
     }
 
     async fn save_vote(&mut self, vote: &Vote) -> io::Result<()> {
-        self.change(Change::Vote(*vote)).await
+        let stored = *lock(&self.0.vote);
+        if is_new_vote(stored, vote) {
+            return self.change(Change::Vote(*vote)).await;
+        }
+        *lock(&self.0.vote) = Some(*vote);
+        Ok(())
     }
 
     async fn append<I>(&mut self, entries: I, done: IOFlushed<TypeConfig>) -> io::Result<()>

@@ -1,7 +1,6 @@
 //! The thread that schedules all work on a replica's row store: checkpoints, compactions, snapshots and the scrub.
 
-use std::sync::mpsc::Receiver;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use tokio::sync::oneshot;
 use tracing::info;
@@ -12,6 +11,7 @@ use super::scrub::Scrub;
 use super::shared::{Shared, Store};
 use super::snapshot::SnapshotFiles;
 use super::{directory, lock};
+use crate::platform::{Instant, mpsc, thread};
 use crate::types::{LogId, log_point};
 
 /// The journal and the disk are measured at least this often.
@@ -34,7 +34,7 @@ pub(super) enum AfterCheckpoint {
     Export(ReplyTo<SnapshotFiles>),
 }
 
-pub(super) fn run(shared: &Shared, requests: &Receiver<Request>) {
+pub(super) fn run(shared: &Shared, requests: &mpsc::Receiver<Request>) {
     let mut maintenance = Maintenance {
         shared,
         waiting: Vec::new(),
@@ -211,7 +211,7 @@ fn install(shared: &Shared, store: &mut Store, files: &SnapshotFiles) -> Result<
         shared
             .health
             .send_modify(|health| health.problem = Some(error.with_cause()));
-        std::thread::sleep(REVIEW_INTERVAL);
+        thread::sleep(REVIEW_INTERVAL);
     }
     crash_point("replica.install_swapped");
     store.store_mut().log_mut().reset(applied.clone());

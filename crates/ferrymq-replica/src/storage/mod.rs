@@ -24,20 +24,18 @@ mod writer;
 
 use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicBool;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, mpsc};
-use std::thread::{self, JoinHandle};
-use std::time::Instant;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use tokio::sync::{Notify, watch};
 use tracing::{debug, error, info};
 
-use ferrymq_journal::{JournalOptions, JournalRead, OsDisk};
+use ferrymq_journal::{JournalOptions, JournalRead};
 use ferrymq_store::{
     LogUsage, Pressure, QueueManagerStore, Reader, Recovered, StoreError, StoreOptions,
 };
-use ferrymq_store_rocksdb::{ManagedStore, RocksOptions, RocksRows, UpkeepTask};
+use ferrymq_store_rocksdb::{RocksOptions, UpkeepTask};
 use ferrymq_types::{Position, QueueManagerName};
-use ferrymq_voter::{OsHost, Voter};
+use ferrymq_voter::Voter;
 
 use self::applied_log::AppliedLog;
 use self::maintenance::{AfterCheckpoint, Request};
@@ -46,7 +44,8 @@ use self::shared::Shared;
 use self::snapshot::Snapshots;
 use self::state_machine::Snapshot;
 use crate::AppliedState;
-use crate::types::LogId;
+use crate::platform::{Instant, ManagedStore, OsDisk, OsHost, RocksRows, mpsc, thread};
+use crate::types::{LogId, Vote};
 
 pub(crate) use checksum::{Checksum, Checksums};
 pub use directory::{StoreKind, inspect};
@@ -255,6 +254,17 @@ impl ReplicaStore {
         }
     }
 
+    /// A running count of the journal bytes that entries have taken. Purges do not lower it.
+    pub(crate) fn journal_end(&self) -> u64 {
+        let log = &self.shared.log;
+        log.index().journal_end(log.segment_bytes())
+    }
+
+    /// How long the slowest of the log's last writes took.
+    pub(crate) fn write_time(&self) -> std::time::Duration {
+        lock(&self.shared.latency).longest(Instant::now())
+    }
+
     /// Whether it may have lost entries that it acknowledged, and has not caught up yet.
     #[must_use]
     pub fn is_recovering(&self) -> bool {
@@ -304,6 +314,16 @@ impl ReplicaStore {
     /// The term of the durable vote.
     pub(crate) fn voted_term(&self) -> u64 {
         lock(&self.shared.vote).map_or(0, |vote| vote.leader_id.term)
+    }
+
+    /// The stored vote.
+    pub(crate) fn vote(&self) -> Option<Vote> {
+        *lock(&self.shared.vote)
+    }
+
+    /// Whether the log has the entry, or has purged its index.
+    pub(crate) fn has_entry(&self, id: LogId) -> bool {
+        self.shared.log.index().has(id)
     }
 
     /// The last entry of the log, written or not.
@@ -406,7 +426,7 @@ impl ReplicaStore {
 #[derive(Debug)]
 struct Threads {
     shared: Arc<Shared>,
-    handles: Mutex<Vec<JoinHandle<()>>>,
+    handles: Mutex<Vec<thread::JoinHandle<()>>>,
 }
 
 impl Threads {
@@ -451,4 +471,4 @@ fn closed() -> StoreError {
 }
 
 #[cfg(test)]
-mod tests;
+crate::platform::unless_simulated! { mod tests; }

@@ -1,11 +1,12 @@
 //! Reads all stored bodies in the background. Nothing else reads them on a standby, so damage would stay unseen until a failover.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use ferrymq_store::{RowKey, RowStore as _, StoreError, Table};
 use ferrymq_types::BodyId;
 
 use super::ReplicaReader;
+use crate::platform::Instant;
 
 const FIRST_PASS_AFTER: Duration = Duration::from_secs(60);
 const PASS_PAUSE: Duration = Duration::from_secs(24 * 60 * 60);

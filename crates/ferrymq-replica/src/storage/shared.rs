@@ -3,14 +3,12 @@
 use std::io;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, mpsc};
+use std::sync::{Arc, Mutex};
 
 use tokio::sync::{Notify, oneshot, watch};
 use tracing::error;
 
-use ferrymq_journal::OsDisk;
 use ferrymq_store::StoreError;
-use ferrymq_store_rocksdb::ManagedStore;
 use ferrymq_types::QueueManagerName;
 use ferrymq_voter::Voter;
 
@@ -23,6 +21,7 @@ use super::snapshot::Snapshots;
 use super::writer::Write;
 use super::{ReplicaOptions, ReplicaReader, StoreHealth, closed, lock};
 use crate::AppliedState;
+use crate::platform::{ManagedStore, OsDisk, mpsc};
 use crate::types::Vote;
 
 pub(super) type Store = ManagedStore<AppliedLog<OsDisk>>;

@@ -8,12 +8,12 @@ use openraft::EntryPayload;
 use openraft::impls::leader_id_std::LeaderId;
 use openraft::vote::RaftLeaderId as _;
 
-use ferrymq_journal::{Disk, Journal, JournalOptions, OsDisk};
+use ferrymq_journal::{Disk, Journal, JournalOptions};
 use ferrymq_metadata::sim::{Entry, Payload, Store, Vote, body, failed, value_of};
 use ferrymq_store::conformance::message;
 use ferrymq_store::memory::{MemoryDisk, MemoryRows};
 use ferrymq_store::{LogSync as _, QueueManagerStore, RecoveredRow, StoreError, StoreOptions};
-use ferrymq_store_rocksdb::{RocksOptions, RocksRows};
+use ferrymq_store_rocksdb::RocksOptions;
 use ferrymq_types::{Epoch, Position, WriteSet};
 use ferrymq_voter::{Host, LogPoint, Voter};
 
@@ -24,6 +24,7 @@ use super::raft_log::RaftLog;
 use super::record::LogRecord;
 use super::state_file::{DurableState, StateFile};
 use crate::Command;
+use crate::platform::{OsDisk, RocksRows};
 use crate::types::{self, LogId, Members, ReplicaNode, log_point};
 
 /// One replica, with its rows in memory. Each value is a message.

@@ -5,15 +5,16 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use ferrymq_journal::{JournalOptions, OsDisk, create_at_checkpoint, create_directory};
 use ferrymq_store::{RowState, RowStore as _, StoreError};
-use ferrymq_store_rocksdb::{RocksOptions, RocksRows};
+use ferrymq_store_rocksdb::RocksOptions;
 
 use super::directory::{JOURNAL, ROWS, remove};
 use super::lock;
 use super::state_file::Checkpoint;
+use crate::platform::{Instant, RocksRows};
 use crate::types::SnapshotMeta;
 
 const DESCRIPTION: &str = "SNAPSHOT";

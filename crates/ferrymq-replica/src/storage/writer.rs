@@ -1,7 +1,6 @@
 //! The thread that writes the Raft log. It performs writes in order, and syncs once for all appends that are waiting.
 
-use std::sync::mpsc::Receiver;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use openraft::LogIdOptionExt as _;
 use openraft::storage::IOFlushed;
@@ -15,6 +14,7 @@ use super::maintenance::Request;
 use super::raft_log::OnFull;
 use super::record::LogRecord;
 use super::shared::Shared;
+use crate::platform::{Instant, mpsc, thread};
 use crate::types::{Entry, LogId, TypeConfig, Vote, log_point};
 
 /// After this long without a write, the commit index and the journal's guard are saved.
@@ -38,7 +38,7 @@ pub(super) enum Change {
     Divergence,
 }
 
-pub(super) fn run(shared: &Shared, writes: &Receiver<Write>) {
+pub(super) fn run(shared: &Shared, writes: &mpsc::Receiver<Write>) {
     let mut writer = Writer {
         shared,
         saved: (shared.log.committed_end(), 0),
@@ -65,7 +65,7 @@ struct Writer<'a> {
 }
 
 impl Writer<'_> {
-    fn run(&mut self, writes: &Receiver<Write>) -> Result<(), StoreError> {
+    fn run(&mut self, writes: &mpsc::Receiver<Write>) -> Result<(), StoreError> {
         loop {
             let mut next = writes.recv_timeout(IDLE).ok();
             if next.is_none() {
@@ -158,7 +158,7 @@ impl Writer<'_> {
             if lock(&shared.stall).replace(error.with_cause()).is_none() {
                 shared.request(Request::Review);
             }
-            std::thread::sleep(RETRY);
+            thread::sleep(RETRY);
             // Waiting for room does not make the disk slow.
             lock(&shared.latency).begin(Instant::now());
             shared.check()

@@ -111,6 +111,20 @@ async fn a_transfer_deposes_the_leader_and_skips_a_replica_that_is_stopping() {
 }
 
 #[tokio::test]
+async fn a_leader_whose_handover_fails_stands_again() {
+    let mut cluster = Cluster::of_three().await;
+    let mut old = cluster.lead().await;
+    for node in 1..=3 {
+        cluster.replica(node).set_electable(node == old.node);
+    }
+    let nobody = 0;
+    let trigger = cluster.replica(old.node).raft().trigger();
+    trigger.transfer_leader(nobody).await.unwrap();
+    assert!(matches!(old.event().await, Event::Deposed(_)));
+    assert!(cluster.put(1).await.epoch > old.epoch);
+}
+
+#[tokio::test]
 async fn a_stalled_follower_does_not_hold_the_log_and_catches_up_under_load() {
     let mut cluster = Cluster::of_three().await;
     let stalled = next_node(cluster.lead().await.node);

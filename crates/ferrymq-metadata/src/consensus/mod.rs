@@ -1,0 +1,59 @@
+//! What both kinds of Raft group add to openraft: the timing of elections and heartbeats, and guards against its known faults.
+//!
+//! `ferrymq-replica` uses this too. It is not a supported API. ADR 22 gives the reasons.
+
+mod elections;
+mod guards;
+mod requests;
+mod timer;
+
+use std::time::Duration;
+
+use openraft::Raft;
+use openraft::raft::{VoteRequest, VoteResponse};
+use openraft::storage::RaftStateMachine;
+
+use crate::raft::{Group, LogId, Vote};
+
+pub use elections::{Elections, raise_term, run};
+pub use guards::{Window, commit_of_term, has_committed_in_term, install_snapshot};
+pub use requests::{hear_leader, heartbeat, pre_vote, transfer_leader, vote};
+pub use timer::Timing;
+
+/// How long a voter may take to store its vote and answer.
+pub const VOTE_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// The local member of a group. No method waits for the disk.
+pub trait Participant: Send + Sync {
+    type Group: Group;
+    type Machine: RaftStateMachine<Self::Group>;
+
+    fn raft(&self) -> &Raft<Self::Group, Self::Machine>;
+
+    fn elections(&self) -> &Elections<Self::Group>;
+
+    /// The stored vote, which is set before Raft learns that it is durable, and the last entry whether it is synced or not.
+    fn position(&self) -> (Option<Vote>, Option<LogId>);
+
+    /// Whether the log has the entry, or has purged its index.
+    fn has_entry(&self, id: LogId) -> bool;
+
+    /// Whether it may stand for election now.
+    fn may_stand(&self) -> bool;
+
+    /// Waits for at most `period`.
+    fn beat(&self, period: Duration) -> impl Future<Output = ()> + Send;
+
+    /// `None` if the voter gives no answer.
+    fn ask_pre_vote(
+        &self,
+        voter: u64,
+        request: VoteRequest<Self::Group>,
+    ) -> impl Future<Output = Option<VoteResponse<Self::Group>>> + Send;
+}
+
+/// Whether `vote` must be written to replace `stored`. Raft's safety needs the term and the candidate, but not the mark that the
+/// candidate has won. Writing that would keep a new leader from sending heartbeats until its disk has synced.
+pub fn is_new_vote(stored: Option<Vote>, vote: &Vote) -> bool {
+    stored.is_none_or(|stored| stored.leader_id != vote.leader_id)
+}
