@@ -1,0 +1,41 @@
+//! Simulated versions of `src/platform.rs` and of Tokio's tasks and timers.
+
+pub mod disk;
+mod managed_store;
+pub mod mpsc;
+pub mod network;
+mod raft_runtime;
+mod rows;
+pub mod scheduler;
+pub mod task;
+pub mod thread;
+pub mod time;
+
+use std::convert::Infallible;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+pub use disk::{JournalDirectory as OsDisk, JournalDirectory as OsHost};
+pub use managed_store::ManagedStore;
+pub use network::{Activity, Channel, connect};
+pub use raft_runtime::RaftRuntime;
+pub use rows::Rows as RocksRows;
+pub use time::Instant;
+
+pub fn random_id() -> Result<u64, Infallible> {
+    Ok(scheduler::random(1..u64::MAX))
+}
+
+pub fn unix_seconds() -> u64 {
+    scheduler::now().as_secs()
+}
+
+/// A failed seed must not fail the next one.
+pub fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+macro_rules! unless_simulated {
+    ($tests:item) => {};
+}
+
+pub(crate) use unless_simulated;
