@@ -143,6 +143,7 @@ impl Server {
         let bridge = Bridge::new(settings, request, longest.saturating_add(ENVELOPE_BYTES));
         let options = SessionOptions {
             strict_commit: true,
+            parks_puts: true,
             peer: Some(peer.clone()),
             ..SessionOptions::default()
         };

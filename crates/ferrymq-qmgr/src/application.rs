@@ -15,6 +15,7 @@ mod single_get;
 mod subscriptions;
 mod unit_ids;
 
+use std::net::SocketAddr;
 use std::sync::Arc;
 
 use ferrymq_engine::Failure;
@@ -64,6 +65,8 @@ pub(crate) struct Applications {
 pub(crate) struct Admitted {
     pub(crate) queue_manager: QueueManagerHandle,
     pub(crate) client: Client,
+    /// Identifies its network connection, if it has one.
+    address: Option<SocketAddr>,
 }
 
 impl Applications {
@@ -86,10 +89,12 @@ impl Applications {
     /// 2058 for an unknown queue manager, 2059 or 2543 if it does not run here, 2035, or 2537 if the channel is full or stopped.
     pub(crate) fn admit(&self, name: &str, arrival: Arrival<'_>) -> Result<Admitted, CallError> {
         let queue_manager = self.replication.queue_manager(name)?;
+        let address = arrival.peer.map(|peer| peer.address);
         let client = security::authorize_client(&self.security, &queue_manager, arrival)?;
         Ok(Admitted {
             queue_manager,
             client,
+            address: address.filter(|address| address.port() != 0),
         })
     }
 
@@ -102,7 +107,8 @@ impl Applications {
             let closed = ReasonCode::Q_MGR_NOT_AVAILABLE.into();
             return Err(call_error(closed, handle.name()));
         }
-        let connection = handle.connect();
+        let mut connection = handle.connect();
+        connection.share_turns_with(admitted.address);
         let unit_ids = self
             .unscoped_ids
             .scope(&connection, &client.asker.user.name)

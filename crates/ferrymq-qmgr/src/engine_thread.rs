@@ -3,7 +3,7 @@
 //! It gathers what has arrived, steps the engine, commits the write sets as one batch, and releases each answer when the
 //! position that it depends on is durable (rule U7).
 
-mod checkpoint_wait;
+mod admission;
 mod commit;
 mod condition;
 pub(crate) mod dead_letters;
@@ -15,10 +15,13 @@ pub(crate) mod handle;
 mod large_reads;
 mod local_commit;
 mod note;
+mod pipeline;
 mod polling;
+mod put_delay;
 mod read_only;
 mod reads;
 mod removal_delay;
+mod reservations;
 pub(crate) mod saved_messages;
 pub(crate) mod spill;
 mod sync_delay;
@@ -30,23 +33,23 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use ferrymq_engine::{Effect, Engine, Event, Failure, Input, Reply, RequestId};
+use ferrymq_engine::{ConnectionId, Effect, Engine, Event, Failure, Input, Reply, RequestId};
 use ferrymq_journal::{Journal, OsDisk};
 use ferrymq_objects::QueueManager;
 use ferrymq_store::{QueueManagerStore, ReplyGate};
 use ferrymq_store_rocksdb::{ManagedStore, RocksRows, UpkeepTask};
 use ferrymq_types::{Position, QueueManagerName, ReasonCode, WriteSet};
 use rustc_hash::FxHashMap;
-use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot, watch};
+use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{Instant, Sleep, sleep_until};
 use tracing::{debug, error, warn};
 
 use crate::answers::Answers;
 use crate::memory::Room;
-use handle::{AnswerTo, Asking, CopyStore, Job, QueueManagerHandle, ReadMessage, stopping};
+use handle::{AnswerTo, Asking, CopyStore, Job, Permit, QueueManagerHandle, ReadMessage, stopping};
 
-use checkpoint_wait::CheckpointWait;
-use commit::{Commit, Progress};
+use admission::Reservation;
+use commit::{Commit, Progress, log_bytes};
 pub(crate) use condition::Condition;
 pub(crate) use engine_clock::EngineClock;
 use engine_memory::EngineMemory;
@@ -56,14 +59,13 @@ use large_reads::LargeReads;
 use local_commit::LocalCommit;
 pub(crate) use note::Note;
 use polling::Polling;
+use put_delay::PutDelay;
 use reads::{MessageReader, Read};
+use reservations::{Cost, Reservations};
 use spill::{Order, Spill};
 
 /// A batch stops gathering at this many requests: it then fits the processor's cache, and its sync overlaps the next batch.
 const BATCH_REQUESTS: usize = 256;
-
-/// The longest that one put is slowed, in milliseconds: just before puts are refused.
-const PUT_DELAY_MAX_MS: f64 = 50.0;
 
 /// How often an idle queue manager looks at its disk.
 const REVIEW_INTERVAL: Duration = Duration::from_millis(250);
@@ -166,12 +168,11 @@ pub(crate) fn start(
         write_sets: Vec::new(),
         reads: VecDeque::new(),
         orders,
-        put_delays: (0, 0),
         puts_allowed: true,
-        checkpoint_wait: CheckpointWait::new(handle.puts_wait()),
+        reservations: Reservations::new(handle.admission()),
         review_at: Instant::now(),
         timer: None,
-        put_delay_ms: handle.put_delay_ms(),
+        put_delay: handle.put_delay(),
         epoch: handle.epoch_cell(),
         jobs: jobs_receiver,
     };
@@ -220,8 +221,7 @@ enum Held {
     Event(Event),
     /// See [`QueueManagerHandle::confirm`].
     Confirmation(oneshot::Sender<()>),
-    /// See [`Room::reserve`].
-    InFlight(OwnedSemaphorePermit),
+    Reservation(Reservation),
 }
 
 struct EngineThread {
@@ -243,14 +243,11 @@ struct EngineThread {
     large_reads: LargeReads,
     /// To the thread that writes non-persistent messages aside.
     orders: std::sync::mpsc::Sender<Order>,
-    /// Milliseconds that a put is slowed: by the journal, and by what is being written aside.
-    put_delays: (u64, u64),
     puts_allowed: bool,
-    checkpoint_wait: CheckpointWait,
+    reservations: Reservations,
     review_at: Instant,
     timer: Option<Pin<Box<Sleep>>>,
-    /// Milliseconds that a put waits before it is taken.
-    put_delay_ms: Arc<AtomicU64>,
+    put_delay: Arc<PutDelay>,
     epoch: Arc<AtomicU64>,
     jobs: mpsc::UnboundedReceiver<Job>,
 }
@@ -398,13 +395,11 @@ impl EngineThread {
             if idle.is_some_and(|at| at <= now) {
                 return Woken::Idle;
             }
-            if self.review_at <= now {
+            let review = (commit.batch_due()).map_or(self.review_at, |at| at.min(self.review_at));
+            if review <= now {
                 return Woken::Review;
             }
-            let due = tick
-                .into_iter()
-                .chain(idle)
-                .fold(self.review_at, Instant::min);
+            let due = tick.into_iter().chain(idle).fold(review, Instant::min);
             let (jobs, timer) = (&mut self.jobs, &mut self.timer);
             let woken = self.polling.block_on(async {
                 match timer.as_mut() {
@@ -438,49 +433,54 @@ impl EngineThread {
         progress.or_else(|| self.jobs.try_recv().ok().map(Woken::Job))
     }
 
+    fn ask(&mut self, connection: ConnectionId, asking: Vec<Asking>, permit: Option<Permit>) {
+        let (producer, reservation) =
+            permit.map_or((None, None), |it| (Some(it.producer), it.reservation));
+        let reserved = reservation.as_ref().map_or(0, Reservation::bytes);
+        let engine = &mut self.parts.engine;
+        self.memory.admit(engine, reserved);
+        self.polling.count(asking.len(), reserved);
+        if !asking.iter().any(Asking::wants_resolved_names) {
+            engine.answer_next_puts_briefly();
+        }
+        if let Some(reservation) = &reservation {
+            engine.set_has_room(self.reservations.is_valid(reservation));
+        }
+        let (earlier_sets, uncommitted) = (self.write_sets.len(), engine.unit_of_work_bytes());
+        let mut requests = Vec::with_capacity(asking.len());
+        for mut asked in asking {
+            self.parts.clock.correct(&mut asked.request);
+            self.answers.insert(asked.id, asked.answer);
+            requests.push((asked.id, asked.request));
+        }
+        self.step(Input::Requests {
+            connection,
+            requests,
+        });
+        self.parts.engine.set_has_room(self.puts_allowed);
+        let sets = &self.write_sets[earlier_sets..];
+        let last = sets.last().map(|set| set.position);
+        let cost = Cost {
+            reserved,
+            written: sets.iter().map(log_bytes).sum(),
+            uncommitted: (uncommitted, self.parts.engine.unit_of_work_bytes()),
+        };
+        let excess = producer.and_then(|producer| self.reservations.excess(producer, &cost));
+        for reservation in reservation.into_iter().chain(excess) {
+            match last {
+                Some(position) => self.hold(position, Held::Reservation(reservation)),
+                None => self.reservations.keep_until_update(reservation),
+            }
+        }
+    }
+
     fn job(&mut self, job: Job, commit: &mut Commit) -> Result<(), String> {
         match job {
             Job::Ask {
                 connection,
                 requests,
                 permit,
-            } => {
-                let (bytes, in_flight) = permit.map_or((0, None), |p| (p.put_bytes, p.in_flight));
-                self.memory.admit(&mut self.parts.engine, bytes);
-                self.polling.count(requests.len(), bytes);
-                let before = self.parts.engine.position();
-                if !requests.iter().any(Asking::wants_resolved_names) {
-                    self.parts.engine.answer_next_puts_briefly();
-                }
-                let mut asked = Vec::with_capacity(requests.len());
-                for Asking {
-                    id,
-                    mut request,
-                    answer,
-                } in requests
-                {
-                    self.parts.clock.correct(&mut request);
-                    self.answers.insert(id, answer);
-                    asked.push((id, request));
-                }
-                // Puts that were on their way when the wait began cannot wait any more. `Room::reserve` bounds them.
-                let is_late = bytes > 0 && self.checkpoint_wait.is_waiting();
-                if is_late {
-                    self.step(Input::SpaceChanged { puts_allowed: true });
-                }
-                self.step(Input::Requests {
-                    connection,
-                    requests: asked,
-                });
-                if is_late {
-                    let puts_allowed = self.puts_allowed;
-                    self.step(Input::SpaceChanged { puts_allowed });
-                }
-                let position = self.parts.engine.position();
-                if let Some(permit) = in_flight.filter(|_| position > before) {
-                    self.hold(position, Held::InFlight(permit));
-                }
-            }
+            } => self.ask(connection, requests, permit),
             Job::Input(input) => {
                 let cancelled = if let Input::Cancelled { id } = input {
                     Some(id)
@@ -619,7 +619,13 @@ impl EngineThread {
             // A failure means that nobody waits for it any more.
             Held::Event(event) => drop(self.parts.events.send(event)),
             Held::Confirmation(answer) => answer.send(()).unwrap_or(()),
-            Held::InFlight(permit) => drop(permit),
+            Held::Reservation(mut reservation) => {
+                reservation.note_commit();
+                // A group appends beside this thread, so the last update may not have counted these puts.
+                if self.epoch.load(Ordering::Relaxed) > 0 {
+                    self.reservations.keep_until_update(reservation);
+                }
+            }
         }
     }
 
@@ -683,18 +689,19 @@ impl EngineThread {
         self.parts.condition.note_removals(&self.write_sets);
         commit.submit(&mut self.write_sets, &mut self.gate, &mut self.parts.engine)?;
         let room = commit.room(self.parts.engine.unit_of_work_bytes())?;
-        self.put_delays.0 = delay_ms(room.slowdown);
-        self.slow_puts();
+        self.put_delay.set_journal(room.slowdown);
         let puts_allowed = room.takes_puts;
         let changed = std::mem::replace(&mut self.puts_allowed, puts_allowed) != puts_allowed;
         let now = Instant::now();
-        self.checkpoint_wait.review(&room, now);
+        self.reservations.update(room, now);
         if changed || self.review_at <= now {
             self.review_at = ferrymq_replica::next_beat(REVIEW_INTERVAL);
+            crate::memory::trim_thread_if_asked();
             if puts_allowed {
                 commit.enable_fields(self.parts.command_version, &mut self.parts.engine);
             }
-            commit.report(&self.parts.condition);
+            let shortage = self.reservations.review(&self.parts.name, room, now);
+            commit.report(&self.parts.condition, shortage);
             self.parts.clock.shifts().save();
             let is_replicated = matches!(commit, Commit::Group(_));
             self.memory.review(&mut self.parts.engine, is_replicated);
@@ -707,24 +714,15 @@ impl EngineThread {
         Ok(())
     }
 
-    fn slow_puts(&self) {
-        let (journal, spill) = self.put_delays;
-        self.put_delay_ms
-            .store(journal.max(spill), Ordering::Relaxed);
-    }
-
     /// Slows puts to the pace of the disk, from a quarter of the window on.
     fn check_spill(&mut self) {
         let backlog = self.parts.engine.spill_backlog_bytes();
         #[allow(clippy::cast_precision_loss, reason = "a pace, not a sum")]
-        let delay = match backlog {
-            0 => 0,
-            backlog => delay_ms(backlog as f64 / self.memory.spill_pace_bytes() as f64 - 0.25),
+        let slowdown = match backlog {
+            0 => 0.0,
+            backlog => backlog as f64 / self.memory.spill_pace_bytes() as f64 - 0.25,
         };
-        if delay != self.put_delays.1 {
-            self.put_delays.1 = delay;
-            self.slow_puts();
-        }
+        self.put_delay.set_spill(slowdown);
     }
 
     /// Makes all write sets durable and releases all answers, without taking new input.
@@ -772,15 +770,4 @@ impl EngineThread {
         }
         Ok(())
     }
-}
-
-/// How long a put is slowed, for how much the pace is exceeded: nothing at 0, the longest at 1.
-fn delay_ms(above: f64) -> u64 {
-    #[allow(
-        clippy::cast_possible_truncation,
-        clippy::cast_sign_loss,
-        reason = "between 0 and the longest delay"
-    )]
-    let delay = (above.clamp(0.0, 1.0) * PUT_DELAY_MAX_MS) as u64;
-    delay
 }

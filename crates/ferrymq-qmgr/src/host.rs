@@ -368,8 +368,11 @@ impl Host {
             let own = members
                 .iter()
                 .find(|member| member.id == self.config().node_id())?;
+            // The cluster may not have stored a new address yet.
+            let entry = self.config().own_peer_entry();
             Some(
-                own.address
+                entry
+                    .map_or(&own.address, |entry| &entry.peer)
                     .rsplit_once(':')?
                     .0
                     .trim_matches(['[', ']'])

@@ -74,8 +74,8 @@ pub use ferrymq_metadata::{
 };
 pub use forced_recovery::recover_definitions;
 pub use join::{JoinOptions, init, is_new_node, join};
-pub use memory::set_memory_trim;
-pub use network_thread::run_with_one_network_thread;
+pub use memory::{network_threads_max, set_memory_trim, set_thread_memory_trim};
+pub use network_thread::{run_with_network_threads, run_with_one_network_thread};
 pub use run::{Ready, check, check_with_warnings, run, run_with_web};
 pub use security::{Gateway, Interface, SignedIn};
 pub use store_check::{CheckError, StoreReport, StoredQueue, check_stores};

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::net::IpAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -14,7 +15,7 @@ use futures::future::{BoxFuture, Shared};
 use tonic::Extensions;
 use tonic::transport::Channel;
 
-use crate::config::ClusterConfig;
+use crate::config::{ClusterConfig, NodeConfig, PeerConfig};
 use crate::connections::Connections;
 
 /// How long connecting to another node and the TLS handshake may take.
@@ -30,6 +31,7 @@ pub(crate) struct Network {
     connections: Arc<Connections>,
     /// `ssl_peer` of the configuration, by node id.
     patterns: Vec<(u64, PeerPattern)>,
+    configured: Vec<PeerConfig>,
     /// By node id.
     shared: Mutex<BTreeMap<u64, SharedConnection>>,
 }
@@ -83,6 +85,7 @@ impl Network {
         Ok(Self {
             connections,
             patterns,
+            configured: cluster.peers.clone(),
             shared: Mutex::default(),
         })
     }
@@ -168,7 +171,40 @@ fn certificate(peer: Option<&PeerInfo>) -> Result<&PeerCertificate, String> {
     }
 }
 
+/// Warns if a node without an entry in `cluster.peers` listens elsewhere than the others call it. Only such an entry changes the stored
+/// address, because `listen.peer` may be behind address translation.
+pub(crate) fn warn_if_moved(config: &NodeConfig, own: &Member) {
+    let listener = config.listen.peer;
+    let is_elsewhere = |stored: Target| {
+        let is_other_host = stored
+            .host
+            .parse()
+            .is_ok_and(|ip: IpAddr| ip != listener.ip());
+        stored.port != listener.port() || (is_other_host && !listener.ip().is_unspecified())
+    };
+    let is_listed = config.cluster.peers.iter().any(|peer| describes(peer, own));
+    if !is_listed && own.address.parse().is_ok_and(is_elsewhere) {
+        tracing::warn!(
+            id = "FMQ9519W",
+            "listen.peer is {listener}, but the other nodes call this node at {}. To change or confirm that address, give it as `peer` \
+             in a [[cluster.peers]] entry with id = {} and name = {:?}, and restart this node",
+            own.address,
+            own.id,
+            own.name
+        );
+    }
+}
+
+fn describes(entry: &PeerConfig, member: &Member) -> bool {
+    entry.id == member.id && entry.name == member.name
+}
+
 impl PeerNetwork for Network {
+    fn configured_address(&self, member: &Member) -> Option<String> {
+        let entry = self.configured.iter().find(|peer| describes(peer, member));
+        entry.map(|entry| entry.peer.clone())
+    }
+
     fn connect(&self, member: &Member) -> Connecting {
         let prepared = self.prepare(member);
         let connections = self.connections.clone();

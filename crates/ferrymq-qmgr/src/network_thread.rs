@@ -1,4 +1,4 @@
-//! The runtime of a node with one network thread. An engine's thread may borrow its work, and then polls the sockets itself.
+//! The runtime of a node. If it has one network thread, an engine's thread may borrow its work, and then polls the sockets itself.
 //!
 //! **Invariants:** at most one engine is the borrower. A borrower that stays away from the runtime, as in a stalled sync, loses it
 //! within two [`WATCH_INTERVAL`]s (L2).
@@ -20,6 +20,10 @@ const WATCH_INTERVAL: Duration = Duration::from_millis(5);
 /// No engine may borrow the runtime for this long after another was busy.
 const SHARED_FOR: Duration = Duration::from_millis(100);
 
+/// An idle thread for blocking work ends after this time, which frees its heap. Periodic tasks go to these threads in turn, so a longer
+/// time would keep many of them alive.
+const BLOCKING_THREAD_IDLE_MAX: Duration = Duration::from_secs(2);
+
 /// Set if the process runs in [`run_with_one_network_thread`].
 static OF_PROCESS: OnceLock<Arc<Network>> = OnceLock::new();
 
@@ -39,6 +43,29 @@ pub fn run_with_one_network_thread<F: Future>(main: F, end_max: Duration) -> io:
     Ok(output)
 }
 
+/// Runs `main` on this thread and its tasks on `threads` others, which no queue manager takes over. When `main` has ended, blocking
+/// tasks get `end_max` to finish.
+///
+/// # Errors
+/// The operating system refuses a thread or a descriptor.
+pub fn run_with_network_threads<F: Future>(
+    threads: usize,
+    main: F,
+    end_max: Duration,
+) -> io::Result<F::Output> {
+    let runtime = build(Builder::new_multi_thread().worker_threads(threads.max(1)))?;
+    let output = runtime.block_on(main);
+    runtime.shutdown_timeout(end_max);
+    Ok(output)
+}
+
+fn build(builder: &mut Builder) -> io::Result<Runtime> {
+    builder
+        .thread_keep_alive(BLOCKING_THREAD_IDLE_MAX)
+        .enable_all()
+        .build()
+}
+
 struct NetworkThread {
     network: Arc<Network>,
     handle: Handle,
@@ -47,7 +74,7 @@ struct NetworkThread {
 
 impl NetworkThread {
     fn start() -> io::Result<Self> {
-        let runtime = Builder::new_current_thread().enable_all().build()?;
+        let runtime = build(&mut Builder::new_current_thread())?;
         let handle = runtime.handle().clone();
         let network = Arc::new(Network {
             runtime: RwLock::new(Some(runtime)),

@@ -492,6 +492,9 @@ async fn serve(
             Ok(_) | Err(InitializeError::Removed { .. }) => {}
             Err(error) => return Err(RunError::metadata(&error)),
         }
+        if let Some(own) = host.metadata().member(host.config().node_id()) {
+            crate::network::warn_if_moved(host.config(), &own);
+        }
     }
     node.start_queue_managers().await?;
     if let Some(script) = first_objects {

@@ -21,7 +21,7 @@ mod rows;
 pub use database::{RocksOptions, Visit};
 pub use kv::{Durability, Kv, KvBatch};
 pub use maintenance::RowUsage;
-pub use managed::{ManagedStore, UpkeepTask};
+pub use managed::{ManagedStore, UpkeepTask, log_journal_shortage};
 pub use rows::RocksRows;
 
 #[cfg(test)]

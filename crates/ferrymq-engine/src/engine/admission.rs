@@ -26,6 +26,12 @@ impl Engine {
         self.admission = admission;
     }
 
+    /// Sets whether the following steps may store messages. Unlike [`crate::Input::SpaceChanged`] it starts nothing, so a runtime
+    /// can decide for single requests, by whether they have reserved their room in the journal.
+    pub fn set_has_room(&mut self, has_room: bool) {
+        self.catalog.allow_puts(has_room);
+    }
+
     /// The limits in force.
     #[must_use]
     pub const fn limits(&self) -> Limits {

@@ -151,7 +151,7 @@ impl Driver {
                     return Ok(true);
                 }
                 // Its units of work are backed out when the driver ends.
-                _ if has_ended => return Err(None),
+                _ if has_ended && !sink.has_parked_puts() => return Err(None),
                 _ if self.phase == Phase::Stopping => return Ok(true),
                 _ => {
                     self.sink = Sink::Idle(sink);

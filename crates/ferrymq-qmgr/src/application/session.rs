@@ -2,12 +2,13 @@
 //! engine at once. Answers are taken as they become ready. Units of work end with the session.
 
 mod consumers;
+mod parked;
 mod requests;
 mod source;
 mod units;
 mod uploads;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -19,11 +20,12 @@ use tokio_util::sync::CancellationToken;
 
 use super::{Call, Caller};
 use crate::answers::{Answers, CallTag, CallUnit, Kind};
-use crate::engine_thread::handle::{AnswerTo, Asking, stopping};
+use crate::engine_thread::handle::{AnswerTo, Asking, Permit, stopping};
 use crate::memory::put_bytes;
 use crate::movable::Mobility;
 use crate::sessions::Listed;
 use consumers::Consumer;
+use parked::{PARK_AFTER, Parked};
 use requests::Asked;
 pub(crate) use source::{AnswerSource, End};
 use units::Units;
@@ -38,6 +40,9 @@ const GET_WEIGHT: u32 = 16;
 /// Calls that are handed to the engine together.
 const HANDED_OVER_MAX: usize = 1024;
 
+/// The bytes of their puts, unless one is larger. Other producers get their turn in between.
+const HANDED_OVER_BYTES_MAX: u64 = 2 * 1024 * 1024;
+
 #[derive(Debug, Default)]
 pub(crate) struct SessionOptions {
     /// A commit fails unless each failed put and join of its unit of work was acknowledged with [`Call::Cancel`]. Otherwise it is
@@ -46,6 +51,8 @@ pub(crate) struct SessionOptions {
     /// The connection that `DISPLAY CONN` shows and `STOP CONN` may cut.
     pub(crate) peer: Option<PeerInfo>,
     pub(crate) mobility: Mobility,
+    /// Other calls pass puts that wait for room. For a protocol whose producers and consumers share a session in no common order.
+    pub(crate) parks_puts: bool,
 }
 
 /// What both directions of a session know. What is open is backed out when both have let go of it.
@@ -57,6 +64,8 @@ struct Session {
     answers: Arc<Answers>,
     permits: Semaphore,
     calls: Mutex<Calls>,
+    parks_puts: bool,
+    parked: Parked,
     /// No more calls will come.
     read_to_end: AtomicBool,
     /// The application ended its calls in good order.
@@ -87,8 +96,42 @@ const fn weight(kind: Kind) -> u32 {
     }
 }
 
+/// Calls that are handed to the engine together.
+#[derive(Debug, Clone, Copy, Default)]
+struct Slice {
+    calls: usize,
+    weights: u32,
+    put_bytes: u64,
+}
+
+impl Slice {
+    fn first_of(calls: &VecDeque<Asked>) -> Option<Self> {
+        let mut slice = Self::default();
+        for call in calls.iter().take(HANDED_OVER_MAX) {
+            let bytes = put_bytes(&call.request);
+            let longer = Self {
+                calls: slice.calls + 1,
+                weights: slice.weights + weight(call.kind),
+                put_bytes: slice.put_bytes + bytes,
+            };
+            let is_further_put = bytes > 0 && slice.put_bytes > 0;
+            if longer.weights as usize > CALLS_MAX
+                || (is_further_put && longer.put_bytes > HANDED_OVER_BYTES_MAX)
+            {
+                break;
+            }
+            slice = longer;
+        }
+        (slice.calls > 0).then_some(slice)
+    }
+}
+
 impl Caller {
-    pub(crate) async fn into_session(self, options: SessionOptions) -> (CallSink, AnswerSource) {
+    pub(crate) async fn into_session(
+        mut self,
+        options: SessionOptions,
+    ) -> (CallSink, AnswerSource) {
+        self.connection.share_turns_with(None);
         let asker = &self.client.asker;
         self.connection.introduce(&asker.application);
         self.connection.run_as(&asker.user).await;
@@ -114,6 +157,8 @@ impl Caller {
                 units: Units::new(options.strict_commit),
                 ..Calls::default()
             }),
+            parks_puts: options.parks_puts,
+            parked: Parked::default(),
             read_to_end: AtomicBool::new(false),
             is_closing: AtomicBool::new(false),
             gone: CancellationToken::new(),
@@ -159,6 +204,11 @@ impl CallSink {
         Ok(())
     }
 
+    /// Whether puts wait that are lost if the [`AnswerSource`] is dropped. It is woken once they are sent.
+    pub(crate) fn has_parked_puts(&self) -> bool {
+        !self.session.parked.is_empty()
+    }
+
     /// The application ends in good order: it has reported every message that it was given.
     pub(crate) fn close(self) {
         self.session.is_closing.store(true, Ordering::Release);
@@ -178,7 +228,7 @@ impl Session {
 
     /// Hands calls to the engine, in their order.
     async fn hand_over(
-        &self,
+        self: &Arc<Self>,
         calls: impl ExactSizeIterator<Item = (u64, Call)>,
         uploads: &mut Uploads,
     ) -> Result<(), Failure> {
@@ -283,32 +333,26 @@ impl Session {
     /// Asks the engine, once there is room for so many answers. Then consumers have their credit: what was settled before is no
     /// longer locked when the next messages are.
     async fn ask(
-        &self,
+        self: &Arc<Self>,
         asked: &mut Vec<Asked>,
         credits: &mut Vec<(u64, u32)>,
     ) -> Result<(), Failure> {
-        let mut left = std::mem::take(asked).into_iter().peekable();
-        while left.peek().is_some() {
-            let mut requests = Vec::with_capacity(left.len());
-            let mut weights: u32 = 0;
-            let mut bytes = 0;
-            while let Some(next) = left.next_if(|next| {
-                weights == 0
-                    || weights.saturating_add(weight(next.kind))
-                        <= u32::try_from(CALLS_MAX).unwrap_or(u32::MAX)
-            }) {
-                weights = weights.saturating_add(weight(next.kind));
-                bytes += put_bytes(&next.request);
-                requests.push(next);
-            }
-            let permits = self.permits.acquire_many(weights).await;
-            permits.map_err(|_| stopping())?.forget();
-            let count = u32::try_from(requests.len()).unwrap_or(u32::MAX);
-            let connection = &self.caller.connection;
-            let permit = connection.ready_for(count, bytes).await?;
-            let first = connection.request_ids(u64::from(count));
-            let asking = self.under_way(first, requests);
-            connection.send(asking, Some(permit))?;
+        let mut left = VecDeque::from(std::mem::take(asked));
+        while let Some(slice) = Slice::first_of(&left) {
+            let permit = if self.parks_puts && !self.parked.is_empty() {
+                None
+            } else if self.parks_puts && slice.put_bytes > 0 {
+                tokio::time::timeout(PARK_AFTER, self.permit(slice))
+                    .await
+                    .ok()
+            } else {
+                Some(self.permit(slice).await)
+            };
+            let Some(permit) = permit else {
+                Box::pin(self.park(left)).await?;
+                break;
+            };
+            self.send(left.drain(..slice.calls), permit?)?;
         }
         for (consumer, credit) in credits.drain(..) {
             self.add_credit(consumer, credit);
@@ -316,7 +360,34 @@ impl Session {
         Ok(())
     }
 
-    fn under_way(&self, first: RequestId, asked: Vec<Asked>) -> Vec<Asking> {
+    /// Waits until there is room for the answers and the puts. Cancel-safe.
+    async fn permit(&self, slice: Slice) -> Result<Permit, Failure> {
+        let answers = self.permits.acquire_many(slice.weights).await;
+        let answers = answers.map_err(|_| stopping())?;
+        let (connection, count) = (
+            &self.caller.connection,
+            u32::try_from(slice.calls).unwrap_or(u32::MAX),
+        );
+        let permit = connection.ready_for(count, slice.put_bytes).await?;
+        answers.forget();
+        Ok(permit)
+    }
+
+    fn send(
+        &self,
+        asked: impl ExactSizeIterator<Item = Asked>,
+        permit: Permit,
+    ) -> Result<(), Failure> {
+        let connection = &self.caller.connection;
+        let first = connection.request_ids(asked.len() as u64);
+        connection.send(self.under_way(first, asked), Some(permit))
+    }
+
+    fn under_way(
+        &self,
+        first: RequestId,
+        asked: impl ExactSizeIterator<Item = Asked>,
+    ) -> Vec<Asking> {
         let mut calls = self.calls();
         calls.under_way = calls.under_way.saturating_add(asked.len());
         let ids = (first.0..).map(RequestId);

@@ -1,8 +1,8 @@
 //! How write sets become durable: on the local disk, or on a majority of replicas.
 
 use ferrymq_engine::Engine;
-use ferrymq_store::ReplyGate;
-use ferrymq_types::{Position, WriteSet};
+use ferrymq_store::{Pressure, ReplyGate};
+use ferrymq_types::{Change, Position, WriteSet};
 use tokio::time::Instant;
 
 use super::group_commit::GroupCommit;
@@ -17,13 +17,53 @@ pub(super) enum Progress {
     Proved(u64),
 }
 
-/// How much room there is for puts.
+/// Roughly the size of a write set in the journal.
+pub(super) fn log_bytes(set: &WriteSet) -> u64 {
+    let sizes = set.changes.iter().map(|change| match change {
+        Change::SetBody { body, .. } => body.len() as u64,
+        _ => 128,
+    });
+    sizes.sum()
+}
+
+/// How much room there is for puts, in the fullest journal that a commit needs.
+#[derive(Debug, Clone, Copy)]
 pub(super) struct Room {
     /// Puts are not slowed up to 0, and the most at 1.
     pub(super) slowdown: f64,
+    /// No journal or disk is full. This decides on the messages that the engine makes itself.
     pub(super) takes_puts: bool,
-    /// It takes none, and only a checkpoint is needed to change that.
-    pub(super) awaits_checkpoint: bool,
+    pub(super) is_disk_full: bool,
+    /// The bytes that puts may take. The rest of the journal is the reserve of gets and commits.
+    pub(super) free: u64,
+    /// The size of the journal.
+    pub(super) limit: u64,
+    /// A checkpoint is due that makes more room.
+    pub(super) checkpoint_helps: bool,
+    pub(super) is_of_standby: bool,
+}
+
+impl Room {
+    pub(super) fn new(journal: Pressure, takes_puts: bool, is_disk_full: bool) -> Self {
+        let is_stalled = !takes_puts && !journal.awaits_commits();
+        Self {
+            slowdown: journal.slowdown(),
+            takes_puts,
+            is_disk_full,
+            free: if takes_puts { journal.room() } else { 0 },
+            limit: journal.limit,
+            checkpoint_helps: !is_disk_full && (is_stalled || journal.used >= journal.limit / 2),
+            is_of_standby: false,
+        }
+    }
+
+    /// The free bytes and half of the reserve; 0 if none are free.
+    pub(super) const fn with_overdraft(&self) -> u64 {
+        match self.free {
+            0 => 0,
+            free => free + self.limit / 20,
+        }
+    }
 }
 
 /// Any error ends the engine.
@@ -77,10 +117,19 @@ impl Commit {
         }
     }
 
-    pub(super) fn report(&self, condition: &Condition) {
+    /// `shortage` is why puts wait although no store is full.
+    pub(super) fn report(&self, condition: &Condition, shortage: Option<String>) {
         match self {
-            Self::Local(local) => local.report(condition),
-            Self::Group(group) => group.report(condition),
+            Self::Local(local) => local.report(condition, shortage),
+            Self::Group(group) => group.report(condition, shortage),
+        }
+    }
+
+    /// When write sets that gather are to be submitted.
+    pub(super) fn batch_due(&self) -> Option<Instant> {
+        match self {
+            Self::Local(_) => None,
+            Self::Group(group) => group.batch_due(),
         }
     }
 

@@ -26,7 +26,7 @@ impl Condition {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// `progress` is now, or the start of the sync that is under way.
+    /// `progress` is now, or the start of the sync or commit that is under way.
     pub(super) fn update(
         &self,
         refusal: Option<String>,
@@ -63,7 +63,8 @@ impl Condition {
             .progress
             .map(|at| at.elapsed())
             .filter(|t| *t > STALLED_AFTER);
-        let stalled = stalled.map(|t| format!("no progress for {} s; check its disk", t.as_secs()));
+        let stalled =
+            stalled.map(|t| format!("no progress for {} s; check its disks", t.as_secs()));
         stalled.or_else(|| state.refusal.clone())
     }
 

@@ -4,33 +4,16 @@ use std::fmt;
 
 use bytes::Bytes;
 use ferrymq_replica::{Event, Leadership, Proposer, Replica, ReplicaStore};
-use ferrymq_store::ReplyGate;
-use ferrymq_types::{Change, Epoch, Position, WriteSet};
+use ferrymq_store::{Pressure, ReplyGate};
+use ferrymq_types::{Epoch, Position, WriteSet};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, timeout_at};
 
-use super::commit::{Progress, Room};
+use super::commit::{Progress, Room, log_bytes};
+use super::pipeline::{BATCH_BYTES, Pipeline};
 use super::removal_delay::RemovalDelay;
 use super::{Condition, Held};
 use crate::text::with_causes;
-
-/// With this many batches uncommitted, the next one gathers: that is the group commit.
-const BATCHES_IN_FLIGHT_MAX: usize = 2;
-
-/// A batch ends at this size, unless one write set is larger: no replica can checkpoint in the middle of a batch.
-const BATCH_BYTES: u64 = 1024 * 1024;
-
-/// With this much waiting to be submitted, puts are slowed the most.
-const WAITING_BYTES_MAX: u64 = 64 * 1024 * 1024;
-
-/// Roughly the size of a write set in the log.
-fn log_bytes(set: &WriteSet) -> u64 {
-    let sizes = set.changes.iter().map(|change| match change {
-        Change::SetBody { body, .. } => body.len() as u64,
-        _ => 128,
-    });
-    sizes.sum()
-}
 
 pub(crate) struct GroupCommit {
     proposer: Proposer,
@@ -41,7 +24,8 @@ pub(crate) struct GroupCommit {
     committed: Position,
     /// The note for the next batch.
     note: Option<Bytes>,
-    batches_in_flight: usize,
+    pipeline: Pipeline,
+    batch_due: Option<Instant>,
     notes_in_flight: usize,
     /// Of the write sets that are not submitted yet.
     waiting_bytes: u64,
@@ -70,7 +54,8 @@ impl GroupCommit {
             waiting_bytes: 0,
             delay: RemovalDelay::default(),
             note: None,
-            batches_in_flight: 0,
+            pipeline: Pipeline::new(Instant::now()),
+            batch_due: None,
             notes_in_flight: 0,
         }
     }
@@ -97,7 +82,16 @@ impl GroupCommit {
     }
 
     pub(super) fn is_idle(&self) -> bool {
-        self.batches_in_flight == 0 && self.delay.deadline().is_none()
+        self.pipeline.waiting_since().is_none() && self.delay.deadline().is_none()
+    }
+
+    /// When to submit again, even if nothing is committed until then.
+    pub(super) fn batch_due(&self) -> Option<Instant> {
+        self.batch_due
+    }
+
+    fn takes_batch(&self, now: Instant) -> bool {
+        !self.proposer.is_congested() && self.pipeline.takes(self.waiting_bytes, now)
     }
 
     /// Proposes a batch or, for replies that no batch will confirm, begins a leadership proof.
@@ -107,7 +101,9 @@ impl GroupCommit {
         gate: &mut ReplyGate<Held>,
         mut submitted: impl FnMut(WriteSet),
     ) -> Result<(), String> {
-        let has_room = self.batches_in_flight < BATCHES_IN_FLIGHT_MAX;
+        let now = Instant::now();
+        self.waiting_bytes = sets.iter().map(log_bytes).sum();
+        let has_room = self.takes_batch(now);
         // A note, or a reply that only needs the leader confirmed, wants a batch now.
         let may_wait = |first: &WriteSet| {
             has_room && self.note.is_none() && !gate.has_uncovered_before(first.position)
@@ -117,11 +113,8 @@ impl GroupCommit {
         } else {
             &[]
         };
-        let waits = self.delay.delays(delayable, Instant::now());
-        while !waits
-            && (!sets.is_empty() || self.note.is_some())
-            && self.batches_in_flight < BATCHES_IN_FLIGHT_MAX
-        {
+        let waits = self.delay.delays(delayable, now);
+        while !waits && (!sets.is_empty() || self.note.is_some()) && self.takes_batch(now) {
             let mut bytes = 0;
             let fitting = sets.iter().take_while(|set| {
                 let is_first = bytes == 0;
@@ -130,7 +123,8 @@ impl GroupCommit {
             });
             let count = fitting.count();
             let batch = sets.drain(..count);
-            self.batches_in_flight += 1;
+            self.waiting_bytes -= batch.as_slice().iter().map(log_bytes).sum::<u64>();
+            self.pipeline.submitted(now);
             self.notes_in_flight += usize::from(self.note.is_some());
             self.proposer
                 .submit(batch.as_slice(), self.note.take())
@@ -141,7 +135,8 @@ impl GroupCommit {
             self.delay.submitted(batch.as_slice());
             batch.for_each(&mut submitted);
         }
-        self.waiting_bytes = sets.iter().map(log_bytes).sum();
+        let gathers = !waits && !sets.is_empty() && !self.proposer.is_congested();
+        self.batch_due = self.pipeline.gathers_until().filter(|_| gathers);
         // A proof could overtake a note.
         if sets.is_empty() && self.note.is_none() && self.notes_in_flight == 0 && gate.wants_proof()
         {
@@ -171,8 +166,9 @@ impl GroupCommit {
         match event {
             Event::Committed { position, note } => {
                 self.committed = position;
-                self.delay.committed(position, Instant::now());
-                self.batches_in_flight -= 1;
+                let now = Instant::now();
+                self.delay.committed(position, now);
+                self.pipeline.committed(now);
                 self.notes_in_flight -= usize::from(note.is_some());
                 Ok(Progress::Durable(position))
             }
@@ -182,19 +178,20 @@ impl GroupCommit {
     }
 
     pub(super) fn room(&self, uncommitted: u64) -> Room {
-        let pressure = self.store.pressure(uncommitted + self.waiting_bytes);
-        let is_congested = self.proposer.is_congested() || self.waiting_bytes >= WAITING_BYTES_MAX;
-        let takes_puts = !pressure.is_full() && self.space_problem().is_none();
+        let with_pending = |journal: Pressure| Pressure {
+            used: journal.used.saturating_add(self.waiting_bytes),
+            reserved: uncommitted,
+            ..journal
+        };
+        let own = with_pending(self.store.pressure(0));
+        let standby = self.replica.standby_pressure().map(with_pending);
+        let fuller = standby.filter(|standby| standby.room() < own.room());
+        let journal = fuller.unwrap_or(own);
+        let takes_puts = !journal.is_full() && self.space_problem().is_none();
+        let is_disk_full = !takes_puts && self.replica.is_disk_full();
         Room {
-            slowdown: if is_congested {
-                1.0
-            } else {
-                pressure.slowdown()
-            },
-            takes_puts,
-            awaits_checkpoint: !takes_puts
-                && !self.replica.is_disk_full()
-                && !self.store.pressure(uncommitted).awaits_commits(),
+            is_of_standby: fuller.is_some(),
+            ..Room::new(journal, takes_puts, is_disk_full)
         }
     }
 
@@ -205,11 +202,12 @@ impl GroupCommit {
             .or_else(|| self.replica.space_problem())
     }
 
-    pub(super) fn report(&self, condition: &Condition) {
+    pub(super) fn report(&self, condition: &Condition, shortage: Option<String>) {
+        let progress = self.pipeline.waiting_since().unwrap_or_else(Instant::now);
         condition.update(
-            self.space_problem(),
+            self.space_problem().or(shortage),
             self.store.health().damage.is_some(),
-            Instant::now().into_std(),
+            progress.into_std(),
         );
     }
 }

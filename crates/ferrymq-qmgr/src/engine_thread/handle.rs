@@ -1,9 +1,9 @@
 //! The handle of a running queue manager: how listeners, channels and commands talk to its engine.
 
+use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
-use std::time::Duration;
 
 use ferrymq_engine::{ChannelHealth, ConnectionId, Failure, Input, Reply, Request, RequestId};
 use ferrymq_objects::{Enabled, QueueManager};
@@ -18,6 +18,8 @@ use tokio_util::sync::CancellationToken;
 use crate::answers::{Answers, CallTag, Kind};
 use crate::authority_cache::Authorities;
 use crate::clock::Clock;
+use crate::engine_thread::admission::{Admission, Producer, Reservation};
+use crate::engine_thread::put_delay::PutDelay;
 use crate::engine_thread::{Conversion, read_only};
 use crate::instances::Instances;
 use crate::memory::{Room, put_bytes};
@@ -68,9 +70,9 @@ pub(crate) enum Job {
 pub(crate) struct Permit {
     /// Given back when the requests reach the engine.
     _requests: OwnedSemaphorePermit,
-    pub(crate) put_bytes: u64,
-    /// Given back when their puts are durable.
-    pub(crate) in_flight: Option<OwnedSemaphorePermit>,
+    pub(super) producer: Producer,
+    /// `None` unless the requests put.
+    pub(super) reservation: Option<Reservation>,
 }
 
 /// A request on its way.
@@ -115,10 +117,8 @@ struct Shared {
     reader: ReadMessage,
     /// Of a single copy, while its store is open.
     copy: Option<Weak<CopyFn>>,
-    /// Milliseconds that a put waits before it is sent: back pressure of a journal that fills up (rule U19).
-    put_delay_ms: Arc<AtomicU64>,
-    /// Whether puts wait for a checkpoint.
-    puts_wait: watch::Sender<bool>,
+    put_delay: Arc<PutDelay>,
+    admission: Arc<Admission>,
     epoch: Arc<AtomicU64>,
     instances: Arc<Instances>,
     sessions: Arc<Sessions>,
@@ -180,6 +180,7 @@ impl QueueManagerHandle {
                 name,
                 jobs,
                 permits: Arc::new(Semaphore::new(REQUESTS_MAX)),
+                admission: Admission::new(room.memory().sizes().in_flight_bytes()),
                 room,
                 next_request: AtomicU64::new(1),
                 next_connection: AtomicU64::new(1),
@@ -188,8 +189,7 @@ impl QueueManagerHandle {
                 clock,
                 reader,
                 copy: copy.map(|copy| Arc::downgrade(&copy.0)),
-                put_delay_ms: Arc::default(),
-                puts_wait: watch::Sender::default(),
+                put_delay: Arc::default(),
                 epoch: Arc::default(),
                 instances: Arc::default(),
                 sessions: Arc::default(),
@@ -236,14 +236,14 @@ impl QueueManagerHandle {
         );
     }
 
-    /// Where its thread says how many milliseconds a put waits.
-    pub(crate) fn put_delay_ms(&self) -> Arc<AtomicU64> {
-        self.shared.put_delay_ms.clone()
+    /// Where its thread says how much puts are slowed.
+    pub(super) fn put_delay(&self) -> Arc<PutDelay> {
+        self.shared.put_delay.clone()
     }
 
-    /// Where its thread says whether puts wait for a checkpoint.
-    pub(crate) fn puts_wait(&self) -> watch::Sender<bool> {
-        self.shared.puts_wait.clone()
+    /// Where its thread says how much room puts have.
+    pub(super) fn admission(&self) -> Arc<Admission> {
+        self.shared.admission.clone()
     }
 
     /// The epoch in which this replica took over; 0 for a single copy.
@@ -341,6 +341,7 @@ impl QueueManagerHandle {
         Connection {
             handle: self.clone(),
             id,
+            producer: Producer::Connection(id),
         }
     }
 
@@ -419,12 +420,18 @@ impl QueueManagerHandle {
 pub(crate) struct Connection {
     handle: QueueManagerHandle,
     id: ConnectionId,
+    producer: Producer,
 }
 
 impl Connection {
     /// Its number: never another's for as long as the queue manager runs.
     pub(crate) const fn id(&self) -> ConnectionId {
         self.id
+    }
+
+    /// Makes its puts count as one producer with the others from this address, or else as a producer of their own.
+    pub(crate) fn share_turns_with(&mut self, peer: Option<SocketAddr>) {
+        self.producer = peer.map_or(Producer::Connection(self.id), Producer::Peer);
     }
 
     /// The queue manager.
@@ -485,6 +492,20 @@ impl Shared {
         RequestId(self.next_request.fetch_add(count, Ordering::Relaxed))
     }
 
+    /// Waits until puts of `bytes` may be sent to the engine.
+    async fn reserve(&self, producer: Producer, bytes: u64) -> Result<Reservation, Failure> {
+        self.room.memory().note_arrival(bytes);
+        if let Some(delay) = self.put_delay.of(bytes) {
+            tokio::time::sleep(delay).await;
+        }
+        let turn = match self.admission.reserve(producer, bytes) {
+            Ok(reservation) => return Ok(reservation),
+            Err(turn) => turn,
+        };
+        let reservation = self.ended.run_until_cancelled(turn).await;
+        reservation.and_then(Result::ok).ok_or_else(stopping)
+    }
+
     async fn permit(&self, requests: u32) -> Result<OwnedSemaphorePermit, Failure> {
         let permits = self.permits.clone();
         let permit = permits.acquire_many_owned(requests).await;
@@ -535,22 +556,14 @@ impl Connection {
     /// Waits until the engine can be asked so many requests, which put so many bytes.
     pub(crate) async fn ready_for(&self, requests: u32, put_bytes: u64) -> Result<Permit, Failure> {
         let shared = &self.handle.shared;
-        let delay_ms = shared.put_delay_ms.load(Ordering::Relaxed);
-        if delay_ms > 0 && put_bytes > 0 {
-            tokio::time::sleep(Duration::from_millis(delay_ms)).await;
-        }
-        let in_flight = shared.room.reserve(put_bytes).await;
-        if put_bytes > 0 && *shared.puts_wait.borrow() {
-            let mut waits = shared.puts_wait.subscribe();
-            if *waits.borrow_and_update() {
-                // Any change ends the wait, so that the next full journal does not prolong it.
-                shared.ended.run_until_cancelled(waits.changed()).await;
-            }
-        }
+        let reservation = match put_bytes {
+            0 => None,
+            bytes => Some(shared.reserve(self.producer, bytes).await?),
+        };
         Ok(Permit {
             _requests: shared.permit(requests).await?,
-            put_bytes,
-            in_flight,
+            producer: self.producer,
+            reservation,
         })
     }
 

@@ -174,18 +174,18 @@ impl LocalCommit {
 
     pub(super) fn room(&mut self, uncommitted: u64) -> Result<Room, String> {
         let storage = &mut self.storage;
-        Ok(Room {
-            slowdown: storage.review(uncommitted).map_err(|e| with_causes(&e))?,
-            takes_puts: storage.takes_puts(),
-            awaits_checkpoint: !storage.takes_puts()
-                && !storage.lacks_space()
-                && !storage.store().pressure().awaits_commits(),
-        })
+        storage.review(uncommitted).map_err(|e| with_causes(&e))?;
+        let journal = storage.store().pressure();
+        Ok(Room::new(
+            journal,
+            storage.takes_puts(),
+            storage.lacks_space(),
+        ))
     }
 
-    pub(super) fn report(&self, condition: &Condition) {
+    pub(super) fn report(&self, condition: &Condition, shortage: Option<String>) {
         let is_damaged = self.storage.store().rows().is_damaged();
         let progress = self.flushing.unwrap_or_else(Instant::now).into_std();
-        condition.update(self.storage.problem(), is_damaged, progress);
+        condition.update(self.storage.problem().or(shortage), is_damaged, progress);
     }
 }

@@ -7,9 +7,10 @@ pub(crate) mod requests;
 mod room;
 mod sizes;
 mod system;
+mod trim;
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
-use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
@@ -21,6 +22,8 @@ use crate::descriptors;
 
 pub(crate) use room::{Room, put_bytes};
 pub(crate) use sizes::Sizes;
+pub(crate) use trim::trim_thread_if_asked;
+pub use trim::{set_memory_trim, set_thread_memory_trim};
 
 const MIB: u64 = 1024 * 1024;
 
@@ -34,11 +37,11 @@ const SAMPLE_INTERVAL: Duration = Duration::from_millis(100);
 /// A shortage is over when nothing has been refused for this long.
 const CALM_AFTER: Duration = Duration::from_secs(5);
 
-static TRIM: OnceLock<fn()> = OnceLock::new();
-
-/// Sets the function that makes the process's allocator return freed memory. A node calls it while it nears its memory limit.
-pub fn set_memory_trim(trim: fn()) {
-    TRIM.get_or_init(|| trim);
+/// The most network threads that suit the memory limit of a node. Without a configuration, the system's limit applies.
+#[must_use]
+pub fn network_threads_max(config: Option<&NodeConfig>) -> usize {
+    let limit = config.map(limit).or(*system::LIMIT);
+    Sizes::new(limit.unwrap_or(u64::MAX), 1).network_threads()
 }
 
 /// The lower of `limits.memory` and the system's limit.
@@ -239,18 +242,26 @@ pub(crate) async fn watch(
         limit_mib = memory.limit / MIB,
         "caches are sized for the node's memory limit"
     );
+    info!(
+        id = "FMQ9523I",
+        threads = tokio::runtime::Handle::current().metrics().num_workers(),
+        allowed_by_memory = memory.sizes().network_threads(),
+        "network threads started"
+    );
+    if system::used().is_none() {
+        warn!(
+            id = "FMQ9524W",
+            "cannot read RssAnon from /proc/self/status, so puts do not stop at the memory limit; run the node on Linux with /proc mounted"
+        );
+    }
+    let mut trimmer = trim::Trimmer::new();
     let planned = memory.stores.load(Relaxed);
     let mut last_short = None;
     while tokio::time::timeout(SAMPLE_INTERVAL, shutdown.cancelled())
         .await
         .is_err()
     {
-        // Memory that is free but not returned would count as used.
-        if memory.percent(0) >= REFUSE_PERCENT - 10
-            && let Some(trim) = TRIM.get()
-        {
-            drop(tokio::task::spawn_blocking(*trim).await);
-        }
+        trimmer.review(memory.percent(0)).await;
         memory.measure();
         // Replicas can be added while the node runs.
         let stores = stores() as u64;

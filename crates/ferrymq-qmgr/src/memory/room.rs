@@ -4,9 +4,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 use ferrymq_engine::{DeadLetterRequest, Put, Request};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-use super::{Memory, Pressure, REFUSE_PERCENT, kibibytes};
+use super::{Memory, Pressure, REFUSE_PERCENT};
 
 /// The memory of a put beside its data, roughly.
 const PUT_OVERHEAD_BYTES: u64 = 512;
@@ -39,37 +38,20 @@ pub(crate) fn put_bytes(request: &Request) -> u64 {
 #[derive(Debug)]
 pub(crate) struct Room {
     memory: Arc<Memory>,
-    /// In KiB.
-    in_flight: Arc<Semaphore>,
-    in_flight_max: u32,
     /// The message count of a replicated queue manager, scaled so that its maximum has the pressure that refuses puts.
     depth_percent: AtomicU64,
 }
 
 impl Room {
     pub(crate) fn new(memory: Arc<Memory>) -> Arc<Self> {
-        let in_flight_max = kibibytes(memory.sizes().in_flight_bytes());
         Arc::new(Self {
             memory,
-            in_flight: Arc::new(Semaphore::new(in_flight_max as usize)),
-            in_flight_max,
             depth_percent: 0.into(),
         })
     }
 
     pub(crate) fn memory(&self) -> &Arc<Memory> {
         &self.memory
-    }
-
-    /// Waits until earlier puts are durable, if too many are not. A message above the limit goes alone.
-    pub(crate) async fn reserve(&self, bytes: u64) -> Option<OwnedSemaphorePermit> {
-        if bytes == 0 {
-            return None;
-        }
-        self.memory.note_arrival(bytes);
-        let permits = kibibytes(bytes).min(self.in_flight_max);
-        let permit = self.in_flight.clone().acquire_many_owned(permits).await;
-        permit.ok()
     }
 
     pub(crate) fn set_replicated_messages(&self, count: u64) {

@@ -15,6 +15,9 @@ const INDEX_BYTES: u64 = 128;
 const OUTCOME_BYTES: u64 = 160;
 const OUTCOMES_MIN: usize = 50_000;
 
+/// The part of the limit for each network thread. A busy one keeps partly used pages for every size of message.
+const NETWORK_THREAD_BYTES: u64 = 64 * MIB;
+
 /// A memory limit, divided among the stores of a node. Standbys count, because they may all take over.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Sizes {
@@ -55,6 +58,10 @@ impl Sizes {
             outcomes_max: configured.outcomes_max.min(outcomes),
             ..configured
         }
+    }
+
+    pub(super) fn network_threads(self) -> usize {
+        size(self.limit / NETWORK_THREAD_BYTES).max(1)
     }
 
     pub(crate) fn row_store(self) -> RocksOptions {

@@ -14,8 +14,26 @@ static STATUS: LazyLock<Option<File>> = LazyLock::new(|| File::open("/proc/self/
 
 /// The bytes that the kernel cannot reclaim by dropping file pages.
 pub(super) fn used() -> Option<u64> {
-    let mut buffer = [0; 4096];
-    let length = STATUS.as_ref()?.read_at(&mut buffer, 0).ok()?;
+    used_according_to(STATUS.as_ref()?)
+}
+
+/// Makes the process take no more transparent huge pages. Linux fills the gaps around used memory to form them, which brings returned
+/// memory back without the allocator's knowledge.
+pub(super) fn stop_huge_pages() {
+    #[cfg(target_os = "linux")]
+    if let Err(error) = nix::sys::prctl::set_thp_disable(true) {
+        tracing::debug!(%error, "cannot turn off transparent huge pages");
+    }
+}
+
+fn used_according_to(status: &File) -> Option<u64> {
+    // The file lists all groups of the user. Only a single read gives a consistent text.
+    let mut buffer = vec![0; 4096];
+    let mut length = status.read_at(&mut buffer, 0).ok()?;
+    while length == buffer.len() {
+        buffer.resize(length * 4, 0);
+        length = status.read_at(&mut buffer, 0).ok()?;
+    }
     let status = String::from_utf8_lossy(buffer.get(..length)?);
     let swapped = number_after(&status, "VmSwap:").unwrap_or(0);
     Some((number_after(&status, "RssAnon:")? + swapped) * 1024)
@@ -84,6 +102,21 @@ mod tests {
             let (_, text) = all.find(|(name, _)| Path::new(name) == path)?;
             Some((*text).to_owned())
         })
+    }
+
+    #[test]
+    fn regression_the_use_is_found_behind_any_number_of_groups() {
+        let used = |text: &str| {
+            let file = tempfile::tempfile().unwrap();
+            file.write_all_at(text.as_bytes(), 0).unwrap();
+            used_according_to(&file)
+        };
+        for count in [0, 370, 400, 65_536] {
+            let groups = format!("Groups:\t{}\n", "1234567890 ".repeat(count));
+            let status = format!("{groups}RssAnon:\t  123456 kB\nVmSwap:\t 4 kB\n");
+            assert_eq!(used(&status), Some(123_460 * 1024), "{count}");
+            assert_eq!(used(&groups), None);
+        }
     }
 
     #[test]

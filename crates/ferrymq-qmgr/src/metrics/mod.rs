@@ -109,6 +109,10 @@ async fn ready(
 ) -> Response {
     let mut checks = crate::node::health::checks(&node);
     if query.contains(&("require".to_owned(), "replicas".to_owned())) {
+        // A lost majority would make all pods unready, and take the console away when operators need it.
+        for check in &mut checks {
+            check.is_vital &= check.name != crate::node::health::SERVICE;
+        }
         checks.push(crate::node::health::first_sync(&node));
     }
     let checks = checks.into_iter().map(|found| {

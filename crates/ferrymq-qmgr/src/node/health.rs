@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use ferrymq_types::QueueManagerName;
+use ferrymq_types::{QueueManagerName, ReasonCode};
 use tonic_health::ServingStatus;
 use tonic_health::server::HealthReporter;
 
@@ -14,6 +14,12 @@ use crate::replication::ReplicaRole;
 
 /// How often the gRPC health service is brought up to date.
 const REPORT_INTERVAL: Duration = Duration::from_millis(250);
+
+/// A failover that takes less than this leaves the nodes ready.
+const FAILOVER_GRACE: Duration = Duration::from_secs(5);
+
+/// The name of the check that fails while a node can serve none of its queue managers.
+pub(crate) const SERVICE: &str = "service";
 
 /// One aspect of a node's health.
 #[derive(Debug)]
@@ -71,12 +77,13 @@ pub(crate) fn checks(node: &Node) -> Vec<HealthCheck> {
         advisory("log", logging::problem()),
         advisory("clock", node.observations.clock_step()),
     ];
-    // Not vital: a node that is unready loses its place in a load balancer, also for its other queue managers.
+    // `replication` is not vital: a node that is unready loses its place in a load balancer, also for its other queue managers.
     if !node.replication().held().is_empty() {
         checks.push(advisory(
             "replication",
             joined(node.replication().registry().problems()),
         ));
+        checks.push(vital(SERVICE, outage(node)));
     }
     checks.extend(
         host.connections()
@@ -84,6 +91,20 @@ pub(crate) fn checks(node: &Node) -> Vec<HealthCheck> {
             .map(|tls| vital("tls", tls.status().outage)),
     );
     checks
+}
+
+/// Why a node with replicas is of no use to clients: no queue manager runs here, and it knows of no active replica to send them to.
+fn outage(node: &Node) -> Option<String> {
+    let held = node.replication().held();
+    let runs_elsewhere = |name| {
+        let answer = node.replication().not_active(name);
+        answer.is_some_and(|answer| answer.reason == ReasonCode::STANDBY_Q_MGR)
+    };
+    let serves = !node.queue_managers().all_local().is_empty() || held.iter().any(runs_elsewhere);
+    (!node.observations.latch_service(serves, FAILOVER_GRACE)).then(|| {
+        let names = Vec::from_iter(held.iter().map(QueueManagerName::as_str)).join(", ");
+        format!("no replica of {names} is active, so this node serves no queue manager; see `ferrymq replica status`")
+    })
 }
 
 /// Fails from the start of the node until all its replicas are in sync. Later trouble does not count: it would make the pods of
@@ -137,6 +158,7 @@ pub(crate) async fn report_until_shutdown(node: &Node, reporter: &mut HealthRepo
     while !node.host().is_stopping() {
         // So that the result does not depend on when a probe asks.
         first_sync(node);
+        outage(node);
         for (name, state) in node
             .replication()
             .held()

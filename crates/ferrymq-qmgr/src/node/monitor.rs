@@ -30,6 +30,7 @@ struct State {
     clock_step: Option<(i64, Instant)>,
     members: Vec<(String, bool)>,
     was_in_sync: bool,
+    served_at: Option<Instant>,
 }
 
 /// The latest observations.
@@ -55,6 +56,15 @@ impl Observations {
         let mut state = self.state();
         state.was_in_sync |= is_in_sync;
         state.was_in_sync
+    }
+
+    /// Whether the node serves a queue manager now, or did so within `grace`.
+    pub(super) fn latch_service(&self, serves: bool, grace: Duration) -> bool {
+        let mut state = self.state();
+        if serves {
+            state.served_at = Some(Instant::now());
+        }
+        state.served_at.is_some_and(|at| at.elapsed() < grace)
     }
 
     /// The name of each member, and whether it is up.

@@ -154,17 +154,20 @@ impl Roles<'_> {
         let mut policy = SickLeaderPolicy::new(host.config().replication.election_timeout.0);
         loop {
             next_poll().await;
-            let members = self.replica.status().members;
+            let (members, health) = (self.replica.status().members, self.store.health());
+            let cause = health.disk_problem().filter(|_| self.leads());
+            // Disks that are equally slow do not all pass the limit for a slow disk, or not at the same time.
+            let is_slow = cause.is_some() && cause == health.slow;
             let voters = members
                 .iter()
                 .filter(|m| m.node != own && m.role != Role::Learner);
             let peers = Vec::from_iter(voters.map(|member| Peer {
                 node: member.node,
-                is_sick: member.sick.is_some(),
+                is_sick: member.sick.is_some()
+                    || (is_slow && self.replica.is_standby_as_slow(member.node)),
                 in_sync: member.connected && member.in_sync,
                 electable: member.electable,
             }));
-            let cause = self.store.health().disk_problem().filter(|_| self.leads());
             let successor = policy.review(Instant::now(), cause.is_some(), &peers);
             let (Some(cause), Some(successor)) = (cause, successor) else {
                 continue;

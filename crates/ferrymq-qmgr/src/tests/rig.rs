@@ -20,6 +20,7 @@ use crate::application::{
 };
 use crate::commands::{self, CommandServer};
 use crate::connections::Connections;
+use crate::engine_thread::handle::QueueManagerHandle;
 use crate::network::Network;
 use crate::node::Node;
 use crate::security::{self, Arrival};
@@ -106,6 +107,10 @@ impl Rig {
             strict_commit,
             ..SessionOptions::default()
         };
+        self.session_with(channel, options).await
+    }
+
+    pub(super) async fn session_with(&self, channel: &str, options: SessionOptions) -> Session {
         let caller = self.connect(channel).await.unwrap();
         let (sink, source) = caller.into_session(options).await;
         Session {
@@ -141,8 +146,12 @@ impl Rig {
         }
     }
 
+    pub(super) fn queue_manager(&self) -> QueueManagerHandle {
+        self.node.replication().queue_manager("").unwrap()
+    }
+
     pub(super) async fn stop_sessions(&self) {
-        let handle = self.node.replication().queue_manager("").unwrap();
+        let handle = self.queue_manager();
         for status in handle.sessions().all() {
             assert!(handle.sessions().stop(status.id).await);
         }

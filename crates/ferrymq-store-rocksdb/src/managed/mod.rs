@@ -315,13 +315,11 @@ impl<L: RecordLog> ManagedStore<L> {
         let (qmgr, why) = (&self.name, self.problem().unwrap_or_default());
         match (before, refusal) {
             (_, Some(Refusal::Resources)) => error!(id = "FMQ9014E", %qmgr, "{why}"),
-            (_, Some(Refusal::Journal)) => warn!(id = "FMQ9012W", %qmgr, "{why}"),
+            (_, Some(Refusal::Journal)) => log_journal_shortage(qmgr, Some(&why)),
             (Some(Refusal::Resources), None) => {
                 info!(id = "FMQ9013I", %qmgr, "there is room again: puts are accepted")
             }
-            (_, None) => {
-                info!(id = "FMQ9011I", %qmgr, "the journal has room: puts are accepted again")
-            }
+            (_, None) => log_journal_shortage(qmgr, None),
         }
     }
 
@@ -386,5 +384,14 @@ impl<L: RecordLog> Drop for ManagedStore<L> {
     fn drop(&mut self) {
         self.store.rows().close();
         self.upkeep.abandon();
+    }
+}
+
+/// Logs why puts wait for room in a journal, or with `None` that they no longer do.
+pub fn log_journal_shortage(qmgr: &impl std::fmt::Display, cause: Option<&str>) {
+    if let Some(cause) = cause {
+        warn!(id = "FMQ9012W", %qmgr, "{cause}");
+    } else {
+        info!(id = "FMQ9011I", %qmgr, "the journal has room: puts are accepted again");
     }
 }

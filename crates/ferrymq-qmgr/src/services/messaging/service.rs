@@ -103,6 +103,7 @@ impl MessagingService {
             mobility: Mobility::of_instance(instance.and_then(|value| value.to_str().ok())),
             strict_commit: strict_commit.map_err(refusal)? == Some(true),
             peer: request.extensions().get().cloned(),
+            parks_puts: false,
         };
         let named = first.as_ref().map_or("", validation::first_queue_manager);
         let (caller, receive) = self.connect(request, named).await?;
