@@ -20,10 +20,15 @@ unsafe extern "C" {
     safe fn malloc_trim(pad: usize) -> std::ffi::c_int;
 }
 
-fn trim() {
+/// mimalloc collects only the heap of the calling thread, and the memory that belongs to no thread.
+fn trim_thread() {
     // The thread needs a heap of its own to collect from.
     drop(std::hint::black_box(Box::new(0_u8)));
     mi_collect(true);
+}
+
+fn trim() {
+    trim_thread();
     #[cfg(all(target_os = "linux", target_env = "gnu"))]
     malloc_trim(0);
 }
@@ -32,6 +37,7 @@ fn trim() {
 /// idle node does not make.
 pub(crate) fn trim_regularly() {
     ferrymq_qmgr::set_memory_trim(trim);
+    ferrymq_qmgr::set_thread_memory_trim(trim_thread);
     let repeat = || loop {
         std::thread::sleep(TRIM_INTERVAL);
         trim();

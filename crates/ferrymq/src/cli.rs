@@ -120,7 +120,7 @@ pub(crate) struct GlobalOptions {
     /// Print details on stderr; for mqsc: check the commands without running them
     #[arg(short, long, global = true)]
     pub(crate) verbose: bool,
-    /// Time limit for the whole command; 0 is unlimited [default: 30s, plus the wait time of get; mqsc: 30s per command; put --lines, dump, log, store, backup, qmgr create, move and delete, cluster balance and drain: none]
+    /// Time limit for the whole command; 0 is unlimited [default: 30s, plus the wait time of get, and longer while a message is transferred; mqsc: 30s per command; put --lines, dump, log, store, backup, qmgr create, move and delete, cluster balance and drain: none]
     #[arg(long, global = true, value_name = "DURATION", value_parser = parse::duration)]
     pub(crate) timeout: Option<Duration>,
     /// Skip confirmation prompts

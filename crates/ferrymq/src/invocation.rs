@@ -14,6 +14,7 @@ use crate::commands::TIMEOUT_DEFAULT;
 use crate::context::{Destination, Environment, resolve};
 use crate::failure::Failure;
 use crate::output::{Output, printable, to_stderr};
+use crate::time_limit::TimeLimit;
 
 /// The pause before a closed port is tried again.
 const RETRY_INTERVAL: Duration = Duration::from_millis(100);
@@ -34,8 +35,7 @@ pub(crate) struct Invocation {
     pub(crate) options: GlobalOptions,
     pub(crate) environment: Environment,
     pub(crate) output: Output,
-    /// When the command has to be finished; `None` is never.
-    deadline: Option<Instant>,
+    time_limit: TimeLimit,
     /// What has been done so far, such as `2 messages put`: for the last words of a command that does not finish.
     pub(crate) done: Option<String>,
 }
@@ -62,29 +62,27 @@ impl Invocation {
     pub(crate) fn new(
         options: GlobalOptions,
         environment: Environment,
-        limit: Option<Duration>,
+        time_limit: TimeLimit,
     ) -> Self {
         let no_color = environment.get("NO_COLOR").is_some();
         let output = Output::new(&options, no_color);
-        let deadline = limit.and_then(|limit| Instant::now().checked_add(limit));
         Self {
             options,
             environment,
             output,
-            deadline,
+            time_limit,
             done: None,
         }
     }
 
-    /// When the command has to be finished.
-    pub(crate) fn deadline(&self) -> Option<Instant> {
-        self.deadline
+    pub(crate) fn time_limit(&self) -> &TimeLimit {
+        &self.time_limit
     }
 
     /// The client for one command of several: where nobody said how long all of them may take, each has its time.
     pub(crate) fn client_for_one(&self, connected: &Connected) -> Client {
         let client = connected.client.clone();
-        if self.deadline.is_some() || self.options.timeout.is_some() {
+        if self.time_limit.left().is_some() || self.options.timeout.is_some() {
             client
         } else {
             client.with_timeout(Some(TIMEOUT_DEFAULT))
@@ -108,14 +106,10 @@ impl Invocation {
 
     /// How long connecting may take.
     fn patience(&self) -> Duration {
-        self.time_left()
+        self.time_limit
+            .left()
             .unwrap_or(TIMEOUT_DEFAULT)
             .min(TIMEOUT_DEFAULT)
-    }
-
-    fn time_left(&self) -> Option<Duration> {
-        self.deadline
-            .map(|deadline| deadline.saturating_duration_since(Instant::now()))
     }
 
     /// Connects for administration, without reconnect. With [`Retry::Yes`] a closed port is tried again.
@@ -123,7 +117,7 @@ impl Invocation {
         let connect = |options| async { Connector::new(options).client().await };
         let (client, destination) = Box::pin(self.when_listening(retry, connect)).await?;
         Ok(Connected {
-            client: client.with_timeout(self.time_left()),
+            client: client.with_timeout(self.time_limit.left()),
             destination,
         })
     }
@@ -133,7 +127,7 @@ impl Invocation {
         let connect = |options| async { Connector::new(options).active_client().await };
         let (client, destination) = Box::pin(self.when_listening(retry, connect)).await?;
         Ok(Connected {
-            client: client.with_timeout(self.time_left()),
+            client: client.with_timeout(self.time_limit.left()),
             destination,
         })
     }

@@ -9,11 +9,13 @@ mod failure;
 mod input;
 mod invocation;
 mod message;
+mod network_threads;
 mod output;
 mod parse;
 mod progress;
 mod structure;
 mod text_input;
+mod time_limit;
 
 use std::process::ExitCode;
 

@@ -2,6 +2,7 @@
 
 use std::fs::File;
 use std::process::Stdio;
+use std::time::Duration;
 
 use ferrymq_tests::cluster::PATIENCE;
 use ferrymq_tests::command_line::{Dev, Home, Served, assert_has, check, json};
@@ -240,4 +241,25 @@ async fn a_context_saves_the_connection() {
     assert_eq!(run(home, "get ORDERS", 0).0, "x");
     run(home, "context remove app", 0);
     assert_eq!(run(home, "context show", 0).0, "");
+}
+
+#[tokio::test]
+async fn only_an_explicit_timeout_ends_a_slow_transfer() {
+    let site = Site::start(1).await;
+    // The message needs 32 s, and the default limit is 30 s.
+    let relay = Relay::with_time_per_byte(site.target(1), Duration::from_micros(100)).await;
+    let body = "x".repeat(320_000);
+    std::fs::write(path(&site.home, "body"), &body).unwrap();
+    site.run("put ORDERS @body --count 2 -m QM1", 0);
+    site.write_table(&[entry("QM1", &relay.target)]);
+    let run = |line: &str| Command::from(site.command(line)).output();
+    let (put, got, limited) = tokio::join!(
+        run("put ORDERS @body -m QM1"),
+        run("get ORDERS -m QM1"),
+        run("get ORDERS -m QM1 --timeout 20s"),
+    );
+    check(&put.unwrap(), 0);
+    assert_eq!(check(&got.unwrap(), 0).0, body);
+    assert!(!limited.unwrap().status.success());
+    site.nodes.wait_depth(1, "ORDERS", 2).await;
 }

@@ -41,7 +41,7 @@ use std::time::Duration;
 use clap::{ArgMatches, CommandFactory as _};
 use ferrymq_client::admin_wire::move_messages_request::To;
 use tokio::runtime::Builder;
-use tokio::time::{Instant, sleep_until};
+use tokio::time::Instant;
 
 use crate::aliases;
 use crate::cli::qmgr::QmgrCommand;
@@ -52,6 +52,8 @@ use crate::cli::{
 use crate::context::Environment;
 use crate::failure::{Exit, Failure};
 use crate::invocation::Invocation;
+use crate::network_threads::{self, NetworkThreads};
+use crate::time_limit::TimeLimit;
 
 /// Time for a command unless `--timeout` says otherwise; how long a closed port is tried again at most.
 pub(crate) const TIMEOUT_DEFAULT: Duration = Duration::from_secs(30);
@@ -60,6 +62,11 @@ pub(crate) const TIMEOUT_DEFAULT: Duration = Duration::from_secs(30);
 pub(crate) fn run(cli: Cli, matches: &ArgMatches) -> Exit {
     let action = action(&cli.command, matches);
     let limit = limit(&cli);
+    let limit = if cli.global.timeout.is_none() && reads_messages(&cli.command) {
+        TimeLimit::without_progress(limit)
+    } else {
+        TimeLimit::total(limit)
+    };
     let mut invocation = Invocation::new(cli.global, Environment::of_process(), limit);
     let result = in_runtime(&mut invocation, cli.command);
     let result = result.and(invocation.output.flush());
@@ -87,35 +94,30 @@ fn in_runtime(invocation: &mut Invocation, command: Command) -> Result<(), Failu
         ));
     }
     let cannot_start = |error| Failure::System(format!("cannot start the runtime: {error}"));
-    let is_node = is_node(&command);
-    let mut builder = Builder::new_multi_thread();
-    builder.enable_all();
-    // Who sets the variable of the runtime knows better.
-    if std::env::var_os("TOKIO_WORKER_THREADS").is_none() {
-        if is_node && worker_threads() == 1 {
-            let node = until_over(invocation, command);
-            return ferrymq_qmgr::run_with_one_network_thread(node, NODE_END_MAX)
-                .map_err(cannot_start)?;
-        }
-        builder.worker_threads(worker_threads());
+    if is_node(&command) {
+        let threads = NetworkThreads::of_node(match &command {
+            Command::Serve(args) => Some(args.config.as_path()),
+            _ => None,
+        })?;
+        let node = until_over(invocation, command);
+        // What still holds a store lets go of it before the process ends: RocksDB's globals go with the process.
+        let ended = match threads {
+            NetworkThreads::One => ferrymq_qmgr::run_with_one_network_thread(node, NODE_END_MAX),
+            NetworkThreads::Pool(count) => {
+                ferrymq_qmgr::run_with_network_threads(count, node, NODE_END_MAX)
+            }
+        };
+        return ended.map_err(cannot_start)?;
     }
+    let mut builder = Builder::new_multi_thread();
+    builder
+        .enable_all()
+        .worker_threads(network_threads::of_client()?);
     let runtime = builder.build().map_err(cannot_start)?;
     let result = runtime.block_on(until_over(invocation, command));
-    if is_node {
-        // What still holds a store lets go of it before the process ends: RocksDB's globals go with the process.
-        runtime.shutdown_timeout(NODE_END_MAX);
-    } else {
-        // A thread that waits for a terminal is not waited for.
-        runtime.shutdown_background();
-    }
+    // A thread that waits for a terminal is not waited for.
+    runtime.shutdown_background();
     result
-}
-
-/// Threads that talk to the network: a processor is left for the thread that owns the queue manager. Measured on two processors:
-/// with a second such thread a round trip takes a sixth longer, since each hand-over wakes one more.
-fn worker_threads() -> usize {
-    let processors = std::thread::available_parallelism().map_or(1, usize::from);
-    processors.saturating_sub(1).max(1)
 }
 
 const fn is_node(command: &Command) -> bool {
@@ -128,22 +130,16 @@ async fn until_over(invocation: &mut Invocation, command: Command) -> Result<(),
         // A node ends when it is told to, and in its own way.
         return Box::pin(perform(invocation, command)).await;
     }
-    let deadline = invocation.deadline();
+    let limit = invocation.time_limit().clone();
     let started = Instant::now();
-    let over = async {
-        match deadline {
-            Some(deadline) => sleep_until(deadline).await,
-            None => core::future::pending().await,
-        }
-    };
     let stopped = tokio::select! {
         // A result that is there counts, even if the time is over just now.
         biased;
-        result = Box::pin(perform(invocation, command)) => match result {
+        result = limit.activity().watch(Box::pin(perform(invocation, command))) => match result {
             Ok(()) => return Ok(()),
             Err(failure) => failure,
         },
-        () = over => Failure::TimedOut(started.elapsed()),
+        () = limit.reached() => Failure::TimedOut(started.elapsed()),
         _ = tokio::signal::ctrl_c() => Failure::Interrupted,
     };
     let is_unfinished = matches!(
@@ -241,6 +237,17 @@ fn action(command: &Command, matches: &ArgMatches) -> String {
         _ => return words.join(" "),
     });
     words.join(" ")
+}
+
+/// Whether the command's answers contain messages, which may take long to cross a slow link.
+fn reads_messages(command: &Command) -> bool {
+    matches!(
+        command,
+        Command::Get(_)
+            | Command::Browse(_)
+            | Command::Request(_)
+            | Command::Dlq(DlqCommand::Show { .. })
+    )
 }
 
 /// How long the command may take; `None` is for ever.

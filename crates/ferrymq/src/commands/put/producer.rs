@@ -52,7 +52,7 @@ struct Producer<'a> {
     connection: Connection,
     template: wire::PutRequest,
     in_doubt_timeout: Duration,
-    /// The time limit for one batch.
+    /// How long one batch may make no progress.
     batch_timeout: Duration,
     settling: JoinSet<Settled>,
     put: u64,
@@ -155,6 +155,7 @@ impl Producer<'_> {
         self.unconfirmed += batch.len();
         self.invocation.done = Some(self.summary());
         let (connection, limit) = (self.connection.clone(), self.batch_timeout);
+        let activity = self.invocation.time_limit().activity();
         let sending = connection.put_each(puts, |index, result| {
             match result {
                 Ok(receipt) => self.confirm(
@@ -172,7 +173,7 @@ impl Producer<'_> {
             }
             self.invocation.done = Some(self.summary());
         });
-        if tokio::time::timeout(limit, sending).await.is_err() {
+        if activity.timeout(limit, sending).await.is_err() {
             self.stop_on(Err(Failure::TimedOut(limit)));
         }
     }
