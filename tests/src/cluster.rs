@@ -1,6 +1,7 @@
 //! Real nodes: `ferrymq serve` processes with real certificates, real sockets and real disks, each on an address of its own.
 
 mod commands;
+mod environment;
 
 use std::ffi::OsString;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpStream};
@@ -23,6 +24,8 @@ use crate::chaos::namespace::Namespace;
 use crate::command_line::check;
 use crate::wait::{block_until, until};
 use crate::warnings::{NODE_STOPS, Warnings};
+pub(crate) use environment::Environment;
+pub use environment::network_threads;
 
 /// How long a state may take to come, on a slow and busy machine.
 pub const PATIENCE: Duration = Duration::from_secs(60);
@@ -128,6 +131,7 @@ pub struct Node {
     amqp: SocketAddr,
     /// The host that it runs on, if not on this one.
     host: Option<Namespace>,
+    environment: Environment,
     child: Option<Process>,
 }
 
@@ -141,6 +145,7 @@ impl Node {
             peer,
             amqp,
             host,
+            environment: Environment::of_node(number),
             child: None,
         }
     }
@@ -554,6 +559,7 @@ impl Nodes {
 
     fn serve(&mut self, number: usize, mut command: Command) {
         command.args(["serve", "--config"]).arg(self.config(number));
+        self.node(number).environment.apply(&mut command);
         let launcher = self.launcher.clone();
         let mut start = move || launcher.start(&format!("n{number}"), command.stdin(Stdio::null()));
         let child = match &self.node(number).host {

@@ -7,7 +7,7 @@ use std::process::{Command, ExitStatus, Output, Stdio};
 use ferrymq_launcher::Process;
 use tempfile::TempDir;
 
-use crate::cluster::{PATIENCE, binary};
+use crate::cluster::{Environment, PATIENCE, binary};
 
 /// A home without contexts, and the binary in it.
 #[derive(Debug)]
@@ -186,6 +186,7 @@ impl Served {
     /// # Panics
     /// If the command cannot be run.
     pub fn spawn(command: &mut Command) -> Result<Self, ExitStatus> {
+        Environment::of_node(1).apply(command);
         let (mut process, line) = Process::with_first_line(command.arg("-ondjson")).expect("run");
         if line.is_empty() {
             return Err(process.wait().expect("wait for the node"));

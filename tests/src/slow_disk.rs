@@ -2,13 +2,12 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 use std::time::Duration;
 
 use tempfile::TempDir;
 
-use crate::cluster::{Nodes, binary};
-use crate::command_line::check;
+use crate::cluster::Nodes;
+use crate::file_faults::compile;
 
 /// Longer than any test.
 pub const HUNG: Duration = Duration::from_secs(3600);
@@ -25,12 +24,7 @@ impl SlowDisks {
     #[must_use]
     pub fn build() -> Self {
         let directory = tempfile::tempdir().expect("a temporary directory");
-        fs::write(directory.path().join("slow.c"), include_str!("slow_disk.c")).expect("write");
-        let compiled = Command::new("cc")
-            .args(["-shared", "-fPIC", "-o", "slow.so", "slow.c"])
-            .current_dir(&directory)
-            .output();
-        drop(check(&compiled.expect("run cc"), 0));
+        compile(directory.path(), "slow", include_str!("slow_disk.c"));
         Self(directory)
     }
 
@@ -38,14 +32,11 @@ impl SlowDisks {
         self.0.path().join(number.to_string())
     }
 
-    /// Starts node `number`. Its disk is healthy until [`SlowDisks::delay`].
+    /// Starts node `number`. Its disk is healthy until [`SlowDisks::delay`], which also applies after a restart.
     pub fn start(&self, nodes: &mut Nodes, number: usize) {
-        let (library, control) = (self.0.path().join("slow.so"), self.control(number));
-        let environment = [
-            ("LD_PRELOAD", &*library.to_string_lossy()),
-            ("SLOW_DISK", &*control.to_string_lossy()),
-        ];
-        nodes.start_with(number, &binary(), &environment);
+        nodes.set_variable(number, "LD_PRELOAD", self.0.path().join("slow.so"));
+        nodes.set_variable(number, "SLOW_DISK", self.control(number));
+        nodes.start(number);
     }
 
     /// Makes each sync of node `number` in `directory` take this much longer.

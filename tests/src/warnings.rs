@@ -31,16 +31,16 @@ pub const BUSY_MACHINE: &[&str] = &[
     "FMQ9507W",
     "FMQ9515W",
     "FMQ9862W",
-    // The alerts are reviewed while a failed message waits to be moved. One that no queue accepts also logs FMQ9023E.
-    r#""alert":"held""#,
     // The machine's memory is short, or its clock was set.
     "FMQ9521W",
     "FMQ9506W",
     // An election. The replication suite counts them.
     "FMQ9851W",
     "cannot take over: its node has the definitions up to index",
-    r#""target":"openraft"#,
 ];
+
+/// A storage error ends a Raft group, and each of its tasks reports that.
+const RAFT_STORAGE_FAILS: &str = r#""target":"openraft"#;
 
 /// What a node that is stopped, paused or killed causes, in its partners and at its next start.
 pub const NODE_STOPS: &[&str] = &[
@@ -60,6 +60,7 @@ pub const NODE_STOPS: &[&str] = &[
     "handshake task",
     "the definitions store is still in use",
     "were never acknowledged and are truncated",
+    "senders are dropped",
 ];
 
 /// What a full disk causes.
@@ -69,6 +70,7 @@ pub const DISK_FULL: &[&str] = &[
     "FMQ9303E",
     "FMQ9508E",
     "no space for the reserve file",
+    RAFT_STORAGE_FAILS,
 ];
 
 /// What a damaged, lost or outdated store of a replica causes until it is rebuilt.
@@ -78,6 +80,7 @@ pub const REPLICA_REBUILT: &[&str] = &[
     "FMQ9831W",
     "FMQ9852E",
     "FMQ9853W",
+    RAFT_STORAGE_FAILS,
     // While it is replaced, its node may call itself.
     "no other node of this cluster has its number",
 ];
@@ -167,6 +170,18 @@ fn kind_of_problem(line: &str) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn neither_a_busy_machine_nor_a_stop_excuses_raft_failures_or_the_held_alert() {
+        let warnings = Warnings::default();
+        warnings.expect(NODE_STOPS);
+        for line in [
+            r#"{"level":"error","msg":"RaftCore::main error: when Write Logs","target":"openraft::core"}"#,
+            r#"{"level":"warn","id":"FMQ9029W","inserts":{"alert":"held"}}"#,
+        ] {
+            assert_eq!(warnings.unexpected(line), [line]);
+        }
+    }
 
     #[test]
     fn only_undeclared_warnings_errors_and_panics_are_unexpected() {

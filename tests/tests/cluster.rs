@@ -13,6 +13,10 @@ mod crash_points;
 mod kills;
 #[path = "cluster/membership.rs"]
 mod membership;
+#[path = "cluster/runtimes.rs"]
+mod runtimes;
+#[path = "cluster/slowness.rs"]
+mod slowness;
 #[path = "cluster/three.rs"]
 mod three;
 #[path = "cluster/warnings.rs"]

@@ -58,6 +58,18 @@ def _reserve_ports(lock):
     raise AssertionError(f"all ports of {_CLIENT_PORTS} are reserved; run fewer tests at once")
 
 
+def _network_threads(node):
+    """The variable that selects a node's runtime, by the names of the test file and the node.
+
+    Consecutive nodes alternate, as in `tests/src/cluster/environment.rs`.
+    """
+    name = "FERRYMQ_NETWORK_THREADS"
+    file = Path(os.environ.get("PYTEST_CURRENT_TEST", "").partition("::")[0]).name
+    chosen = os.environ.get(name) or (file and "14"[sum((file + node).encode()) % 2])
+    # A benchmark is no test, and keeps the machine's default.
+    return {name: chosen} if chosen else {}
+
+
 class Process:
     """A node's process. `ready` is the document that it prints once it serves."""
 
@@ -121,7 +133,8 @@ class Dev(Process):
 
     def __init__(self, home):
         self.environment = environment(home)
-        super().__init__(["dev", "--port=0", "--amqp=127.0.0.1:0"], self.environment, home)
+        variables = self.environment | _network_threads("node1")
+        super().__init__(["dev", "--port=0", "--amqp=127.0.0.1:0"], variables, home)
         self.restart()
 
 
@@ -130,7 +143,8 @@ class Node(Process):
         self.cluster, self.name, self.address = cluster, layout["qmgr"], layout["address"]
         self.port, self.config = int(self.address.rpartition(":")[2]), Path(layout["config"])
         arguments = ["serve", "--stop-with-parent", "--config", self.config]
-        super().__init__(arguments, environment(cluster.directory), self.config.parent)
+        variables = environment(cluster.directory) | _network_threads(self.config.parent.name)
+        super().__init__(arguments, variables, self.config.parent)
 
     def configure(self, section, *lines):
         """Adds lines to a section of the configuration, which need not exist."""

@@ -92,6 +92,7 @@ impl Installation {
             let log = File::options().create(true).append(true).open(log).unwrap();
             let mut serve = self.home.command(&["serve", "--config"]);
             serve.arg(self.path(&format!("node{node}/ferrymq.toml")));
+            serve.envs([ferrymq_tests::cluster::network_threads(node)]);
             serve.stdout(log.try_clone().unwrap()).stderr(log);
             self.processes.push(serve.spawn().unwrap());
             let address = self.address(node);

@@ -6,3 +6,4 @@ mod disk;
 mod identity;
 mod process;
 mod support;
+mod threads;

@@ -99,6 +99,8 @@ async fn a_node_with_three_replicas_survives_a_flood_in_512_mib_and_is_drained()
         let own = format!("[\"QM{number}\"]");
         nodes.reconfigure(number, &own, "['QM1', 'QM2', 'QM3']");
     }
+    // The node with the load. More threads keep more memory.
+    nodes.set_network_threads(1, 4);
     let enter = |number: usize| groups[number - 1].as_ref().unwrap().enter_command();
     nodes
         .start_each(|nodes, number| nodes.start_after(number, &enter(number)))
@@ -160,6 +162,8 @@ async fn start_small_node(metrics: SocketAddr, https: SocketAddr) -> Nodes {
     let mut nodes = Nodes::prepare(2, false).await;
     let listeners = format!("metrics = '{metrics}'\nhttps = '{https}'");
     nodes.configure(2, "listen", &listeners);
+    // The flood covers the other runtime.
+    nodes.set_network_threads(2, 1);
     let storage = "segment = '8MiB'\njournal = '64MiB'\nspill = '0'";
     nodes.set_storage(2, &format!("{storage}\n[limits]\nmemory = '256MiB'"));
     for number in [1, 2] {

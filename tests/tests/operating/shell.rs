@@ -6,7 +6,7 @@ use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-use ferrymq_tests::cluster::binary;
+use ferrymq_tests::cluster::{binary, network_threads};
 use ferrymq_tests::command_line::Home;
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
@@ -49,6 +49,7 @@ pub(crate) fn run(home: &Home, script: &str) -> String {
         .args(["400", "bash", "-c", &format!("{PRELUDE}{script}")])
         .current_dir(home)
         .env_clear()
+        .envs([network_threads(1)])
         .env("HOME", home)
         .env("port", port.to_string())
         .env("TMPDIR", home)

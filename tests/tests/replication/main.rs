@@ -1,5 +1,6 @@
 //! Replicated queue managers, with real processes.
 
+mod addresses;
 mod amqp;
 mod catch_up;
 mod channels;
@@ -15,4 +16,5 @@ mod readiness;
 mod repair;
 mod sick_leader;
 mod site;
+mod slow_disks;
 mod support;

@@ -1,4 +1,4 @@
-//! The readiness probe of a rollout waits for a restarted node's replicas.
+//! The readiness probe of a rollout waits for a restarted node's replicas. The plain probe fails while none is active.
 
 use std::process::Command;
 
@@ -30,13 +30,16 @@ async fn a_restarted_node_is_ready_for_a_rollout_once_its_replicas_have_been_in_
         group.kill(number);
     }
     group.restart(3);
-    wait_for("", &["no majority", "] 200"]).await;
+    wait_for("?exclude=service", &["no majority", "] 200"]).await;
+    wait_for("", &["no replica of QM1 is active", "] 503"]).await;
     let alone = probe("?require=replicas");
     assert_has(&alone, "not in sync since the node started: QM1");
     assert!(alone.ends_with("] 503"), "{alone}");
 
     group.restart(1);
     wait_for("?require=replicas", &["] 200"]).await;
+    wait_for("", &["] 200"]).await;
     group.kill(1);
+    wait_for("", &["no replica of QM1 is active", "] 503"]).await;
     wait_for("?require=replicas", &["no majority", "] 200"]).await;
 }

@@ -72,7 +72,6 @@ async fn regression_a_leader_with_a_full_disk_hands_over_and_does_not_take_the_l
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn regression_a_leader_with_a_slow_disk_hands_over_unless_all_are_slow() {
-    // A majority of slow disks keeps a leader only if the election timeout is longer than a sync.
     let (group, disks) = Group::start_on_slow_disks("1500ms").await;
     let slow = |number| {
         let store = group.nodes.data(number).join("qmgrs");

@@ -8,7 +8,7 @@ use super::damage::{self, FileKind};
 use super::definitions::{self, Change};
 use super::failover::{self, Loss};
 use super::rollback::{self, Damage, Target};
-use super::{crashes, followers};
+use super::{crashes, followers, slow_disks};
 use crate::chaos::Verdict;
 use crate::chaos::fault::Equipment;
 
@@ -25,7 +25,7 @@ impl Cases {
     pub(super) fn select(self) -> Vec<Case> {
         let texts = match &self {
             Self::Short => {
-                "active killed,active paused,active cut off,power loss,wiped disk,replica: newest record"
+                "active killed,active paused,active cut off,power loss,standbys pause,wiped disk,replica: newest record"
             }
             Self::Matching(texts) => texts,
         };
@@ -64,6 +64,10 @@ enum Fault {
     FailoverAfter(Change),
     LargeMessage,
     LargestMessage,
+    SlowDisks,
+    StandbyDisksPause,
+    CheckpointsPause,
+    ActiveDiskHangs,
     SlowFollower,
     FullFollower,
     FullLeader,
@@ -84,6 +88,10 @@ const ALL: &[Case] = &[
     Case("active cut off", Fault::Lose(Loss::Partition)),
     Case("active terminated", Fault::Handover),
     Case("majority lost and regained", Fault::Lose(Loss::Majority)),
+    Case("slow disk: all nodes", Fault::SlowDisks),
+    Case("slow disk: standbys pause", Fault::StandbyDisksPause),
+    Case("slow disk: row stores pause", Fault::CheckpointsPause),
+    Case("slow disk: leader hangs", Fault::ActiveDiskHangs),
     Case("power loss on all nodes", Fault::PowerLoss),
     Case(
         "failover after DEFINE",
@@ -214,6 +222,10 @@ impl Case {
             }
             Fault::LargeMessage => failover::within_message(cluster, qmgr, 4_000_000).boxed_local(),
             Fault::LargestMessage => failover::within_largest_message(cluster, qmgr).boxed_local(),
+            Fault::SlowDisks => slow_disks::all_slow(cluster, qmgr).boxed_local(),
+            Fault::StandbyDisksPause => slow_disks::standbys_pause(cluster, qmgr).boxed_local(),
+            Fault::CheckpointsPause => slow_disks::checkpoints_pause(cluster, qmgr).boxed_local(),
+            Fault::ActiveDiskHangs => slow_disks::active_hangs(cluster, qmgr).boxed_local(),
             Fault::SlowFollower => followers::slow(cluster, qmgr).boxed_local(),
             Fault::FullFollower => followers::full(cluster, qmgr).boxed_local(),
             Fault::FullLeader => followers::full_leader(cluster, qmgr).boxed_local(),

@@ -1,5 +1,6 @@
 //! Observes and administers the cluster. A busy machine may cause an election at any time, so every step can be repeated.
 
+use std::rc::Rc;
 use std::time::Duration;
 
 use ferrymq_client::Client;
@@ -14,6 +15,7 @@ use crate::chaos::history::{Flow, Name, Outcome};
 use crate::chaos::workload::Connection;
 use crate::chaos::{Chaos, HOSTS, Verdict, eventually};
 use crate::cluster::{Nodes, PATIENCE};
+use crate::slow_disk::SlowDisks;
 use crate::traffic::{browse_of, put_to};
 
 /// Holds messages from before the conversion until the end, so every snapshot must carry them.
@@ -50,6 +52,7 @@ pub(super) struct Cluster {
     /// First, because its disks must be unmounted before the nodes' directory is removed.
     pub(super) chaos: Chaos,
     pub(super) nodes: Nodes,
+    pub(super) slow_disks: Rc<SlowDisks>,
 }
 
 impl Cluster {

@@ -14,6 +14,7 @@ mod failover;
 mod followers;
 mod pipeline;
 mod rollback;
+mod slow_disks;
 
 use std::io;
 use std::sync::Arc;
@@ -28,6 +29,7 @@ use super::report::Report;
 use super::workload::{self, Copies, World};
 use super::{Chaos, HOSTS, Plan, Verdict, in_network, jms, make_disks, routed};
 use crate::cluster::Nodes;
+use crate::slow_disk::SlowDisks;
 use case::Case;
 pub use case::Cases;
 use cluster::Cluster;
@@ -63,6 +65,7 @@ pub fn run(plan: &Plan, nodes: usize, cases: Cases, messages: usize) -> io::Resu
         let mut cluster = Cluster {
             chaos: Chaos::new(plan, Arc::clone(&world), relay, disks),
             nodes,
+            slow_disks: SlowDisks::build().into(),
         };
         let mut applications = Applications::new(&world);
         if let Err(error) =
@@ -92,10 +95,9 @@ async fn exercise(
     let world = Arc::clone(&cluster.chaos.world);
     // Before the nodes start, so that the compiler takes no CPU time from them.
     let jms = jms::command(&cluster.nodes, cluster.chaos.plan.seed);
-    cluster
-        .nodes
-        .numbers()
-        .for_each(|node| cluster.nodes.start(node));
+    for node in cluster.nodes.numbers() {
+        cluster.slow_disks.start(&mut cluster.nodes, node);
+    }
     definitions::define_all(cluster).await?;
     let pace = if messages > 0 {
         Pace::FULL
@@ -205,7 +207,7 @@ async fn run_case(cluster: &mut Cluster, case: &Case) -> Verdict {
     Ok(())
 }
 
-/// A network fault and a process fault of single-copy runs, at the same time.
+/// A network fault and a process fault of single-copy runs, at the same time. Some disks may be slow meanwhile.
 async fn random_faults(cluster: &mut Cluster) -> Verdict {
     const PAUSE_MAX: Duration = Duration::from_secs(5);
     let chaos = &mut cluster.chaos;
@@ -228,9 +230,17 @@ async fn random_faults(cluster: &mut Cluster) -> Verdict {
             ProcessFault::ClockJump(..) | ProcessFault::FullDisk(..)
         )
     });
-    chaos
+    let slow = Vec::from_iter(cluster.nodes.numbers().filter(|_| random.random_bool(0.3)));
+    let delay = Duration::from_millis(random.random_range(10..100));
+    if !slow.is_empty() {
+        eprintln!("{:7.1?} SlowSyncs({slow:?}, {delay:?})", chaos.world.now());
+    }
+    cluster.delay_syncs(&slow, delay);
+    cluster
+        .chaos
         .inject(&mut cluster.nodes, Some(network), process)
         .await;
+    cluster.heal_disks(&slow);
     cluster.settle().await
 }
 
