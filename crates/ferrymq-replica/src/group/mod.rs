@@ -31,7 +31,7 @@ mod snapshot;
 mod standby_disks;
 mod status;
 #[cfg(test)]
-crate::platform::unless_simulated! { mod tests; }
+crate::platform::unless_simulated! { #[cfg(test)] mod tests; }
 mod view;
 mod wire;
 

@@ -471,4 +471,4 @@ fn closed() -> StoreError {
 }
 
 #[cfg(test)]
-crate::platform::unless_simulated! { mod tests; }
+crate::platform::unless_simulated! { #[cfg(test)] mod tests; }
