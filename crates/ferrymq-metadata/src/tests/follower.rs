@@ -113,6 +113,7 @@ async fn only_a_handover_to_a_complete_log_passes_the_lease() {
 #[tokio::test]
 async fn a_successor_that_waits_for_the_leaders_last_entry_supports_another_election() {
     let (node, _disk, _directory) = follower().await;
+    assert!(consensus::hear_leader(&*node.inner, leader()));
     let last = Some(log_id(3, 5));
     let request = TransferLeaderRequest::new(leader(), 1, last);
     let mut handover = Box::pin(consensus::transfer_leader(&*node.inner, request));
