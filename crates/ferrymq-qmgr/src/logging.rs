@@ -6,6 +6,7 @@ mod buffer;
 use std::fmt::{self, Write as _};
 use std::io::IsTerminal as _;
 
+use ferrymq_metadata::consensus::raft_log_filter;
 use ferrymq_types::Timestamp;
 use serde_json::{Map, Value};
 use tracing::field::{Field, Visit};
@@ -19,11 +20,6 @@ use crate::config::{LogConfig, LogFormat};
 
 pub(crate) use buffer::{FlushOnDrop, dropped_lines, problem};
 
-/// These parts of openraft log an unreachable peer, an interrupted change or a call during a stop as an error. Their callers handle
-/// those. A storage error and the failure of a group come from other parts, and are logged.
-const EXPECTED_RAFT_ERRORS: &str = "openraft::raft=off,openraft::core::heartbeat=off,\
-    openraft::core::sm::handle=off,openraft::replication::snapshot_transmitter=off";
-
 /// Starts logging to standard error. A second call changes nothing and says so with `false`.
 pub fn init(config: &LogConfig, node: &str) -> bool {
     let format = config.format.unwrap_or(if std::io::stderr().is_terminal() {
@@ -33,7 +29,7 @@ pub fn init(config: &LogConfig, node: &str) -> bool {
     });
     let level = config.level.as_deref().unwrap_or("info");
     // Libraries speak only when something is wrong with them.
-    let default = format!("warn,ferrymq={level},{EXPECTED_RAFT_ERRORS}");
+    let default = format!("warn,ferrymq={level},{}", raft_log_filter());
     let filter = EnvFilter::try_from_default_env()
         .unwrap_or_else(|_| EnvFilter::new(default))
         .add_directive(tracing_subscriber::filter::LevelFilter::ERROR.into());
@@ -189,7 +185,7 @@ mod tests {
 
     #[test]
     fn only_the_expected_errors_of_openraft_are_hidden() {
-        let filter = EnvFilter::new(format!("error,{EXPECTED_RAFT_ERRORS}"));
+        let filter = EnvFilter::new(format!("error,{}", raft_log_filter()));
         let subscriber = tracing_subscriber::fmt().with_env_filter(filter).finish();
         tracing::subscriber::with_default(subscriber, || {
             use tracing::enabled;

@@ -4,17 +4,14 @@ use std::collections::HashMap;
 use std::io;
 use std::sync::{LazyLock, Mutex};
 
+use ferrymq_metadata::consensus::raft_log_filter;
 use ferrymq_tests::warnings::Warnings;
 use tokio::runtime::{Handle, Id};
-
-/// Of openraft, only the errors that a node logs: see `logging.rs` in `ferrymq-qmgr`.
-const FILTER: &str = "warn,openraft=error,openraft::raft=off,openraft::core::heartbeat=off,\
-    openraft::core::sm::handle=off,openraft::replication::snapshot_transmitter=off";
 
 /// The logs of the running tests.
 static LOGS: LazyLock<Mutex<HashMap<Id, Vec<u8>>>> = LazyLock::new(|| {
     let format = tracing_subscriber::fmt().json().flatten_event(true);
-    let format = format.with_env_filter(FILTER);
+    let format = format.with_env_filter(format!("warn,openraft=error,{}", raft_log_filter()));
     format.with_writer(|| Writer).init();
     Mutex::default()
 });

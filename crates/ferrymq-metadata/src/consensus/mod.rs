@@ -23,6 +23,21 @@ pub use timer::Timing;
 /// How long a voter may take to store its vote and answer.
 pub const VOTE_TIMEOUT: Duration = Duration::from_secs(30);
 
+/// These parts of openraft log an unreachable peer, an interrupted change or a call during a stop as an error. Their callers handle
+/// those. A storage error and the failure of a group come from other parts, and are logged.
+pub const HIDDEN_LOG_TARGETS: [&str; 4] = [
+    "openraft::raft",
+    "openraft::core::heartbeat",
+    "openraft::core::sm::handle",
+    "openraft::replication::snapshot_transmitter",
+];
+
+/// The directives of a log filter that hides [`HIDDEN_LOG_TARGETS`].
+#[must_use]
+pub fn raft_log_filter() -> String {
+    HIDDEN_LOG_TARGETS.map(|it| format!("{it}=off")).join(",")
+}
+
 /// The local member of a group. No method waits for the disk.
 pub trait Participant: Send + Sync {
     type Group: Group;

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt::{self, Write as _};
 use std::sync::Mutex;
 
+use ferrymq_metadata::consensus::HIDDEN_LOG_TARGETS;
 use tracing::field::Field;
 use tracing::level_filters::LevelFilter;
 use tracing::{Event, Level, Metadata, Subscriber, span};
@@ -55,9 +56,9 @@ struct Logs;
 
 impl Subscriber for Logs {
     fn enabled(&self, metadata: &Metadata<'_>) -> bool {
-        let is_own = !metadata.target().starts_with("openraft");
-        // A node hides this part too: it reports callers that have stopped waiting.
-        let is_hidden = metadata.target().starts_with("openraft::raft");
+        let target = metadata.target();
+        let is_own = !target.starts_with("openraft");
+        let is_hidden = HIDDEN_LOG_TARGETS.iter().any(|it| target.starts_with(it));
         metadata.is_event() && !is_hidden && (is_own || *metadata.level() == Level::ERROR)
     }
 
