@@ -80,18 +80,21 @@ pub(super) fn slow_rows(binary: &Path, directory: &Path, plan: &Plan) -> Result<
         });
         let puts = puts.map_err(|_| "a benchmark thread panicked")??;
         let resumes = trial.takes_puts();
+        let shortages = trial.replicas.nodes().logs().matches("FMQ9012W").count();
         let figures = json!({
             "gets": gets,
             "longest_gap_seconds": gap,
             "puts": puts.messages,
             "slowest_put_seconds": puts.slowest_seconds,
             "puts_resume": resumes,
+            "journal_shortages": shortages,
         });
-        let target =
-            format!("row stores sync in 2 s ({name}): gets go on, and the active replica stays");
+        let target = format!(
+            "row stores sync in 2 s ({name}): a journal fills, gets go on, and the active replica stays"
+        );
         results[name] = trial.report(
             &target,
-            gets > 0 && gap < GAP_MAX_SECONDS && resumes,
+            shortages > 0 && gets > 0 && gap < GAP_MAX_SECONDS && resumes,
             figures,
         );
     }
