@@ -39,8 +39,22 @@ pub const BUSY_MACHINE: &[&str] = &[
     "cannot take over: its node has the definitions up to index",
 ];
 
-/// A storage error ends a Raft group, and each of its tasks reports that.
-const RAFT_STORAGE_FAILS: &str = r#""target":"openraft"#;
+/// These patterns, and what openraft logs when a storage error ends a group. Any of its tasks may meet the failed store first.
+macro_rules! with_raft_storage_errors {
+    ($($pattern:literal,)*) => {
+        &[
+            $($pattern,)*
+            // The text of a `StorageError`.
+            "when Delete ",
+            "when Read ",
+            "when Write ",
+            "IOFlushed error",
+            // The group is dropped while its core still runs.
+            "all rx_install_snapshot senders are dropped",
+            "failed to report metrics",
+        ]
+    };
+}
 
 /// What a node that is stopped, paused or killed causes, in its partners and at its next start.
 pub const NODE_STOPS: &[&str] = &[
@@ -64,23 +78,22 @@ pub const NODE_STOPS: &[&str] = &[
 ];
 
 /// What a full disk causes.
-pub const DISK_FULL: &[&str] = &[
+pub const DISK_FULL: &[&str] = with_raft_storage_errors![
     "FMQ9014E",
     "FMQ9015E",
     "FMQ9303E",
     "FMQ9508E",
     "no space for the reserve file",
-    RAFT_STORAGE_FAILS,
 ];
 
 /// What a damaged, lost or outdated store of a replica causes until it is rebuilt.
-pub const REPLICA_REBUILT: &[&str] = &[
+pub const REPLICA_REBUILT: &[&str] = with_raft_storage_errors![
     "FMQ9801E",
     "FMQ9802E",
     "FMQ9831W",
     "FMQ9852E",
     "FMQ9853W",
-    RAFT_STORAGE_FAILS,
+    "Failed to get log entries",
     // While it is replaced, its node may call itself.
     "no other node of this cluster has its number",
 ];
@@ -93,6 +106,8 @@ pub const MEMBERS_CHANGE: &[&str] = &[
     "FMQ9511W",
     "refused a call from another node",
     "another node has recorded a different identity",
+    // A partner applies the deletion of a member before that member has closed its channels.
+    "is not a member of this queue manager's uniform cluster",
 ];
 
 /// What a client or a partner causes that is refused for who it is or for what it may do.
@@ -180,6 +195,20 @@ mod tests {
             r#"{"level":"warn","id":"FMQ9029W","inserts":{"alert":"held"}}"#,
         ] {
             assert_eq!(warnings.unexpected(line), [line]);
+        }
+    }
+
+    #[test]
+    fn a_full_disk_excuses_the_storage_errors_of_raft_and_no_others() {
+        let warnings = Warnings::default();
+        warnings.expect(DISK_FULL);
+        for (text, unexpected) in [
+            ("RaftCore::main error: when Write Logs: no space", 0),
+            ("RaftCore::main error: panicked", 1),
+            ("Failed to get log entries, expected index: [1, 9)", 1),
+        ] {
+            let line = format!(r#"{{"level":"error","msg":"{text}","target":"openraft::core"}}"#);
+            assert_eq!(warnings.unexpected(&line).len(), unexpected, "{text}");
         }
     }
 

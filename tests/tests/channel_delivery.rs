@@ -83,6 +83,8 @@ async fn regression_a_remote_deadq_does_not_retry_a_partners_message_to_its_own_
         .expect("get");
     session.back(unit).await.expect("back out");
     nodes.wait_depth(2, "DLQ", 1).await;
+    // That depth counts a batch before its commit.
+    nodes.wait_depth(1, "QM2", 0).await;
 
     let (refusal, _) = check(&nodes.run_line(2, "dlq retry --all"), 3);
     for part in ["IN@QM2", "another queue manager", "ferrymq dlq move"] {
@@ -127,10 +129,8 @@ async fn regression_a_refused_message_leaves_no_doubt_and_costs_no_fast_message(
         .attribute(1, "DISPLAY CHSTATUS(QM1.TO.QM2) SAVED ALL", "INDOUBT")
         .await;
     assert_eq!(in_doubt.as_deref(), Some("NO"));
-    assert_eq!(
-        nodes.depth(1, "QM2").await + nodes.depth(2, "IN").await,
-        FAST + 1
-    );
+    let unsent = nodes.depth(1, "QM2").await;
+    nodes.wait_depth(2, "IN", FAST + 1 - unsent).await;
     nodes.define(1, "PING CHANNEL(QM1.TO.QM2)").await;
 
     nodes.define(2, "ALTER QMGR DEADQ(DLQ)").await;
@@ -158,6 +158,7 @@ async fn regression_fast_messages_follow_a_new_deadq_and_their_loss_is_reported_
         .await
         .expect("put");
     nodes.wait_for(1, STATUS, "MSGS", "2").await;
+    nodes.wait_depth(1, "QM2", 0).await;
     assert_eq!(nodes.depth(2, "DLQ").await, 1);
 
     nodes.pause(2);

@@ -6,7 +6,7 @@ use ferrymq_tests::cluster::{Nodes, binary};
 use ferrymq_tests::command_line::{assert_has, check, json, text};
 use ferrymq_tests::small_disk::SmallDisk;
 use ferrymq_tests::traffic::{self, get_from, put_to};
-use ferrymq_tests::wait::until;
+use ferrymq_tests::wait::{eventually, require, until};
 use serde_json::Value;
 
 const STATUS: &str = "DISPLAY CHSTATUS(QM1.TO.QM2) ALL";
@@ -42,10 +42,23 @@ fn field<'a>(hold: &'a Value, name: &str) -> &'a str {
     hold[name].as_str().expect(name)
 }
 
+/// Waits until `cluster health` finds no problem but `holds` held queues. It also reports a node that is a few seconds late.
+async fn health(nodes: &Nodes, on: usize, options: &str, holds: usize) -> Value {
+    eventually(async || {
+        let output = nodes.run_line(on, &format!("cluster health -o json{options}"));
+        let health: Value = serde_json::from_slice(&output.stdout).unwrap_or_default();
+        let counts = ["held", "problems"].map(|list| health[list].as_array().map(Vec::len));
+        require(counts == [Some(holds); 2], format!("{output:?}"))?;
+        check(&output, i32::from(holds > 0));
+        Ok(health)
+    })
+    .await
+}
+
 /// Waits for a hold, and returns it as `cluster health` reports it.
 async fn held(nodes: &Nodes, cause: &str) -> Value {
     nodes.wait_for(1, STATUS, "HOLD", cause).await;
-    let health = json(&check(&nodes.run_line(1, "cluster health -o json"), 1).0);
+    let health = health(nodes, 1, "", 1).await;
     let hold = health["held"][0].clone();
     assert_eq!(
         [field(&hold, "cause"), field(&hold, "queue")],
@@ -96,16 +109,25 @@ async fn regression_health_names_a_backlog_that_no_channel_is_sending() {
     nodes
         .define(1, "STOP CHANNEL(QM1.TO.QM2) STATUS(INACTIVE) MODE(FORCE)")
         .await;
+    until("the sender has ended", async || {
+        let status = nodes.attribute(1, STATUS, "STATUS").await;
+        status.is_none_or(|status| status == "INACTIVE")
+    })
+    .await;
     put(&nodes, "OUT.2", "untriggered").await;
     follow(&nodes, &held(&nodes, "NOTSTARTED").await, &["untriggered"]).await;
 
     stop(&nodes).await;
-    shell(&nodes, 2, "ferrymq cluster health");
+    health(&nodes, 2, "", 0).await;
     put(&nodes, "OUT.2", "stopped").await;
-    shell(&nodes, 2, "ferrymq cluster health --skip-channels");
+    health(&nodes, 2, " --skip-channels", 0).await;
     // Any node reports it, and takes the command.
-    let (health, _) = check(&nodes.run_line(2, "cluster health"), 1);
-    let (problem, command) = health
+    let report = eventually(async || {
+        let report = text(&nodes.run_line(2, "cluster health").stdout);
+        require(report.contains(". Run: "), &report).map(|()| report)
+    })
+    .await;
+    let (problem, command) = report
         .lines()
         .find_map(|line| line.split_once(". Run: "))
         .expect("advice");
@@ -128,7 +150,7 @@ async fn regression_health_names_a_backlog_that_no_channel_is_sending() {
         )
         .await;
     assert_has(
-        &check(&nodes.run_line(2, "cluster health"), 1).0,
+        &health(&nodes, 2, "", 1).await["problems"].to_string(),
         "No usable channel has XMITQ(QM2)",
     );
 }
@@ -154,7 +176,7 @@ async fn exhausted_retries_keep_their_error_and_a_running_channel_is_not_held() 
     nodes.pause(2);
     put(&nodes, "OUT.2", "under way").await;
     nodes.wait_for(1, STATUS, "INDOUBT", "YES").await;
-    shell(&nodes, 1, "ferrymq cluster health");
+    health(&nodes, 1, "", 0).await;
     // Outdated advice does not wait for the locks of other messages.
     let outdated = nodes.run_line(
         1,
@@ -280,6 +302,9 @@ async fn regression_a_sequence_mismatch_is_repaired_with_and_without_a_batch_in_
     nodes.define(1, "DELETE CHANNEL(QM1.TO.QM2)").await;
     nodes.link(1, 2).await;
     put(&nodes, "OUT.2", "redefined").await;
+    // The advice changes when the channel has stopped.
+    nodes.wait_for(1, STATUS, "HOLD", "SEQUENCE").await;
+    nodes.wait_for(1, STATUS, "STATUS", "STOPPED").await;
     let hold = held(&nodes, "SEQUENCE").await;
     assert!(!field(&hold, "command").contains("RESOLVE"));
     follow(&nodes, &hold, &["redefined"]).await;

@@ -286,6 +286,8 @@ impl Site {
         self.nodes
             .wait_depth(2, "DLQ", if has_report { 2 } else { 1 })
             .await;
+        // That depth counts a batch before its commit.
+        self.nodes.wait_depth(1, "QM2", 0).await;
         ferrymq_types::MessageId::from_slice(&done.message_id)
             .expect("an id")
             .to_string()

@@ -106,6 +106,8 @@ async fn exchange(asker: &mut Installation, server: &mut Installation) {
     ));
     server.start();
     server.wait_depth(1, &requests, 2);
+    // That depth counts a batch before its commit.
+    asker.wait_depth(1, &there, 0);
 
     asker.kill();
     assert_eq!(server.app(&format!("get {requests}")), payment());
@@ -196,7 +198,10 @@ async fn regression_an_exception_report_returns_to_the_sender_and_to_nobody_else
 async fn regression_a_large_publication_reaches_many_subscribers_on_another_member() {
     let mut cluster = Installation::create("ferrymq init c --uniform", 2);
     cluster.start();
-    cluster.mqsc(2, "DEFINE QLOCAL(NEWS)");
+    // Each member has then applied the definitions of the other.
+    for node in [2, 1] {
+        cluster.mqsc(node, "DEFINE QLOCAL(NEWS) REPLACE");
+    }
     let client = cluster.client().await;
     let session = client.session().await.unwrap();
     for n in 0..100 {

@@ -40,6 +40,8 @@ async fn regression_definitions_gossip_and_replicas_follow_a_new_peer_address() 
     let (nodes, metrics) = (Nodes::prepare(3, true).await, private_address());
     nodes.configure(1, "listen", &format!("metrics = '{metrics}'"));
     let mut group = Group::start_with(nodes, "10s", Nodes::start).await;
+    // An election may take long on a busy machine.
+    group.nodes.expect_logged(&["FMQ9518W"]);
     group.switch_to(1).await;
     group.terminate(3);
     group.put_all("Q", 0..2).await;

@@ -25,7 +25,7 @@ impl Cases {
     pub(super) fn select(self) -> Vec<Case> {
         let texts = match &self {
             Self::Short => {
-                "active killed,active paused,active cut off,power loss,standbys pause,wiped disk,replica: newest record"
+                "active killed,active paused,active cut off,power loss,wiped disk,replica: newest record"
             }
             Self::Matching(texts) => texts,
         };

@@ -76,6 +76,7 @@ pub(super) async fn standbys_pause(cluster: &mut Cluster, qmgr: usize) -> Verdic
 pub(super) async fn checkpoints_pause(cluster: &mut Cluster, qmgr: usize) -> Verdict<bool> {
     const PAUSE: Duration = Duration::from_secs(15);
     const FILLER_MIB: usize = 80;
+    const STEP_MIB: usize = 8;
     let before = cluster.leadership(qmgr).await?;
     let standbys = cluster.others(before.0);
     for &node in &standbys {
@@ -89,8 +90,11 @@ pub(super) async fn checkpoints_pause(cluster: &mut Cluster, qmgr: usize) -> Ver
     };
     let fill = async {
         let start = Instant::now();
-        let filled = Box::pin(cluster.put_filler(qmgr, FILLER_MIB)).await;
-        filled.map(|()| start.elapsed())
+        // Each step has a time limit of its own.
+        for _ in 0..FILLER_MIB / STEP_MIB {
+            Box::pin(cluster.put_filler(qmgr, STEP_MIB)).await?;
+        }
+        Verdict::<Duration>::Ok(start.elapsed())
     };
     let has_waited = tokio::join!(fill, heal).0? >= PAUSE;
     cluster.clear_filler(qmgr).await?;

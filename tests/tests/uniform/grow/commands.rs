@@ -179,7 +179,13 @@ fn publications_for_a_deleted_member_do_not_block_the_handover_of_their_sender()
     const TO_QM3: &str = "SYSTEM.CLUSTER.TRANSMIT.UC.QM3";
     let site = Site::start(&["--uniform"], "");
     site.wait_depth("QM1", TO_QM3, 0);
+    // QM1 has then applied all that the other nodes defined at their start.
+    site.mqsc("QM1", "DEFINE QLOCAL(BARRIER)");
     site.mqsc("QM1", "STOP CHANNEL(UC.QM3)");
+    block_until(|| {
+        let status = site.mqsc("QM1", "DISPLAY CHSTATUS(UC.QM3)");
+        require(status.contains("STATUS(STOPPED)"), status)
+    });
     site.run("pub -m QM1 news late --persistent");
     site.wait_depth("QM1", TO_QM3, 1);
     site.refuse("qmgr delete QM3", 1, &["QM1 has 1 message for QM3"]);
