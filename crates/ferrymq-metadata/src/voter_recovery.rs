@@ -30,6 +30,9 @@ pub(crate) type Voter = ferrymq_voter::Voter<OsDisk>;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
+/// How often the voter looks for a change of its file, as by `chown`.
+const IDLE_SYNC_INTERVAL: Duration = Duration::from_secs(1);
+
 /// No node has this id.
 const NOBODY: u64 = 0;
 
@@ -221,7 +224,13 @@ impl Inner {
             if self.recovery.voter.recovery().is_some() {
                 self.finish_recovery().await;
             }
-            self.recovery.begun.notified().await;
+            while timeout(IDLE_SYNC_INTERVAL, self.recovery.begun.notified())
+                .await
+                .is_err()
+            {
+                // The log's writer reports a failed disk, and the next round tries again.
+                drop(self.recovery.write(Voter::sync).await);
+            }
         }
     }
 

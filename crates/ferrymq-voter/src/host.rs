@@ -14,20 +14,17 @@ pub struct FileStamp {
     pub identity: u64,
     /// When any program last changed its contents or attributes, by [`Host::now`].
     pub changed: Duration,
-    /// Its modification time, which a program can set.
-    pub modified: Duration,
     /// Without a birth time, a new file may get the identity of a removed one.
     pub has_birth_time: bool,
 }
 
 impl FileStamp {
-    /// For a file whose last change was a write.
+    /// For a file system with birth times.
     #[must_use]
     pub const fn new(identity: u64, changed: Duration) -> Self {
         Self {
             identity,
             changed,
-            modified: changed,
             has_birth_time: true,
         }
     }
@@ -84,7 +81,6 @@ impl Host for OsHost {
                 file.ino(),
             ),
             has_birth_time: !born.is_zero(),
-            modified: since_epoch(file.modified()?),
             changed: Duration::new(
                 u64::try_from(file.ctime()).unwrap_or_default(),
                 u32::try_from(file.ctime_nsec()).unwrap_or_default(),

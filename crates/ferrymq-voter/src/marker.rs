@@ -11,31 +11,31 @@ use ferrymq_journal::Disk;
 use crate::Host;
 use crate::record::{FILE_NAME, Record};
 
-/// The name continues with the numbers of the latest record and of the latest synced one.
+/// The name continues with the number of the one record that the marker confirms.
 const PREFIX: &str = "voter.at-";
 
-/// Under sustained load, unsynced writes rename the marker only this often.
-const RENAME_INTERVAL: Duration = Duration::from_millis(50);
+/// The number of a marker that confirms no record.
+const NONE: u64 = 0;
+
+/// Under sustained load, unsynced writes are confirmed only this often.
+const RENAME_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Renames that were not needed within this time may be used later.
-const BURST: Duration = Duration::from_secs(1);
+const BURST: Duration = Duration::from_secs(2);
 
 #[derive(Debug)]
 pub(crate) struct Marker<D> {
     disk: D,
     identity: u64,
+    /// The highest number that a record has had.
     latest: u64,
-    synced: u64,
+    /// The number in the file's name.
+    confirmed: u64,
     rename_due: Duration,
 }
 
-fn name(latest: u64, synced: u64) -> String {
-    format!("{PREFIX}{latest}-{synced}")
-}
-
-fn numbers(name: &str) -> Option<(u64, u64)> {
-    let (latest, synced) = name.strip_prefix(PREFIX)?.split_once('-')?;
-    Some((latest.parse().ok()?, synced.parse().ok()?))
+fn name(number: u64) -> String {
+    format!("{PREFIX}{number}")
 }
 
 fn list(disk: &impl Disk) -> io::Result<Vec<String>> {
@@ -44,19 +44,12 @@ fn list(disk: &impl Disk) -> io::Result<Vec<String>> {
     Ok(names)
 }
 
-/// Whether the marker shows that no later record was written. After a reboot only synced records count.
-pub(crate) fn confirms(
-    disk: &impl Disk,
-    host: &dyn Host,
-    record: &Record,
-    is_same_boot: bool,
-) -> io::Result<bool> {
-    let [name] = &list(disk)?[..] else {
-        return Ok(false);
-    };
-    let expected = numbers(name).map(|(latest, synced)| if is_same_boot { latest } else { synced });
-    Ok(expected.is_some_and(|number| record.number >= number)
-        && record.marker == Some(host.stamp(name)?.identity))
+/// Whether the marker shows that no later record was written. Renames are not synced, so this holds only within one boot.
+pub(crate) fn confirms(disk: &impl Disk, host: &dyn Host, record: &Record) -> io::Result<bool> {
+    let expected = name(record.number);
+    Ok(record.number != NONE
+        && list(disk)? == [expected.as_str()]
+        && record.marker == Some(host.stamp(&expected)?.identity))
 }
 
 impl<D: Disk> Marker<D> {
@@ -66,12 +59,12 @@ impl<D: Disk> Marker<D> {
         if !host.stamp(FILE_NAME)?.has_birth_time {
             return Err(io::ErrorKind::Unsupported.into());
         }
-        disk.create(&name(0, 0))?;
+        disk.create(&name(NONE))?;
         Ok(Self {
             disk: disk.clone(),
-            identity: host.stamp(&name(0, 0))?.identity,
-            latest: 0,
-            synced: 0,
+            identity: host.stamp(&name(NONE))?.identity,
+            latest: NONE,
+            confirmed: NONE,
             rename_due: Duration::ZERO,
         })
     }
@@ -85,20 +78,20 @@ impl<D: Disk> Marker<D> {
             self.rename_due = self.rename_due.clamp(earliest, now) + RENAME_INTERVAL;
         }
         record.marker = Some(self.identity);
-        record.number = self.latest + u64::from(is_due || syncs);
+        self.latest += 1;
+        record.number = if is_due || syncs { self.latest } else { NONE };
     }
 
     /// Follows a record that was written. A marker that cannot be renamed, as on a full disk, is removed: it would confirm an older copy.
-    pub(crate) fn advance(&mut self, number: u64, is_synced: bool) -> io::Result<()> {
-        if number == self.latest {
+    pub(crate) fn advance(&mut self, number: u64) -> io::Result<()> {
+        if number == self.confirmed {
             return Ok(());
         }
-        let synced = if is_synced { number } else { self.synced };
-        let old = name(self.latest, self.synced);
-        let renamed = self.disk.rename(&old, &name(number, synced));
+        let old = name(self.confirmed);
+        let renamed = self.disk.rename(&old, &name(number));
         match renamed.or_else(|_| self.disk.remove(&old)) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
-            Ok(()) | Err(_) => (self.latest, self.synced) = (number, synced),
+            Ok(()) | Err(_) => self.confirmed = number,
         }
         Ok(())
     }

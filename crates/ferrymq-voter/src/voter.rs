@@ -68,6 +68,8 @@ impl<D: Disk> std::panic::RefUnwindSafe for Voter<D> {}
 struct Writer<D: Disk> {
     file: D::File,
     marker: Option<Marker<D>>,
+    /// The file's change time after the last synced write. A later one, as from `chown`, would suggest an overwrite at the next start.
+    changed: Option<Duration>,
     /// The record that is known to be durable.
     synced: Option<Record>,
 }
@@ -79,12 +81,19 @@ impl<D: Disk> Writer<D> {
         }
         let number = record.number;
         write(&self.file, host, record)?;
+        if let Some(marker) = &mut self.marker {
+            marker.advance(number)?;
+        }
         if syncs {
             self.file.sync()?;
+            self.changed = change_time(host);
         }
-        let marker = self.marker.as_mut();
-        marker.map_or(Ok(()), |marker| marker.advance(number, syncs))
+        Ok(())
     }
+}
+
+fn change_time(host: &dyn Host) -> Option<Duration> {
+    host.stamp(FILE_NAME).ok().map(|stamp| stamp.changed)
 }
 
 #[derive(Debug)]
@@ -158,6 +167,7 @@ impl<D: Disk> Voter<D> {
             file: Mutex::new(Some(Writer {
                 file,
                 marker,
+                changed: None,
                 synced: None,
             })),
             state: Mutex::new(state),
@@ -190,7 +200,7 @@ impl<D: Disk> Voter<D> {
         self.update(true, |record| record.set_last(kept.min(record.last())))
     }
 
-    /// Makes the record durable, if it has changed. Call it when the log is idle, and at each [`SYNC_INTERVAL`] while it is not.
+    /// Makes the record durable, if it or its file has changed. Call it every second while the log is idle, and at each [`SYNC_INTERVAL`] while it is not.
     ///
     /// # Errors
     /// What the disk says.
@@ -219,7 +229,7 @@ impl<D: Disk> Voter<D> {
             state.end_recovery_if_complete();
             state.to_record()
         };
-        if writer.synced.as_ref() == Some(&record) {
+        if writer.synced.as_ref() == Some(&record) && writer.changed == change_time(&*self.host) {
             return Ok(());
         }
         writer.synced = None;
@@ -321,11 +331,8 @@ fn read(
         WRITE_BACK_DELAY_MAX
     };
     let written = Duration::from_millis(record.written.saturating_add(record.clock_ahead));
-    let is_late = |time| time > written + delay_max;
-    // A power cut may undo the marker's last renames, so the modification time must then agree.
-    let is_unaltered = marker::confirms(disk, host, &record, is_same_boot)?
-        && (is_same_boot || !is_late(stamp.modified));
-    let is_overwritten = !record.is_closed && is_late(stamp.changed) && !is_unaltered;
+    let is_confirmed = is_same_boot && marker::confirms(disk, host, &record)?;
+    let is_overwritten = !record.is_closed && stamp.changed > written + delay_max && !is_confirmed;
     let cause = if stamp.identity != record.file || is_overwritten {
         Some(Cause::Copied)
     } else {

@@ -75,18 +75,13 @@ impl Past {
             .collect()
     }
 
-    /// Gives the record the modification time of the voter's own write.
-    fn keep_modification_time(&self) {
-        let file = File::open(self.directory.path().join(FILE_NAME)).unwrap();
-        file.set_modified(UNIX_EPOCH + self.now()).unwrap();
-    }
-
     /// As `cp -p` does.
     fn overwrite(&self, copy: &Files) {
         for (path, bytes) in copy {
             fs::write(path, bytes).unwrap();
         }
-        self.keep_modification_time();
+        let file = File::open(self.directory.path().join(FILE_NAME)).unwrap();
+        file.set_modified(UNIX_EPOCH + self.now()).unwrap();
     }
 
     fn recovery(&self, boot: u32) -> Option<Cause> {
@@ -100,19 +95,19 @@ fn acknowledge(voter: &Voter<OsDisk>, index: u64) {
 
 #[test]
 fn regression_a_change_of_owner_mode_or_link_count_is_no_copy() {
-    for (boot, cause) in [(1, None), (2, Some(Cause::PowerCut))] {
-        for writes in [0, 1, 100] {
-            let (host, voter) = Past::start();
-            (0..writes).for_each(|write| acknowledge(&voter, write / 10));
-            host.keep_modification_time();
-            let links = tempfile::tempdir().unwrap();
-            for path in host.files().keys() {
-                chown(path, None, None).unwrap();
-                fs::set_permissions(path, Permissions::from_mode(0o660)).unwrap();
-                fs::hard_link(path, links.path().join(path.file_name().unwrap())).unwrap();
-            }
-            assert_eq!(host.recovery(boot), cause, "{writes} writes");
+    for writes in [0, 1, 10, 100] {
+        let (host, voter) = Past::start();
+        (0..writes).for_each(|write| acknowledge(&voter, write / 10));
+        if writes == 100 {
+            voter.sync().unwrap();
         }
+        let links = tempfile::tempdir().unwrap();
+        for path in host.files().keys() {
+            chown(path, None, None).unwrap();
+            fs::set_permissions(path, Permissions::from_mode(0o660)).unwrap();
+            fs::hard_link(path, links.path().join(path.file_name().unwrap())).unwrap();
+        }
+        assert_eq!(host.recovery(1), None, "{writes} writes");
     }
 }
 
@@ -151,8 +146,9 @@ fn an_older_copy_that_keeps_its_modification_time_is_recognised() {
 
 #[test]
 fn a_copy_that_lacks_one_unsynced_entry_is_recognised() {
-    // At once under light load; under sustained load after 50 ms, or after the clock was set back.
-    for (writes, millis) in [(10, 100_000), (100, 100_050), (100, 50_000)] {
+    // Under light and sustained load: at once, later, and after the clock was set back.
+    let times = |writes| [100_000, 100_100, 50_000].map(|millis| (writes, millis));
+    for (writes, millis) in (0..25).flat_map(times) {
         let (host, voter) = Past::start();
         (0..writes).for_each(|write| acknowledge(&voter, write / 10));
         let mut copy = host.files();
@@ -165,14 +161,22 @@ fn a_copy_that_lacks_one_unsynced_entry_is_recognised() {
 }
 
 #[test]
-fn after_a_reboot_a_later_modification_time_is_a_copy_and_a_lost_unsynced_record_is_not() {
+fn after_a_reboot_the_marker_confirms_nothing() {
     assert_eq!(Past::start().0.recovery(2), Some(Cause::Copied));
-    let (host, voter) = Past::start();
-    let mut synced = host.files();
-    synced.retain(|path, _| path.ends_with(FILE_NAME));
-    acknowledge(&voter, 11);
-    host.overwrite(&synced);
-    assert_eq!(host.recovery(2), Some(Cause::PowerCut));
+}
+
+#[test]
+fn an_idle_voter_answers_a_change_of_owner_before_the_next_power_cut() {
+    for has_birth_times in [true, false] {
+        let (host, voter) = Past::start_on(has_birth_times, false);
+        let before = host.files();
+        voter.sync().unwrap();
+        assert_eq!(host.files(), before);
+        // The voter sees a change at this time, which is later than every real one.
+        host.millis.store(1 << 45, Relaxed);
+        voter.sync().unwrap();
+        assert_eq!(host.recovery(2), Some(Cause::PowerCut));
+    }
 }
 
 #[test]
