@@ -56,6 +56,8 @@ fn regression_idle_network_threads_return_their_memory() {
     }
     node.mqsc("CLEAR QLOCAL(Q)");
     block_until(|| {
+        // Frequent scrapes would keep the node from becoming idle.
+        std::thread::sleep(std::time::Duration::from_secs(2));
         let kept = used_mebibytes(&node) - before;
         require(kept < 30.0, format!("{kept} MiB are kept"))
     });

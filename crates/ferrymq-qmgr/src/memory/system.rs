@@ -4,6 +4,10 @@ use std::fs::File;
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
+use std::time::Duration;
+
+use nix::sys::resource::{UsageWho, getrusage};
+use nix::sys::time::TimeValLike as _;
 
 /// The lowest limit of the process's control groups, or the machine's memory.
 pub(super) static LIMIT: LazyLock<Option<u64>> =
@@ -15,6 +19,14 @@ static STATUS: LazyLock<Option<File>> = LazyLock::new(|| File::open("/proc/self/
 /// The bytes that the kernel cannot reclaim by dropping file pages.
 pub(super) fn used() -> Option<u64> {
     used_according_to(STATUS.as_ref()?)
+}
+
+/// The user and system time of all threads so far.
+pub(super) fn processor_time() -> Duration {
+    getrusage(UsageWho::RUSAGE_SELF).map_or(Duration::ZERO, |usage| {
+        let total = usage.user_time() + usage.system_time();
+        Duration::from_micros(total.num_microseconds().unsigned_abs())
+    })
 }
 
 /// Makes the process take no more transparent huge pages. Linux fills the gaps around used memory to form them, which brings returned

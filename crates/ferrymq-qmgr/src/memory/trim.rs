@@ -14,11 +14,11 @@ use tokio::runtime::Handle;
 const NEAR_LIMIT_INTERVAL: Duration = Duration::from_secs(1);
 const ROUND_INTERVAL: Duration = Duration::from_secs(5);
 
-/// A node is idle if its network threads together worked for less than this in a [`ROUND_INTERVAL`].
-const IDLE_WORK_MAX: Duration = Duration::from_millis(250);
+/// A node is idle if it used less processor time than this in a [`ROUND_INTERVAL`]. Elapsed time would call a starved node busy.
+const IDLE_WORK_MAX: Duration = Duration::from_millis(750);
 
-/// The longest time that a network thread waits for the others to wake.
-const WAKE_WAIT_MAX: Duration = Duration::from_millis(20);
+/// The longest time that the network threads wait for the next one to wake.
+const WAKE_WAIT_MAX: Duration = Duration::from_millis(50);
 
 /// From this percentage of the limit on, memory that is free but not returned could stop puts.
 const NEAR_LIMIT_PERCENT: u64 = super::REFUSE_PERCENT - 10;
@@ -64,7 +64,7 @@ pub(crate) fn trim_thread_if_asked() {
 #[derive(Debug)]
 pub(super) struct Trimmer {
     period_start: Instant,
-    /// The working time of the network threads until then.
+    /// The processor time of the process until then.
     worked: Duration,
 }
 
@@ -108,21 +108,16 @@ impl Trimmer {
         if self.period_start.elapsed() < interval {
             return false;
         }
-        let metrics = Handle::current().metrics();
-        let workers = 0..metrics.num_workers();
-        let worked: Duration = workers
-            .map(|worker| metrics.worker_total_busy_duration(worker))
-            .sum();
+        let worked = super::system::processor_time();
         let is_idle = worked.saturating_sub(self.worked) < IDLE_WORK_MAX;
         (self.period_start, self.worked) = (Instant::now(), worked);
         is_idle || percent >= BUSY_PERCENT_MIN
     }
 }
 
-/// Runs `work` on each worker that wakes within `wait_max`. Tokio cannot address a worker, and wakes the one that slept last. Each task
+/// Runs `work` on each worker, until one needs more than `wait_max` to wake. Tokio cannot address a worker, and wakes the one that slept last. Each task
 /// therefore blocks its worker until the last task has begun.
 fn on_each_worker(runtime: &Handle, wait_max: Duration, work: impl Fn() + Clone + Send + 'static) {
-    let deadline = Instant::now() + wait_max;
     let gate = Arc::new(RwLock::new(()));
     let _closed = gate.write();
     for remaining in (0..runtime.metrics().num_workers()).rev() {
@@ -134,8 +129,7 @@ fn on_each_worker(runtime: &Handle, wait_max: Duration, work: impl Fn() + Clone 
             }
             work();
         });
-        let left = deadline.saturating_duration_since(Instant::now());
-        if begun.recv_timeout(left).is_err() {
+        if begun.recv_timeout(wait_max).is_err() {
             return;
         }
     }
