@@ -142,7 +142,11 @@ async fn inv_r7_what_is_new_is_used_once_the_last_node_understands_it() {
     };
     let refused = cluster.node(2).propose(&by_ann(1)).await.unwrap_err();
     assert_eq!(refused.reason(), ReasonCode::NODES_TOO_OLD, "{refused}");
-    cluster.node(2).propose(&define(2)).await.unwrap();
+    let answers = cluster.node(2).propose_all(&[by_ann(4), define(2)]).await;
+    assert!(matches!(answers[..], [Err(_), Ok(_)]), "{answers:?}");
+    // An older node would stop at such an entry, even if it is refused.
+    let applied = cluster.node(2).current().await.unwrap();
+    assert!(applied.remembered.iter().all(|it| it.outcome.is_ok()));
     cluster.run(3, listeners.next().unwrap()).await;
     let reached = async {
         let node = cluster.node(2);

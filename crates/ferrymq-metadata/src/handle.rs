@@ -286,6 +286,7 @@ impl Metadata {
         tasks.spawn(yield_during_shortage(Arc::clone(inner)));
         tasks.spawn(yield_when_stalled(Arc::clone(inner)));
         tasks.spawn(Arc::clone(inner).recover_voter());
+        tasks.spawn(replace_outdated_snapshot(inner.raft.clone()));
         tasks.spawn(Arc::clone(inner).promote());
         tasks.spawn(addresses::announce(Arc::clone(inner)));
         tasks.spawn(Arc::clone(inner).raise_version());
@@ -395,15 +396,27 @@ impl Metadata {
     /// [`ProposeError::Refused`] with the reason of the refusal, [`ProposeError::NoQuorum`] (9001), [`ProposeError::InDoubt`] (9002),
     /// [`ProposeError::TooLarge`] (9004), [`ProposeError::Stopped`] (9007).
     pub async fn propose(&self, command: &Command) -> Result<Committed, ProposeError> {
-        self.wait_enabled(std::slice::from_ref(command)).await;
+        let enabled = self.wait_enabled(std::slice::from_ref(command)).await;
+        crate::versions::check_enabled(command, enabled)?;
         self.inner.propose(command).await
     }
 
     /// Proposes commands in their order, one right behind the other, so that they share what they wait for. At most
     /// [`PROPOSED_TOGETHER_MAX`](crate::PROPOSED_TOGETHER_MAX); the answers are as many as the commands.
     pub async fn propose_all(&self, commands: &[Command]) -> Vec<Result<Committed, ProposeError>> {
-        self.wait_enabled(commands).await;
-        Box::pin(self.inner.propose_all(commands)).await
+        let enabled = self.wait_enabled(commands).await;
+        let mut answers = Vec::with_capacity(commands.len());
+        // A command that is not enabled is a run of its own.
+        for run in commands.chunk_by(|a, b| a.version.max(b.version) <= enabled) {
+            match run
+                .iter()
+                .try_for_each(|command| crate::versions::check_enabled(command, enabled))
+            {
+                Ok(()) => answers.extend(Box::pin(self.inner.propose_all(run)).await),
+                Err(error) => answers.push(Err(error.into())),
+            }
+        }
+        answers
     }
 
     /// The definitions as this node has them. They may be old: a node that is cut off goes on with what it has. See
@@ -595,6 +608,16 @@ async fn hand_over(inner: &Inner, next: Option<&Member>) -> bool {
             inner.raft.trigger().transfer_leader(next.id).await.is_ok()
         }
         _ => true,
+    }
+}
+
+/// Makes a new snapshot if entries are missing between the current one and the log. As leader, this node would otherwise send a lagging
+/// follower the old one for ever. openraft leaves that gap when it starts with a log that has lost applied entries: it purges the log.
+async fn replace_outdated_snapshot(raft: Raft<TypeConfig, StateMachine>) {
+    let wait = raft.wait(None);
+    let started = wait.metrics(|it| it.last_applied.is_some(), "the start");
+    if started.await.is_ok_and(|it| it.snapshot < it.purged) {
+        drop(raft.trigger().snapshot().await);
     }
 }
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 use openraft::async_runtime::watch::WatchReceiver as _;
 use tokio::time::{sleep, timeout};
 
-use ferrymq_objects::Command;
+use ferrymq_objects::{Command, CommandError};
 
 use crate::codec;
 use crate::handle::{Inner, Metadata};
@@ -20,6 +20,16 @@ const FIRST_ASK_PAUSE: Duration = Duration::from_millis(50);
 /// The newest version of commands that a node understands, by what it says. Releases that say nothing understand the first ones.
 pub(crate) fn understood(said: u32) -> u32 {
     said.max(Command::VERSION_AT_FIRST)
+}
+
+/// A newer command must stay out of the log: an older node stops at an entry that it does not understand.
+pub(crate) const fn check_enabled(command: &Command, enabled: u32) -> Result<(), CommandError> {
+    let version = command.version;
+    // An unknown version has its own refusal.
+    if version > enabled && Command::understands(version) {
+        return Err(CommandError::NotYet { version });
+    }
+    Ok(())
 }
 
 impl Metadata {
@@ -37,11 +47,15 @@ impl Metadata {
     }
 
     /// Spares commands a refusal with 9015 in the moments after the last node of a cluster has started or was upgraded.
-    pub(crate) async fn wait_enabled(&self, commands: &[Command]) {
+    /// Returns the enabled version.
+    pub(crate) async fn wait_enabled(&self, commands: &[Command]) -> u32 {
         let enabled = self.inner.command_version();
         if commands.iter().any(|command| command.version > enabled) {
             Box::pin(self.wait_newest_commands()).await;
+            // This node may not have applied the enabling entry yet. Without a majority, what it has applied counts.
+            drop(Box::pin(self.current()).await);
         }
+        self.inner.command_version()
     }
 }
 

@@ -258,3 +258,29 @@ async fn the_status_shows_an_unfinished_change_of_members() {
     metadata.wait_status(LONG, is_shown).await.unwrap();
     metadata.shutdown().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn regression_a_log_that_has_lost_applied_entries_gets_a_snapshot_that_reaches_it() {
+    // Both have the same first entries and a snapshot of them, but only one applies the last.
+    let (mut damaged, intact) = (Node::new(), Node::new());
+    let mut last = 0;
+    for (node, queues) in [(&damaged, &[][..]), (&intact, &["A"])] {
+        let metadata = node.open().await;
+        metadata.propose(&create(1)).await.unwrap();
+        metadata.snapshot().await.unwrap();
+        for name in queues {
+            last = metadata.propose(&define(2, name)).await.unwrap().index;
+        }
+        metadata.shutdown().await;
+    }
+    damaged.rows = intact.rows.clone();
+
+    let metadata = damaged.open().await;
+    let wait = metadata.inner.raft.wait(Some(LONG));
+    let covered = wait.metrics(
+        |it| it.snapshot.is_some_and(|id| id.index >= last),
+        "a snapshot",
+    );
+    assert_eq!(covered.await.unwrap().purged.unwrap().index, last);
+    metadata.shutdown().await;
+}
